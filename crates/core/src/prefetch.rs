@@ -5,10 +5,30 @@
 //! ([`Protocol::prefetch`](crate::Protocol::prefetch)), and the waits overlap. A plain read would
 //! do as well, were it not that the processor cannot go on for long past a read that it waits for.
 
+use crate::{Acquaintances, Peer, Protocol};
+
+/// The event that [`Protocol::prefetch`] prepares for.
+///
+/// The simulator calls that some events ahead, when the state itself is in the cache. The protocol
+/// prefetches what the state and the message point to, and does nothing else.
+pub enum Ahead<'a, P: Protocol> {
+    /// A message.
+    Message {
+        /// From whom.
+        from: Peer,
+        /// Which.
+        message: &'a P::Message,
+        /// What is known of peers.
+        acquaintances: Acquaintances<'a>,
+    },
+    /// A timer, a command, or a peer that cannot be reached.
+    Other,
+}
+
 /// What a cache holds is held in lines of so many bytes.
 const LINE: usize = 64;
 
-/// Has the memory of `value` brought into the cache: of `value` itself, not of what it points to.
+/// Prefetches `value` itself, not what it points to.
 /// Nothing else happens, and nothing waits.
 #[inline(always)]
 pub fn prefetch<T: ?Sized>(value: &T) {

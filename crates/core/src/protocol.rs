@@ -60,7 +60,8 @@
 
 use core::fmt;
 
-use crate::{Acquaintances, Cx, Describe, Saved};
+pub use crate::prefetch::Ahead;
+use crate::{Cx, Describe, Saved};
 
 /// What one peer does when something happens to it.
 ///
@@ -117,20 +118,15 @@ pub trait Protocol: Sized {
     /// answered.
     fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>);
 
-    /// Has the memory brought into the cache that a handler is likely to need
-    /// ([`prefetch`](crate::prefetch())): nothing else.
-    ///
-    /// A simulator calls this some events ahead, when the state itself is in the cache: it is about
-    /// what the state and the message point to. The default does nothing, which is right for small
-    /// states without pointers.
-    fn prefetch(&self, _ahead: Ahead<'_, Self>) {}
-
     /// Shows `visit` every peer handle this state holds.
     ///
     /// The real node's address book is bounded: rows that no protocol holds are swept and their
     /// handles used again, so a handle that is kept but not shown here would come to mean another
     /// peer.
     fn peers(&self, visit: &mut dyn FnMut(Peer));
+
+    /// A hint for very large simulations; most protocols leave it out. See [`Ahead`].
+    fn prefetch(&self, _ahead: Ahead<'_, Self>) {}
 }
 
 /// A peer, as a handle: an index in the simulator, a row of the address book in the real node.
@@ -171,19 +167,4 @@ impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}#{}", self.protocol, self.number)
     }
-}
-
-/// What [`Protocol::prefetch`] is ahead of.
-pub enum Ahead<'a, P: Protocol> {
-    /// A message.
-    Message {
-        /// From whom.
-        from: Peer,
-        /// Which.
-        message: &'a P::Message,
-        /// What is known of peers.
-        acquaintances: Acquaintances<'a>,
-    },
-    /// A timer, a command, or a peer that cannot be reached.
-    Other,
 }

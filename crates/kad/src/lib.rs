@@ -81,6 +81,7 @@ mod join;
 mod kad;
 mod operation;
 mod providers;
+mod released;
 mod republish;
 mod requests;
 mod search;

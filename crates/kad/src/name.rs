@@ -130,7 +130,7 @@ impl Target {
         }
     }
 
-    /// Has it brought into the cache, and says where it is: the first 64 bits.
+    /// Prefetches the target and returns the first 64 bits of its key.
     pub(crate) fn prefetch(&self, acquaintances: Acquaintances<'_>) -> u64 {
         match self {
             Target::Peer(peer) => acquaintances.key_high(*peer),

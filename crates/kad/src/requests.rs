@@ -138,7 +138,7 @@ impl Requests {
         })
     }
 
-    /// Has what is outstanding brought into the cache, and the place of the next.
+    /// Prefetches the outstanding requests and the next free slot.
     pub(crate) fn prefetch(&self) {
         prefetch_lines::<3, _>(&self.queue[..]);
     }

@@ -210,8 +210,7 @@ impl Table {
         self.contacts.heap_bytes() + ends + self.spares.capacity() * size_of::<Spare>()
     }
 
-    /// Has the contacts brought into the cache that are named to who asks for a key with these
-    /// first 64 bits: those of its bucket, and some of the next.
+    /// Prefetches the contacts closest to `key` (its first 64 bits): its bucket and part of the next.
     pub(crate) fn prefetch_towards(&self, key: u64) {
         // Those who are asked most are near the key, and name their last buckets: so from the one
         // before.
@@ -219,7 +218,7 @@ impl Table {
         self.contacts.prefetch::<3, 4>(before, self.start(before));
     }
 
-    /// Has the bucket around a key with these first 64 bits brought into the cache.
+    /// Prefetches the bucket of `key` (its first 64 bits).
     pub(crate) fn prefetch_around(&self, key: u64) {
         let home = self.home(key);
         self.contacts.prefetch::<1, 2>(home, self.start(home));
@@ -246,7 +245,7 @@ impl Table {
         now: Time,
         acquaintances: Acquaintances<'_>,
         config: &Config,
-    ) -> Sight {
+    ) -> Membership {
         self.see_at(self.spot(peer, acquaintances), now, acquaintances, config)
     }
 
@@ -257,7 +256,7 @@ impl Table {
         now: Time,
         acquaintances: Acquaintances<'_>,
         config: &Config,
-    ) -> Sight {
+    ) -> Membership {
         let Spot {
             peer,
             key,
@@ -266,14 +265,14 @@ impl Table {
         } = spot;
         if let Some(at) = at {
             self.freshen(bucket, at, now);
-            return Sight::Contact;
+            return Membership::Contact;
         }
         let room = self.places(bucket).len() < config.bucket_size()
             || bucket + 1 == self.ends.len() && self.can_split(config);
         let fits = room
             && !self.is_crowded(bucket, key, acquaintances, config)
             && self.prefix(peer, key, acquaintances) < Key::BITS;
-        if fits { Sight::Room } else { Sight::Full }
+        if fits { Membership::Room } else { Membership::Full }
     }
 
     /// `peer` answered a request: it becomes a contact if there is room, and a replacement
@@ -597,9 +596,12 @@ impl Table {
     }
 }
 
-/// What a sign of life told.
+#[allow(deprecated, reason = "released items stay")]
+pub use crate::released::Sight;
+
+/// Whether a peer that was just heard from is in the table, or could be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sight {
+pub enum Membership {
     /// The peer is a contact.
     Contact,
     /// It is not, and its bucket has room.

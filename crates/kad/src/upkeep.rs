@@ -46,7 +46,7 @@ use crate::message::{Request, Response};
 use crate::operation::{Job, UPKEEP};
 use crate::preimage::Preimages;
 use crate::requests::Purpose;
-use crate::table::{Failure, Insert, Sight, Spot};
+use crate::table::{Failure, Insert, Membership, Spot};
 
 impl Kad {
     /// The driver learnt whether `peer` serves this protocol (on libp2p: from identify, and from
@@ -64,7 +64,7 @@ impl Kad {
         if self
             .table
             .see(peer, cx.now(), cx.acquaintances(), cx.config())
-            != Sight::Contact
+            != Membership::Contact
         {
             self.probe(peer, Purpose::Probe, cx);
         }
@@ -171,10 +171,10 @@ impl Kad {
 
     /// An unknown peer asked us something: it may be worth a place.
     pub(crate) fn met(&mut self, from: Peer, spot: Spot, cx: &mut Cx<'_, Self>) {
-        let sight = self
+        let membership = self
             .table
             .see_at(spot, cx.now(), cx.acquaintances(), cx.config());
-        if sight == Sight::Room && cx.config().admit_requesters && !self.clients().contains(&from) {
+        if membership == Membership::Room && cx.config().admit_requesters && !self.clients().contains(&from) {
             self.probe(from, Purpose::Probe, cx);
         }
     }
@@ -319,7 +319,7 @@ impl Kad {
                 && self
                     .table
                     .see(*peer, cx.now(), cx.acquaintances(), cx.config())
-                    == Sight::Room
+                    == Membership::Room
             {
                 self.probe(*peer, Purpose::Probe, cx);
             }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_sim::byzantine::{Delay, Drop, Replay, Silent};
-use peerglass_sim::{Access, Bend, ControlError, Disk, PeerFault, RuleId, Simulation};
+use peerglass_sim::{Access, Adversary, ControlError, Disk, PeerFault, RuleId, Simulation};
 use peerglass_trace::Recorder;
 
 use crate::network::link;
@@ -130,7 +130,7 @@ impl<'a, S: Study> Striker<'a, S> {
 }
 
 /// The behaviour, if it is one that needs to know no protocol.
-fn plain<P: Protocol<Message: Send + 'static>>(behaviour: Behaviour) -> Option<Box<dyn Bend<P>>> {
+fn plain<P: Protocol<Message: Send + 'static>>(behaviour: Behaviour) -> Option<Box<dyn Adversary<P>>> {
     Some(match behaviour {
         Behaviour::Silent => Box::new(Silent),
         Behaviour::Delay(by) => Box::new(Delay { by: by.0 }),

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use peerglass_core::layout::Format;
 use peerglass_core::{Key, Peer, Protocol};
-use peerglass_sim::{Bend, Frames, Host, Law};
+use peerglass_sim::{Adversary, Frames, Host, Law};
 use peerglass_trace::Recorder;
 
 use crate::content::ContentError;
@@ -144,7 +144,7 @@ pub trait Study: Sized + Send + Sync + 'static {
         _behaviour: Behaviour,
         _me: Peer,
         _friends: &Arc<[Peer]>,
-    ) -> Option<Box<dyn Bend<Self::Protocol>>> {
+    ) -> Option<Box<dyn Adversary<Self::Protocol>>> {
         None
     }
 

@@ -20,7 +20,7 @@ use peerglass_core::{
     Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Save, Saved, Sink, Time,
 };
 use peerglass_mail::{Command, Config, Event, Frame, Hint, Mail, Message, Timer};
-use peerglass_record::{Cause, Described, DropCause, Pen, Recorder, What};
+use peerglass_record::{Cause, Described, DropCause, Journal, Recorder, What};
 use peerglass_store::{SavedError, SavedFile};
 use peerglass_wired::Timers;
 use tokio::sync::{mpsc, oneshot};
@@ -96,7 +96,7 @@ pub(crate) struct Driver {
     timers: Timers<Timer>,
     /// Callers who wait for a time.
     wakes: Timers<oneshot::Sender<()>>,
-    log: Pen<BoxedRecorder>,
+    log: Journal<BoxedRecorder>,
     metrics: Metrics,
     /// What happened while effects took hold.
     waiting: VecDeque<Input>,
@@ -116,7 +116,7 @@ impl Driver {
             clock: Clock::new(),
             timers: Timers::new(),
             wakes: Timers::new(),
-            log: Pen::new(recorder),
+            log: Journal::new(recorder),
             metrics,
             waiting: VecDeque::new(),
         }

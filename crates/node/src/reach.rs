@@ -98,7 +98,7 @@ pub fn worth_telling(announced: &[Multiaddr], listened: &[Multiaddr]) -> Vec<Mul
 
 /// How a peer sees this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Sight {
+enum SeenFrom {
     /// At an address of its own, from the same network or machine. Says nothing of the outside.
     Inside,
     /// At an address of its own, from outside.
@@ -111,7 +111,7 @@ enum Sight {
 #[derive(Debug, Default)]
 pub(crate) struct Evidence {
     own: Vec<IpAddr>,
-    seen: BTreeMap<Peer, Sight>,
+    seen: BTreeMap<Peer, SeenFrom>,
     /// Whether somebody who sees it elsewhere than it is came in all the same.
     passed: bool,
 }
@@ -133,13 +133,13 @@ impl Evidence {
         let Some(at) = ip_of(observed).filter(|ip| self.can_judge(*ip)) else {
             return;
         };
-        let sight = match (self.is_own(at), ip_of(remote).is_some_and(is_global)) {
-            (false, _) => Sight::Translated,
-            (true, true) => Sight::Outside,
-            (true, false) => Sight::Inside,
+        let from = match (self.is_own(at), ip_of(remote).is_some_and(is_global)) {
+            (false, _) => SeenFrom::Translated,
+            (true, true) => SeenFrom::Outside,
+            (true, false) => SeenFrom::Inside,
         };
-        self.passed |= sight != Sight::Inside && !dialled;
-        self.seen.insert(peer, sight);
+        self.passed |= from != SeenFrom::Inside && !dialled;
+        self.seen.insert(peer, from);
     }
 
     /// Forgets what peers said that are not `connected` any more.
@@ -150,13 +150,13 @@ impl Evidence {
     /// Whether peers elsewhere can connect, as far as is known. A single liar can at most keep the
     /// node from serving others.
     pub(crate) fn is_reachable(&self) -> bool {
-        let count = |wanted| self.seen.values().filter(|sight| **sight == wanted).count();
-        !self.own.is_empty() && (self.passed || count(Sight::Translated) <= count(Sight::Outside))
+        let count = |wanted| self.seen.values().filter(|from| **from == wanted).count();
+        !self.own.is_empty() && (self.passed || count(SeenFrom::Translated) <= count(SeenFrom::Outside))
     }
 
     /// Whether a router stands between this node and somebody.
     pub(crate) fn is_translated(&self) -> bool {
-        self.seen.values().any(|sight| *sight == Sight::Translated)
+        self.seen.values().any(|from| *from == SeenFrom::Translated)
     }
 
     /// Nothing follows from an address of a kind that the node does not listen on.

@@ -28,7 +28,7 @@
 //! | [`record`] | [`Record`], [`What`] happened, [`DropCause`], and the flat [`View`] that all tables share |
 //! | [`kind`](mod@kind) | [`Kind`] of record |
 //! | [`recorder`] | [`Recorder`], [`Capture`] and the recorders that keep records in memory |
-//! | [`pen`] | [`Pen`], with which drivers write |
+//! | [`journal`] | [`Journal`], with which drivers write |
 //! | [`header`] | [`RunHeader`]: what a run was, so that it can be replayed |
 //! | [`json`], [`csv`] | the two text formats |
 //! | [`read`] | reading JSON Lines back |
@@ -42,7 +42,7 @@ pub mod header;
 pub mod json;
 pub mod kind;
 pub mod line;
-pub mod pen;
+pub mod journal;
 pub mod ranges;
 pub mod read;
 pub mod record;
@@ -53,7 +53,7 @@ pub use csv::Csv;
 pub use header::{RunHeader, Source};
 pub use json::JsonLines;
 pub use kind::Kind;
-pub use pen::{Cause, Pen, Words};
+pub use journal::{Cause, Journal, Words};
 pub use ranges::Ranges;
 pub use read::{ReadError, Reader, Row};
 pub use record::{Described, DropCause, Record, View, What};

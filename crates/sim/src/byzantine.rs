@@ -1,4 +1,4 @@
-//! Byzantine behaviours that need to know no protocol ([`Bend`]).
+//! Byzantine behaviours that need to know no protocol ([`Adversary`]).
 //!
 //! | behaviour | what becomes of a message that the honest peer sends |
 //! |---|---|
@@ -17,7 +17,7 @@ use core::time::Duration;
 
 use peerglass_core::{Describe, Effect, Peer, Protocol, Rng};
 
-use crate::{Bend, Bent};
+use crate::{Adversary, Altered};
 
 /// Says nothing.
 #[derive(Clone, Copy, Debug, Default)]
@@ -77,8 +77,8 @@ pub struct Lie<P: Protocol> {
     pub alter: Alter<P>,
 }
 
-impl<P: Protocol> Bend<P> for Silent {
-    fn bend(&mut self, effect: Effect<P>, _: &mut Rng, out: &mut Bent<P>) {
+impl<P: Protocol> Adversary<P> for Silent {
+    fn bend(&mut self, effect: Effect<P>, _: &mut Rng, out: &mut Altered<P>) {
         if !matches!(effect, Effect::Send { .. }) {
             out.push(effect);
         }
@@ -88,13 +88,13 @@ impl<P: Protocol> Bend<P> for Silent {
         "silent"
     }
 
-    fn fork(&self) -> Box<dyn Bend<P>> {
+    fn fork(&self) -> Box<dyn Adversary<P>> {
         Box::new(*self)
     }
 }
 
-impl<P: Protocol> Bend<P> for Drop {
-    fn bend(&mut self, effect: Effect<P>, rng: &mut Rng, out: &mut Bent<P>) {
+impl<P: Protocol> Adversary<P> for Drop {
+    fn bend(&mut self, effect: Effect<P>, rng: &mut Rng, out: &mut Altered<P>) {
         let meant =
             |message: &P::Message| self.only.is_empty() || self.only.contains(&message.name());
         match &effect {
@@ -107,13 +107,13 @@ impl<P: Protocol> Bend<P> for Drop {
         "drop"
     }
 
-    fn fork(&self) -> Box<dyn Bend<P>> {
+    fn fork(&self) -> Box<dyn Adversary<P>> {
         Box::new(self.clone())
     }
 }
 
-impl<P: Protocol> Bend<P> for Delay {
-    fn bend(&mut self, effect: Effect<P>, _: &mut Rng, out: &mut Bent<P>) {
+impl<P: Protocol> Adversary<P> for Delay {
+    fn bend(&mut self, effect: Effect<P>, _: &mut Rng, out: &mut Altered<P>) {
         match effect {
             Effect::Send { to, message } => out.send_later(self.by, to, message),
             other => out.push(other),
@@ -124,13 +124,13 @@ impl<P: Protocol> Bend<P> for Delay {
         "delay"
     }
 
-    fn fork(&self) -> Box<dyn Bend<P>> {
+    fn fork(&self) -> Box<dyn Adversary<P>> {
         Box::new(*self)
     }
 }
 
-impl<P: Protocol<Message: Send + 'static>> Bend<P> for Replay<P::Message> {
-    fn bend(&mut self, effect: Effect<P>, rng: &mut Rng, out: &mut Bent<P>) {
+impl<P: Protocol<Message: Send + 'static>> Adversary<P> for Replay<P::Message> {
+    fn bend(&mut self, effect: Effect<P>, rng: &mut Rng, out: &mut Altered<P>) {
         let Effect::Send { to, message } = effect else {
             return out.push(effect);
         };
@@ -153,7 +153,7 @@ impl<P: Protocol<Message: Send + 'static>> Bend<P> for Replay<P::Message> {
         "replay"
     }
 
-    fn fork(&self) -> Box<dyn Bend<P>> {
+    fn fork(&self) -> Box<dyn Adversary<P>> {
         Box::new(Self {
             memory: self.memory,
             said: self.said.clone(),
@@ -161,8 +161,8 @@ impl<P: Protocol<Message: Send + 'static>> Bend<P> for Replay<P::Message> {
     }
 }
 
-impl<P: Protocol + 'static> Bend<P> for Equivocate<P> {
-    fn bend(&mut self, mut effect: Effect<P>, _: &mut Rng, out: &mut Bent<P>) {
+impl<P: Protocol + 'static> Adversary<P> for Equivocate<P> {
+    fn bend(&mut self, mut effect: Effect<P>, _: &mut Rng, out: &mut Altered<P>) {
         if let Effect::Send { to, message } = &mut effect {
             (self.alter)(message, &mut Rng::for_step(self.seed, *to, 0));
         }
@@ -173,7 +173,7 @@ impl<P: Protocol + 'static> Bend<P> for Equivocate<P> {
         "equivocate"
     }
 
-    fn fork(&self) -> Box<dyn Bend<P>> {
+    fn fork(&self) -> Box<dyn Adversary<P>> {
         Box::new(Self {
             alter: self.alter,
             seed: self.seed,
@@ -181,8 +181,8 @@ impl<P: Protocol + 'static> Bend<P> for Equivocate<P> {
     }
 }
 
-impl<P: Protocol + 'static> Bend<P> for Lie<P> {
-    fn bend(&mut self, mut effect: Effect<P>, rng: &mut Rng, out: &mut Bent<P>) {
+impl<P: Protocol + 'static> Adversary<P> for Lie<P> {
+    fn bend(&mut self, mut effect: Effect<P>, rng: &mut Rng, out: &mut Altered<P>) {
         if let Effect::Send { message, .. } = &mut effect {
             (self.alter)(message, rng);
         }
@@ -193,7 +193,7 @@ impl<P: Protocol + 'static> Bend<P> for Lie<P> {
         self.name
     }
 
-    fn fork(&self) -> Box<dyn Bend<P>> {
+    fn fork(&self) -> Box<dyn Adversary<P>> {
         Box::new(Self {
             name: self.name,
             alter: self.alter,

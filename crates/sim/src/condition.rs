@@ -24,7 +24,7 @@ use crate::network::Nat;
 use crate::queue::Stamp;
 use crate::shard::{Input, Pending, Stage, source};
 use crate::slot::State;
-use crate::{Access, Bend, Host};
+use crate::{Access, Adversary, Host};
 
 /// How much may wait for a peer: what comes on top is lost, as in any socket buffer.
 const MOST_WAITING: usize = 1 << 16;
@@ -41,7 +41,7 @@ pub(crate) struct Condition<P: Protocol, H> {
     pub(crate) clock: Option<Clock>,
     pub(crate) access: Option<Access>,
     pub(crate) nat: Option<Nat>,
-    pub(crate) bend: Option<Box<dyn Bend<P>>>,
+    pub(crate) adversary: Option<Box<dyn Adversary<P>>>,
 }
 
 impl<P: Protocol, H> Default for Condition<P, H> {
@@ -54,7 +54,7 @@ impl<P: Protocol, H> Default for Condition<P, H> {
             clock: None,
             access: None,
             nat: None,
-            bend: None,
+            adversary: None,
         }
     }
 }
@@ -79,9 +79,9 @@ impl<P: Protocol, H> Condition<P, H> {
             clock,
             access,
             nat,
-            bend,
+            adversary,
         } = self;
-        let is_itself = clock.is_none() && access.is_none() && nat.is_none() && bend.is_none();
+        let is_itself = clock.is_none() && access.is_none() && nat.is_none() && adversary.is_none();
         is_itself && each.is_zero() && resumes.is_none() && !self.is_busy(now)
     }
 }
@@ -101,7 +101,7 @@ where
             clock: self.clock,
             access: self.access,
             nat: self.nat.clone(),
-            bend: self.bend.as_ref().map(|bend| bend.fork()),
+            adversary: self.adversary.as_ref().map(|adversary| adversary.fork()),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Messages: from a protocol's send to the other protocol's handler, or to the reason why not.
 //!
 //! ```text
-//!   send ──▶ weather ──▶ uplink ──▶ network ──▶ (queue) ──▶ arrive ──▶ downlink ──▶ (queue) ──▶ arrive again ──▶ handler
+//!   send ──▶  rules  ──▶ uplink ──▶ network ──▶ (queue) ──▶ arrive ──▶ downlink ──▶ (queue) ──▶ arrive again ──▶ handler
 //!             │cut,loss    │full       │lost,corrupt           │down, no such peer      │full
 //!             ▼            ▼           ▼                       ▼                        ▼
 //!           dropped      dropped     dropped                 dropped ──▶ (queue) ──▶ unreachable, at the sender
@@ -23,11 +23,11 @@ use crate::network::{Packet, Source, Verdict};
 use crate::queue::Stamp;
 use crate::shard::{Input, Parcel, Pending, Stage, source};
 use crate::slot::State;
-use crate::weather::Forecast;
+use crate::link_rules::LinkFaults;
 use crate::world::Meddling;
 
 /// Sets the dice of link rules apart from those of the network.
-const WEATHER: u64 = 0x7765_6174_6865_7221;
+const LINK_RULES: u64 = 0x7765_6174_6865_7221;
 
 /// What befalls a packet on its way.
 struct Passage {
@@ -60,7 +60,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             message: &message,
             bytes: self.world.frames.wire_len(&message),
         };
-        let (mut faults, mut others) = (Forecast::default(), Vec::new());
+        let (mut faults, mut others) = (LinkFaults::default(), Vec::new());
         for meddling in self.world.taps.iter().flat_map(|tap| tap(&view)) {
             match meddling {
                 Meddling::Fault(fault) => faults.add(fault),
@@ -113,7 +113,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         to: Peer,
         message: P::Message,
         cause: Cause,
-        tapped: Option<&Forecast>,
+        tapped: Option<&LinkFaults>,
     ) -> Cause {
         let bytes = self.world.frames.wire_len(&message);
         let kind = self.shard.totals.kind(message.name());
@@ -228,7 +228,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         &mut self,
         packet: Packet,
         bytes: u64,
-        tapped: Option<&Forecast>,
+        tapped: Option<&LinkFaults>,
     ) -> Result<Passage, DropCause> {
         if u32::try_from(bytes).is_err() {
             return Err(DropCause::TooLong);
@@ -253,7 +253,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 corrupt: false,
             });
         }
-        let forecast = self.forecast(&packet, tapped)?;
+        let faults = self.faults_for(&packet, tapped)?;
         let left = if self.is_bulk(packet.from, packet.to, bytes) {
             now
         } else {
@@ -278,8 +278,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             copy: copy.map(|after| left + after),
             corrupt,
         };
-        if let Some(forecast) = forecast {
-            self.befall(&packet, forecast, &mut passage)?;
+        if let Some(faults) = faults {
+            self.befall(&packet, faults, &mut passage)?;
         }
         Ok(passage)
     }
@@ -296,7 +296,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     ) -> Option<P::Message> {
         let codec = self.world.frames.codec()?;
         let (now, Packet { from, to, order }) = (self.shard.now, *packet);
-        let mut dice = Rng::for_step(self.world.seed ^ WEATHER, from, !order);
+        let mut dice = Rng::for_step(self.world.seed ^ LINK_RULES, from, !order);
         let view = PacketView {
             time: now,
             from,
@@ -333,40 +333,40 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
 
     /// What rules and taps have in store for a packet; `None` for nothing.
     #[inline]
-    fn forecast(
+    fn faults_for(
         &self,
         packet: &Packet,
-        tapped: Option<&Forecast>,
-    ) -> Result<Option<Forecast>, DropCause> {
-        if self.world.weather.is_fair() && tapped.is_none() {
+        tapped: Option<&LinkFaults>,
+    ) -> Result<Option<LinkFaults>, DropCause> {
+        if self.world.link_rules.is_empty() && tapped.is_none() {
             return Ok(None);
         }
-        let forecast = self.world.weather.forecast(
+        let faults = self.world.link_rules.faults_for(
             packet.from,
             packet.to,
             tapped.copied().unwrap_or_default(),
         );
-        if forecast.cut {
+        if faults.cut {
             Err(DropCause::Fault)
         } else {
-            Ok(Some(forecast).filter(|forecast| *forecast != Forecast::default()))
+            Ok(Some(faults).filter(|faults| *faults != LinkFaults::default()))
         }
     }
 
     fn befall(
         &self,
         packet: &Packet,
-        forecast: Forecast,
+        faults: LinkFaults,
         passage: &mut Passage,
     ) -> Result<(), DropCause> {
-        let mut dice = Rng::for_step(self.world.seed ^ WEATHER, packet.from, packet.order);
-        if dice.chance(forecast.loss) {
+        let mut dice = Rng::for_step(self.world.seed ^ LINK_RULES, packet.from, packet.order);
+        if dice.chance(faults.loss) {
             return Err(DropCause::Fault);
         }
-        passage.arrives += forecast.delay;
-        passage.copy = passage.copy.map(|copy| copy + forecast.delay);
-        passage.corrupt |= dice.chance(forecast.corrupt);
-        if dice.chance(forecast.duplicate) {
+        passage.arrives += faults.delay;
+        passage.copy = passage.copy.map(|copy| copy + faults.delay);
+        passage.corrupt |= dice.chance(faults.corrupt);
+        if dice.chance(faults.duplicate) {
             passage.copy = passage
                 .copy
                 .or(Some(passage.arrives + Duration::from_nanos(1)));

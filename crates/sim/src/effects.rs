@@ -70,7 +70,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                     return;
                 }
                 if has_condition {
-                    self.bend_effects(peer, cause);
+                    self.alter_effects(peer, cause);
                 }
                 self.apply(peer, cause);
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use peerglass_core::{Key, Peer, Protocol, Time};
-use peerglass_record::{Cause, Pen, Recorder, What};
+use peerglass_record::{Cause, Journal, Recorder, What};
 
 use crate::bulk::Bulk;
 use crate::fault::LinkRule;
@@ -12,7 +12,7 @@ use crate::network::Curve;
 use crate::queue::Stamp;
 use crate::shard::{self, Counts, Input, Pending, RUN, Shard, Stage};
 use crate::slot::Slot;
-use crate::weather::{RuleId, Weather};
+use crate::link_rules::{RuleId, LinkRules};
 use crate::world::{Frames, Placed, World};
 use crate::{Host, Network, SetupError};
 
@@ -35,7 +35,7 @@ pub struct Simulation<P: Protocol, H, R> {
     pub(crate) world: World<P>,
     /// One, unless it has been run on several threads; always a power of two.
     pub(crate) shards: Vec<Shard<P, H>>,
-    pub(crate) log: Pen<R>,
+    pub(crate) log: Journal<R>,
     /// What happens to the run as a whole, in order.
     pub(crate) agenda: BTreeMap<(Time, u64), Act<P, H, R>>,
     /// When the first of the agenda is due: kept apart, because every event asks.
@@ -72,7 +72,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// An empty world at time zero.
     pub fn start(start: Start<P, R>) -> Result<Self, SetupError> {
         start.network.check()?;
-        let log = Pen::new(start.recorder);
+        let log = Journal::new(start.recorder);
         let mut shard = Shard::new(0, 0, start.network.window(), log.watches_steps());
         shard.bulk = start.network.bulk.map(Bulk::new);
         let world = World {
@@ -82,7 +82,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             accesses: vec![start.network.access],
             curve: Curve::of(&start.network.latency).map(Arc::new),
             network: start.network,
-            weather: Weather::default(),
+            link_rules: LinkRules::default(),
             taps: Vec::new(),
             placed: Arc::new(Placed::new(start.seed)),
         };
@@ -226,11 +226,11 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
                 name,
                 detail: detail.into(),
             });
-        self.world.weather.set(id, rule);
+        self.world.link_rules.set(id, rule);
     }
 
     fn lift_rule(&mut self, id: RuleId) {
-        if let Some(rule) = self.world.weather.lift(id) {
+        if let Some(rule) = self.world.link_rules.lift(id) {
             self.log
                 .note(self.now, rule.first(), Cause::NONE, |_| What::Fault {
                     name: rule.what.name(),

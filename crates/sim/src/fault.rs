@@ -6,7 +6,7 @@
 //! by whoever makes the plan; here is only what the engine carries out.
 //!
 //! ```text
-//!   PeerFault ──▶ one peer         crash, restart, freeze, slow, clock, access, disk, bend
+//!   PeerFault ──▶ one peer         crash, restart, freeze, slow, clock, access, disk, adversary
 //!   LinkRule  ──▶ packets that go from one set of peers to another, from when it is set until it is lifted
 //! ```
 //!
@@ -21,7 +21,7 @@ use std::sync::Arc;
 use peerglass_core::{Peer, Protocol};
 use peerglass_record::Ranges;
 
-use crate::{Access, Bend, SetupError};
+use crate::{Access, Adversary, SetupError};
 
 /// Something that goes wrong with one peer, or goes well again.
 pub enum PeerFault<P: Protocol, H> {
@@ -60,7 +60,7 @@ pub enum PeerFault<P: Protocol, H> {
     /// [`Host`](crate::Host), which is told.
     Disk(Disk),
     /// It is Byzantine from now on. `None`: honest again.
-    Bend(Option<Box<dyn Bend<P>>>),
+    Bend(Option<Box<dyn Adversary<P>>>),
 }
 
 /// How a peer's disk is.
@@ -175,8 +175,8 @@ impl<P: Protocol, H> PeerFault<P, H> {
             )
             .into(),
             PeerFault::Disk(disk) => disk.name().into(),
-            PeerFault::Bend(Some(bend)) => {
-                format!("{}: its effects are changed from now on", bend.name()).into()
+            PeerFault::Bend(Some(adversary)) => {
+                format!("{}: its effects are changed from now on", adversary.name()).into()
             }
             PeerFault::Bend(None) => "it is honest again".into(),
         }
@@ -212,7 +212,7 @@ impl<P: Protocol + Clone, H: Clone> Clone for PeerFault<P, H> {
             },
             PeerFault::Access(access) => PeerFault::Access(*access),
             PeerFault::Disk(disk) => PeerFault::Disk(*disk),
-            PeerFault::Bend(bend) => PeerFault::Bend(bend.as_ref().map(|bend| bend.fork())),
+            PeerFault::Bend(adversary) => PeerFault::Bend(adversary.as_ref().map(|adversary| adversary.fork())),
         }
     }
 }

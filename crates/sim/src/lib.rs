@@ -76,14 +76,14 @@
 //! | `effects`, `deliver`, `lifecycle` | what a step does: handlers and their effects; messages; joins, crashes, faults and panics |
 //! | `disk` | what protocols save, and get back after a crash |
 //! | `bulk` | large messages as flows that share access links |
-//! | `condition`, `clock`, `weather` | peers that stand still, are slow or have a wrong clock; rules of links |
-//! | `bend`, [`byzantine`] | [`Bend`], Byzantine peers; behaviours that need to know no protocol |
+//! | `condition`, `clock`, `link_rules` | peers that stand still, are slow or have a wrong clock; rules of links |
+//! | `adversary`, [`byzantine`] | [`Adversary`], Byzantine peers; behaviours that need to know no protocol |
 //! | `control` | what callers ask for: run, join, command, inspect |
 //! | `parallel`, `fork` | several threads with the result of one; two futures of one past |
 //! | [`laws`] | what must hold in every run, checked while it goes on |
 //! | [`statistics`] | what replicated runs say: intervals, and comparisons with theory |
 
-mod bend;
+mod adversary;
 mod bulk;
 pub mod byzantine;
 mod clock;
@@ -107,10 +107,10 @@ mod released;
 mod shard;
 mod slot;
 pub mod statistics;
-mod weather;
+mod link_rules;
 mod world;
 
-pub use bend::{Bend, Bent};
+pub use adversary::{Adversary, Altered};
 pub use control::{Limits, Stats, Stop};
 pub use engine::{Deed, Simulation, Start};
 pub use error::{ControlError, SetupError};
@@ -122,6 +122,6 @@ pub use network::{
     Access, Detection, Impairment, Jitter, Latency, Link, Loss, NatKind, Network, Spread,
 };
 #[allow(deprecated, reason = "released items stay")]
-pub use released::{Encode, Garble, Setup, Sight};
-pub use weather::RuleId;
+pub use released::{Bend, Bent, Encode, Garble, Setup, Sight};
+pub use link_rules::RuleId;
 pub use world::{Frames, Meddling, Tap};

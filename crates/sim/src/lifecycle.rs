@@ -132,7 +132,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                     bulk.set_access(now, peer, access);
                 }
             }
-            PeerFault::Bend(bend) => self.condition(peer).bend = bend,
+            PeerFault::Bend(adversary) => self.condition(peer).adversary = adversary,
             PeerFault::Disk(disk) => {
                 self.set_disk(peer, disk);
                 let cause = self

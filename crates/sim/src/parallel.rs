@@ -28,7 +28,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use peerglass_core::{Peer, Protocol, Time};
-use peerglass_record::{Off, Pen, Recorder};
+use peerglass_record::{Off, Journal, Recorder};
 
 use crate::shard::{Mail, Shard, Stage};
 use crate::world::World;
@@ -202,7 +202,7 @@ impl<P: Protocol, H: Host<P>> Meeting<P, H> {
     }
 
     fn run_window(&self, world: &World<P>, shard: &mut Shard<P, H>, end: Time) {
-        let mut log = Pen::new(Off);
+        let mut log = Journal::new(Off);
         Stage::new(world, shard, &mut log).play_until(end);
         for (mail, sent) in self
             .mail

@@ -10,6 +10,9 @@ use peerglass_record::Recorder;
 
 use crate::{Frames, Host, Network, SetupError, Simulation, Start};
 
+#[deprecated(note = "use `Adversary` and `Altered`")]
+pub use crate::adversary::{Adversary as Bend, Altered as Bent};
+
 /// What a simulation is made of.
 #[deprecated(note = "use `Start`, with `frames: Frames::Sizes(wire_len)`")]
 pub struct Setup<P: Protocol, R> {

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use peerglass_core::{
     Acquaintances, Ahead, Effect, Peer, Protocol, Save, Sink, Time, Told, prefetch_lines,
 };
-use peerglass_record::{Cause, Pen, Recorder, Totals};
+use peerglass_record::{Cause, Journal, Recorder, Totals};
 
 use crate::Host;
 use crate::bulk::Bulk;
@@ -31,9 +31,8 @@ use crate::queue::{Queue, Stamp};
 use crate::slot::Slot;
 use crate::world::World;
 
-/// How many events ahead they are brought into the cache themselves, then their peers' states, then
-/// what these point to: no farther than memory is slow, because what a dozen events need fills the
-/// first cache.
+/// How many events ahead the engine prefetches an event, its peer's state, and what that points to.
+/// Looking farther gains nothing: a dozen events fill the first-level cache.
 const FARTHEST: usize = 12;
 const FAR: usize = 7;
 const NEAR: usize = 3;
@@ -261,8 +260,7 @@ impl<P: Protocol, H> Shard<P, H> {
         }
     }
 
-    /// Has the memory of the next peers brought into the cache: first their states, then, when
-    /// these have come, what they point to.
+    /// Prefetches the next peers: first their states, then what those point to.
     #[inline]
     pub(crate) fn look_ahead(&self, acquaintances: Acquaintances<'_>) {
         self.queue.prefetch(FARTHEST);
@@ -337,7 +335,7 @@ pub(crate) fn slot<P: Protocol, H>(shards: &[Shard<P, H>], peer: Peer) -> Option
 pub(crate) struct Stage<'a, P: Protocol, H> {
     pub(crate) world: &'a World<P>,
     pub(crate) shard: &'a mut Shard<P, H>,
-    pub(crate) log: &'a mut Pen<dyn Recorder + 'a>,
+    pub(crate) log: &'a mut Journal<dyn Recorder + 'a>,
     /// Whether the network is [plain](World::is_plain), which cannot change while events are
     /// played.
     plain: bool,
@@ -347,7 +345,7 @@ impl<'a, P: Protocol, H: Host<P>> Stage<'a, P, H> {
     pub(crate) fn new(
         world: &'a World<P>,
         shard: &'a mut Shard<P, H>,
-        log: &'a mut Pen<dyn Recorder + 'a>,
+        log: &'a mut Journal<dyn Recorder + 'a>,
     ) -> Self {
         Self {
             plain: world.is_plain(),
@@ -361,7 +359,7 @@ impl<'a, P: Protocol, H: Host<P>> Stage<'a, P, H> {
     #[inline]
     pub(crate) fn is_plain(&self, from: Peer, to: Peer) -> bool {
         self.plain
-            && self.world.weather.spares(from, to)
+            && self.world.link_rules.spares(from, to)
             && self
                 .shard
                 .slot(from)

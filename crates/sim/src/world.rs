@@ -7,7 +7,7 @@ use peerglass_core::codec::{Codec, PacketView};
 use peerglass_core::{Acquaintances, Key, KeySeed, Known, Peer, Protocol};
 
 use crate::network::Curve;
-use crate::weather::Weather;
+use crate::link_rules::LinkRules;
 use crate::{Access, LinkFault, Network};
 
 /// Looks at every packet that a peer sends, and meddles with it: not at all, in one way, or in
@@ -98,7 +98,7 @@ pub(crate) struct World<P: Protocol> {
     pub(crate) frames: Frames<P::Message>,
     /// The kinds of access links that peers have; the first is the network's.
     pub(crate) accesses: Vec<Access>,
-    pub(crate) weather: Weather,
+    pub(crate) link_rules: LinkRules,
     pub(crate) taps: Vec<Tap<P>>,
     pub(crate) placed: Arc<Placed>,
 }
@@ -184,7 +184,7 @@ impl<P: Protocol> Clone for World<P> {
             frames: self.frames.clone(),
             curve: self.curve.clone(),
             accesses: self.accesses.clone(),
-            weather: self.weather.clone(),
+            link_rules: self.link_rules.clone(),
             taps: self.taps.clone(),
             placed: Arc::clone(&self.placed),
         }

@@ -13,10 +13,10 @@ use common::{Order, Puppet, Word, ms, world};
 use peerglass_core::{Key, Peer};
 use peerglass_record::DropCause;
 use peerglass_sim::byzantine::{Delay, Drop, Equivocate, Lie, Replay, Silent};
-use peerglass_sim::{Bend, NatKind, Network, PeerFault};
+use peerglass_sim::{Adversary, NatKind, Network, PeerFault};
 
 /// What peers 1 and 2 hear of peer 0, which says 1 to 8 to each of them and is bent like this.
-fn heard(behaviour: Box<dyn Bend<Puppet>>) -> [Vec<(u64, u64)>; 2] {
+fn heard(behaviour: Box<dyn Adversary<Puppet>>) -> [Vec<(u64, u64)>; 2] {
     let mut sim = world(1, 3, Network::default());
     sim.fault_at(ms(5), Peer(0), PeerFault::Bend(Some(behaviour)))
         .unwrap();

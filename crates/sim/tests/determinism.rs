@@ -18,7 +18,7 @@ use peerglass_sim::{
 };
 use proptest::prelude::*;
 
-fn weather() -> Network {
+fn rough_network() -> Network {
     Network {
         latency: Latency::LogNormal {
             median: Duration::from_millis(30),
@@ -80,9 +80,9 @@ fn bytes(records: &[Record]) -> Vec<u8> {
 #[test]
 fn the_same_seed_gives_the_same_bytes_and_another_seed_others() {
     let (one, two, other) = (
-        records(1, weather()),
-        records(1, weather()),
-        records(2, weather()),
+        records(1, rough_network()),
+        records(1, rough_network()),
+        records(2, rough_network()),
     );
     assert!(one.len() > 5_000, "{} records", one.len());
     assert_eq!(bytes(&one), bytes(&two));
@@ -93,7 +93,7 @@ fn the_same_seed_gives_the_same_bytes_and_another_seed_others() {
 fn the_records_are_those_of_every_other_process_and_machine() {
     // FNV-1a of the bytes. If a change of the engine changes this on purpose, the engine's version
     // must change too.
-    let hash = bytes(&records(1, weather()))
+    let hash = bytes(&records(1, rough_network()))
         .iter()
         .fold(0xcbf2_9ce4_8422_2325u64, |h, b| {
             (h ^ u64::from(*b)).wrapping_mul(0x0100_0000_01b3)
@@ -103,7 +103,7 @@ fn the_records_are_those_of_every_other_process_and_machine() {
 
 #[test]
 fn records_are_numbered_in_order_and_every_cause_came_before() {
-    let records = records(3, weather());
+    let records = records(3, rough_network());
     for (i, record) in records.iter().enumerate() {
         assert_eq!(record.seq, i as u64);
         assert!(
@@ -119,7 +119,7 @@ fn records_are_numbered_in_order_and_every_cause_came_before() {
 
 #[test]
 fn every_message_that_was_sent_has_one_fate_and_totals_agree_with_records() {
-    let mut sim = world(4, 40, weather());
+    let mut sim = world(4, 40, rough_network());
     storm(&mut sim, 40);
     sim.run_until_idle(1_000_000);
     let totals = sim.totals().into_owned();
@@ -149,7 +149,7 @@ fn what_is_recorded_does_not_change_what_happens() {
         let mut sim = Simulation::start(Start {
             seed: 9,
             config,
-            network: weather(),
+            network: rough_network(),
             frames: Frames::Sizes(wire_len),
             recorder,
         })
@@ -187,7 +187,7 @@ fn what_is_recorded_does_not_change_what_happens() {
 
 #[test]
 fn a_summary_holds_the_same_records_without_steps_and_contents() {
-    let full = records(5, weather());
+    let full = records(5, rough_network());
     let mut counting = Counting::new(Capture::Full);
     full.iter().for_each(|record| counting.record(record));
     assert!(counting.count("step") > 0 && counting.count("timer") > 0);
@@ -197,7 +197,7 @@ fn a_summary_holds_the_same_records_without_steps_and_contents() {
     let mut sim = Simulation::start(Start {
         seed: 5,
         config,
-        network: weather(),
+        network: rough_network(),
         frames: Frames::Sizes(wire_len),
         recorder,
     })
@@ -219,8 +219,8 @@ proptest! {
 
     #[test]
     fn stepping_pausing_and_running_through_are_one_run(seed: u64, pauses in proptest::collection::vec(0u64..400, 0..6), steps in 0usize..300) {
-        let through = records(seed, weather());
-        let mut sim = world(seed, 40, weather());
+        let through = records(seed, rough_network());
+        let mut sim = world(seed, 40, rough_network());
         storm(&mut sim, 40);
         (0..steps).for_each(|_| { sim.step(); });
         for pause in pauses {

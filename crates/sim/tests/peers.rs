@@ -13,7 +13,7 @@ use common::{Ear, Order, Puppet, Stage, Word, ms, wire_len, world};
 use peerglass_core::{Effect, Peer, Rng, Time};
 use peerglass_record::{DropCause, Record, What};
 use peerglass_sim::{
-    Access, Bend, Bent, ControlError, Detection, Frames, Latency, Limits, Link, Loss, Network,
+    Access, Adversary, Altered, ControlError, Detection, Frames, Latency, Limits, Link, Loss, Network,
     SetupError, Simulation, Start, Stop,
 };
 
@@ -199,8 +199,8 @@ fn a_host_hears_events_at_once_and_its_commands_come_at_the_same_instant() {
 /// Says everything twice, and lies the second time.
 #[derive(Clone)]
 struct TwoFaced;
-impl Bend<Puppet> for TwoFaced {
-    fn bend(&mut self, effect: Effect<Puppet>, rng: &mut Rng, out: &mut Bent<Puppet>) {
+impl Adversary<Puppet> for TwoFaced {
+    fn bend(&mut self, effect: Effect<Puppet>, rng: &mut Rng, out: &mut Altered<Puppet>) {
         if let Effect::Send { to, .. } = effect {
             out.push(effect);
             out.push(Effect::Send {
@@ -213,7 +213,7 @@ impl Bend<Puppet> for TwoFaced {
         }
     }
 
-    fn fork(&self) -> Box<dyn Bend<Puppet>> {
+    fn fork(&self) -> Box<dyn Adversary<Puppet>> {
         Box::new(self.clone())
     }
 }

@@ -16,7 +16,7 @@
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`record`], [`recorder`], [`pen`], [`header`], [`json`], [`csv`], [`read`], [`totals`] | the record stream: see `peerglass-record` |
+//! | [`record`], [`recorder`], [`journal`], [`header`], [`json`], [`csv`], [`read`], [`totals`] | the record stream: see `peerglass-record` |
 //! | [`filter`] | [`Filter`]: which records to keep, in one line of text |
 //! | [`export`] | records in the formats of other programs: charts, packets, timelines, plots |
 //! | [`tally`] | [`Tallies`]: counts by kind, type, peer, pair or interval, from records alone |
@@ -50,8 +50,8 @@ pub mod walk;
 
 pub use peerglass_record::{
     Capture, Cause, Counting, Csv, Described, DropCause, JsonLines, Kind, MessageKind,
-    MessageTotal, Off, Pen, Ranges, ReadError, Reader, Record, Recorder, Row, RunHeader, Source,
-    Tee, Totals, View, What, Words, csv, header, json, pen, read, record, recorder, totals,
+    MessageTotal, Off, Journal, Ranges, ReadError, Reader, Record, Recorder, Row, RunHeader, Source,
+    Tee, Totals, View, What, Words, csv, header, json, journal, read, record, recorder, totals,
 };
 
 pub use anomalies::{Anomalies, Anomaly};
@@ -61,5 +61,7 @@ pub use follow::Follow;
 pub use outline::Outline;
 pub use pairs::{Exchange, Pairs};
 pub use quantiles::Quantiles;
+#[allow(deprecated, reason = "released items stay")]
+pub use released::pen::{self, Pen};
 pub use tally::{By, Tallies, Tally};
 pub use walk::Walk;

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 use crate::Row;
 
-/// A run under the pen.
+/// A run that a test makes up.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Told {
     pub(crate) rows: Vec<Row>,

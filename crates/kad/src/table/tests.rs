@@ -139,7 +139,7 @@ fn the_least_recently_seen_is_the_first_to_be_replaced() {
     );
     assert_eq!(
         table.see(Peer(0), Time::from_secs(60), DERIVED, &config),
-        Sight::Contact
+        Membership::Contact
     );
     let Insert::Full { oldest, .. } = table.insert(Peer(9), Time::from_secs(61), DERIVED, &config)
     else {

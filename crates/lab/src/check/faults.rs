@@ -49,7 +49,7 @@ impl Rules<'_> {
                     behaviour
                         .iter()
                         .try_for_each(|behaviour| self.behaviour(table, *behaviour))?;
-                    self.swarm(table, attackers, near, *bits)?;
+                    self.sybils(table, attackers, near, *bits)?;
                 }
             }
         }
@@ -280,7 +280,7 @@ impl Rules<'_> {
         Ok(())
     }
 
-    fn swarm(
+    fn sybils(
         &self,
         table: Table<'_>,
         attackers: u64,

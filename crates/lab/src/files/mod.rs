@@ -8,11 +8,11 @@
 //! | `value` | what is put into the DHT, and the rule that tells right values from wrong ones |
 //! | [`host`] | the local application of a simulated peer |
 //! | [`plan`] | who is asked for what, and when |
-//! | `bend` | lies that need to know the protocol |
+//! | `adversaries` | lies that need to know the protocol |
 //! | [`laws`], [`summary`] | what must hold, and what came of a run |
 //! | [`suite`], [`suite_sim`] | the conformance suite, and the simulator's way of running it |
 
-mod bend;
+mod adversaries;
 mod check;
 pub mod content;
 pub mod host;
@@ -28,7 +28,7 @@ use std::sync::Arc;
 
 use peerglass_core::layout::Format;
 use peerglass_core::{Codec, Key, Peer};
-use peerglass_sim::{Bend, Frames, Law, Simulation};
+use peerglass_sim::{Adversary, Frames, Law, Simulation};
 use peerglass_stack::{Command, Config, Message, Stack, Wire};
 use peerglass_store::Cid;
 use peerglass_trace::Recorder;
@@ -144,8 +144,8 @@ impl Study for Files {
         behaviour: Behaviour,
         me: Peer,
         friends: &Arc<[Peer]>,
-    ) -> Option<Box<dyn Bend<Stack>>> {
-        bend::behaviour(behaviour, me, friends)
+    ) -> Option<Box<dyn Adversary<Stack>>> {
+        adversaries::behaviour(behaviour, me, friends)
     }
 
     fn law_names() -> &'static [&'static str] {

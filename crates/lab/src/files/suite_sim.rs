@@ -12,7 +12,7 @@ use peerglass_stack::{Command, Config, Stack, Tag, Wire};
 use peerglass_store::{Cid, Dag, HashKind, Shape, cid_of};
 use peerglass_trace::Off;
 
-use crate::files::bend::CorruptBlocks;
+use crate::files::adversaries::CorruptBlocks;
 use crate::files::host::{Answer, Catalogue, LabHost};
 use crate::files::suite::{Case, Fetch, Meanwhile, Mishap, Step, VALUE, key};
 use crate::run::{LabSimulation, run_until};

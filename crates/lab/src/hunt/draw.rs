@@ -79,7 +79,7 @@ enum Draw {
     Delay,
     Duplicate,
     Byzantine,
-    Swarm,
+    Sybils,
 }
 
 const HONEST: [Draw; 12] = [
@@ -112,7 +112,7 @@ impl Dice<'_> {
             Draw::Byzantine,
             Draw::Byzantine,
             Draw::Byzantine,
-            Draw::Swarm,
+            Draw::Sybils,
         ];
         let kind = if byzantine && self.rng.below(3) == 0 {
             self.pick(&malice)
@@ -150,7 +150,7 @@ impl Dice<'_> {
             Draw::Byzantine => PeerTrouble::Byzantine {
                 behaviour: self.behaviour(),
             },
-            Draw::Swarm => return self.swarm(),
+            Draw::Sybils => return self.sybils(),
             Draw::Partition => return self.partition(),
             Draw::Loss => return self.links(|dice| LinkTrouble::Loss(dice.share())),
             Draw::Delay => {
@@ -238,7 +238,7 @@ impl Dice<'_> {
     }
 
     /// Sybils, or an eclipse: from half as many as a lookup finds to twice as many.
-    fn swarm(&mut self) -> FaultSpec {
+    fn sybils(&mut self) -> FaultSpec {
         let k = self.scenario.kademlia.k.unwrap_or(20) as u32;
         let count = self.pick(&[k.div_ceil(2), k, 2 * k]);
         let behaviour = (self.rng.below(4) > 0).then(|| self.behaviour());

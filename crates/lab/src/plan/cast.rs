@@ -22,7 +22,7 @@ pub(crate) enum Part {
     Faults,
     Churn,
     Workloads,
-    Swarms,
+    Sybils,
     Nats,
 }
 

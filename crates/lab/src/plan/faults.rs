@@ -15,7 +15,7 @@ use crate::scenario::{Fault, FaultSpec, PeerTrouble, Scope, exact};
 use crate::units::Span;
 
 impl<C> Planner<'_, C> {
-    /// Everything but restarts and swarms. Before churn is planned or after: casts do not depend on
+    /// Everything but restarts and Sybils. Before churn is planned or after: casts do not depend on
     /// it.
     pub(super) fn plan_faults(&mut self, faults: &[FaultSpec]) -> Result<(), PlanError> {
         for (number, fault) in faults.iter().enumerate() {

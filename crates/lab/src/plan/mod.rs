@@ -20,7 +20,7 @@ mod lives;
 mod presence;
 mod spells;
 mod strike;
-mod swarm;
+mod sybils;
 #[cfg(test)]
 mod tests;
 mod trace;
@@ -123,7 +123,7 @@ impl<C> Course<C> {
         let asked = ask(&mut planner)?;
         planner.plan_nats();
         planner.plan_faults(&faults)?;
-        planner.plan_swarms(&faults, place);
+        planner.plan_sybils(&faults, place);
         planner.plan_churn()?;
         planner.plan_restarts(&faults);
         Ok((planner.finish(), asked))

@@ -67,7 +67,7 @@ impl<S: Subject> Replay<S> {
             says,
             seed: self.seed,
             time: self.stage.now(),
-            record: self.stage.pen().records().checked_sub(1),
+            record: self.stage.journal().records().checked_sub(1),
             at_look: true,
             peer,
             expected,
@@ -127,7 +127,7 @@ impl<S: Subject> Runner for Replay<S> {
             events: self.stage.events,
             pending: self.stage.under_way(),
             in_flight: self.stage.under_way() as u64,
-            records: self.stage.pen().records(),
+            records: self.stage.journal().records(),
             peers: shown.len(),
             up: shown.iter().filter(|peer| peer.is_up).count(),
             ..Stats::default()
@@ -149,7 +149,7 @@ impl<S: Subject> Runner for Replay<S> {
     }
 
     fn is_recorded(&self) -> bool {
-        self.stage.pen().recorder.error().is_none()
+        self.stage.journal().recorder.error().is_none()
     }
 
     fn finish(self: Box<Self>) -> io::Result<()> {

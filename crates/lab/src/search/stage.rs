@@ -9,7 +9,7 @@ use peerglass_check::native::{Input, Life, Place};
 use peerglass_core::{Describe, Effect, Peer, Protocol, Time};
 use peerglass_sim::Frames;
 use peerglass_sim::laws::Shown;
-use peerglass_trace::{Cause, DropCause, Pen, Recorder, Totals, What};
+use peerglass_trace::{Cause, DropCause, Journal, Recorder, Totals, What};
 
 use super::order::{Happens, Turn};
 use crate::plain::{Over, Plain};
@@ -34,7 +34,7 @@ pub(crate) struct Stage<S: Subject> {
     actors: Vec<Actor<S>>,
     under_way: Vec<Packet<Message<S>>>,
     now: Time,
-    pen: Pen<Box<dyn Recorder>>,
+    journal: Journal<Box<dyn Recorder>>,
     totals: Totals,
     pub(crate) events: u64,
     crashes: u64,
@@ -122,7 +122,7 @@ impl<S: Subject> Stage<S> {
             asked,
             under_way: Vec::new(),
             now: Time::ZERO,
-            pen: Pen::new(recorder),
+            journal: Journal::new(recorder),
             totals: Totals::new(),
             events: 0,
             crashes: 0,
@@ -187,7 +187,7 @@ impl<S: Subject> Stage<S> {
     }
 
     fn rise(&mut self, me: u32, dice: u64) {
-        let cause = self.pen.note(self.now, Peer(me), Cause::NONE, |_| What::Up);
+        let cause = self.journal.note(self.now, Peer(me), Cause::NONE, |_| What::Up);
         let fresh = self.study.peer(&self.config, Peer(me));
         let actor = &mut self.actors[me as usize];
         let input = if actor.was_up {
@@ -201,7 +201,7 @@ impl<S: Subject> Stage<S> {
 
     fn fall(&mut self, me: u32, why: &str, cause: Cause) {
         let why = why.to_owned().into();
-        self.pen
+        self.journal
             .note(self.now, Peer(me), cause, |_| What::Down { why });
         let fresh = self.study.peer(&self.config, Peer(me));
         let place = Place {
@@ -225,7 +225,7 @@ impl<S: Subject> Stage<S> {
         if let Some(asked) = number.and_then(|number| self.asked.get_mut(number)) {
             asked.at = self.now;
         }
-        let cause = self.pen.note(self.now, Peer(me), Cause::NONE, |words| {
+        let cause = self.journal.note(self.now, Peer(me), Cause::NONE, |words| {
             What::Command(words.describe(&command))
         });
         self.befall(me, Input::Command(command), dice, cause);
@@ -244,7 +244,7 @@ impl<S: Subject> Stage<S> {
         actor.clock += left;
         // It may be late, but not early.
         self.now = self.now.max(due);
-        let cause = self.pen.note_traffic(self.now, Peer(me), cause, |words| {
+        let cause = self.journal.note_traffic(self.now, Peer(me), cause, |words| {
             What::Timer(words.describe(&timer))
         });
         self.befall(me, Input::Timer(timer), dice, cause);
@@ -273,7 +273,7 @@ impl<S: Subject> Stage<S> {
                 DropCause::PeerDown
             };
             self.totals.dropped(kind, why);
-            self.pen.note_traffic(self.now, Peer(from), cause, |_| {
+            self.journal.note_traffic(self.now, Peer(from), cause, |_| {
                 let message = peerglass_trace::Described::name_of(&message);
                 let to = Peer(to);
                 What::Dropped {
@@ -287,7 +287,7 @@ impl<S: Subject> Stage<S> {
         }
         self.totals.delivered(kind, bytes);
         self.actors[to as usize].received += 1;
-        let cause = self.pen.note_traffic(self.now, Peer(to), cause, |words| {
+        let cause = self.journal.note_traffic(self.now, Peer(to), cause, |words| {
             let message = words.describe(&message);
             let from = Peer(from);
             What::Received {
@@ -323,13 +323,13 @@ impl<S: Subject> Stage<S> {
                 }
                 Effect::Event(event) => {
                     self.totals.event(event.name());
-                    self.pen.note(self.now, Peer(me), cause, |words| {
+                    self.journal.note(self.now, Peer(me), cause, |words| {
                         What::Event(words.describe(&*event))
                     });
                     self.actors[me as usize].host.hear(self.now, *event);
                 }
                 Effect::Step(mut told) => {
-                    self.pen.note_step(self.now, Peer(me), cause, &mut told);
+                    self.journal.note_step(self.now, Peer(me), cause, &mut told);
                 }
             }
         }
@@ -339,7 +339,7 @@ impl<S: Subject> Stage<S> {
         let bytes = self.frames.wire_len(&message);
         let kind = self.totals.kind(message.name());
         self.totals.sent(kind, bytes);
-        let cause = self.pen.note_traffic(self.now, Peer(from), cause, |words| {
+        let cause = self.journal.note_traffic(self.now, Peer(from), cause, |words| {
             let message = words.describe(&message);
             What::Sent { to, message, bytes }
         });
@@ -386,12 +386,12 @@ impl<S: Subject> Stage<S> {
         self.under_way.len()
     }
 
-    pub(crate) fn pen(&self) -> &Pen<Box<dyn Recorder>> {
-        &self.pen
+    pub(crate) fn journal(&self) -> &Journal<Box<dyn Recorder>> {
+        &self.journal
     }
 
     pub(crate) fn finish(mut self) -> std::io::Result<()> {
-        self.pen.finish()
+        self.journal.finish()
     }
 
     /// What came of it.

@@ -7,7 +7,7 @@
 use std::io;
 
 use peerglass_core::{Describe, Peer, Time, Told};
-use peerglass_trace::{Capture, Cause, Described, DropCause, Pen, Recorder, Totals, What, Words};
+use peerglass_trace::{Capture, Cause, Described, DropCause, Journal, Recorder, Totals, What, Words};
 use tokio::sync::mpsc;
 
 use super::watchers::{Recorders, Watched};
@@ -17,7 +17,7 @@ use crate::streams::link::OnWire;
 
 pub(crate) struct Log {
     me: Peer,
-    pen: Pen<Recorders>,
+    journal: Journal<Recorders>,
     totals: Totals,
     /// Whether it was told that recording has ended.
     told: bool,
@@ -27,7 +27,7 @@ impl Log {
     pub(crate) fn new(recorder: BoxedRecorder, me: Peer) -> Self {
         Self {
             me,
-            pen: Pen::new(Recorders::new(recorder)),
+            journal: Journal::new(Recorders::new(recorder)),
             totals: Totals::new(),
             told: false,
         }
@@ -35,12 +35,12 @@ impl Log {
 
     /// Whether the steps of operations are wanted.
     pub(crate) fn watches_steps(&self) -> bool {
-        self.pen.watches_steps()
+        self.journal.watches_steps()
     }
 
     /// Whether the bytes of messages are wanted.
     pub(crate) fn watches_wire(&self) -> bool {
-        self.pen.watches_wire()
+        self.journal.watches_wire()
     }
 
     /// Records what `what` builds; builds nothing when recording is off.
@@ -50,15 +50,15 @@ impl Log {
         cause: Cause,
         what: impl FnOnce(&mut Words) -> What,
     ) -> Cause {
-        self.pen.note(time, self.me, cause, what)
+        self.journal.note(time, self.me, cause, what)
     }
 
     pub(crate) fn step(&mut self, time: Time, cause: Cause, told: &mut Told) {
-        self.pen.note_step(time, self.me, cause, told);
+        self.journal.note_step(time, self.me, cause, told);
     }
 
     pub(crate) fn timer(&mut self, time: Time, cause: Cause, timer: &impl Describe) -> Cause {
-        self.pen.note_traffic(time, self.me, cause, |words| {
+        self.journal.note_traffic(time, self.me, cause, |words| {
             What::Timer(words.describe(timer))
         })
     }
@@ -73,7 +73,7 @@ impl Log {
     ) -> Cause {
         let kind = self.totals.kind(message.name());
         self.totals.sent(kind, wire.bytes);
-        self.pen
+        self.journal
             .note_traffic(time, self.me, cause, |words| What::Sent {
                 to,
                 bytes: wire.bytes,
@@ -95,7 +95,7 @@ impl Log {
         let kind = self.totals.kind(message.name());
         self.totals.delivered(kind, wire.bytes);
         // The sender's record is elsewhere, so the fields stand here, unlike in the simulator.
-        self.pen
+        self.journal
             .note_traffic(time, self.me, cause, |words| What::Received {
                 from,
                 bytes: wire.bytes,
@@ -117,7 +117,7 @@ impl Log {
     ) {
         let kind = self.totals.kind(message.name);
         self.totals.dropped(kind, why);
-        self.pen
+        self.journal
             .note_traffic(time, self.me, cause, |_| What::Dropped {
                 to,
                 message,
@@ -133,22 +133,22 @@ impl Log {
 
     /// Lets somebody watch ([`Recorders::watch`]).
     pub(crate) fn watch(&mut self, wants: Capture) -> Option<mpsc::Receiver<Watched>> {
-        let watching = self.pen.recorder.watch(wants);
-        self.pen.ask_again();
+        let watching = self.journal.recorder.watch(wants);
+        self.journal.ask_again();
         watching
     }
 
     /// Builds no more for watchers that have gone.
     pub(crate) fn tidy(&mut self) {
-        if self.pen.recorder.forget_gone() {
-            self.pen.ask_again();
+        if self.journal.recorder.forget_gone() {
+            self.journal.ask_again();
         }
     }
 
     /// Why nothing more is recorded, once.
     pub(crate) fn news(&mut self) -> Option<String> {
         let why = self
-            .pen
+            .journal
             .recorder
             .error()
             .filter(|_| !self.told)?
@@ -159,9 +159,9 @@ impl Log {
 
     /// How recording goes.
     pub(crate) fn recording(&self) -> RecordingStatus {
-        let recorders = &self.pen.recorder;
+        let recorders = &self.journal.recorder;
         RecordingStatus {
-            records: self.pen.records(),
+            records: self.journal.records(),
             watchers: recorders.watchers(),
             lost_to_watchers: recorders.lost(),
             error: recorders.error().map(ToString::to_string),
@@ -174,6 +174,6 @@ impl Log {
 
     /// The first error met in writing.
     pub(crate) fn finish(&mut self) -> io::Result<()> {
-        self.pen.finish()
+        self.journal.finish()
     }
 }

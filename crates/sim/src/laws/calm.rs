@@ -8,13 +8,13 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use peerglass_core::{Peer, Protocol, Time};
-use peerglass_record::{Off, Pen};
+use peerglass_record::{Off, Journal};
 
 use super::View;
 use crate::fault::PeerFault;
 use crate::queue::Queue;
 use crate::shard::{RUN, Stage};
-use crate::weather::Weather;
+use crate::link_rules::LinkRules;
 use crate::{Host, Impairment, Loss, Simulation};
 
 impl<P, H> View<'_, P, H>
@@ -32,11 +32,11 @@ where
         let mut world = self.world.clone();
         world.network.loss = Loss::None;
         world.network.impairment = Impairment::default();
-        world.weather = Weather::default();
+        world.link_rules = LinkRules::default();
         world.taps = Vec::new();
         let shards = self.shards.to_vec();
         let (agenda, horizon) = (BTreeMap::new(), Time::MAX);
-        let log = Pen::new(Off);
+        let log = Journal::new(Off);
         let mut calm = Simulation {
             world,
             shards,

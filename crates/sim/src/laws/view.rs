@@ -113,16 +113,16 @@ impl<P: Protocol, H> View<'_, P, H> {
         let ails = |slot: &Slot<P, H>| {
             slot.condition
                 .as_ref()
-                .is_some_and(|c| c.bend.is_some() || c.nat.is_some() || c.clock.is_some())
+                .is_some_and(|c| c.adversary.is_some() || c.nat.is_some() || c.clock.is_some())
         };
         self.slot(peer)
             .is_some_and(|slot| slot.state == State::Up && !ails(slot))
     }
 
-    /// In which way `peer` is Byzantine, by [`Bend::name`](crate::Bend::name), if it is.
+    /// In which way `peer` is Byzantine, by [`Adversary::name`](crate::Adversary::name), if it is.
     #[must_use]
     pub fn bend(&self, peer: Peer) -> Option<&'static str> {
-        Some(self.slot(peer)?.condition.as_ref()?.bend.as_ref()?.name())
+        Some(self.slot(peer)?.condition.as_ref()?.adversary.as_ref()?.name())
     }
 
     /// Counts of messages, losses and events.

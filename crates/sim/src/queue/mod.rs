@@ -204,7 +204,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Has the event of the open window that is `count` ahead brought into the cache.
+    /// Prefetches the event that is `count` ahead in the open window.
     #[inline]
     pub fn prefetch(&self, count: usize) {
         if let Some(packed) = self.sorted.get(self.done + count) {

@@ -59,7 +59,7 @@ use peerglass_sim::{Law, Simulation};
 use peerglass_stack::{Stack, Tag};
 use peerglass_trace::Off;
 
-use crate::files::bend::leads_on;
+use crate::files::adversaries::leads_on;
 use crate::files::host::{Catalogue, LabHost};
 use crate::files::plan::{Orders, Plan};
 use crate::plan::Join;

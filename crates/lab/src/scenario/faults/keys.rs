@@ -284,7 +284,7 @@ impl FaultKeys {
             }
             Kind::Partition => return self.partition(),
             Kind::Delay | Kind::Loss | Kind::Duplicate | Kind::Corrupt => return self.links(),
-            Kind::Sybil | Kind::Eclipse => return self.swarm(),
+            Kind::Sybil | Kind::Eclipse => return self.sybils(),
         };
         Ok(Fault::Peers {
             who: self.who.unwrap_or_default(),
@@ -324,7 +324,7 @@ impl FaultKeys {
         })
     }
 
-    fn swarm(self) -> Result<Fault, String> {
+    fn sybils(self) -> Result<Fault, String> {
         let near = match (self.kind, self.target.as_deref()) {
             (Kind::Eclipse, _) => Near::Content(self.need(
                 self.content.clone(),

@@ -1,12 +1,12 @@
-//! [`Bend`]: a Byzantine peer, as a decorator over an honest one's effects.
+//! [`Adversary`]: a Byzantine peer, as a decorator over an honest one's effects.
 //!
 //! ```text
-//!   honest handler ──effects──▶ Bend ──other effects──▶ the world
+//!   honest handler ──effects──▶ Adversary ──other effects──▶ the world
 //! ```
 //!
 //! A Byzantine peer is an honest state machine whose effects are changed on their way out: dropped,
 //! delayed, repeated, turned into lies. So no protocol has a line of code for being evil, every
-//! protocol can be made to be, and a peer that is bent costs the honest ones nothing.
+//! protocol can be made to be, and a Byzantine peer costs the honest ones nothing.
 //! [`crate::byzantine`] has the behaviours that need to know no protocol.
 
 use core::mem::take;
@@ -20,13 +20,13 @@ use crate::shard::Stage;
 use crate::{ControlError, Host, Simulation};
 
 /// Sets the dice of Byzantine behaviour apart from those of handlers.
-const BENDS: u64 = 0x6265_6e64_7321_2121;
+const ADVERSARIES: u64 = 0x6265_6e64_7321_2121;
 
 /// Changes the effects of one peer.
-pub trait Bend<P: Protocol>: Send {
+pub trait Adversary<P: Protocol>: Send {
     /// Puts into `out` what becomes of `effect`: itself, something else, several, or nothing. `rng`
     /// is of this call.
-    fn bend(&mut self, effect: Effect<P>, rng: &mut Rng, out: &mut Bent<P>);
+    fn bend(&mut self, effect: Effect<P>, rng: &mut Rng, out: &mut Altered<P>);
 
     /// What the behaviour is called in the records.
     fn name(&self) -> &'static str {
@@ -34,16 +34,16 @@ pub trait Bend<P: Protocol>: Send {
     }
 
     /// The same behaviour in the same state, for a fork of the simulation.
-    fn fork(&self) -> Box<dyn Bend<P>>;
+    fn fork(&self) -> Box<dyn Adversary<P>>;
 }
 
 /// What becomes of a Byzantine peer's effects.
-pub struct Bent<P: Protocol> {
+pub struct Altered<P: Protocol> {
     now: Vec<Effect<P>>,
     later: Vec<(Duration, Peer, P::Message)>,
 }
 
-impl<P: Protocol> Bent<P> {
+impl<P: Protocol> Altered<P> {
     pub(crate) fn new() -> Self {
         Self {
             now: Vec::new(),
@@ -64,7 +64,7 @@ impl<P: Protocol> Bent<P> {
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// Makes `peer` Byzantine from now on. Another behaviour takes the place of the one before.
-    pub fn bend(&mut self, peer: Peer, behaviour: Box<dyn Bend<P>>) -> Result<(), ControlError> {
+    pub fn bend(&mut self, peer: Peer, behaviour: Box<dyn Adversary<P>>) -> Result<(), ControlError> {
         self.fault_now(peer, PeerFault::Bend(Some(behaviour)))
     }
 
@@ -73,14 +73,14 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         let bent = self
             .slot(peer)
             .and_then(|slot| slot.condition.as_deref())
-            .is_some_and(|condition| condition.bend.is_some());
+            .is_some_and(|condition| condition.adversary.is_some());
         bent && self.fault_now(peer, PeerFault::Bend(None)).is_ok()
     }
 }
 
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// Changes the effects that the handler of `peer` has just pushed, if the peer is Byzantine.
-    pub(crate) fn bend_effects(&mut self, peer: Peer, cause: Cause) {
+    pub(crate) fn alter_effects(&mut self, peer: Peer, cause: Cause) {
         let seed = self.world.seed;
         let effects = take(&mut self.shard.effects.list);
         let slot = self.shard.own(peer);
@@ -88,13 +88,13 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let Some(behaviour) = slot
             .condition
             .as_deref_mut()
-            .and_then(|condition| condition.bend.as_mut())
+            .and_then(|condition| condition.adversary.as_mut())
         else {
             self.shard.effects.list = effects;
             return;
         };
-        let mut rng = Rng::for_step(seed ^ BENDS, peer, order);
-        let mut bent = Bent::new();
+        let mut rng = Rng::for_step(seed ^ ADVERSARIES, peer, order);
+        let mut bent = Altered::new();
         effects
             .into_iter()
             .for_each(|effect| behaviour.bend(effect, &mut rng, &mut bent));

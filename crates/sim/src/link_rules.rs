@@ -1,4 +1,4 @@
-//! [`Weather`]: the rules of links that hold at the moment.
+//! [`LinkRules`]: the rules of links that hold at the moment.
 //!
 //! Every packet asks which rules match it, and there may be ten thousand of them, each about a few
 //! peers. So rules are found by their peers: a rule that names its senders is listed under each of
@@ -19,7 +19,7 @@ pub struct RuleId(pub(crate) u32);
 
 /// What the rules make of one packet.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct Forecast {
+pub(crate) struct LinkFaults {
     pub(crate) cut: bool,
     /// The probability of being lost to any of the rules.
     pub(crate) loss: f64,
@@ -28,7 +28,7 @@ pub(crate) struct Forecast {
     pub(crate) corrupt: f64,
 }
 
-impl Forecast {
+impl LinkFaults {
     pub(crate) fn add(&mut self, fault: LinkFault) {
         // Independent causes: it is spared only if every one of them spares it.
         let either = |a: f64, b: f64| 1.0 - (1.0 - a) * (1.0 - b);
@@ -43,7 +43,7 @@ impl Forecast {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Weather {
+pub(crate) struct LinkRules {
     rules: BTreeMap<RuleId, LinkRule>,
     everybody: Vec<RuleId>,
     by_sender: Index,
@@ -118,17 +118,17 @@ fn place(peer: Peer) -> (usize, u64) {
     (at / 64, 1 << (at % 64))
 }
 
-impl Weather {
+impl LinkRules {
     /// Whether no rule holds.
     #[inline]
-    pub(crate) fn is_fair(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.rules.is_empty()
     }
 
     /// Whether no rule is about what `from` sends to `to`.
     #[inline]
     pub(crate) fn spares(&self, from: Peer, to: Peer) -> bool {
-        self.is_fair()
+        self.is_empty()
             || self.everybody.is_empty()
                 && self.by_sender.get(from).is_empty()
                 && self.by_receiver.get(to).is_empty()
@@ -157,7 +157,7 @@ impl Weather {
 
     /// What befalls a packet, beside what is known already.
     #[inline]
-    pub(crate) fn forecast(&self, from: Peer, to: Peer, mut forecast: Forecast) -> Forecast {
+    pub(crate) fn faults_for(&self, from: Peer, to: Peer, mut faults: LinkFaults) -> LinkFaults {
         for id in self
             .everybody
             .iter()
@@ -169,10 +169,10 @@ impl Weather {
                 .get(id)
                 .filter(|rule| rule.from.contains(from) && rule.to.contains(to))
             {
-                forecast.add(rule.what);
+                faults.add(rule.what);
             }
         }
-        forecast
+        faults
     }
 }
 
@@ -186,13 +186,13 @@ mod tests {
 
     #[test]
     fn rules_befall_those_they_name_and_add_up_until_they_are_lifted() {
-        let mut weather = Weather::default();
+        let mut link_rules = LinkRules::default();
         let (some, others) = (PeerSet::of([Peer(1), Peer(2)]), PeerSet::of([Peer(3)]));
-        weather.set(
+        link_rules.set(
             RuleId(1),
             rule(some.clone(), others.clone(), LinkFault::Cut),
         );
-        weather.set(
+        link_rules.set(
             RuleId(2),
             rule(
                 PeerSet::All,
@@ -200,31 +200,31 @@ mod tests {
                 LinkFault::Delay(Duration::from_millis(5)),
             ),
         );
-        weather.set(
+        link_rules.set(
             RuleId(3),
             rule(PeerSet::All, PeerSet::All, LinkFault::Loss(0.5)),
         );
-        weather.set(RuleId(4), rule(some, PeerSet::All, LinkFault::Loss(0.5)));
+        link_rules.set(RuleId(4), rule(some, PeerSet::All, LinkFault::Loss(0.5)));
         assert!(
-            !weather.spares(Peer(8), Peer(9)),
+            !link_rules.spares(Peer(8), Peer(9)),
             "a rule is about everybody"
         );
-        let there = weather.forecast(Peer(1), Peer(3), Forecast::default());
+        let there = link_rules.faults_for(Peer(1), Peer(3), LinkFaults::default());
         assert!(there.cut && there.delay == Duration::from_millis(5) && there.loss == 0.75);
-        let back = weather.forecast(Peer(3), Peer(1), Forecast::default());
+        let back = link_rules.faults_for(Peer(3), Peer(1), LinkFaults::default());
         assert!(!back.cut && back.delay == Duration::ZERO && back.loss == 0.5);
-        weather.lift(RuleId(3));
-        assert!(weather.spares(Peer(8), Peer(9)) && weather.spares(Peer(3), Peer(1)));
-        assert!(!weather.spares(Peer(1), Peer(9)) && !weather.spares(Peer(8), Peer(3)));
-        weather.set(
+        link_rules.lift(RuleId(3));
+        assert!(link_rules.spares(Peer(8), Peer(9)) && link_rules.spares(Peer(3), Peer(1)));
+        assert!(!link_rules.spares(Peer(1), Peer(9)) && !link_rules.spares(Peer(8), Peer(3)));
+        link_rules.set(
             RuleId(3),
             rule(PeerSet::All, PeerSet::All, LinkFault::Loss(0.5)),
         );
         for id in 1..=4 {
-            assert!(weather.lift(RuleId(id)).is_some() && weather.lift(RuleId(id)).is_none());
+            assert!(link_rules.lift(RuleId(id)).is_some() && link_rules.lift(RuleId(id)).is_none());
         }
-        assert!(weather.is_fair() && weather.everybody.is_empty());
-        for index in [weather.by_sender, weather.by_receiver] {
+        assert!(link_rules.is_empty() && link_rules.everybody.is_empty());
+        for index in [link_rules.by_sender, link_rules.by_receiver] {
             assert!(index.rules.is_empty() && index.marks.iter().all(|marks| *marks == 0));
         }
     }

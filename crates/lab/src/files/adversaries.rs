@@ -1,7 +1,7 @@
 //! Byzantine behaviour of peers of the stack.
 //!
 //! A Byzantine peer is an honest state machine whose effects are changed on their way out
-//! ([`Bend`]). What needs no knowledge of the protocol is [`peerglass_sim::byzantine`]; here are
+//! ([`Adversary`]). What needs no knowledge of the protocol is [`peerglass_sim::byzantine`]; here are
 //! the lies that do.
 
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use peerglass_core::{Effect, Peer, Rng};
 use peerglass_kad as kad;
 use peerglass_sim::byzantine::{Drop, Equivocate, Silent};
-use peerglass_sim::{Bend, Bent};
+use peerglass_sim::{Adversary, Altered};
 use peerglass_stack::{Message, Stack};
 use peerglass_store::{HashKind, cid_of};
 use peerglass_transfer::Presence;
@@ -22,7 +22,7 @@ pub(crate) fn behaviour(
     behaviour: Behaviour,
     me: Peer,
     friends: &Arc<[Peer]>,
-) -> Option<Box<dyn Bend<Stack>>> {
+) -> Option<Box<dyn Adversary<Stack>>> {
     Some(match behaviour {
         Behaviour::Silent | Behaviour::Delay(_) | Behaviour::Replay | Behaviour::Drop(_) => {
             return None;
@@ -44,8 +44,8 @@ pub(crate) fn behaviour(
 /// Whether a peer that is Byzantine in the way of this name still names those it knows: late, or
 /// some of them.
 pub(crate) fn leads_on(name: &str) -> bool {
-    let silent = Bend::<Stack>::name(&Silent);
-    let drop = Bend::<Stack>::name(&Drop {
+    let silent = Adversary::<Stack>::name(&Silent);
+    let drop = Adversary::<Stack>::name(&Drop {
         share: 1.0,
         only: Vec::new(),
     });
@@ -57,8 +57,8 @@ pub(crate) fn leads_on(name: &str) -> bool {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CorruptBlocks;
 
-impl Bend<Stack> for CorruptBlocks {
-    fn bend(&mut self, mut effect: Effect<Stack>, rng: &mut Rng, out: &mut Bent<Stack>) {
+impl Adversary<Stack> for CorruptBlocks {
+    fn bend(&mut self, mut effect: Effect<Stack>, rng: &mut Rng, out: &mut Altered<Stack>) {
         if let Effect::Send {
             message: Message::Transfer(message),
             ..
@@ -73,7 +73,7 @@ impl Bend<Stack> for CorruptBlocks {
         "corrupt blocks"
     }
 
-    fn fork(&self) -> Box<dyn Bend<Stack>> {
+    fn fork(&self) -> Box<dyn Adversary<Stack>> {
         Box::new(*self)
     }
 }
@@ -82,8 +82,8 @@ impl Bend<Stack> for CorruptBlocks {
 #[derive(Clone, Copy, Debug)]
 struct FreeRider;
 
-impl Bend<Stack> for FreeRider {
-    fn bend(&mut self, mut effect: Effect<Stack>, _: &mut Rng, out: &mut Bent<Stack>) {
+impl Adversary<Stack> for FreeRider {
+    fn bend(&mut self, mut effect: Effect<Stack>, _: &mut Rng, out: &mut Altered<Stack>) {
         if let Effect::Send {
             message: Message::Transfer(message),
             ..
@@ -104,7 +104,7 @@ impl Bend<Stack> for FreeRider {
         "free ride"
     }
 
-    fn fork(&self) -> Box<dyn Bend<Stack>> {
+    fn fork(&self) -> Box<dyn Adversary<Stack>> {
         Box::new(*self)
     }
 }
@@ -115,8 +115,8 @@ struct Corrupt {
     share: f64,
 }
 
-impl Bend<Stack> for Corrupt {
-    fn bend(&mut self, mut effect: Effect<Stack>, rng: &mut Rng, out: &mut Bent<Stack>) {
+impl Adversary<Stack> for Corrupt {
+    fn bend(&mut self, mut effect: Effect<Stack>, rng: &mut Rng, out: &mut Altered<Stack>) {
         if let Effect::Send { message, .. } = &mut effect
             && rng.chance(self.share)
         {
@@ -129,7 +129,7 @@ impl Bend<Stack> for Corrupt {
         "corrupt"
     }
 
-    fn fork(&self) -> Box<dyn Bend<Stack>> {
+    fn fork(&self) -> Box<dyn Adversary<Stack>> {
         Box::new(*self)
     }
 }
@@ -142,8 +142,8 @@ struct Liar {
     friends: Arc<[Peer]>,
 }
 
-impl Bend<Stack> for Liar {
-    fn bend(&mut self, mut effect: Effect<Stack>, rng: &mut Rng, out: &mut Bent<Stack>) {
+impl Adversary<Stack> for Liar {
+    fn bend(&mut self, mut effect: Effect<Stack>, rng: &mut Rng, out: &mut Altered<Stack>) {
         if let Effect::Send {
             message: Message::Kad(kad::Message::Response { response, .. }),
             ..
@@ -158,7 +158,7 @@ impl Bend<Stack> for Liar {
         self.about.bend()
     }
 
-    fn fork(&self) -> Box<dyn Bend<Stack>> {
+    fn fork(&self) -> Box<dyn Adversary<Stack>> {
         Box::new(self.clone())
     }
 }

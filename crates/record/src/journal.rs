@@ -1,4 +1,4 @@
-//! [`Pen`]: numbers records, builds those that are wanted, and hands them to a recorder. Both
+//! [`Journal`]: numbers records, builds those that are wanted, and hands them to a recorder. Both
 //! drivers write with one.
 //!
 //! Contents are filled into the same memory again and again: a record is only lent to its recorder.
@@ -77,7 +77,7 @@ impl Words {
 
 /// Writes records into a recorder.
 #[derive(Debug)]
-pub struct Pen<R: ?Sized> {
+pub struct Journal<R: ?Sized> {
     /// The number of the next record.
     next: u64,
     words: Words,
@@ -88,8 +88,8 @@ pub struct Pen<R: ?Sized> {
     pub recorder: R,
 }
 
-impl<R: Recorder> Pen<R> {
-    /// A pen that has written nothing yet.
+impl<R: Recorder> Journal<R> {
+    /// A journal that has written nothing yet.
     pub fn new(recorder: R) -> Self {
         Self::from(recorder, 0)
     }
@@ -120,14 +120,14 @@ impl<R: Recorder> Pen<R> {
         }
     }
 
-    /// A pen that goes on in another recorder.
-    pub fn with<S: Recorder>(&self, recorder: S) -> Pen<S> {
-        Pen::from(recorder, self.next)
+    /// A journal that goes on in another recorder.
+    pub fn with<S: Recorder>(&self, recorder: S) -> Journal<S> {
+        Journal::from(recorder, self.next)
     }
 }
 
 /// What writes needs no type of the recorder: a simulator's engine is compiled once for all of them.
-impl<R: Recorder + ?Sized> Pen<R> {
+impl<R: Recorder + ?Sized> Journal<R> {
     /// Asks the recorder once more how much it wants, when that may have changed.
     pub fn ask_again(&mut self) {
         self.words.capture = self.recorder.wants();

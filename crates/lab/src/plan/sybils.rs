@@ -14,9 +14,9 @@ use super::{Join, Planner};
 use crate::scenario::{Fault, FaultSpec, Near};
 
 impl<C> Planner<'_, C> {
-    /// Swarms join behind the honest peers, in the order of their faults. `place` says where the
+    /// Sybils join behind the honest peers, in the order of their faults. `place` says where the
     /// content with this name is found.
-    pub(super) fn plan_swarms(
+    pub(super) fn plan_sybils(
         &mut self,
         faults: &[FaultSpec],
         place: impl Fn(&str) -> Option<Key>,
@@ -31,7 +31,7 @@ impl<C> Planner<'_, C> {
             else {
                 continue;
             };
-            let mut rng = dice(self.seed, Part::Swarms, number);
+            let mut rng = dice(self.seed, Part::Sybils, number);
             let random = random_key(&mut rng);
             let target = match near {
                 Near::Random => random,
