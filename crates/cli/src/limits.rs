@@ -5,27 +5,16 @@ use std::str::FromStr;
 
 use clap::Args;
 use indicatif::HumanBytes;
-use peerglass_node::rate::{Amount, Rate, RateError, Rates};
+use peerglass_node::rate::{Amount, Rate, Rates};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::args::DataArgs;
+use crate::args::{Ceiling, DataArgs, LimitArgs};
 use crate::background::{self, Request};
 use crate::commands::{content, status};
 use crate::failure::Failure;
 use crate::output::Output;
 use crate::running::Home;
-
-/// What every command that runs a node takes.
-#[derive(Clone, Copy, Debug, Default, Args, Deserialize, Serialize)]
-pub(crate) struct LimitArgs {
-    /// Send at most so many bytes of files a second, to all together: 500K, 2M, or none for no limit
-    #[arg(long, value_name = "RATE")]
-    pub(crate) up: Option<Ceiling>,
-    /// Take at most so many
-    #[arg(long, value_name = "RATE")]
-    pub(crate) down: Option<Ceiling>,
-}
 
 #[derive(Debug, Args)]
 pub(crate) struct ChangeArgs {
@@ -79,36 +68,6 @@ impl Kept {
                 format!("{kept} of copies and parity are kept, and at most {quota} may be")
             }
         }
-    }
-}
-
-/// A limit, or that there is none.
-#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize)]
-#[serde(try_from = "String", into = "String")]
-pub(crate) struct Ceiling(Option<Rate>);
-
-impl FromStr for Ceiling {
-    type Err = RateError;
-
-    fn from_str(text: &str) -> Result<Self, RateError> {
-        match text {
-            "none" => Ok(Self(None)),
-            rate => rate.parse().map(|rate| Self(Some(rate))),
-        }
-    }
-}
-
-impl TryFrom<String> for Ceiling {
-    type Error = RateError;
-
-    fn try_from(text: String) -> Result<Self, RateError> {
-        text.parse()
-    }
-}
-
-impl From<Ceiling> for String {
-    fn from(Ceiling(rate): Ceiling) -> Self {
-        rate.map_or_else(|| "none".to_owned(), |rate| rate.to_string())
     }
 }
 

@@ -15,6 +15,7 @@ mod live;
 mod observing;
 mod output;
 mod panics;
+mod program;
 mod reach;
 mod recording;
 #[cfg(test)]
@@ -28,10 +29,10 @@ use std::process::ExitCode;
 use clap::Parser;
 use peerglass_core::plain::{is_obeyed, lines, one_line};
 
-use crate::args::{Cli, Command};
 use crate::commands::shares::Kept;
 use crate::failure::{Code, Failure};
 use crate::output::Output;
+use crate::program::{Cli, Command};
 
 /// A simulation spends much of its time on memory. This allocator needs fewer instructions than
 /// most systems' own, and asks for huge pages.

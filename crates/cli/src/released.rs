@@ -2,7 +2,7 @@
 
 use clap::{Arg, Command, CommandFactory, Parser};
 
-use crate::args::Cli;
+use crate::program::Cli;
 
 /// `--help` of the program and of every command, as it was.
 const HELP: &str = include_str!("../../../released/3337040/cli.txt");

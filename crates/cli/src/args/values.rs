@@ -1,11 +1,121 @@
 //! Values that arguments take, as they are typed.
 
+use std::convert::Infallible;
 use std::ops::Range;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use clap::ValueEnum;
+use peerglass_core::Peer;
+use peerglass_store::parity::Code;
 
 use super::{Capture, Filter, Format};
+
+/// An operation as people name it: `p12:kad#7`, or a part of that: `p12`, `kad#7`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct OperationName {
+    pub(crate) peer: Option<Peer>,
+    pub(crate) protocol: Option<String>,
+    pub(crate) number: Option<u32>,
+}
+
+impl FromStr for OperationName {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let wrong = || {
+            format!(
+                "`{text}` is no operation: write p12:kad#7 for one, p12 for all of a peer, kad#7 \
+                 for those of that number at all peers"
+            )
+        };
+        let (peer, operation) = match text.split_once(':') {
+            Some((peer, operation)) => (Some(peer), Some(operation)),
+            None if text.contains('#') => (None, Some(text)),
+            None => (Some(text), None),
+        };
+        let peer = peer
+            .map(|peer| {
+                peer.strip_prefix('p')
+                    .unwrap_or(peer)
+                    .parse()
+                    .map(Peer)
+                    .map_err(|_| wrong())
+            })
+            .transpose()?;
+        let (protocol, number) = match operation
+            .map(|operation| operation.split_once('#').ok_or_else(wrong))
+            .transpose()?
+        {
+            Some((protocol, number)) => (
+                Some(protocol.to_owned()).filter(|name| !name.is_empty()),
+                Some(number.parse().map_err(|_| wrong())?),
+            ),
+            None => (None, None),
+        };
+        Ok(Self {
+            peer,
+            protocol,
+            number,
+        })
+    }
+}
+
+/// What is followed: a record, or what began an operation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Followed {
+    /// The record of this number.
+    Record(u64),
+    /// The operation of this name.
+    Operation(OperationName),
+}
+
+impl FromStr for Followed {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match text.parse() {
+            Ok(seq) => Ok(Followed::Record(seq)),
+            Err(_) => text
+                .parse()
+                .map(Followed::Operation)
+                .map_err(|why: String| format!("{why}; or the number of a record")),
+        }
+    }
+}
+
+/// What stands behind `--parity`: how much is wanted, or already the first path.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Parity {
+    Code(Code),
+    Path(PathBuf),
+}
+
+impl FromStr for Parity {
+    type Err = Infallible;
+
+    fn from_str(text: &str) -> Result<Self, Infallible> {
+        Ok(text
+            .parse()
+            .map_or_else(|_| Self::Path(text.into()), Self::Code))
+    }
+}
+
+impl Parity {
+    pub(crate) fn code(&self) -> Code {
+        match self {
+            Self::Code(code) => *code,
+            Self::Path(_) => Code::default(),
+        }
+    }
+
+    pub(crate) fn path(&self) -> Option<&Path> {
+        match self {
+            Self::Code(_) => None,
+            Self::Path(path) => Some(path),
+        }
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum GraphFormat {

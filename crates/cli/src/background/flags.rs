@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, CommandFactory};
 
-use crate::args::Cli;
+use crate::program::Cli;
 
 /// What says how a node is started and where it lives, and not how it is.
 const HOW: [&str; 4] = ["background", "detached", "service", "data_dir"];

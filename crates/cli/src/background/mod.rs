@@ -24,9 +24,10 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::args::LimitArgs;
 use crate::codes::Thing;
 use crate::codes::giving::Terms;
-use crate::limits::{LimitArgs, Quota};
+use crate::limits::Quota;
 
 pub(crate) use client::{ask, is_there, start_node};
 #[cfg(unix)]

@@ -11,11 +11,12 @@ use peerglass_store::{DiskStore, ImportOptions, ParityError, import, parity};
 use serde::{Deserialize, Serialize};
 
 use crate::args::DataArgs;
+use crate::args::Parity;
 use crate::background::{Name, Request};
 use crate::checking::unix_seconds;
 use crate::commands::chunked;
 use crate::commands::get::{is_folder, make_folder};
-use crate::commands::parity::{Parity, all_paths};
+use crate::commands::parity::all_paths;
 use crate::commands::piped::{self, Piped};
 use crate::commands::shares::{Opened, asked, meant, only_one, open, open_patiently};
 use crate::commands::verify::chosen;

@@ -10,10 +10,10 @@ use clap_complete::Shell;
 use peerglass_core::plain::is_obeyed;
 use serde_json::json;
 
-use crate::args::Cli;
 use crate::background::flags;
 use crate::failure::{Code, Failure, While};
 use crate::output::{Output, heard, name};
+use crate::program::Cli;
 use crate::running::Home;
 
 #[derive(Debug, Args)]

@@ -1,8 +1,6 @@
 //! `peerglass share --parity`: what lets a damaged share be mended, made when it is shared.
 
-use std::convert::Infallible;
 use std::path::{Path, PathBuf};
-use std::str::FromStr;
 
 use indicatif::HumanBytes;
 use peerglass_core::plain::one_line;
@@ -11,41 +9,9 @@ use peerglass_store::Cid;
 use peerglass_store::parity::Code;
 use serde::{Deserialize, Serialize};
 
+use crate::args::Parity;
 use crate::failure::{self, Failure, While};
 use crate::output::{Output, Units};
-
-/// What stands behind `--parity`: how much is wanted, or already the first path.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Parity {
-    Code(Code),
-    Path(PathBuf),
-}
-
-impl FromStr for Parity {
-    type Err = Infallible;
-
-    fn from_str(text: &str) -> Result<Self, Infallible> {
-        Ok(text
-            .parse()
-            .map_or_else(|_| Self::Path(text.into()), Self::Code))
-    }
-}
-
-impl Parity {
-    pub(crate) fn code(&self) -> Code {
-        match self {
-            Self::Code(code) => *code,
-            Self::Path(_) => Code::default(),
-        }
-    }
-
-    fn path(&self) -> Option<&Path> {
-        match self {
-            Self::Code(_) => None,
-            Self::Path(path) => Some(path),
-        }
-    }
-}
 
 /// What is to be shared or stored: the first path may stand behind `--parity`.
 pub(crate) fn all_paths<'a>(

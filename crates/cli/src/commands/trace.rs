@@ -1,14 +1,11 @@
 //! `peerglass trace`: one operation, step by step.
 
-use std::str::FromStr;
-
 use peerglass_archive::{OperationAt, Recorded};
-use peerglass_core::Peer;
 use peerglass_core::plain::one_line;
 use peerglass_trace::{Outline, Walk, export};
 use serde::Serialize;
 
-use crate::args::TraceArgs;
+use crate::args::{OperationName, TraceArgs};
 use crate::destination::Destination;
 use crate::failure::{Code, Failure};
 use crate::output::{Output, count, name};
@@ -16,56 +13,6 @@ use crate::recording::{self, filter};
 
 /// Operations that are listed when nobody asked for more.
 const LISTED: usize = 50;
-
-/// An operation as people name it: `p12:kad#7`, or a part of that: `p12`, `kad#7`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct OperationName {
-    peer: Option<Peer>,
-    protocol: Option<String>,
-    number: Option<u32>,
-}
-
-impl FromStr for OperationName {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = || {
-            format!(
-                "`{text}` is no operation: write p12:kad#7 for one, p12 for all of a peer, kad#7 \
-                 for those of that number at all peers"
-            )
-        };
-        let (peer, operation) = match text.split_once(':') {
-            Some((peer, operation)) => (Some(peer), Some(operation)),
-            None if text.contains('#') => (None, Some(text)),
-            None => (Some(text), None),
-        };
-        let peer = peer
-            .map(|peer| {
-                peer.strip_prefix('p')
-                    .unwrap_or(peer)
-                    .parse()
-                    .map(Peer)
-                    .map_err(|_| wrong())
-            })
-            .transpose()?;
-        let (protocol, number) = match operation
-            .map(|operation| operation.split_once('#').ok_or_else(wrong))
-            .transpose()?
-        {
-            Some((protocol, number)) => (
-                Some(protocol.to_owned()).filter(|name| !name.is_empty()),
-                Some(number.parse().map_err(|_| wrong())?),
-            ),
-            None => (None, None),
-        };
-        Ok(Self {
-            peer,
-            protocol,
-            number,
-        })
-    }
-}
 
 #[derive(Serialize)]
 struct Listed {

@@ -1,41 +1,17 @@
 //! What a record led to, and what led to it.
 
-use std::str::FromStr;
-
 use peerglass_archive::OperationAt;
 use peerglass_trace::follow::{self, End, Follow, Until};
 use peerglass_trace::{Row, Walk};
 
-use crate::commands::trace::{OperationName, operations};
+use crate::args::{Followed, OperationName};
+use crate::commands::trace::operations;
 use crate::failure::{Code, Failure};
 use crate::output::{Output, count};
 use crate::recording::{Recorded, Rows, filter};
 
 /// Records that are shown when nobody asked for more.
 const SHOWN: usize = 1000;
-
-/// What is followed: a record, or what began an operation.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Followed {
-    /// The record of this number.
-    Record(u64),
-    /// The operation of this name.
-    Operation(OperationName),
-}
-
-impl FromStr for Followed {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        match text.parse() {
-            Ok(seq) => Ok(Followed::Record(seq)),
-            Err(_) => text
-                .parse()
-                .map(Followed::Operation)
-                .map_err(|why: String| format!("{why}; or the number of a record")),
-        }
-    }
-}
 
 impl Followed {
     /// The record to begin with: of an operation that from which its first step came, a command, a

@@ -16,6 +16,7 @@ use peerglass_trace::export::{self, Format, Options};
 use peerglass_trace::{By, Filter, RunHeader, Tallies, Tally};
 use serde::Serialize;
 
+use crate::args::Followed;
 use crate::args::{Export, GraphFormat, InspectArgs};
 use crate::commands::topology;
 use crate::destination::{Destination, companion};
@@ -23,7 +24,6 @@ use crate::failure::{Code, Failure, While};
 use crate::live::LiveNode;
 use crate::output::{Output, count, name};
 use crate::recording::{Recorded, Rows, until};
-pub(crate) use causes::Followed;
 
 /// Lines of a table that nobody asked to be longer.
 const LINES: usize = 100;
