@@ -252,13 +252,21 @@ impl Recorded {
         for some in operations.chunks(OUTLINES) {
             let steps = self.among("seq", some.iter().flat_map(|at| [at.first, at.last]))?;
             let causes = some.iter().filter_map(|at| steps.get(&at.last)?.cause);
-            let told = self.among("kind == event && cause", causes)?;
+            let told = self.among("(kind == event || kind == step) && cause", causes)?;
             all.extend(some.iter().map(|at| {
                 let (Some(first), Some(last)) = (steps.get(&at.first), steps.get(&at.last)) else {
                     return Outline::of(&Row::default(), &Row::default(), None);
                 };
-                let mut after = told.range(at.last..).map(|(_, row)| row);
-                let told = after.find(|row| (row.peer, row.cause) == (at.peer, last.cause));
+                let is_along = |row: &&Row| (row.peer, row.cause) == (at.peer, last.cause);
+                // Steps may follow the end: a get tells its result, and then corrects others.
+                let before = told.range(..=at.last).rev().map(|(_, row)| row);
+                let is_end =
+                    |row: &&Row| row.operation == last.operation && Outline::ends_with(row);
+                let last = before.take_while(is_along).find(is_end).unwrap_or(last);
+                let after = told.range(last.seq..).map(|(_, row)| row);
+                let told = after
+                    .filter(is_along)
+                    .find(|row| row.which() == Some(peerglass_trace::Kind::Event));
                 Outline::of(first, last, told)
             }));
         }

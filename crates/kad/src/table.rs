@@ -272,7 +272,11 @@ impl Table {
         let fits = room
             && !self.is_crowded(bucket, key, acquaintances, config)
             && self.prefix(peer, key, acquaintances) < Key::BITS;
-        if fits { Membership::Room } else { Membership::Full }
+        if fits {
+            Membership::Room
+        } else {
+            Membership::Full
+        }
     }
 
     /// `peer` answered a request: it becomes a contact if there is room, and a replacement

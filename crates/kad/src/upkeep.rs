@@ -174,7 +174,10 @@ impl Kad {
         let membership = self
             .table
             .see_at(spot, cx.now(), cx.acquaintances(), cx.config());
-        if membership == Membership::Room && cx.config().admit_requesters && !self.clients().contains(&from) {
+        if membership == Membership::Room
+            && cx.config().admit_requesters
+            && !self.clients().contains(&from)
+        {
             self.probe(from, Purpose::Probe, cx);
         }
     }

@@ -29,7 +29,7 @@ use crate::plan::{Course, PeerStrike, PlanError, Strike};
 use crate::scenario::Scenario;
 use crate::study::Study;
 use crate::subject::{Asked, Command, Config, Event, SeenPeer, Subject};
-use crate::summary::Findings;
+use crate::summary::{Findings, Traffic};
 
 use disturbed::{Disturbances, Disturbed};
 
@@ -78,6 +78,9 @@ pub trait Live: Send {
     /// The scenario begins: the clocks of real peers show `at`.
     fn begin(&mut self, at: Time);
 
+    /// The initialisation is over: these messages were counted until now.
+    fn begin_measuring(&mut self, totals: Totals);
+
     /// A peer that comes up.
     fn peer(&self, me: Peer) -> Box<dyn AnyPeer>;
 
@@ -103,6 +106,8 @@ pub(crate) struct Carried<S: Subject> {
     told: Vec<Told<S>>,
     /// How many messages reached each peer.
     received: Vec<Arc<AtomicU32>>,
+    /// The messages of the initialisation.
+    unmeasured: Option<Traffic>,
     /// The last state of each peer, and whether it was up then.
     last: Vec<Option<(S::Protocol, bool)>>,
 }
@@ -131,6 +136,7 @@ impl<S: Subject> Carried<S> {
             disturbances: Arc::new(Disturbances::new(loss, rules)),
             told: (0..peers).map(|_| Told::<S>::default()).collect(),
             received: (0..peers).map(|_| Arc::default()).collect(),
+            unmeasured: None,
             last: (0..peers).map(|_| None).collect(),
             scenario,
         })
@@ -190,6 +196,15 @@ impl<S: Subject> Live for Carried<S> {
         self.disturbances.begin(at);
     }
 
+    fn begin_measuring(&mut self, totals: Totals) {
+        let received = self
+            .received
+            .iter()
+            .map(|own| own.load(Ordering::Relaxed))
+            .collect();
+        self.unmeasured = Some(Traffic { totals, received });
+    }
+
     fn peer(&self, me: Peer) -> Box<dyn AnyPeer> {
         let (told, began) = (
             Arc::clone(&self.told[me.index()]),
@@ -246,6 +261,7 @@ impl<S: Subject> Live for Carried<S> {
             peers: seen.collect(),
             crashes: lives.iter().filter(|(.., up)| !up).count() as u64,
             totals,
+            unmeasured: self.unmeasured.as_ref(),
             distance: None,
         };
         Findings::Other(Box::new(over.report(&self.study.0)))

@@ -20,7 +20,7 @@ use crate::scenario::{Located, Operation, Scenario, ScenarioError, Table};
 use crate::search::{Replay, Searcher};
 use crate::study::Study;
 use crate::subject::{Ask, Asked, Command, Config, Ended, Heard, Message, Seen, SeenPeer, Subject};
-use crate::summary::{Findings, OperationReport, Quantiles, Report, dropped, messages};
+use crate::summary::{Findings, OperationReport, Quantiles, Report, Traffic, dropped, messages};
 
 /// A subject with its parameters.
 pub(crate) struct Plain<S>(pub(crate) S);
@@ -243,6 +243,8 @@ pub(crate) struct Over<'a, S: Subject> {
     pub(crate) peers: Vec<SeenPeer<'a, S::Protocol>>,
     pub(crate) crashes: u64,
     pub(crate) totals: &'a Totals,
+    /// The part of `totals`, and of what `peers` received, that belongs to the initialisation.
+    pub(crate) unmeasured: Option<&'a Traffic>,
     /// How far apart peers are, if that is known.
     pub(crate) distance: Option<&'a dyn Fn(Peer, Peer) -> Duration>,
 }
@@ -269,6 +271,7 @@ fn report<R: Recorder, S: Subject>(run: &Run<R, Plain<S>>) -> Report {
             .collect(),
         crashes: simulation.stats().crashes,
         totals: &simulation.totals(),
+        unmeasured: run.unmeasured(),
         distance: Some(&|from, to| simulation.distance(from, to)),
     };
     over.report(&run.study().0)
@@ -276,7 +279,7 @@ fn report<R: Recorder, S: Subject>(run: &Run<R, Plain<S>>) -> Report {
 
 impl<S: Subject> Over<'_, S> {
     /// What came of it.
-    pub(crate) fn report(self, subject: &S) -> Report {
+    pub(crate) fn report(mut self, subject: &S) -> Report {
         let Self {
             scenario,
             plan,
@@ -284,14 +287,17 @@ impl<S: Subject> Over<'_, S> {
             totals,
             ..
         } = self;
-        let messages = messages(totals);
+        let unmeasured = self.unmeasured.cloned().unwrap_or_default();
+        for peer in &mut self.peers {
+            peer.received -= unmeasured.received.get(peer.peer.index()).unwrap_or(&0);
+        }
         let seen: Seen<'_, S> = Seen {
             from: Time::ZERO + scenario.phases.initialisation.0,
             end,
             peers: self.peers,
             lives: plan.presence.in_order(end),
             asked: self.asked,
-            messages: &messages,
+            messages: &unmeasured.beyond(totals),
             joins: &plan.joins,
             is_there: &|peer, at| plan.is_there(peer, at),
             distance: self.distance,
@@ -308,7 +314,7 @@ impl<S: Subject> Over<'_, S> {
             operations: operations(plan, &seen),
             measures: subject.measure(&seen),
             dropped: dropped(totals),
-            messages,
+            messages: messages(totals),
             watched: None,
         }
     }

@@ -15,6 +15,7 @@ use crate::plan::{Course, PlanError};
 use crate::scenario::Scenario;
 use crate::strike::Striker;
 use crate::study::{CommandOf, Study};
+use crate::summary::Traffic;
 use crate::units::Span;
 
 pub use crate::released::run::*;
@@ -79,6 +80,8 @@ pub struct Run<R: Recorder, S: Study = Files> {
     plan: Course<CommandOf<S>>,
     orders: S::Orders,
     simulation: SimulationOf<S, R>,
+    /// The messages of `[phases] initialisation`, once that is over.
+    unmeasured: Option<Traffic>,
 }
 
 impl<R: Recorder> Run<R> {
@@ -112,6 +115,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
             plan,
             orders,
             simulation,
+            unmeasured: None,
         };
         run.populate()?;
         Ok(run)
@@ -135,13 +139,36 @@ impl<R: Recorder, S: Study> Run<R, S> {
     pub(crate) fn run_while(&mut self, threads: usize, progress: &mut dyn FnMut(Time) -> bool) {
         let mut pace = Pace::new(self.scenario.duration);
         let mut now = Time::ZERO;
-        while let Some(until) = pace.next(now, self.simulation.stats().events) {
+        while let Some(until) = self.next_pause(&mut pace, now) {
             self.simulation.run_until_on(until, threads);
             if !self.is_recorded() || !progress(until) {
                 return;
             }
             now = until;
         }
+    }
+
+    /// Where to pause next. One pause is at the last instant of the initialisation, to count the
+    /// messages that are not measured.
+    pub(crate) fn next_pause(&mut self, pace: &mut Pace, now: Time) -> Option<Time> {
+        let next = pace.next(now, self.simulation.stats().events)?;
+        let length = self.scenario.phases.initialisation.0;
+        let last = Time::ZERO + length.saturating_sub(Duration::from_nanos(1));
+        if now < last {
+            return Some(next.min(last));
+        }
+        self.unmeasured.get_or_insert_with(|| {
+            let peers = (0..self.plan.joins.len() as u32).map(Peer);
+            Traffic {
+                totals: self.simulation.totals().into_owned(),
+                received: peers.map(|peer| self.simulation.received(peer)).collect(),
+            }
+        });
+        Some(next)
+    }
+
+    pub(crate) fn unmeasured(&self) -> Option<&Traffic> {
+        self.unmeasured.as_ref()
     }
 
     /// Whether everything so far could be recorded. If not, going on is waste: the recorder has

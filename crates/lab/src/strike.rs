@@ -130,7 +130,9 @@ impl<'a, S: Study> Striker<'a, S> {
 }
 
 /// The behaviour, if it is one that needs to know no protocol.
-fn plain<P: Protocol<Message: Send + 'static>>(behaviour: Behaviour) -> Option<Box<dyn Adversary<P>>> {
+fn plain<P: Protocol<Message: Send + 'static>>(
+    behaviour: Behaviour,
+) -> Option<Box<dyn Adversary<P>>> {
     Some(match behaviour {
         Behaviour::Silent => Box::new(Silent),
         Behaviour::Delay(by) => Box::new(Delay { by: by.0 }),

@@ -243,7 +243,7 @@ pub struct Seen<'a, S: Subject> {
     pub lives: Vec<(Time, Peer, bool)>,
     /// What peers were asked, by the numbers of the operations, from 1.
     pub asked: &'a [Asked],
-    /// All messages of the run, by name.
+    /// The messages since `from`, by name.
     pub messages: &'a BTreeMap<String, MessageSummary>,
     pub(crate) joins: &'a [Join],
     pub(crate) is_there: &'a dyn Fn(Peer, Time) -> bool,
@@ -286,13 +286,18 @@ impl<S: Subject> Seen<'_, S> {
         all.filter(|absence| absence.from >= self.from).collect()
     }
 
-    /// So long all peers together could take part: each from when it came in, but for when it was away.
+    /// How long all peers together were there since [`Seen::from`].
     #[must_use]
     pub fn presence(&self) -> Duration {
         let away = self.all_absences();
-        let away: Duration = away.map(|gone| gone.until.since(gone.from)).sum();
+        let away: Duration = away
+            .map(|gone| gone.until.since(gone.from.max(self.from)))
+            .sum();
         let peers = self.peers.iter();
-        let since = peers.map(|peer| self.end.since(self.joins[peer.peer.index()].at));
+        let since = peers.map(|peer| {
+            self.end
+                .since(self.joins[peer.peer.index()].at.max(self.from))
+        });
         since.sum::<Duration>().saturating_sub(away)
     }
 
@@ -334,7 +339,7 @@ pub struct SeenPeer<'a, P: Protocol> {
     pub is_up: bool,
     /// Its state, the last one if it is down.
     pub state: &'a P,
-    /// How many messages reached it in the whole run.
+    /// How many messages reached it since [`Seen::from`].
     pub received: u32,
     /// What its protocol told, and when.
     pub events: &'a [(Time, P::Event)],

@@ -75,6 +75,29 @@ pub struct MessageSummary {
     pub bytes: u64,
 }
 
+/// The messages of a run up to some time.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Traffic {
+    pub(crate) totals: Totals,
+    /// How many reached each peer.
+    pub(crate) received: Vec<u32>,
+}
+
+impl Traffic {
+    /// What `totals` has beyond these, by name.
+    pub(crate) fn beyond(&self, totals: &Totals) -> BTreeMap<String, MessageSummary> {
+        let mut all = messages(totals);
+        for (name, before) in messages(&self.totals) {
+            all.entry(name).and_modify(|since| {
+                since.sent -= before.sent;
+                since.delivered -= before.delivered;
+                since.bytes -= before.bytes;
+            });
+        }
+        all
+    }
+}
+
 impl Quantiles {
     /// Of what never happened: no number. In JSON it is `null`.
     pub const OF_NONE: Self = Self {

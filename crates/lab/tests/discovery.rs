@@ -59,6 +59,9 @@ count = 25
 until = "100 s"
 "#;
 
+/// The end of its initialisation.
+const MEASURED: Time = Time::from_secs(60);
+
 /// Keeps all records.
 #[derive(Clone, Default)]
 struct Keep(Arc<Mutex<Vec<Record>>>);
@@ -74,7 +77,11 @@ impl Recorder for Keep {
 }
 
 fn run(protocol: &str, seed: u64) -> (Report, Vec<Record>) {
-    let text = format!("protocol = \"{protocol}\"\n{SCENARIO}");
+    run_of(SCENARIO, protocol, seed)
+}
+
+fn run_of(scenario: &str, protocol: &str, seed: u64) -> (Report, Vec<Record>) {
+    let text = format!("protocol = \"{protocol}\"\n{scenario}");
     let scenario = Scenario::parse(&text, Path::new("discovery.toml")).expect("it is right");
     let keep = Keep::default();
     let mut run = scenario
@@ -163,6 +170,7 @@ impl Told {
                     told.found
                         .insert(number(event, "number"), (at, holders, hops));
                 }
+                _ if at < MEASURED => {}
                 What::Sent { message, bytes, .. } => {
                     let sent = told.sent.entry(message.name).or_default();
                     *sent = (sent.0 + 1, sent.1 + bytes);
@@ -180,7 +188,7 @@ impl Told {
         let there = self.lives.values().flat_map(|changes| {
             let next = changes.iter().skip(1).map(|(at, _)| *at).chain([end]);
             let there = changes.iter().zip(next).filter(|((_, up), _)| *up);
-            there.map(|((from, _), until)| until.since(*from).as_secs_f64() / 60.0)
+            there.map(|((from, _), until)| until.since(MEASURED.max(*from)).as_secs_f64() / 60.0)
         });
         there.sum()
     }
@@ -291,6 +299,47 @@ fn the_summary_says_what_the_records_say() {
         }
         assert!(counted > 40 && !hops.is_empty(), "{protocol}: {report}");
     }
+}
+
+/// One thing, which all ten peers have.
+const EVERYWHERE: &str = r#"
+title = "everywhere"
+peers = 10
+duration = "100 s"
+phases = { initialisation = "60 s" }
+workload = [
+    { kind = "announce", count = 1, until = "61 s" },
+    { kind = "copy", count = 200, from = "62 s", until = "70 s" },
+    { kind = "find", count = 20, from = "80 s", until = "90 s" },
+]
+"#;
+
+#[test]
+fn in_every_way_who_has_the_thing_asks_nobody() {
+    for (protocol, _) in WAYS {
+        let (report, _) = run_of(EVERYWHERE, protocol, 1);
+        let all = ["found", "time", "hops"].map(|name| measured(&report, name));
+        assert_eq!(all, [1.0, 0.0, 0.0], "{protocol}");
+    }
+}
+
+#[test]
+fn without_finds_there_is_no_share_and_no_cost_of_them() {
+    let (report, _) = run_of(&EVERYWHERE.replace("count = 20,", "count = 0,"), "flood", 1);
+    for name in ["found", "messages", "bytes"] {
+        let measure = report.measures.iter().find(|measure| measure.name == name);
+        assert_eq!(measure.expect(name).amount, Amount::Mean(None), "{name}");
+    }
+}
+
+#[test]
+fn peers_that_replay_to_each_other_come_to_an_end() {
+    let fault =
+        "[[fault]]\nkind = \"byzantine\"\nbehaviour = \"replay\"\nat = \"1 s\"\nwho = \"all\"";
+    let (report, _) = run_of(&format!("{EVERYWHERE}{fault}"), "flood", 1);
+    let sent: u64 = report.messages.values().map(|total| total.sent).sum();
+    // Ten peers replay 100,000 messages at most, and each leads to a few more.
+    assert!((500..500_000).contains(&sent), "{report}");
 }
 
 /// All that the tracker remembers is who has what. Nobody else remembers anybody.

@@ -84,6 +84,14 @@ fn a_sweep_that_would_tell_nothing_is_refused() {
     for (tables, why) in [
         ("[sweep]\nseed = [1, 5]\n", "runs = 10"),
         (
+            "[sweep]\n\"experiment.runs\" = [2, 5]\n",
+            "the same for all variants",
+        ),
+        (
+            "[compare]\na = {}\nb = { experiment = { runs = 3 } }\n",
+            "the same for all variants",
+        ),
+        (
             "[compare]\na = {}\nb = { kademlia = { alpha = 1 } }\n[sweep]\n\"kademlia.alpha\" = [1, 5]\n",
             "`b` sets `kademlia.alpha` itself",
         ),

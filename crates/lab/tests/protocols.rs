@@ -47,6 +47,13 @@ fn fifty_peers_notice_every_crash_and_throw_nobody_out() {
     assert!(count(&hasty, "thrown_out") > 0, "{hasty}");
 }
 
+#[test]
+fn who_crashed_before_the_measuring_began_is_not_called_thrown_out() {
+    let early = ("at = \"70 s\"\nwithin = \"80 s\"", "at = \"59 s\"");
+    let (report, _) = lab("who-is-there", 1, early);
+    assert_eq!(count(&report, "thrown_out"), 0, "{report}");
+}
+
 /// Of two hundred who come in within five seconds, many know only somebody who is as new.
 #[test]
 fn two_hundred_newcomers_become_one_group() {

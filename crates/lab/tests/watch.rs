@@ -191,10 +191,11 @@ impl Told {
         for (peer, lives) in &self.lives {
             for (i, (down, _)) in lives.iter().enumerate().filter(|(_, (_, up))| !up) {
                 let back = lives.get(i + 1).map_or(self.times.len(), |(at, _)| *at);
-                let mut at = *down;
-                while let Some(held) = self.at(at).find(|held| held.to == *peer) {
-                    at = held.until;
-                }
+                let known = self
+                    .links
+                    .iter()
+                    .filter(|held| held.to == *peer && held.since < back);
+                let at = known.map(|held| held.until).fold(*down, usize::max);
                 if at < back {
                     forgotten.push(self.seconds(*down, at));
                 } else {

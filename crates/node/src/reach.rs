@@ -151,7 +151,8 @@ impl Evidence {
     /// node from serving others.
     pub(crate) fn is_reachable(&self) -> bool {
         let count = |wanted| self.seen.values().filter(|from| **from == wanted).count();
-        !self.own.is_empty() && (self.passed || count(SeenFrom::Translated) <= count(SeenFrom::Outside))
+        !self.own.is_empty()
+            && (self.passed || count(SeenFrom::Translated) <= count(SeenFrom::Outside))
     }
 
     /// Whether a router stands between this node and somebody.

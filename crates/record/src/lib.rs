@@ -39,10 +39,10 @@
 pub mod columns;
 pub mod csv;
 pub mod header;
+pub mod journal;
 pub mod json;
 pub mod kind;
 pub mod line;
-pub mod journal;
 pub mod ranges;
 pub mod read;
 pub mod record;
@@ -51,9 +51,9 @@ pub mod totals;
 
 pub use csv::Csv;
 pub use header::{RunHeader, Source};
+pub use journal::{Cause, Journal, Words};
 pub use json::JsonLines;
 pub use kind::Kind;
-pub use journal::{Cause, Journal, Words};
 pub use ranges::Ranges;
 pub use read::{ReadError, Reader, Row};
 pub use record::{Described, DropCause, Record, View, What};

@@ -63,7 +63,10 @@ pub fn run_real(
 ) -> Result<RealOutcome, RunError> {
     let (end, expected) = (Time::ZERO + scenario.duration.0, scenario.expect.clone());
     let file = one_line(scenario.origin.file.display()).to_string();
-    let peers = scenario.peers;
+    let (peers, measured) = (
+        scenario.peers,
+        Time::ZERO + scenario.phases.initialisation.0,
+    );
     let setting_up = || format!("have real peers carry out {file}");
     if peers > MOST {
         let why = format!(
@@ -86,7 +89,7 @@ pub fn run_real(
     let (began, summary) = runtime
         .block_on(async {
             let mut stage = Stage::set(live, home.path(), peers, out.is_some()).await?;
-            let began = stage.play(end, &mut progress).await?;
+            let began = stage.play(measured, end, &mut progress).await?;
             Ok::<_, Failed>((began, stage.clear(end).await?))
         })
         .doing(setting_up)?;
@@ -160,11 +163,23 @@ impl Stage {
     }
 
     /// Does everything at its time. Gives what the clocks of nodes showed when it began.
-    async fn play(&mut self, end: Time, progress: &mut impl FnMut(Time)) -> Result<Time, Failed> {
+    async fn play(
+        &mut self,
+        measured: Time,
+        end: Time,
+        progress: &mut impl FnMut(Time),
+    ) -> Result<Time, Failed> {
         let (began, by_clocks) = (tokio::time::Instant::now(), now());
         self.live.begin(by_clocks);
         let deeds = self.live.deeds().into_iter();
-        let due = deeds.take_while(|(at, ..)| *at <= end);
+        let mut due = deeds.take_while(|(at, ..)| *at <= end).peekable();
+        while let Some((at, peer, deed)) = due.next_if(|(at, ..)| *at < measured) {
+            wait(began, at, progress).await;
+            self.carry_out(peer, deed).await?;
+        }
+        wait(began, measured, progress).await;
+        let totals = totals_of(&self.actors).await?;
+        self.live.begin_measuring(totals);
         for (at, peer, deed) in due {
             wait(began, at, progress).await;
             self.carry_out(peer, deed).await?;
@@ -203,20 +218,27 @@ impl Stage {
 
     /// Ends all peers, and sums up.
     async fn clear(mut self, end: Time) -> Result<Findings, Failed> {
-        let mut totals = Totals::new();
         for (actor, peer) in self.actors.iter_mut().zip(0..) {
             if let Some(hosted) = actor.hosted.take()
                 && let Some(last) = hosted.stop().await
             {
                 self.live.gone(Peer(peer), last, true);
             }
-            totals.add(&actor.node.totals().await?);
         }
+        let totals = totals_of(&self.actors).await?;
         for actor in &self.actors {
             actor.node.shutdown().await?;
         }
         Ok(self.live.findings(end, &totals))
     }
+}
+
+async fn totals_of(actors: &[Actor]) -> Result<Totals, Failed> {
+    let mut totals = Totals::new();
+    for actor in actors {
+        totals.add(&actor.node.totals().await?);
+    }
+    Ok(totals)
 }
 
 async fn ask(hosted: &Hosted, command: Box<dyn Any + Send>) -> Result<(), Failed> {

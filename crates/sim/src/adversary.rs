@@ -12,7 +12,7 @@
 use core::mem::take;
 use core::time::Duration;
 
-use peerglass_core::{Effect, Peer, Protocol, Rng};
+use peerglass_core::{Effect, Peer, Protocol, Rng, Time};
 use peerglass_record::{Cause, Recorder};
 
 use crate::fault::PeerFault;
@@ -39,13 +39,16 @@ pub trait Adversary<P: Protocol>: Send {
 
 /// What becomes of a Byzantine peer's effects.
 pub struct Altered<P: Protocol> {
+    /// When the handler ran.
+    pub(crate) at: Time,
     now: Vec<Effect<P>>,
     later: Vec<(Duration, Peer, P::Message)>,
 }
 
 impl<P: Protocol> Altered<P> {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(at: Time) -> Self {
         Self {
+            at,
             now: Vec::new(),
             later: Vec::new(),
         }
@@ -64,7 +67,11 @@ impl<P: Protocol> Altered<P> {
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// Makes `peer` Byzantine from now on. Another behaviour takes the place of the one before.
-    pub fn bend(&mut self, peer: Peer, behaviour: Box<dyn Adversary<P>>) -> Result<(), ControlError> {
+    pub fn bend(
+        &mut self,
+        peer: Peer,
+        behaviour: Box<dyn Adversary<P>>,
+    ) -> Result<(), ControlError> {
         self.fault_now(peer, PeerFault::Bend(Some(behaviour)))
     }
 
@@ -81,7 +88,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// Changes the effects that the handler of `peer` has just pushed, if the peer is Byzantine.
     pub(crate) fn alter_effects(&mut self, peer: Peer, cause: Cause) {
-        let seed = self.world.seed;
+        let (seed, now) = (self.world.seed, self.shard.now);
         let effects = take(&mut self.shard.effects.list);
         let slot = self.shard.own(peer);
         let order = slot.count + 1;
@@ -94,7 +101,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             return;
         };
         let mut rng = Rng::for_step(seed ^ ADVERSARIES, peer, order);
-        let mut bent = Altered::new();
+        let mut bent = Altered::new(now);
         effects
             .into_iter()
             .for_each(|effect| behaviour.bend(effect, &mut rng, &mut bent));

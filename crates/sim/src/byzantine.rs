@@ -39,13 +39,19 @@ pub struct Delay {
     pub by: Duration,
 }
 
-/// Says again, to anybody, what it has said before.
+/// Says again, to anybody, what it has said before: a hundred messages a second at most.
 #[derive(Clone, Debug)]
 pub struct Replay<M> {
     /// How much of it is kept.
     memory: usize,
     said: Vec<(Peer, M)>,
+    /// A second of the run, and how many messages were replayed in it.
+    replayed: (u64, u32),
 }
+
+/// Peers that replay answer each other's replays with more of them. Without a bound their traffic
+/// doubles with every round trip, and the run never ends.
+const REPLAYS_A_SECOND: u32 = 100;
 
 impl<M> Replay<M> {
     /// One that remembers the last `memory` messages.
@@ -54,6 +60,7 @@ impl<M> Replay<M> {
         Self {
             memory: memory.max(1),
             said: Vec::new(),
+            replayed: (0, 0),
         }
     }
 }
@@ -134,7 +141,13 @@ impl<P: Protocol<Message: Send + 'static>> Adversary<P> for Replay<P::Message> {
         let Effect::Send { to, message } = effect else {
             return out.push(effect);
         };
-        if let (Some((_, old)), Some((other, _))) = (rng.pick(&self.said), rng.pick(&self.said)) {
+        if self.replayed.0 != out.at.as_secs() {
+            self.replayed = (out.at.as_secs(), 0);
+        }
+        if self.replayed.1 < REPLAYS_A_SECOND
+            && let (Some((_, old)), Some((other, _))) = (rng.pick(&self.said), rng.pick(&self.said))
+        {
+            self.replayed.1 += 1;
             out.push(Effect::Send {
                 to: *other,
                 message: old.clone(),
@@ -154,10 +167,7 @@ impl<P: Protocol<Message: Send + 'static>> Adversary<P> for Replay<P::Message> {
     }
 
     fn fork(&self) -> Box<dyn Adversary<P>> {
-        Box::new(Self {
-            memory: self.memory,
-            said: self.said.clone(),
-        })
+        Box::new(self.clone())
     }
 }
 

@@ -19,11 +19,11 @@ use peerglass_record::{Cause, Described, DropCause, What};
 
 use crate::Host;
 use crate::fault::LinkFault;
+use crate::link_rules::LinkFaults;
 use crate::network::{Packet, Source, Verdict};
 use crate::queue::Stamp;
 use crate::shard::{Input, Parcel, Pending, Stage, source};
 use crate::slot::State;
-use crate::link_rules::LinkFaults;
 use crate::world::Meddling;
 
 /// Sets the dice of link rules apart from those of the network.

@@ -8,8 +8,8 @@ use peerglass_record::Recorder;
 
 use crate::engine::{Act, Deed};
 use crate::fault::{LinkRule, PeerFault};
-use crate::shard::{Input, Stage};
 use crate::link_rules::RuleId;
+use crate::shard::{Input, Stage};
 use crate::world::Tap;
 use crate::{ControlError, Host, Simulation};
 

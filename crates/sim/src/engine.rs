@@ -8,11 +8,11 @@ use peerglass_record::{Cause, Journal, Recorder, What};
 
 use crate::bulk::Bulk;
 use crate::fault::LinkRule;
+use crate::link_rules::{LinkRules, RuleId};
 use crate::network::Curve;
 use crate::queue::Stamp;
 use crate::shard::{self, Counts, Input, Pending, RUN, Shard, Stage};
 use crate::slot::Slot;
-use crate::link_rules::{RuleId, LinkRules};
 use crate::world::{Frames, Placed, World};
 use crate::{Host, Network, SetupError};
 

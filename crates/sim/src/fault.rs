@@ -212,7 +212,9 @@ impl<P: Protocol + Clone, H: Clone> Clone for PeerFault<P, H> {
             },
             PeerFault::Access(access) => PeerFault::Access(*access),
             PeerFault::Disk(disk) => PeerFault::Disk(*disk),
-            PeerFault::Bend(adversary) => PeerFault::Bend(adversary.as_ref().map(|adversary| adversary.fork())),
+            PeerFault::Bend(adversary) => {
+                PeerFault::Bend(adversary.as_ref().map(|adversary| adversary.fork()))
+            }
         }
     }
 }

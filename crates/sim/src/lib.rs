@@ -100,6 +100,7 @@ mod fork;
 pub mod host;
 pub mod laws;
 mod lifecycle;
+mod link_rules;
 pub mod network;
 mod parallel;
 pub mod queue;
@@ -107,7 +108,6 @@ mod released;
 mod shard;
 mod slot;
 pub mod statistics;
-mod link_rules;
 mod world;
 
 pub use adversary::{Adversary, Altered};
@@ -118,10 +118,10 @@ pub use fault::{Disk, LinkFault, LinkRule, PeerFault, PeerSet};
 pub use host::{Host, HostCx};
 pub use laws::{Law, Violation, Watch};
 pub use lifecycle::{Panic, said};
+pub use link_rules::RuleId;
 pub use network::{
     Access, Detection, Impairment, Jitter, Latency, Link, Loss, NatKind, Network, Spread,
 };
 #[allow(deprecated, reason = "released items stay")]
 pub use released::{Bend, Bent, Encode, Garble, Setup, Sight};
-pub use link_rules::RuleId;
 pub use world::{Frames, Meddling, Tap};

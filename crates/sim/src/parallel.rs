@@ -28,7 +28,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use peerglass_core::{Peer, Protocol, Time};
-use peerglass_record::{Off, Journal, Recorder};
+use peerglass_record::{Journal, Off, Recorder};
 
 use crate::shard::{Mail, Shard, Stage};
 use crate::world::World;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use peerglass_core::codec::{Codec, PacketView};
 use peerglass_core::{Acquaintances, Key, KeySeed, Known, Peer, Protocol};
 
-use crate::network::Curve;
 use crate::link_rules::LinkRules;
+use crate::network::Curve;
 use crate::{Access, LinkFault, Network};
 
 /// Looks at every packet that a peer sends, and meddles with it: not at all, in one way, or in

@@ -13,8 +13,8 @@ use common::{Ear, Order, Puppet, Stage, Word, ms, wire_len, world};
 use peerglass_core::{Effect, Peer, Rng, Time};
 use peerglass_record::{DropCause, Record, What};
 use peerglass_sim::{
-    Access, Adversary, Altered, ControlError, Detection, Frames, Latency, Limits, Link, Loss, Network,
-    SetupError, Simulation, Start, Stop,
+    Access, Adversary, Altered, ControlError, Detection, Frames, Latency, Limits, Link, Loss,
+    Network, SetupError, Simulation, Start, Stop,
 };
 
 /// 50 ms between any two peers.

@@ -49,9 +49,9 @@ pub mod topology;
 pub mod walk;
 
 pub use peerglass_record::{
-    Capture, Cause, Counting, Csv, Described, DropCause, JsonLines, Kind, MessageKind,
-    MessageTotal, Off, Journal, Ranges, ReadError, Reader, Record, Recorder, Row, RunHeader, Source,
-    Tee, Totals, View, What, Words, csv, header, json, journal, read, record, recorder, totals,
+    Capture, Cause, Counting, Csv, Described, DropCause, Journal, JsonLines, Kind, MessageKind,
+    MessageTotal, Off, Ranges, ReadError, Reader, Record, Recorder, Row, RunHeader, Source, Tee,
+    Totals, View, What, Words, csv, header, journal, json, read, record, recorder, totals,
 };
 
 pub use anomalies::{Anomalies, Anomaly};

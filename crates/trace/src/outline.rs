@@ -38,6 +38,14 @@ pub struct Outline {
 }
 
 impl Outline {
+    /// Whether `step` ends its operation.
+    #[must_use]
+    pub fn ends_with(step: &Row) -> bool {
+        step.name
+            .as_deref()
+            .is_some_and(|name| LAST.contains(&name))
+    }
+
     /// The operation that began with the step `first`, of which `last` is the last so far. `told` is
     /// what the application was told because of the same record.
     #[must_use]
@@ -105,7 +113,7 @@ fn end(first: &Row, last: &Row, told: Option<&Row>) -> String {
         let mut fields = told.fields.iter();
         fields.find_map(|(name, value)| came(name, value))
     });
-    if !LAST.contains(&name) {
+    if !Outline::ends_with(last) {
         // Not every protocol says that an operation is over. What came of it says more than its last
         // step, which may be that one of twenty has refused.
         return if let Some(came) = came {

@@ -1,7 +1,11 @@
 //! Names that the first release had, of what `peerglass-record` holds now: `peerglass-trace` hands all of
 //! it on.
 
-#![allow(unused_imports, reason = "that they are there is what this file tests")]
+#![allow(
+    unused_imports,
+    deprecated,
+    reason = "that they are there is what this file tests"
+)]
 
 use peerglass_trace::csv::{COLUMNS, Csv as _, unguard};
 use peerglass_trace::header::{RunHeader as _, Source as _};

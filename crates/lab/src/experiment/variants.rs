@@ -112,6 +112,9 @@ fn combinations(swept: Table) -> Result<Vec<Vec<(String, Value)>>, String> {
                        are: runs = 10";
             return Err(why.to_owned());
         }
+        if is_of_experiment(&key) {
+            return Err(format!("goes over `{key}`, {ONE_FOR_ALL}"));
+        }
         let Value::Array(values) = values else {
             return Err(format!(
                 "`{key}` must be a list of values: \"{key}\" = [1, 2, 3]"
@@ -148,11 +151,24 @@ fn without_effect(changes: &Table, about: Option<&str>) -> Option<String> {
         if key == "seed" {
             return Some("`seed`, but each run has a seed of its own: leave it out".to_owned());
         }
+        if is_of_experiment(key) {
+            return Some(format!("`{key}`, {ONE_FOR_ALL}"));
+        }
         let other = of_another(key, about)?;
         Some(format!(
             "`{key}`, but is not about `{other}`: add protocol = \"{other}\" to it"
         ))
     })
+}
+
+const ONE_FOR_ALL: &str = "which is the same for all variants: say it once, in its own table";
+
+/// Whether a key describes the experiment, and not a run of it.
+fn is_of_experiment(key: &str) -> bool {
+    matches!(
+        key.split('.').next(),
+        Some("experiment" | "compare" | "sweep")
+    )
 }
 
 /// The other protocol whose parameter a key is, for a scenario that is `about` one.

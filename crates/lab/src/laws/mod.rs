@@ -355,9 +355,9 @@ impl<R: Recorder, S: Study> Run<Watch<S::Protocol, S::Host, R>, S> {
     /// the violation, if there is one.
     pub fn run_watched(&mut self, mut progress: impl FnMut(Time) -> bool) -> Option<Violation> {
         let mut pace = Pace::new(self.scenario().duration);
-        let simulation = self.simulation_mut();
         let mut now = Time::ZERO;
-        while let Some(until) = pace.next(now, simulation.stats().events) {
+        while let Some(until) = self.next_pause(&mut pace, now) {
+            let simulation = self.simulation_mut();
             if let Some(violation) = simulation.run_watched(until) {
                 return Some(violation.clone());
             }
@@ -366,6 +366,6 @@ impl<R: Recorder, S: Study> Run<Watch<S::Protocol, S::Host, R>, S> {
             }
             now = until;
         }
-        simulation.end_watched().cloned()
+        self.simulation_mut().end_watched().cloned()
     }
 }

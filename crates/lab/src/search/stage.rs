@@ -187,7 +187,9 @@ impl<S: Subject> Stage<S> {
     }
 
     fn rise(&mut self, me: u32, dice: u64) {
-        let cause = self.journal.note(self.now, Peer(me), Cause::NONE, |_| What::Up);
+        let cause = self
+            .journal
+            .note(self.now, Peer(me), Cause::NONE, |_| What::Up);
         let fresh = self.study.peer(&self.config, Peer(me));
         let actor = &mut self.actors[me as usize];
         let input = if actor.was_up {
@@ -244,9 +246,11 @@ impl<S: Subject> Stage<S> {
         actor.clock += left;
         // It may be late, but not early.
         self.now = self.now.max(due);
-        let cause = self.journal.note_traffic(self.now, Peer(me), cause, |words| {
-            What::Timer(words.describe(&timer))
-        });
+        let cause = self
+            .journal
+            .note_traffic(self.now, Peer(me), cause, |words| {
+                What::Timer(words.describe(&timer))
+            });
         self.befall(me, Input::Timer(timer), dice, cause);
         Ok(())
     }
@@ -287,15 +291,17 @@ impl<S: Subject> Stage<S> {
         }
         self.totals.delivered(kind, bytes);
         self.actors[to as usize].received += 1;
-        let cause = self.journal.note_traffic(self.now, Peer(to), cause, |words| {
-            let message = words.describe(&message);
-            let from = Peer(from);
-            What::Received {
-                from,
-                message,
-                bytes,
-            }
-        });
+        let cause = self
+            .journal
+            .note_traffic(self.now, Peer(to), cause, |words| {
+                let message = words.describe(&message);
+                let from = Peer(from);
+                What::Received {
+                    from,
+                    message,
+                    bytes,
+                }
+            });
         self.befall(to, Input::Message(Peer(from), message), turn.dice, cause);
         Ok(())
     }
@@ -339,10 +345,12 @@ impl<S: Subject> Stage<S> {
         let bytes = self.frames.wire_len(&message);
         let kind = self.totals.kind(message.name());
         self.totals.sent(kind, bytes);
-        let cause = self.journal.note_traffic(self.now, Peer(from), cause, |words| {
-            let message = words.describe(&message);
-            What::Sent { to, message, bytes }
-        });
+        let cause = self
+            .journal
+            .note_traffic(self.now, Peer(from), cause, |words| {
+                let message = words.describe(&message);
+                What::Sent { to, message, bytes }
+            });
         // Nobody is there to get a message to a stranger.
         if to.index() < self.actors.len() {
             self.under_way.push(Packet {
@@ -413,6 +421,7 @@ impl<S: Subject> Stage<S> {
             peers: peers.collect(),
             crashes: self.crashes,
             totals: &self.totals,
+            unmeasured: None,
             distance: None,
         };
         over.report(&self.study.0)

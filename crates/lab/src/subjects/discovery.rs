@@ -26,7 +26,8 @@
 //!
 //! A find counts if the peer that is asked for it is there, and somebody who has the thing too:
 //! what nobody can give, nobody can find. It was successful if it named a peer that has the thing
-//! and was there at that moment.
+//! and was there at that moment. Its cost is that of all finds that were made, the hopeless ones
+//! too: a peer cannot know that nobody will answer. Nothing of the initialisation counts.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -198,9 +199,13 @@ where
             stretch.extend(direct.map(|direct| took / direct.as_secs_f64()));
         }
     }
-    let found = hops.len() as f64 / f64::from(counted.max(1));
     let mut measures = vec![
-        number("found", found, "share of the finds that led to who has it"),
+        ratio(
+            "found",
+            hops.len() as f64,
+            f64::from(counted),
+            "share of the finds that led to who has it",
+        ),
         Measure {
             name: "time",
             amount: Amount::Seconds(Quantiles::of(seconds)),
@@ -253,8 +258,10 @@ where
         }
     }
     let asked = seen.asked.iter().filter(|asked| asked.kind == FIND);
-    let finds = asked.filter(|find| find.at <= seen.end && seen.is_there(find.peer, find.at));
-    let finds = finds.count().max(1) as f64;
+    let finds = asked.filter(|find| {
+        (seen.from..=seen.end).contains(&find.at) && seen.is_there(find.peer, find.at)
+    });
+    let finds = finds.count() as f64;
     let peers = seen.peers.len().max(1) as f64;
     let minutes = seen.presence().as_secs_f64() / 60.0;
 
@@ -262,16 +269,18 @@ where
     let states = || seen.peers.iter().map(|peer| f64::from(held(peer.state)));
     let (all, most) = (received().sum::<f64>(), received().fold(0.0, f64::max));
     vec![
-        number("messages", finding.sent as f64 / finds, "sent for a find"),
-        number("bytes", finding.bytes as f64 / finds, "sent for a find"),
-        number(
+        ratio("messages", finding.sent as f64, finds, "sent for a find"),
+        ratio("bytes", finding.bytes as f64, finds, "sent for a find"),
+        ratio(
             "upkeep",
-            others as f64 / minutes.max(f64::MIN_POSITIVE),
+            others as f64,
+            minutes,
             "other messages, for each minute that a peer is there",
         ),
-        number(
+        ratio(
             "busiest",
-            most / (all / peers).max(1.0),
+            most,
+            all / peers,
             "times the average is what the busiest peer has to answer",
         ),
         number(
@@ -285,6 +294,12 @@ where
             "the same for the peer that remembers most",
         ),
     ]
+}
+
+/// `amount` for each of `each`. Of nothing there is no number.
+fn ratio(name: &'static str, amount: f64, each: f64, says: &'static str) -> Measure {
+    let amount = Amount::Mean((each > 0.0).then(|| amount / each));
+    Measure { name, amount, says }
 }
 
 fn number(name: &'static str, amount: f64, says: &'static str) -> Measure {

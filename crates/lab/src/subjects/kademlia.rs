@@ -133,6 +133,10 @@ impl Protocol for Kademlia {
                     && let Some(name) = Name::new(&thing.to_bytes())
                     && let Some(find) = self.finds.get_mut(id)
                 {
+                    // As in all other ways, who has the thing asks nobody.
+                    if self.kad.is_providing(&name) {
+                        return self.finds.found(id, vec![cx.me()], 0, cx);
+                    }
                     let search = |cx: &mut Cx<'_, Kad>| self.kad.find_providers(name, wanted, cx);
                     find.way.0 = cx.child(&mut events, search).number;
                 }

@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use crate::scenario::Scenario;
 use crate::search::{self, Searcher};
-use crate::subject::{Absence, Seen, Subject};
+use crate::subject::{Seen, Subject};
 use crate::summary::{Amount, Measure, Quantiles};
 use crate::units::Span;
 
@@ -78,7 +78,7 @@ impl Subject for Group {
         let absences = seen.absences();
         let events = seen.events();
         let (mut noticed, mut known, mut wrong) = (Vec::new(), Vec::new(), 0);
-        let mut missed = 0;
+        let (mut last, mut missed) = (Vec::new(), 0);
         for absence in &absences {
             let during = |at: &Time| (absence.from..absence.until).contains(at);
             let of = |event: Event| {
@@ -94,11 +94,12 @@ impl Subject for Group {
             );
             let before = known.len();
             known.extend(of(Event::Failed { peer }).map(|(at, ..)| after(at)));
+            last.extend(known[before..].last().copied());
             missed += u64::from(known.len() == before);
         }
         for (at, _, event) in &events {
             if let Event::Failed { peer } = event {
-                wrong += u64::from(!was_away(&absences, *peer, *at));
+                wrong += u64::from(seen.is_there(*peer, *at));
             }
         }
         let up = seen.peers.iter().filter(|peer| peer.is_up);
@@ -119,6 +120,11 @@ impl Subject for Group {
                 says: "from a crash until a member takes it for certain, for each member",
             },
             Measure {
+                name: "known_last",
+                amount: Amount::Seconds(Quantiles::of(last)),
+                says: "the same for the last member that does",
+            },
+            Measure {
                 name: "missed",
                 amount: Amount::Count(missed),
                 says: "crashes that nobody took for certain before the peer was back, or the end",
@@ -135,10 +141,4 @@ impl Subject for Group {
             },
         ]
     }
-}
-
-/// Whether `peer` was down at `at`.
-fn was_away(absences: &[Absence], peer: Peer, at: Time) -> bool {
-    let mut own = absences.iter().filter(|absence| absence.peer == peer);
-    own.any(|absence| (absence.from..=absence.until).contains(&at))
 }

@@ -106,8 +106,19 @@ struct Seen {
     has_enough: bool,
     /// How many of those who are up know it.
     known_by: u32,
-    /// Since when it is down, until it is forgotten.
+    /// Since when it is down.
     gone: Option<Time>,
+    /// When somebody last ceased to know it.
+    dropped: Time,
+}
+
+impl Seen {
+    /// Seconds from when it went down until nobody knew it, if both are so. That may still change:
+    /// whoever comes back may remember it.
+    fn forgotten(&self) -> Option<f64> {
+        let gone = self.gone.filter(|_| self.known_by == 0)?;
+        Some(self.dropped.since(gone).as_secs_f64())
+    }
 }
 
 /// Who knows whom, as records tell it.
@@ -153,12 +164,11 @@ impl Contacts {
             Some(Change::Up(peer)) => {
                 let seen = self.of(peer);
                 seen.came.get_or_insert(now);
+                let forgotten = seen.forgotten();
                 seen.gone = None;
+                self.forgotten.extend(forgotten);
             }
-            Some(Change::Down(peer, _)) => {
-                self.of(peer).gone = Some(now);
-                self.forget(peer, now);
-            }
+            Some(Change::Down(peer, _)) => self.of(peer).gone = Some(now),
             Some(Change::Resumed(peer, _)) => self.each_contact(peer, |contacts, other| {
                 contacts.linked(peer, other, now);
             }),
@@ -203,18 +213,8 @@ impl Contacts {
     fn unlinked(&mut self, from: Peer, to: Peer, now: Time) {
         let seen = self.of(to);
         seen.known_by = seen.known_by.saturating_sub(1);
+        seen.dropped = now;
         self.wound.change(from, to, false, now);
-        self.forget(to, now);
-    }
-
-    /// Whether a peer that is down is known by nobody any more.
-    fn forget(&mut self, peer: Peer, now: Time) {
-        let seen = self.of(peer);
-        if seen.known_by == 0
-            && let Some(gone) = seen.gone.take()
-        {
-            self.forgotten.push(now.since(gone).as_secs_f64());
-        }
     }
 
     pub(super) fn report(&self) -> ContactReport {
@@ -229,14 +229,17 @@ impl Contacts {
             .map(|contact| f64::from(u8::from(!is_up(contact.peer))))
             .collect();
         let came = self.peers.iter().filter(|seen| seen.came.is_some());
+        let down = || self.peers.iter().filter(|seen| seen.gone.is_some());
+        let mut forgotten = self.forgotten.clone();
+        forgotten.extend(down().filter_map(Seen::forgotten));
         ContactReport {
             first_contact: Quantiles::of(self.first.clone()),
             enough_contacts: Quantiles::of(self.full.clone()),
             lonely: came.filter(|seen| !seen.has_enough).count(),
             contacts: Spread::of(known),
             stale: mean(&stale).unwrap_or(0.0),
-            forgotten: Quantiles::of(self.forgotten.clone()),
-            remembered: self.peers.iter().filter(|seen| seen.gone.is_some()).count(),
+            forgotten: Quantiles::of(forgotten),
+            remembered: down().filter(|seen| seen.known_by > 0).count(),
             partition: self.wound.report(),
             graph: self.graph(),
         }

@@ -7,7 +7,9 @@
 use std::io;
 
 use peerglass_core::{Describe, Peer, Time, Told};
-use peerglass_trace::{Capture, Cause, Described, DropCause, Journal, Recorder, Totals, What, Words};
+use peerglass_trace::{
+    Capture, Cause, Described, DropCause, Journal, Recorder, Totals, What, Words,
+};
 use tokio::sync::mpsc;
 
 use super::watchers::{Recorders, Watched};

@@ -8,13 +8,13 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use peerglass_core::{Peer, Protocol, Time};
-use peerglass_record::{Off, Journal};
+use peerglass_record::{Journal, Off};
 
 use super::View;
 use crate::fault::PeerFault;
+use crate::link_rules::LinkRules;
 use crate::queue::Queue;
 use crate::shard::{RUN, Stage};
-use crate::link_rules::LinkRules;
 use crate::{Host, Impairment, Loss, Simulation};
 
 impl<P, H> View<'_, P, H>

@@ -122,7 +122,14 @@ impl<P: Protocol, H> View<'_, P, H> {
     /// In which way `peer` is Byzantine, by [`Adversary::name`](crate::Adversary::name), if it is.
     #[must_use]
     pub fn bend(&self, peer: Peer) -> Option<&'static str> {
-        Some(self.slot(peer)?.condition.as_ref()?.adversary.as_ref()?.name())
+        Some(
+            self.slot(peer)?
+                .condition
+                .as_ref()?
+                .adversary
+                .as_ref()?
+                .name(),
+        )
     }
 
     /// Counts of messages, losses and events.
