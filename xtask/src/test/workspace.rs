@@ -50,7 +50,16 @@ pub(crate) fn check(skips: &Path) -> Result<Tally, Failure> {
         }
     });
     let mut tally = with(&tally, |tally| *tally);
-    let mut examples = tools::cargo(&["test", "--workspace", "--doc", "--no-fail-fast"]);
+    // Only examples have a file's name in theirs. With `--doc` cargo would share other crates between
+    // macros and programs than it did above, and build nearly everything again.
+    let mut examples = tools::cargo(&[
+        "test",
+        "--workspace",
+        "--quiet",
+        "--no-fail-fast",
+        "--",
+        ".rs",
+    ]);
     let fine = tools::aloud(&mut examples, |line| tally.hear(line))?;
     if !fine && tally.failed == 0 {
         println!("FAIL cargo stopped before the examples in the documentation did");
