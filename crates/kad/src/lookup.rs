@@ -48,12 +48,10 @@ use peerglass_core::{Peer, Time};
 use smallvec::SmallVec;
 
 mod near;
-mod reserve;
 #[cfg(test)]
 mod tests;
 
 use near::{Near, Standing};
-use reserve::{ROOM, Reserve};
 
 /// The parameters of a lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,13 +137,8 @@ enum Phase {
     Finished,
 }
 
-/// How many bytes at its end a lookup mostly does not read.
-pub(crate) const RESERVE: usize = size_of::<Reserve>();
-
-/// An iterative lookup. In this order, because most of its steps need all but the reserve, and a
-/// simulator of many peers waits for each line of memory.
+/// An iterative lookup.
 #[derive(Clone, Debug)]
-#[repr(C)]
 pub struct Lookup {
     shape: Shape,
     me: Peer,
@@ -160,8 +153,8 @@ pub struct Lookup {
     beyond: (u64, Peer),
     /// Everybody asked, and the k closest of the others.
     near: Near,
-    /// The others.
-    reserve: Reserve,
+    /// The others, unsorted: they are only needed when too many of the closer ones fail.
+    reserve: Vec<Reserved>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -171,10 +164,7 @@ struct InFlight {
     since: Time,
 }
 
-/// So many of those who are named are looked at together: more than k = 20.
-const BATCH: usize = 32;
-
-/// A candidate on its way into the reserve, or out of it.
+/// A candidate in the reserve.
 #[derive(Clone, Copy, Debug)]
 struct Reserved {
     distance: u64,
@@ -203,7 +193,7 @@ impl Lookup {
     /// says.
     #[must_use]
     pub fn new(shape: Shape, me: Peer, seeds: &[Peer], distance: impl Fn(Peer) -> u64) -> Self {
-        let (in_flight, near, reserve) = (SmallVec::new(), Near::new(), Reserve::new());
+        let (in_flight, near, reserve) = (SmallVec::new(), Near::new(), Vec::new());
         let mut lookup = Self {
             shape,
             me,
@@ -220,8 +210,8 @@ impl Lookup {
     }
 
     /// What to do next. Ask again after every answer or failure, until it is not [`Next::Query`].
-    /// `distance` says how far peers are from the target, as always.
-    pub fn next(&mut self, now: Time, distance: impl Fn(Peer) -> u64) -> Next {
+    /// Candidates keep their distances, so the last argument is not called.
+    pub fn next(&mut self, now: Time, _distance: impl Fn(Peer) -> u64) -> Next {
         self.lose_patience(now);
         if self.phase == Phase::Finished {
             return Next::Finished;
@@ -231,7 +221,7 @@ impl Lookup {
             && outlook.reachable < self.shape.k
             && !self.reserve.is_empty()
         {
-            self.call_up(&distance);
+            self.call_up();
             outlook = self.outlook();
         }
         let is_starved = outlook.unasked.is_none() && outlook.reachable < self.shape.beta;
@@ -347,7 +337,7 @@ impl Lookup {
             .standing()
             .iter()
             .map(|standing| standing.peer)
-            .chain(self.reserve.peers())
+            .chain(self.reserve.iter().map(|reserved| reserved.peer))
     }
 
     /// How many queries hold a slot.
@@ -452,38 +442,23 @@ impl Lookup {
     }
 
     /// These were named; most of them are known already.
-    ///
-    /// Who is known and who is far is as good as random, and a processor would guess every third
-    /// branch wrong: so everybody is written to where the next of the kind belongs, and overwritten
-    /// by the next if that was not so.
     fn hear(&mut self, named: &[Peer], depth: u8, distance: &impl Fn(Peer) -> u64) {
-        for named in named.chunks(BATCH) {
-            let (mut others, mut count) = ([Peer(0); BATCH], 0);
-            for peer in named {
-                others[count % BATCH] = *peer;
-                count += usize::from(!self.near.is_marked(*peer) & (*peer != self.me));
+        let me = self.me;
+        for peer in named.iter().copied().filter(|peer| *peer != me) {
+            let distance = distance(peer);
+            if (distance, peer) < self.beyond {
+                self.consider(distance, peer, depth);
+            } else if self.near.find(distance, peer).is_err() {
+                self.reserve.push(Reserved {
+                    distance,
+                    peer,
+                    depth,
+                });
             }
-            let mut close = 0;
-            for i in 0..count {
-                let (peer, distance) = (others[i], distance(others[i]));
-                let is_far = (distance > self.beyond.0)
-                    | (distance == self.beyond.0) & (peer >= self.beyond.1);
-                others[close] = peer;
-                close += usize::from(!is_far);
-                // If it was asked already, that will show when it is called up.
-                self.reserve.push_if(is_far, peer, depth);
-            }
-            others[..close]
-                .iter()
-                .for_each(|peer| self.consider(distance(*peer), *peer, depth));
-            let room = self
-                .shape
-                .shortlist
-                .saturating_sub(self.near.len())
-                .min(ROOM - BATCH);
-            if self.reserve.len() > room {
-                self.forget_farther_half(room, distance);
-            }
+        }
+        let room = self.shape.shortlist.saturating_sub(self.near.len());
+        if self.reserve.len() > room {
+            self.forget_farther_half(room);
         }
     }
 
@@ -497,49 +472,45 @@ impl Lookup {
         }
         // The farthest that was never asked goes into the reserve, which may be the one that was
         // just named.
-        let Reserved {
+        let (distance, peer, depth) = match self.near.farthest_unasked() {
+            Some(farthest) if at <= farthest => {
+                let out = self.near.replace(farthest, at, distance, peer, depth);
+                (out.distance, out.peer, out.depth)
+            }
+            _ => (distance, peer, depth),
+        };
+        self.beyond = self.beyond.min((distance, peer));
+        self.reserve.push(Reserved {
             distance,
             peer,
             depth,
-        } = match self.near.farthest_unasked() {
-            Some(farthest) if at <= farthest => {
-                let Candidate {
-                    distance,
-                    peer,
-                    depth,
-                    ..
-                } = self.near.replace(farthest, at, distance, peer, depth);
-                Reserved {
-                    distance,
-                    peer,
-                    depth,
-                }
-            }
-            _ => Reserved {
-                distance,
-                peer,
-                depth,
-            },
-        };
-        self.beyond = self.beyond.min((distance, peer));
-        self.reserve.push_if(true, peer, depth);
+        });
     }
 
     #[cold]
-    fn forget_farther_half(&mut self, room: usize, distance: &impl Fn(Peer) -> u64) {
-        let mut reserve = self.reserve.take(distance);
-        reserve.truncate(room / 2);
-        self.reserve.extend(&reserve);
+    fn forget_farther_half(&mut self, room: usize) {
+        self.reserve = self.sorted_reserve();
+        self.reserve.truncate(room / 2);
+    }
+
+    /// Takes everybody out of the reserve, the closest first. Whoever was in it twice comes once:
+    /// the shortest way counts.
+    fn sorted_reserve(&mut self) -> Vec<Reserved> {
+        let mut all = std::mem::take(&mut self.reserve);
+        all.sort_unstable_by_key(|reserved| (reserved.distance, reserved.peer, reserved.depth));
+        all.dedup_by_key(|reserved| reserved.peer);
+        all
     }
 
     /// Fills the sorted candidates up from the reserve.
     #[cold]
-    fn call_up(&mut self, distance: &impl Fn(Peer) -> u64) {
-        let mut reserve = self.reserve.take(distance);
+    fn call_up(&mut self) {
+        let mut called = self.sorted_reserve();
         // Those who were asked since may have taken the last room: then whoever waits is forgotten.
-        reserve.truncate(self.shape.shortlist.saturating_sub(self.near.len()));
-        let (called, left) = reserve.split_at(reserve.len().min(self.shape.k.max(1)));
-        self.beyond = left
+        called.truncate(self.shape.shortlist.saturating_sub(self.near.len()));
+        self.reserve = called.split_off(called.len().min(self.shape.k.max(1)));
+        self.beyond = self
+            .reserve
             .first()
             .map_or(NOWHERE, |first| (first.distance, first.peer));
         for Reserved {
@@ -549,10 +520,9 @@ impl Lookup {
         } in called
         {
             // Who was asked in the meantime is still here.
-            if let Err(at) = self.near.find(*distance, *peer) {
-                self.near.insert(at, *distance, *peer, *depth);
+            if let Err(at) = self.near.find(distance, peer) {
+                self.near.insert(at, distance, peer, depth);
             }
         }
-        self.reserve.extend(left);
     }
 }

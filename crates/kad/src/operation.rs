@@ -22,7 +22,6 @@
 use peerglass_core::{Key, Operation, Peer, Time, prefetch_lines};
 
 use crate::event::{Outcome, Report};
-use crate::lookup;
 use crate::message::{Record, Request};
 use crate::paths::Paths;
 use crate::republish::Sweep;
@@ -72,10 +71,9 @@ pub(crate) struct Queued {
     pub(crate) asked: Time,
 }
 
-/// An operation under way. In this order, because every answer reads all but the end of it
-/// ([`Running::prefetch`]).
+/// An operation under way. Every answer reads all of it ([`Running::prefetch`]).
 #[derive(Clone, Debug)]
-#[repr(C, align(64))]
+#[repr(align(64))]
 pub(crate) struct Running {
     pub(crate) number: u32,
     pub(crate) requests: u32,
@@ -106,10 +104,9 @@ impl Job {
 }
 
 impl Running {
-    /// Has it brought into the cache, but for its end: there stand those who are too far to be
-    /// asked, and an answer only adds some.
+    /// Prefetches all of it.
     pub(crate) fn prefetch(&self) {
-        const LINES: usize = (size_of::<Running>() - lookup::RESERVE).div_ceil(64);
+        const LINES: usize = size_of::<Running>().div_ceil(64);
         prefetch_lines::<LINES, _>(self);
     }
 

@@ -8,16 +8,11 @@ use super::{Candidate, State};
 /// Candidates, sorted by distance.
 ///
 /// Nine of ten peers named are candidates already, so the question is mostly whether a peer is one.
-/// A look at its mark answers that for four of five candidates in a few instructions. Of the others
-/// the distance is worked out, and a search by quarters finds them, or else where they belong. What
-/// each question needs stands together, and the lookup of a busy peer fits a few cache lines. The
-/// order is that in which an answer needs it.
+/// Distances stand apart from the rest because only they are searched.
 #[derive(Clone, Debug)]
-#[repr(C)]
 pub(super) struct Near {
     /// Nobody from here on is unasked.
     unasked: usize,
-    marks: [u16; MARKS],
     /// Filled up with [`NOWHERE`] to a multiple of [`ROOM`].
     distances: SmallVec<[u64; ROOM]>,
     standing: SmallVec<[Standing; ROOM]>,
@@ -26,14 +21,6 @@ pub(super) struct Near {
 /// So many candidates stand in place, and are searched by quarters without a branch: those of a
 /// search with k = 20.
 const ROOM: usize = 64;
-
-/// Twice as many as that. Where the low bits of a candidate's handle say stand the others, of
-/// whoever came last of all with the same low bits: handles are dealt out in order, so their low
-/// bits spread as evenly as a hash.
-const MARKS: usize = 128;
-
-/// The mark of nobody, and of those whose handle has more bits: they are looked for by distance.
-const UNMARKED: u16 = u16::MAX;
 
 /// Nobody is as far as this.
 const NOWHERE: u64 = u64::MAX;
@@ -48,7 +35,6 @@ pub(super) struct Standing {
 impl Near {
     pub(super) fn new() -> Self {
         Self {
-            marks: [UNMARKED; MARKS],
             distances: smallvec![NOWHERE; ROOM],
             standing: SmallVec::new(),
             unasked: 0,
@@ -70,23 +56,6 @@ impl Near {
             peer,
             depth,
             state,
-        }
-    }
-
-    /// Whether `peer` is marked as a candidate: true of candidates only, though not of all.
-    #[inline]
-    pub(super) fn is_marked(&self, peer: Peer) -> bool {
-        let mark = u32::from(self.marks[peer.index() % MARKS]);
-        mark == peer.0 / MARKS as u32 && mark != u32::from(UNMARKED)
-    }
-
-    fn mark(&mut self, peer: Peer) {
-        self.marks[peer.index() % MARKS] = u16::try_from(peer.0 / MARKS as u32).unwrap_or(UNMARKED);
-    }
-
-    fn unmark(&mut self, peer: Peer) {
-        if self.is_marked(peer) {
-            self.marks[peer.index() % MARKS] = UNMARKED;
         }
     }
 
@@ -155,7 +124,6 @@ impl Near {
                 state: State::Heard,
             },
         );
-        self.mark(peer);
         self.unasked = self.unasked.max(at) + 1;
     }
 
@@ -187,8 +155,6 @@ impl Near {
             depth,
             state: State::Heard,
         };
-        self.unmark(candidate.peer);
-        self.mark(peer);
         candidate
     }
 }
