@@ -33,8 +33,9 @@ const WITHIN: [&str; 12] = [
     PUBLISHED,
     "followed",
 ];
-/// Tables in an index that hardly another database has all of.
-const TABLES: [&[u8]; 3] = [b"inline", b"places", b"roots"];
+/// Names that hardly another database has all of: the tables of an index, and the table and row in
+/// which a messenger keeps its private key.
+const NAMES: [&[&[u8]]; 2] = [&[b"inline", b"places", b"roots"], &[b"saved", b"secret"]];
 /// How much of a database is looked at at once, and how much of that again with the next piece.
 const PIECE: u64 = 1 << 20;
 const OVERLAP: u64 = 16;
@@ -53,18 +54,20 @@ pub(crate) fn is_data_directory(directory: &Path) -> bool {
     index.is_ok() && start == DATABASE && BESIDE.iter().any(|name| directory.join(name).exists())
 }
 
-/// Whether `file` is an index of a node, or a copy of one: it tells of files that are not shared,
-/// and where they lie.
-pub(crate) fn is_index(file: &File, size: u64) -> std::io::Result<bool> {
+/// Whether `file` is one of our databases, or a copy of one. An index tells of files that are not
+/// shared; a messenger's holds its key and all that was said.
+pub(crate) fn is_database(file: &File, size: u64) -> std::io::Result<bool> {
     let (mut piece, mut at) = (Vec::new(), 0);
-    let mut missing = TABLES.to_vec();
-    while !missing.is_empty() && at < size {
+    let mut missing = NAMES.map(<[_]>::to_vec);
+    while !missing.iter().any(Vec::is_empty) && at < size {
         let length = (size - at).min(PIECE);
         read_exact_at(file, &mut piece, length as usize, at)?;
         if at == 0 && !piece.starts_with(&DATABASE) {
             return Ok(false);
         }
-        missing.retain(|name| !piece.windows(name.len()).any(|bytes| bytes == *name));
+        for names in &mut missing {
+            names.retain(|name| !piece.windows(name.len()).any(|bytes| bytes == *name));
+        }
         // A name may stand across two pieces.
         at += if length == PIECE {
             PIECE - OVERLAP
@@ -72,7 +75,7 @@ pub(crate) fn is_index(file: &File, size: u64) -> std::io::Result<bool> {
             length
         };
     }
-    Ok(missing.is_empty())
+    Ok(missing.iter().any(Vec::is_empty))
 }
 
 /// Which file this is, by whatever name it was reached. `None` where the system cannot tell.

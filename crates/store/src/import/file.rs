@@ -38,7 +38,7 @@ impl Import<'_> {
         if is_generated(&file, &stat) {
             return Err(Stop::Here(Why::Generated));
         }
-        if own::is_index(&file, stat.len()).or_leave_out()? {
+        if own::is_database(&file, stat.len()).or_leave_out()? {
             return Err(Stop::Here(Why::Own));
         }
         let source = SourceFile {
