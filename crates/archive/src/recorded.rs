@@ -266,7 +266,7 @@ impl Recorded {
                 let after = told.range(last.seq..).map(|(_, row)| row);
                 let told = after
                     .filter(is_along)
-                    .find(|row| row.which() == Some(peerglass_trace::Kind::Event));
+                    .find(|row| row.which() == Some(Kind::Event));
                 Outline::of(first, last, told)
             }));
         }

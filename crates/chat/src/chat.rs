@@ -43,6 +43,8 @@ pub struct Chat {
     shown: u64,
     /// How many announcements there were.
     announced: usize,
+    /// When this life of the peer began.
+    pub(crate) started: Time,
     /// When somebody may next have been silent for too long.
     pub(crate) watch: Option<Time>,
 }
@@ -84,6 +86,7 @@ impl Chat {
             seen_order: VecDeque::new(),
             shown: 0,
             announced: 0,
+            started: Time::ZERO,
             watch: None,
         }
     }
@@ -98,6 +101,14 @@ impl Chat {
     pub(crate) fn send(&self, to: Peer, mut message: Message, cx: &mut Cx<'_, Self>) {
         self.secret.sign(&mut message);
         cx.send(to, message);
+    }
+
+    /// Sends what is for one person: sealed, if they have a key.
+    pub(crate) fn send_to(&self, who: &Who, at: Peer, message: Message, cx: &mut Cx<'_, Self>) {
+        match who {
+            Who::Key(key) => self.send(at, self.secret.wrap(&message, *key), cx),
+            Who::User(_) => self.send(at, message, cx),
+        }
     }
 
     /// Notes that a message was not taken, for whoever watches.
@@ -291,6 +302,7 @@ impl Protocol for Chat {
             });
         }
         chat.watch_outbox(cx);
+        chat.restore_shares(saved, cx);
         chat.begin(cx);
         Some(chat)
     }
@@ -334,6 +346,8 @@ impl Protocol for Chat {
             Command::Play { with, at } => self.play(&with, at, cx),
             Command::Forfeit { with } => self.forfeit(&with, cx),
             Command::SendFile { to, name, bytes } => self.offer(&to, &name, bytes, cx),
+            Command::Share(offer) => self.offer_share(offer, cx),
+            Command::Trust { whom } => self.trust(&whom, cx),
             Command::Accept { which, is_wanted } => self.accept(&which, is_wanted, cx),
             Command::Stored { number, place } => self.stored(number, place, cx),
             Command::Profile { user, name, status } => self.change_profile(user, name, status, cx),
@@ -372,6 +386,7 @@ impl Protocol for Chat {
 
 impl Chat {
     fn begin(&mut self, cx: &mut Cx<'_, Self>) {
+        self.started = cx.now();
         self.announce(Kind::Profile, cx);
         self.discover(cx);
         cx.wake_in(EARLY[0], Timer::Announce);

@@ -9,13 +9,15 @@
 //!     ◀─FILE_RECEIVED────────────────────   all is there, has the promised hash, and is on disk
 //! ```
 //!
-//! A file is in memory on both sides while it moves, which is why there is a limit.
+//! A file is in memory on both sides while it moves, which is why there is a limit. Between two
+//! peers of this crate it can go by file sharing instead, at any size (`files/shared.rs`).
 //!
 //! Some programs acknowledge no pieces. They are sent all of them at a pace that a LAN bears, and
 //! nothing is claimed but what they say themselves.
 
 mod receive;
 mod send;
+mod shared;
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -26,6 +28,8 @@ use peerglass_core::{Cx, Time};
 use crate::Chat;
 use crate::people::Who;
 use crate::talk::Event;
+
+pub use shared::{Offer, Share, Stage};
 
 /// How often overdue pieces are looked for.
 const TICK: Duration = Duration::from_millis(50);
@@ -39,6 +43,7 @@ const OFFER: Duration = Duration::from_secs(3600);
 pub(crate) struct Files {
     sending: BTreeMap<u64, send::Sending>,
     receiving: BTreeMap<u64, receive::Receiving>,
+    shared: BTreeMap<u64, Share>,
 }
 
 /// How far a file came.
@@ -108,6 +113,8 @@ impl Chat {
             self.go_on_sending(number, cx);
         } else if self.files.receiving.contains_key(&number) {
             self.go_on_receiving(number, cx);
+        } else {
+            self.expire_share(number, cx);
         }
     }
 }

@@ -150,7 +150,7 @@ impl Chat {
                 None => return,
             },
         };
-        let update = Message::new(Kind::GroupUpdate);
+        let update = Message::new(Kind::GroupUpdate).with("CREATOR", &group.creator);
         let update = self.listed(update, id, "REMOVE", &BTreeSet::from([gone.clone()]));
         if name.is_none() {
             self.set_group(id, None, cx);
@@ -175,6 +175,7 @@ impl Chat {
         let draft = Message::new(Kind::GroupMessage)
             .with("FROM", "")
             .with("GROUP_ID", id)
+            .with("CREATOR", &group.creator)
             .with("CONTENT", text);
         self.post_letter(stamped(draft, cx), What::Group, text, &members, cx);
     }
@@ -189,6 +190,15 @@ impl Chat {
         groups
             .map(|(id, group)| (id.clone(), names(group)))
             .collect()
+    }
+
+    /// Takes somebody out of this peer's copy of every group.
+    pub(crate) fn drop_from_groups(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
+        for (id, group) in &mut self.groups {
+            if group.members.remove(who) {
+                cx.save((ROW, row_of(id)), group.save(id));
+            }
+        }
     }
 
     fn set_group(&mut self, id: &str, group: Option<(Who, BTreeSet<Who>)>, cx: &mut Cx<'_, Self>) {
@@ -239,7 +249,15 @@ impl Chat {
     ) -> Result<(), &'static str> {
         let id = message.get("GROUP_ID").filter(|id| id.len() <= 128);
         let id = id.ok_or("it names no group")?.to_owned();
+        // Two people may each have made a group of this id.
+        let creator = message.get("CREATOR").and_then(Who::parse);
+        let known = self.groups.get(&id).map(|group| &group.creator);
+        let is_other = creator
+            .as_ref()
+            .zip(known)
+            .is_some_and(|(one, other)| one != other);
         let taken = match message.kind {
+            _ if is_other => Err("it is for another group of this name"),
             Kind::GroupCreate => self.take_creation(sender, message, &id, cx),
             Kind::GroupUpdate => self.take_update(sender, message, &id, cx),
             _ => self.take_words(sender, message, &id, cx),
@@ -263,6 +281,12 @@ impl Chat {
         if !has_me {
             return Err("it is about a group of others");
         } else if known.is_some_and(|group| group.creator != sender.who) {
+            if self.is_new(sender, message, cx) {
+                let deed =
+                    format!("cannot add you to their group {id}: you are in another of that name");
+                let entry = self.entry_of(sender, message, What::Deed, deed, cx);
+                self.note(entry, cx);
+            }
             return Err("it is about a group that somebody else made");
         } else if known.is_none() && self.groups.len() >= cx.config().groups {
             return Err("this peer is in as many groups as it can be");

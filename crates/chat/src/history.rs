@@ -216,6 +216,14 @@ impl History {
         Some((number, Some(entry.save())))
     }
 
+    /// An entry for `old` waits for `new` from now on.
+    pub(crate) fn readdress(&mut self, number: u64, old: &Who, new: &Who) -> Option<Change> {
+        let entry = self.entries.get_mut(&number)?;
+        entry.to.remove(old)?;
+        entry.to.insert(new.clone(), Delivery::Waiting);
+        Some((number, Some(entry.save())))
+    }
+
     /// All entries, the last first.
     pub(crate) fn latest(&self) -> impl Iterator<Item = &Entry> {
         self.entries.values().rev()

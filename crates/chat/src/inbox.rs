@@ -14,9 +14,9 @@ use peerglass_core::{Cx, Key, Peer, Saved, Time};
 
 use crate::Chat;
 use crate::history::{Entry, What};
-use crate::keys::{Proof, SEALED};
+use crate::keys::Proof;
 use crate::message::{Kind, Message};
-use crate::outbox::{REFUSED, context};
+use crate::outbox::REFUSED;
 use crate::people::Who;
 use crate::user::{Scope, Token, seconds, split};
 
@@ -47,6 +47,11 @@ impl Chat {
             Proof::By(key) => Some(Who::Key(key)),
             Proof::None => None,
         };
+        let opened = message
+            .get("ENC")
+            .map(|_| self.secret.unwrap(message, proof));
+        let opened = opened.transpose()?;
+        let message = opened.as_ref().unwrap_or(message);
         if message.kind == Kind::Ack {
             return self.acknowledged(from, signer, message, cx);
         }
@@ -103,6 +108,9 @@ impl Chat {
                 self.take_group(sender, message, cx)
             }
             Kind::Invite | Kind::Move | Kind::Outcome => self.take_game(sender, message, cx),
+            Kind::FileOffer | Kind::FileReceived if message.get("SHARE").is_some() => {
+                self.take_share(sender, message, cx)
+            }
             Kind::FileOffer => self.take_offer(sender, message, cx),
             Kind::FileChunk => self.take_piece(sender, message, cx),
             Kind::FileAccepted | Kind::FileReceived => {
@@ -184,21 +192,9 @@ impl Chat {
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), &'static str> {
         self.is_for_me(message)?;
-        let content = message.get("CONTENT").unwrap_or_default();
-        let is_sealed = message.get("ENC").is_some();
-        let text = match message.get("ENC") {
-            None => content.to_owned(),
-            Some(SEALED) => self
-                .secret
-                .open(content, &context(message))
-                .ok_or("it is sealed for another key")?,
-            Some(_) => return Err("it is sealed in a way that is not known"),
-        };
+        let text = message.get("CONTENT").unwrap_or_default().to_owned();
         if self.is_new(sender, message, cx) {
-            let entry = Entry {
-                is_sealed,
-                ..self.entry_of(sender, message, What::Dm, text, cx)
-            };
+            let entry = self.entry_of(sender, message, What::Dm, text, cx);
             self.note(entry, cx);
             self.save_person(&sender.who, true, cx);
         }
@@ -235,7 +231,7 @@ impl Chat {
             text,
             id: message.get("MESSAGE_ID").unwrap_or_default().to_owned(),
             stamp: stamp_of(message),
-            is_sealed: false,
+            is_sealed: message.get("ENC").is_some(),
             to: Default::default(),
         }
     }
@@ -259,7 +255,7 @@ impl Chat {
                 .with("MESSAGE_ID", id)
                 .with("STATUS", status);
             ack.style = message.style;
-            self.send(sender.from, ack, cx);
+            self.send_to(&sender.who, sender.from, ack, cx);
         }
     }
 

@@ -7,13 +7,16 @@
 //! |---|---|
 //! | `PUBKEY` | the sender's Ed25519 key (RFC 8032) |
 //! | `SIG` | its signature over all other lines, in their order |
-//! | `ENC` | how `CONTENT` is sealed |
+//! | `ENC` | how `DATA` is sealed, which then holds all lines of the message |
 //!
 //! # Sealing
 //!
+//! Everything for one person who has a key is sealed. Others on the LAN see its type, its length and
+//! who signed it.
+//!
 //! ```text
 //!   ephemeral x25519 key ──▶ shared secret with the receiver's key ──SHA-256──▶ ChaCha20-Poly1305
-//!   CONTENT = base64( ephemeral public key ‖ ciphertext ‖ tag )
+//!   DATA = base64( ephemeral public key ‖ ciphertext ‖ tag )
 //! ```
 //!
 //! The receiver's key is its signing key, taken to the other form of the same curve; that one key
@@ -35,11 +38,11 @@ use ed25519_dalek::{Signature, Signer, SigningKey, VerifyingKey};
 use peerglass_core::Key;
 use x25519_dalek::{X25519_BASEPOINT_BYTES, x25519};
 
-use crate::lines::Style;
+use crate::lines::{Flaw, Style};
 use crate::message::Message;
 
 /// The value of `ENC` for the one way of sealing there is.
-pub(crate) const SEALED: &str = "x25519-chacha20poly1305";
+const SEALED: &str = "x25519-chacha20poly1305";
 
 /// Somebody's public key: who they are, whatever they call themselves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -116,9 +119,31 @@ impl Secret {
         message.lines.set("SIG", URL_SAFE_NO_PAD.encode(signature));
     }
 
+    /// A message of the same type that holds `message`, for `to` alone. It still has to be signed.
+    pub(crate) fn wrap(&self, message: &Message, to: Public) -> Message {
+        let text = message.lines.text(Style::Spaced, |_| true);
+        // Whose key seals nothing never signed anything either.
+        let sealed = self.seal(&text, to, &self.public().to_string());
+        Message::new(message.kind)
+            .with("ENC", SEALED)
+            .with("DATA", sealed.unwrap_or_default())
+    }
+
+    /// What a wrapped message holds, with its `ENC`. It opens only under the key of who sealed it:
+    /// nobody can sign the words of another as their own.
+    pub(crate) fn unwrap(&self, wrapped: &Message, proof: Proof) -> Result<Message, &'static str> {
+        let (Some(SEALED), Proof::By(from)) = (wrapped.get("ENC"), proof) else {
+            return Err("it is sealed in a way that is not known");
+        };
+        let text = self.open(wrapped.get("DATA").unwrap_or_default(), &from.to_string());
+        let text = text.ok_or("it is sealed for another key")?;
+        let (message, _) = Message::parse(text.as_bytes()).map_err(Flaw::why)?;
+        Ok(message.with("ENC", SEALED))
+    }
+
     /// Seals `text` for `to`. `context` is not sealed, and has to be the same when it is opened.
     /// `None` when `to` is no key that anybody can have.
-    pub(crate) fn seal(&self, text: &str, to: Public, context: &str) -> Option<String> {
+    fn seal(&self, text: &str, to: Public, context: &str) -> Option<String> {
         let (seed, length) = (self.seed(), (context.len() as u64).to_be_bytes());
         let all = [
             &b"lsnp-ephemeral-v1\0"[..],
@@ -141,7 +166,7 @@ impl Secret {
     }
 
     /// Opens what was sealed for this key.
-    pub(crate) fn open(&self, sealed: &str, context: &str) -> Option<String> {
+    fn open(&self, sealed: &str, context: &str) -> Option<String> {
         let bytes = STANDARD.decode(sealed).ok()?;
         let (ephemeral, sealed) = bytes.split_first_chunk::<32>()?;
         let shared = x25519(self.0.to_scalar_bytes(), *ephemeral);
@@ -218,6 +243,17 @@ mod tests {
         assert_eq!(bob.open(&sealed, "id 2"), None);
         assert_eq!(alice.open(&sealed, "id 1"), None);
         assert_eq!(alice.seal("for bob", bob.public(), "id 1"), Some(sealed));
+    }
+
+    #[test]
+    fn nobody_passes_off_what_another_has_sealed() {
+        let (alice, bob) = (secret(1), secret(2));
+        let wrapped = alice.wrap(&Message::new(Kind::Dm).with("CONTENT", "hi"), bob.public());
+        let opened = bob.unwrap(&wrapped, Proof::By(alice.public())).unwrap();
+        assert_eq!(opened.get("CONTENT"), Some("hi"));
+        for proof in [Proof::By(secret(3).public()), Proof::None] {
+            assert!(bob.unwrap(&wrapped, proof).is_err());
+        }
     }
 
     #[test]

@@ -16,8 +16,8 @@
 //! a real LAN.
 //!
 //! Other programs speak dialects of LSNP; they are understood as far as they can be. None of them
-//! proves who somebody is. Between two peers of this crate messages are signed, and those for one
-//! person are sealed ([`keys`]).
+//! proves who somebody is. Between two peers of this crate messages are signed, and all but
+//! announcements are sealed ([`keys`]).
 //!
 //! | module | holds |
 //! |---|---|
@@ -26,6 +26,7 @@
 //! | [`keys`] | signatures and sealed texts |
 //! | [`hosts`] | the one thing that a driver tells beyond the contract |
 //! | `people`, `pictures`, `presence` | who somebody is, what they look like, who is here |
+//! | `trust` | a friend's name with another key |
 //! | `older` | a dialect of others |
 //! | `inbox`, `outbox` | what comes in; what goes out, until it has arrived |
 //! | `posts`, `groups`, `files`, `games`, [`board`] | what people do beside talking to one another |
@@ -50,10 +51,11 @@ mod pictures;
 mod posts;
 mod presence;
 mod talk;
+mod trust;
 pub mod user;
 
 pub use chat::Chat;
-pub use files::{Arrived, File, Progress};
+pub use files::{Arrived, File, Offer, Progress, Share, Stage};
 pub use games::View;
 pub use history::{Delivery, Entry, What};
 pub use hosts::Hosts;

@@ -24,8 +24,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use peerglass_core::{Cx, Peer, Saved, Time};
 
 use crate::Chat;
+use crate::files::Progress;
 use crate::history::{Delivery, Entry, History, What};
-use crate::keys::SEALED;
 use crate::lines::Style;
 use crate::message::{Kind, Message};
 use crate::people::{Person, Who};
@@ -99,6 +99,20 @@ impl Outbox {
             letters: letters.collect(),
             ..Self::default()
         }
+    }
+
+    /// What waits for `old` waits for `new` from now on. Gives the numbers of these messages.
+    pub(crate) fn readdress(&mut self, old: &Who, new: &Who, cx: &mut Cx<'_, Chat>) -> Vec<u64> {
+        self.flights.remove(old);
+        let mut moved = Vec::new();
+        for (number, letter) in &mut self.letters {
+            if letter.open.remove(old) {
+                letter.open.insert(new.clone());
+                cx.save((Self::ROW, *number), letter.save());
+                moved.push(*number);
+            }
+        }
+        moved
     }
 
     /// The first message that somebody does not have.
@@ -192,7 +206,7 @@ impl Chat {
             text: text.to_owned(),
             id: draft.get("MESSAGE_ID").unwrap_or_default().to_owned(),
             stamp: draft.get("TIMESTAMP").unwrap_or_default().to_owned(),
-            is_sealed: what == What::Dm && to.iter().all(Who::is_ours),
+            is_sealed: to.iter().all(Who::is_ours),
             to: to
                 .iter()
                 .map(|who| (who.clone(), Delivery::Waiting))
@@ -280,8 +294,8 @@ impl Chat {
             self.outbox.flights.remove(who);
             return;
         };
-        let message = self.addressed(&letter.draft, who, person, address, cx);
-        self.send(address, message, cx);
+        let message = self.addressed(&letter.draft, person, address, cx);
+        self.send_to(who, address, message, cx);
         if answers {
             let pause = cx.config().retry * 2u32.pow(tries.saturating_sub(4).min(8));
             cx.wake_in(pause.min(LONGEST_PAUSE), Timer::Late { attempt });
@@ -308,7 +322,6 @@ impl Chat {
     fn addressed(
         &self,
         draft: &Message,
-        who: &Who,
         person: &Person,
         address: Peer,
         cx: &Cx<'_, Self>,
@@ -337,13 +350,6 @@ impl Chat {
                 scope: scope.word(),
             };
             message.lines.set("TOKEN", token);
-        }
-        if let (Kind::Dm, Who::Key(key)) = (message.kind, who) {
-            let text = message.get("CONTENT").unwrap_or_default();
-            // Whose key seals nothing never signed anything either.
-            let sealed = self.secret.seal(text, *key, &context(&message));
-            message.lines.set("CONTENT", sealed.unwrap_or_default());
-            message.lines.set("ENC", SEALED);
         }
         message.style = person.style;
         message
@@ -476,6 +482,13 @@ impl Chat {
     /// Nothing more is done about a message for one of its receivers.
     fn settle(&mut self, number: u64, who: &Who, delivery: Delivery, cx: &mut Cx<'_, Self>) {
         self.mark(number, who, delivery, cx);
+        if delivery == Delivery::Failed {
+            self.end_share(
+                number,
+                Progress::Failed("the offer was not delivered".to_owned()),
+                cx,
+            );
+        }
         let flight = self.outbox.flights.get(who);
         if flight.is_some_and(|flight| flight.letter == number) {
             self.outbox.flights.remove(who);
@@ -503,11 +516,4 @@ impl Chat {
             });
         }
     }
-}
-
-/// What stands around a sealed text, and cannot be changed without its being noticed.
-pub(crate) fn context(message: &Message) -> String {
-    let keys = ["FROM", "TO", "TIMESTAMP", "MESSAGE_ID"];
-    let lines = keys.map(|key| message.lines.get(key).unwrap_or_default());
-    lines.join("\n")
 }

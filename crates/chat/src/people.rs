@@ -69,6 +69,8 @@ pub(crate) struct Person {
     pub(crate) heard: Time,
     /// When they were last sent a profile.
     pub(crate) answered: Option<Time>,
+    /// When their program last started, by their clock.
+    pub(crate) started: Option<u64>,
     /// How they write, and are written to.
     pub(crate) style: Style,
     /// Whether they use the older dialect, which acknowledges nothing.
@@ -97,6 +99,7 @@ impl Person {
             address: None,
             heard: Time::ZERO,
             answered: None,
+            started: None,
             style: Style::Spaced,
             is_older: false,
             first_id: None,
@@ -176,6 +179,10 @@ impl People {
 
     pub(crate) fn get_mut(&mut self, who: &Who) -> Option<&mut Person> {
         self.all.get_mut(who)
+    }
+
+    pub(crate) fn remove(&mut self, who: &Who) {
+        self.all.remove(who);
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&Who, &Person)> {

@@ -6,8 +6,8 @@
 //!   alice leaves ──REVOKE───▶ everybody        or says nothing for 100 s, and has gone too
 //! ```
 //!
-//! One answer for each peer that was not known. An answer to every announcement would be answered
-//! in turn, and two peers would never stop.
+//! One answer for each peer that was not known, or has started anew. An answer to every
+//! announcement would be answered in turn, and two peers would never stop.
 
 use core::time::Duration;
 
@@ -70,7 +70,9 @@ impl Chat {
         if cx.config().is_looking {
             message = message.with("LOOKING", 1);
         }
-        message.with("TIMESTAMP", cx.now().as_secs())
+        message
+            .with("STARTED", self.started.as_nanos())
+            .with("TIMESTAMP", cx.now().as_secs())
     }
 
     /// Tells one peer who this is.
@@ -178,7 +180,13 @@ impl Chat {
             .answered
             .is_none_or(|answered| now.since(answered) >= ANSWER_AGAIN);
         let asks = message.kind == Kind::Ping && !who.is_ours();
-        if (comes || asks && is_due) && !cx.config().is_looking {
+        // Who was killed and started again is still thought to be here, and knows of nobody.
+        let started = message.lines.number("STARTED");
+        let starts = started > person.started && person.address == Some(from);
+        if starts || comes {
+            person.started = started;
+        }
+        if (comes || starts || asks && is_due) && !cx.config().is_looking {
             person.answered = Some(now);
             self.introduce(from, cx);
             if !who.is_ours() {
@@ -190,6 +198,9 @@ impl Chat {
             self.save_person(who, false, cx);
         }
         if comes {
+            self.warn_of_new_key(who, cx);
+        }
+        if comes || starts {
             self.resume(who, cx);
         }
     }
@@ -260,6 +271,12 @@ impl Chat {
         if let Some(person) = self.people.get(who) {
             cx.emit(event(self.contact(who, person)));
         }
+    }
+
+    pub(crate) fn forget_person(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
+        self.part(who, cx);
+        self.people.remove(who);
+        cx.unsave(("person", row_of(who)));
     }
 
     /// Saves what is known of somebody, from the first time that it matters.

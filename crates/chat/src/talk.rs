@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use peerglass_core::{Describe, Fields, Peer};
 
-use crate::files::{Arrived, File};
+use crate::files::{Arrived, File, Offer};
 use crate::games::View;
 use crate::history::{Delivery, Entry};
 use crate::hosts::{Hosts, Simulated};
@@ -162,6 +162,13 @@ pub enum Command {
         /// All of it.
         bytes: Arc<[u8]>,
     },
+    /// Offer a file or folder that the driver shares.
+    Share(Offer),
+    /// Take somebody for the person who was known by this name with another key.
+    Trust {
+        /// Whom.
+        whom: String,
+    },
     /// Say yes or no to a file that is offered.
     Accept {
         /// The number of its entry, or the name of who offers it. Empty: the last one.
@@ -169,7 +176,7 @@ pub enum Command {
         /// Yes or no.
         is_wanted: bool,
     },
-    /// A file that [arrived](Event::Arrived) is on disk at this place, or cannot be put there.
+    /// A file that [arrived](Event::Arrived) or was fetched is on disk at this place, or is not.
     Stored {
         /// The number of its entry.
         number: u64,
@@ -225,6 +232,8 @@ impl Describe for Command {
             Command::Play { .. } => "play",
             Command::Forfeit { .. } => "forfeit",
             Command::SendFile { .. } => "send_file",
+            Command::Share(_) => "share",
+            Command::Trust { .. } => "trust",
             Command::Accept { .. } => "accept",
             Command::Stored { .. } => "stored",
             Command::Profile { .. } => "profile",

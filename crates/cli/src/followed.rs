@@ -50,7 +50,7 @@ impl Followed {
                 let addresses = ticket.addresses.iter().map(ToString::to_string);
                 (ticket.peer.to_string(), addresses.collect())
             }
-            Err(why) if who.starts_with(peerglass_node::ticket::PREFIX) => {
+            Err(why) if peerglass_node::ticket::is_meant(who) => {
                 return Err(Failure::new(Code::Usage, doing(), why));
             }
             Err(_) => (who.to_owned(), Vec::new()),

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use clap::Args;
 use indicatif::HumanBytes;
-use peerglass_node::rate::{Amount, Rate, Rates};
+use peerglass_node::rate::{Amount, Rates};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

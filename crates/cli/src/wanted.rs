@@ -36,7 +36,7 @@ impl Wanted {
             false => text.trim_end(),
         };
         let text = text.trim_matches(['"', '\'', '`']);
-        if text.starts_with(ticket::PREFIX) {
+        if ticket::is_meant(text) {
             let (ticket, path) = text.split_once('/').unwrap_or((text, ""));
             let ticket: Ticket = ticket
                 .parse()

@@ -7,26 +7,10 @@
 
 mod support;
 
-use std::process::Command;
-
 /// Runs one of the cases of `chat/people.py`.
 #[track_caller]
 fn case(name: &str) {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/chat/people.py");
-    let mut alone = Command::new("unshare");
-    // Whoever is not root may be so in a namespace.
-    alone.args(["--map-root-user", "--net", "python3", script]);
-    alone.args([env!("CARGO_BIN_EXE_peerglass"), name]);
-    alone.env("PYTHONDONTWRITEBYTECODE", "1");
-    let (why, output) = match alone.output() {
-        Err(error) => return support::skip(&format!("chat::{name}"), &format!("unshare: {error}")),
-        Ok(output) => (String::from_utf8_lossy(&output.stdout).into_owned(), output),
-    };
-    let said = String::from_utf8_lossy(&output.stderr);
-    if output.status.code() == Some(77) || said.contains("unshare failed") {
-        return support::skip(&format!("chat::{name}"), format!("{why}{said}").trim());
-    }
-    assert!(output.status.success(), "{why}{said}");
+    support::in_a_namespace("chat/people.py", &[name]);
 }
 
 #[test]
@@ -62,4 +46,9 @@ fn two_machines_on_a_cable_find_each_other() {
 #[test]
 fn friends_on_different_networks_meet_by_an_invitation() {
     case("beyond");
+}
+
+#[test]
+fn a_folder_arrives_though_both_programs_are_killed() {
+    case("folders");
 }

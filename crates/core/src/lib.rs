@@ -54,6 +54,7 @@ pub mod prefetch;
 pub mod protocol;
 pub mod rng;
 pub mod saved;
+pub mod text;
 pub mod time;
 pub mod value;
 pub mod wire;

@@ -14,7 +14,7 @@
 //! | [`scenario`], [`units`] | what a person writes |
 //! | `check` | how it is read, and what may not be asked for |
 //! | [`plan`], [`distribution`] | the cast, the times, and what goes wrong when |
-//! | `text`, `table` | files as editors and spreadsheets save them |
+//! | `table` | tables as spreadsheets save them |
 //! | `network`, `strike` | what a scenario says of the network and of faults, in the engine |
 //! | [`memory`] | whether it fits into this computer |
 //! | [`subject`], [`registry`] | how a protocol comes into the lab |
@@ -54,7 +54,6 @@ pub mod subject;
 mod subjects;
 pub mod summary;
 mod table;
-pub mod text;
 pub mod to_come;
 pub mod units;
 pub mod watch;

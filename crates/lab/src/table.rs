@@ -16,7 +16,7 @@
 use std::io;
 use std::path::Path;
 
-use crate::text;
+use peerglass_core::text;
 
 /// A table of a file.
 #[derive(Clone, Debug, PartialEq)]
@@ -50,7 +50,7 @@ impl Table {
     /// # Errors
     /// When the file cannot be read.
     pub(crate) fn read(file: &Path) -> io::Result<Self> {
-        let text = text::read_numbers(file)?;
+        let text = text::decode_numbers(&std::fs::read(file)?);
         if text.starts_with(WORKBOOK) {
             let why = "it is a workbook of a spreadsheet: save the sheet as CSV";
             return Err(io::Error::new(io::ErrorKind::InvalidData, why));

@@ -396,6 +396,7 @@ impl Protocol for Mail {
             }
             Command::Add { card, is_friend } => self.add_person(card, Some(is_friend), cx),
             Command::Remove(who) => self.remove_person(who, cx),
+            Command::Replace { who, card } => self.replace_person(who, card, cx),
             Command::Send { tag, to, draft } => self.say(tag, to, draft, cx),
             Command::Cancel { to, id } => {
                 if let Some(number) = self.outbox.find(to, id) {

@@ -160,6 +160,21 @@ impl Outbox {
         Some(if is_kept { row() } else { None })
     }
 
+    /// Gives one of this peer's own messages another receiver, and returns what is to be saved. What
+    /// is held for others was sealed by them, and cannot be.
+    pub(crate) fn readdress(&mut self, number: u64, to: Public) -> Option<Vec<u8>> {
+        self.get(number)
+            .filter(|draft| draft.kind == Kind::Own && self.find(to, draft.id).is_none())?;
+        let draft = Draft {
+            to,
+            state: State::Queued,
+            ..self.forget(number)?
+        };
+        let row = draft.save();
+        self.put(number, draft);
+        Some(row)
+    }
+
     /// When something is next to be done.
     pub(crate) fn next_end(&self) -> Option<Time> {
         self.ends.first().map(|(end, _)| *end)

@@ -248,10 +248,45 @@ impl Mail {
         }
     }
 
+    /// Puts the owner of `card` in the place of a contact, with this peer's messages for them.
+    pub(crate) fn replace_person(&mut self, old: Public, card: Card, cx: &mut Cx<'_, Self>) {
+        let new = card.key;
+        let Some(before) = self.people.get(old).filter(|_| new != old) else {
+            return self.add_person(card, None, cx);
+        };
+        let (is_friend, open) = (before.is_friend, before.open.clone());
+        self.add_person(card, Some(is_friend), cx);
+        let Some(person) = self.people.get_mut(new) else {
+            return;
+        };
+        for turn in open {
+            if let Some(row) = self.outbox.readdress(turn.1, new) {
+                cx.save((Outbox::ROW, turn.1), row);
+                person.open.insert(turn);
+                person.due.insert(turn);
+            }
+        }
+        if let Some(before) = self.people.get_mut(old) {
+            before
+                .open
+                .retain(|turn| self.outbox.get(turn.1).is_some_and(|draft| draft.to == old));
+        }
+        self.remove_person(old, cx);
+        self.hurry(new, cx);
+        self.pump(new, cx);
+    }
+
     /// Tells of a stranger, once; and again if they write.
     pub(crate) fn meet_stranger(&mut self, card: Card, has_written: bool, cx: &mut Cx<'_, Self>) {
         if self.people.meet(card.key, has_written) {
-            cx.emit(Event::Stranger { card, has_written });
+            let mut known = self.people.known.values().map(|person| &person.card);
+            let namesake = known.find(|known| known.name == card.name && !card.name.is_empty());
+            let namesake = namesake.map(|known| known.key);
+            cx.emit(Event::Stranger {
+                card,
+                has_written,
+                namesake,
+            });
         }
     }
 

@@ -213,6 +213,14 @@ impl Mail {
         }
         flight.due = now + patience;
         person.unanswered.get_or_insert(now);
+        cx.step(operation(), |step| {
+            let carrier = config
+                .carrier(path.carrier)
+                .map_or("?", |carrier| &carrier.name);
+            step.named("try")
+                .with("id", id.to_string())
+                .with("carrier", carrier)
+        });
         for frame in frames {
             send(path, frame, cx);
         }

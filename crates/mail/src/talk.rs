@@ -207,6 +207,14 @@ pub enum Command {
     },
     /// Removes a contact, and what waits for them. What they send from now on is not heard.
     Remove(Public),
+    /// Takes the owner of `card` for a contact who has lost their key. What waits for them is sealed
+    /// anew, under the same ids.
+    Replace {
+        /// The key that they had.
+        who: Public,
+        /// Who they are now.
+        card: Card,
+    },
     /// Sends a message: [`Event::Queued`] or [`Event::Refused`].
     Send {
         /// For the answer.
@@ -458,6 +466,8 @@ pub enum Event {
         card: Card,
         /// Whether they have written. It arrives once they are added.
         has_written: bool,
+        /// A contact of the same name. They may have a new key, or this is somebody else.
+        namesake: Option<Public>,
     },
     /// All contacts.
     People {
@@ -506,6 +516,7 @@ impl Describe for Command {
             Command::Name(_) => "name",
             Command::Add { .. } => "add",
             Command::Remove(_) => "remove",
+            Command::Replace { .. } => "replace",
             Command::Send { .. } => "send",
             Command::Cancel { .. } => "cancel",
             Command::Accept(_) => "accept",
@@ -519,7 +530,7 @@ impl Describe for Command {
     fn fields(&self, fields: &mut Fields) {
         match self {
             Command::Add { card, .. } => fields.add("who", card.key.short()),
-            Command::Remove(who) => fields.add("who", who.short()),
+            Command::Remove(who) | Command::Replace { who, .. } => fields.add("who", who.short()),
             Command::Send { to, draft, .. } => {
                 fields.add("to", to.short());
                 fields.add("length", draft.body.len());

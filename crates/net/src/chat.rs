@@ -25,6 +25,7 @@ mod far;
 mod invitation;
 mod lan;
 mod received;
+mod transfers;
 
 pub use invitation::{Invitation, InvitationError};
 pub use lan::{Lan, NetError, Notice, Options};

@@ -86,6 +86,8 @@ pub(crate) struct Desk {
     casts: BTreeMap<u64, oneshot::Sender<usize>>,
     people: BTreeMap<u64, oneshot::Sender<Vec<Contact>>>,
     watched: BTreeMap<(Public, Id), watch::Sender<State>>,
+    /// The new keys of contacts, by those under which messages were sent to them.
+    replaced: BTreeMap<Public, Public>,
 }
 
 /// What a driver has to see to itself.
@@ -115,6 +117,7 @@ impl Desk {
             casts: BTreeMap::new(),
             people: BTreeMap::new(),
             watched: BTreeMap::new(),
+            replaced: BTreeMap::new(),
         };
         let ends = Ends {
             calls,
@@ -130,6 +133,14 @@ impl Desk {
         self.tags += 1;
         let tag = self.tags;
         Wanted::Command(match call {
+            Call::Command(Command::Replace { who, card }) => {
+                self.follow(who, card.key);
+                Command::Replace { who, card }
+            }
+            Call::Command(Command::Cancel { to, id }) => {
+                let to = self.replaced.get(&to).copied().unwrap_or(to);
+                Command::Cancel { to, id }
+            }
             Call::Command(command) => command,
             Call::Send { to, draft, reply } => {
                 self.sends.insert(tag, reply);
@@ -200,10 +211,29 @@ impl Desk {
             Event::Heard { from, topic, body } => {
                 self.hand_if_room(Item::Broadcast(Broadcast { from, topic, body }));
             }
-            Event::Stranger { card, has_written } => {
-                self.hand_if_room(Item::Stranger(Stranger { card, has_written }));
+            Event::Stranger {
+                card,
+                has_written,
+                namesake,
+            } => {
+                self.hand_if_room(Item::Stranger(Stranger {
+                    card,
+                    has_written,
+                    namesake,
+                }));
             }
         }
+    }
+
+    /// Whoever holds a message to `old` goes on hearing of it.
+    fn follow(&mut self, old: Public, new: Public) {
+        let now = |to| if to == old { new } else { to };
+        let watched = std::mem::take(&mut self.watched).into_iter();
+        self.watched = watched
+            .map(|((to, id), state)| ((now(to), id), state))
+            .collect();
+        self.replaced.values_mut().for_each(|to| *to = now(*to));
+        self.replaced.insert(old, new);
     }
 
     fn queued(&mut self, tag: u64, key: (Public, Id), state: State) {

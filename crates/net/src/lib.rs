@@ -46,6 +46,7 @@ pub mod chat;
 mod clock;
 mod desk;
 mod driver;
+mod log;
 mod message;
 mod metrics;
 mod net;

@@ -235,4 +235,7 @@ pub struct Stranger {
     pub card: Card,
     /// Whether they have written. It arrives once they are added.
     pub has_written: bool,
+    /// A contact of the same name. If this is that person with a new key, [`Net::replace`](crate::Net::replace)
+    /// sends them what waits; until then nothing does.
+    pub namesake: Option<Public>,
 }

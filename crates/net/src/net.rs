@@ -160,6 +160,14 @@ impl Net {
         key
     }
 
+    /// Accepts that a contact has a new key, and gives it. What waits for them goes to the owner of
+    /// `card`: make sure by another way that it is the same person.
+    pub fn replace(&self, who: Public, card: Card) -> Public {
+        let key = card.key;
+        self.tell(Command::Replace { who, card });
+        key
+    }
+
     /// Removes a contact, and what waits for them.
     pub fn remove(&self, who: Public) {
         self.tell(Command::Remove(who));

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use peerglass_core::Rng;
 use peerglass_mail::{Config, Mail, Strangers};
-use peerglass_record::Off;
+use peerglass_record::{Off, Tee};
 use peerglass_store::{SavedError, SavedFile};
 use serde::Deserialize;
 use thiserror::Error;
@@ -18,6 +18,7 @@ use thiserror::Error;
 use crate::carrier::Carrier;
 use crate::desk::Desk;
 use crate::driver::{BoxedRecorder, Driver, Parts};
+use crate::log::Log;
 use crate::net::Net;
 use crate::places::Table;
 use crate::settings::ways::{Libp2pKeys, Ways, WebSocketKeys};
@@ -41,6 +42,7 @@ pub struct Settings {
     ways: Ways,
     config: Config,
     recorder: BoxedRecorder,
+    log: Option<PathBuf>,
 }
 
 /// Why a peer cannot start.
@@ -112,6 +114,7 @@ pub enum SettingsError {
 #[serde(default, deny_unknown_fields)]
 struct Keys {
     file: Option<PathBuf>,
+    log: Option<PathBuf>,
     name: Option<String>,
     carriers: Option<Vec<String>>,
     prefer: Option<String>,
@@ -136,6 +139,7 @@ impl Settings {
             ways: Ways::default(),
             config: Config::default(),
             recorder: Box::new(Off),
+            log: None,
         }
     }
 
@@ -145,26 +149,31 @@ impl Settings {
     ///
     /// When it cannot be read or makes no sense.
     pub fn read(path: &Path) -> Result<Self, SettingsError> {
-        let (file, whole) = (path.to_owned(), std::fs::read_to_string(path));
-        let text = whole.map_err(|source| SettingsError::File { path: file, source })?;
-        let mut keys: Keys = toml::from_str(&text).map_err(|error| SettingsError::Syntax {
+        let (file, whole) = (path.to_owned(), std::fs::read(path));
+        let bytes = whole.map_err(|source| SettingsError::File { path: file, source })?;
+        let wrong = |why: String| SettingsError::Syntax {
             path: path.to_owned(),
-            why: error.to_string(),
-        })?;
+            why,
+        };
+        let text = peerglass_core::text::decode(&bytes);
+        let text =
+            text.ok_or_else(|| wrong("its encoding is not known: save it as UTF-8".to_owned()))?;
+        let mut keys: Keys = toml::from_str(&text).map_err(|error| wrong(error.to_string()))?;
+        let folder = path.parent().unwrap_or(Path::new(""));
         let file = keys
             .file
-            .clone()
-            .unwrap_or_else(|| path.with_extension("db"));
-        let folder = path.parent().unwrap_or(Path::new(""));
+            .as_ref()
+            .map_or_else(|| path.with_extension("db"), |file| folder.join(file));
         let node = keys.libp2p.as_mut().and_then(|keys| keys.folder.as_mut());
         if let Some(node) = node {
             *node = folder.join(&node);
         }
-        Self::new(folder.join(file)).with(keys)
+        keys.log = keys.log.map(|log| folder.join(log));
+        Self::new(file).with(keys)
     }
 
     /// Takes over what the environment says: `PEERGLASS_NET_NAME`, `_CARRIERS` (with commas between
-    /// them), `_PREFER`, `_STRANGERS`, and for WebSockets `_LISTEN`, `_ADDRESS` and `_PROXY`. It
+    /// them), `_PREFER`, `_STRANGERS`, `_LOG`, and for WebSockets `_LISTEN`, `_ADDRESS` and `_PROXY`. It
     /// counts more than a file, and less than what is called after this.
     ///
     /// # Errors
@@ -185,6 +194,7 @@ impl Settings {
         self.with(Keys {
             websocket: Some(websocket),
             name: variable("NAME"),
+            log: variable("LOG").map(PathBuf::from),
             carriers: variable("CARRIERS").map(list),
             prefer: variable("PREFER"),
             strangers: variable("STRANGERS"),
@@ -223,6 +233,7 @@ impl Settings {
         self.ways.websocket = keys.websocket.unwrap_or(self.ways.websocket);
         self.ways.libp2p = keys.libp2p.unwrap_or(self.ways.libp2p);
         self.name = keys.name.or(self.name);
+        self.log = keys.log.or(self.log);
         config.life = keys.life_secs.map_or(config.life, Duration::from_secs);
         config.longest = keys.longest.unwrap_or(config.longest);
         config.all = keys.waiting.unwrap_or(config.all);
@@ -281,6 +292,14 @@ impl Settings {
         self
     }
 
+    /// Appends a line of JSON to this file for each thing that the peer does and decides. Those about
+    /// one message have the same `id`, here and at its receiver.
+    #[must_use]
+    pub fn log(mut self, file: impl Into<PathBuf>) -> Self {
+        self.log = Some(file.into());
+        self
+    }
+
     /// All parameters, to change those that have no method here. Its carriers and places are set when
     /// the peer starts.
     pub fn config(&mut self) -> &mut Config {
@@ -299,8 +318,13 @@ impl Settings {
             carriers: added,
             mut ways,
             mut config,
-            recorder,
+            mut recorder,
+            log,
         } = self;
+        if let Some(path) = log {
+            let log = Log::open(&path).map_err(|source| OpenError::File { path, source })?;
+            recorder = Box::new(Tee(recorder, log));
+        }
         if added.is_empty() && ways.names.is_empty() {
             ways.names.push("lan".to_owned());
         }
@@ -398,6 +422,17 @@ mod tests {
         assert!(settings.file.ends_with("alice.db"));
         assert!(settings.config.is_ordered);
         assert_eq!(settings.config.life, Duration::from_secs(60));
+    }
+
+    #[test]
+    fn a_file_in_another_folder_and_from_notepad_means_the_same() {
+        let folder = tempfile::tempdir_in(".").unwrap();
+        let path = Path::new(folder.path().file_name().unwrap()).join("alice.toml");
+        let text = "\u{feff}name = \"Zoë\"\r\n".encode_utf16();
+        std::fs::write(&path, text.flat_map(u16::to_le_bytes).collect::<Vec<u8>>()).unwrap();
+        let settings = Settings::read(&path).unwrap();
+        assert_eq!(settings.name.as_deref(), Some("Zoë"));
+        assert_eq!(settings.file, path.with_extension("db"));
     }
 
     #[test]

@@ -321,9 +321,33 @@ impl World {
         other_card
     }
 
+    /// Cuts these peers off from all others, on every carrier, from now on for a while.
+    ///
+    /// # Panics
+    ///
+    /// When one of them was never opened.
+    pub fn partition(&mut self, side: &[&str], lasting: Duration) {
+        let side: Vec<Peer> = side.iter().map(|name| self.names[*name]).collect();
+        let until = self.sim.now() + lasting;
+        self.sim.tap(Arc::new(move |packet| {
+            let is_cut =
+                packet.time < until && side.contains(&packet.from) != side.contains(&packet.to);
+            Vec::from_iter(is_cut.then_some(Meddling::Fault(LinkFault::Cut)))
+        }));
+    }
+
     /// Something befalls a carrier from now on, for a while.
+    ///
+    /// # Panics
+    ///
+    /// When there is no such carrier: a test without the trouble that it names would prove nothing.
     pub fn trouble(&mut self, carrier: &str, trouble: Trouble, lasting: Duration) {
         let number = self.carriers.iter().position(|name| name == carrier);
+        assert!(
+            number.is_some(),
+            "no carrier is called {carrier}: there are {:?}",
+            self.carriers
+        );
         let (from, fault) = (self.sim.now(), LinkFault::from(trouble));
         let until = from + lasting;
         self.sim.tap(Arc::new(move |packet| {
@@ -357,19 +381,24 @@ impl World {
     ///
     /// When it waits for what does not come.
     pub fn run<T>(&mut self, test: impl Future<Output = T>) -> Result<T, Stuck> {
+        self.run_within(PATIENCE, test).ok_or(Stuck)
+    }
+
+    /// The same for no longer than `lasting`.
+    pub fn run_within<T>(&mut self, lasting: Duration, test: impl Future<Output = T>) -> Option<T> {
         let mut test = std::pin::pin!(test);
         let flag = Arc::new(Flag(AtomicBool::new(true)));
         let waker = Waker::from(Arc::clone(&flag));
-        let end = self.sim.now() + PATIENCE;
+        let end = self.sim.now() + lasting;
         while self.sim.now() < end {
             if flag.0.swap(false, Ordering::Relaxed)
                 && let Poll::Ready(over) = test.as_mut().poll(&mut Context::from_waker(&waker))
             {
-                return Ok(over);
+                return Some(over);
             }
             self.step(end);
         }
-        Err(Stuck)
+        None
     }
 
     /// Lets the world go on for a while.

@@ -197,3 +197,92 @@ async fn ten_thousand_messages_for_somebody_silent_are_in_nobodys_way() {
         assert_eq!(hear(&carol).await, number.to_string());
     }
 }
+
+#[tokio::test]
+async fn a_changed_key_stops_the_queue_until_it_is_accepted() {
+    let Two {
+        alice,
+        bob,
+        direct,
+        folder: _folder,
+        ..
+    } = two().await;
+    let old = bob.key();
+    bob.close().await;
+    let given_up = alice.send(old, "never mind").await.unwrap();
+    let mut sent = alice.send(old, "for bob").await.unwrap();
+    let elsewhere = tempfile::tempdir().unwrap();
+    let bob = start("bob", &elsewhere, &[&direct]).await;
+    let stranger = loop {
+        match alice.next().await.unwrap() {
+            Item::Stranger(stranger) if stranger.card.key == bob.key() => break stranger,
+            _ => {}
+        }
+    };
+    assert_eq!(stranger.namesake, Some(old));
+    direct.cut(true);
+    alice.replace(old, stranger.card);
+    alice.cancel(&given_up);
+    let people = alice.people().await.unwrap();
+    assert_eq!(
+        (people.len(), people[0].card.key, people[0].waiting),
+        (1, bob.key(), 1)
+    );
+    direct.cut(false);
+    bob.add(alice.card());
+    sent.delivered().await.unwrap();
+    assert_eq!(hear(&bob).await, "for bob");
+}
+
+#[tokio::test]
+async fn the_logs_of_both_sides_follow_a_message_by_its_id_and_do_not_tell_what_it_says() {
+    let (hub, folder) = (Hub::default(), tempfile::tempdir().unwrap());
+    let log = |name: &str| folder.path().join(name).with_extension("log");
+    let start = |name: &str| {
+        Settings::new(folder.path().join(name))
+            .carrier(hub.plug())
+            .log(log(name))
+            .start()
+    };
+    let (alice, bob) = (start("alice").await.unwrap(), start("bob").await.unwrap());
+    bob.add(alice.card());
+    let mut sent = alice.send(alice.add(bob.card()), "a secret").await.unwrap();
+    sent.delivered().await.unwrap();
+    hear(&bob).await;
+    for (name, word) in [
+        ("alice", "queued"),
+        ("alice", "carrier"),
+        ("alice", "delivered"),
+        ("bob", "letter"),
+    ] {
+        let text = std::fs::read_to_string(log(name)).unwrap();
+        let mut about = text
+            .lines()
+            .filter(|line| line.contains(&sent.id().to_string()));
+        assert!(
+            about.any(|line| line.contains(word)) && !text.contains("a secret"),
+            "{word}: {text}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn the_file_of_a_peer_is_not_shared_with_the_folder_that_it_lies_in() {
+    use peerglass_store::{DiskStore, ImportOptions, Why, import::unwatched};
+    let (two, data) = (two().await, tempfile::tempdir().unwrap());
+    two.alice.close().await;
+    two.bob.close().await;
+    let store = DiskStore::open(data.path()).unwrap();
+    let shared = store
+        .share(
+            two.folder.path(),
+            &ImportOptions::default(),
+            0,
+            &mut unwatched,
+        )
+        .unwrap();
+    assert_eq!(
+        Vec::from_iter(shared.left_out.into_iter().map(|left| left.why)),
+        [Why::Own, Why::Own]
+    );
+}

@@ -77,6 +77,7 @@ pub use error::{AskError, CodeError, Ended, GetError, RunError, ShareError, Star
 pub use findable::comparable;
 pub use forwarding::Forwarding;
 pub use invitation::Invitation;
+pub use libp2p::Multiaddr;
 pub use near::{Near, Seen};
 pub use node::{ContactInfo, Found, JoinReport, Node, PeerInfo, Status};
 pub use notice::Notice;

@@ -71,7 +71,8 @@ impl Node {
             disk.asked().expect_leftovers();
         }
         let mut swarm = compose(&key, &options)?;
-        let early = listen(&mut swarm, &options).await?;
+        let addresses = listen_addresses(&options, usual_port(swarm.local_peer_id()));
+        let early = listen(&mut swarm, addresses, !options.listen.is_empty()).await?;
         for address in &announced {
             swarm.add_external_address(address.clone());
         }
@@ -192,9 +193,10 @@ impl Node {
     }
 }
 
-async fn open_store(
+/// The future does not borrow `options`, whose recorder is not `Sync`: a node can start on any task.
+fn open_store(
     options: &Options,
-) -> Result<(Arc<Disk>, BTreeSet<peerglass_store::Cid>), StartError> {
+) -> impl Future<Output = Result<(Arc<Disk>, BTreeSet<peerglass_store::Cid>), StartError>> + use<> {
     let (directory, source) = (options.data_dir.clone(), options.source.clone());
     let again = options.earlier_shares;
     let group = options.invitation.as_ref().map(Invitation::group);
@@ -210,10 +212,12 @@ async fn open_store(
         let roots = roots.map(|root| root.cid).collect();
         Ok::<_, StartError>((Arc::new(Disk::new(store, source, offer)), roots))
     };
-    match tokio::task::spawn_blocking(open).await {
-        Ok(result) => result,
-        // Nothing cancels it, so it panicked, and that is passed on.
-        Err(error) => std::panic::resume_unwind(error.into_panic()),
+    async {
+        match tokio::task::spawn_blocking(open).await {
+            Ok(result) => result,
+            // Nothing cancels it, so it panicked, and that is passed on.
+            Err(error) => std::panic::resume_unwind(error.into_panic()),
+        }
     }
 }
 
@@ -326,11 +330,11 @@ fn compose(key: &Keypair, options: &Options) -> Result<Swarm<Base>, StartError> 
 /// else happened meanwhile: neighbours may have been found, or have connected already.
 async fn listen(
     swarm: &mut Swarm<Base>,
-    options: &Options,
+    addresses: Vec<Multiaddr>,
+    named: bool,
 ) -> Result<Vec<SwarmEvent<BaseEvent>>, StartError> {
-    let named = !options.listen.is_empty();
     let (mut waiting, mut early) = (HashSet::new(), Vec::new());
-    for address in listen_addresses(options, usual_port(swarm.local_peer_id())) {
+    for address in addresses {
         // Ports of its own choice were looked at together: some systems take one for IPv4 and IPv6 alike.
         if named && is_taken(&address) {
             return Err(StartError::PortInUse { address });

@@ -80,10 +80,21 @@ impl fmt::Display for Ticket {
     }
 }
 
+/// Whether `text` begins as a ticket does, in small letters or capitals.
+#[must_use]
+pub fn is_meant(text: &str) -> bool {
+    text.get(..PREFIX.len())
+        .is_some_and(|start| start.eq_ignore_ascii_case(PREFIX))
+}
+
 impl FromStr for Ticket {
     type Err = TicketError;
 
     fn from_str(text: &str) -> Result<Self, TicketError> {
+        if is_meant(text) && !text.contains(char::is_lowercase) {
+            // As QR codes hold it.
+            return text.to_ascii_lowercase().parse();
+        }
         let body = text.strip_prefix(PREFIX).ok_or(TicketError::Prefix)?;
         if text.len() > LONGEST {
             return Err(TicketError::TooLong);

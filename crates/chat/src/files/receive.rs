@@ -122,20 +122,20 @@ impl Chat {
                 None => return,
             },
         };
-        let is_meant = |(at, file): &(&u64, &Receiving)| {
-            matches!(file.stage, Stage::Asked)
-                && number.is_none_or(|number| **at == number)
-                && who.as_ref().is_none_or(|who| file.from == *who)
-        };
-        let Some(number) = self
-            .files
-            .receiving
-            .iter()
-            .rfind(is_meant)
-            .map(|(at, _)| *at)
-        else {
+        let inline = self.files.receiving.iter();
+        let inline = inline.filter(|(_, file)| matches!(file.stage, Stage::Asked));
+        let asked = inline
+            .map(|(at, file)| (*at, &file.from))
+            .chain(self.shares_offered());
+        let meant = asked.filter(|(at, from)| {
+            number.is_none_or(|number| *at == number) && who.as_ref().is_none_or(|who| *from == who)
+        });
+        let Some(number) = meant.map(|(at, _)| at).max() else {
             return Self::refuse("no such file is offered to you", cx);
         };
+        if self.files.shared.contains_key(&number) {
+            return self.accept_share(number, is_wanted, cx);
+        }
         if !is_wanted {
             return self.fail_receiving(number, "you did not want it", cx);
         }
@@ -199,7 +199,7 @@ impl Chat {
             .with("STATUS", status)
             .with("TIMESTAMP", cx.now().as_secs());
         message.style = person.style;
-        self.send(address, message, cx);
+        self.send_to(&file.from, address, message, cx);
         if kind == Kind::FileAccepted && !file.from.is_ours() {
             // Others wait for an acknowledgement that names the file.
             self.acknowledge_piece(file, &file.id, cx);
@@ -213,7 +213,7 @@ impl Chat {
                 .with("MESSAGE_ID", id)
                 .with("STATUS", "RECEIVED");
             ack.style = person.style;
-            self.send(address, ack, cx);
+            self.send_to(&file.from, address, ack, cx);
         }
     }
 
@@ -303,6 +303,7 @@ impl Chat {
         cx: &mut Cx<'_, Self>,
     ) {
         match place {
+            place if self.files.shared.contains_key(&number) => self.fetched(number, place, cx),
             Ok(place) => {
                 if let Some(file) = self.files.receiving.get_mut(&number) {
                     file.stage = Stage::Stored;

@@ -232,7 +232,7 @@ impl Chat {
             .with("TOKEN", token)
             .with("DATA", STANDARD.encode(data));
         message.style = person.style;
-        self.send(address, message, cx);
+        self.send_to(&file.to, address, message, cx);
     }
 
     /// The other has a piece. `false`: the id is about no piece.

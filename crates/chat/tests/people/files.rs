@@ -3,9 +3,10 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use peerglass_chat::{Command, Config, Event, Progress};
+use peerglass_chat::{Command, Config, Event, Offer, Progress, Stage};
+use peerglass_core::Peer;
 
-use crate::world::{Alone, World, ask, crash, reader, run, world};
+use crate::world::{Alone, World, ask, crash, reader, restart, run, world};
 
 fn noise(length: usize) -> Arc<[u8]> {
     let mut bytes = vec![0; length];
@@ -140,4 +141,58 @@ fn a_file_from_another_program_is_put_together() {
         told.sent("FILE_RECEIVED")[0].get("STATUS"),
         Some("COMPLETE")
     );
+}
+
+/// Alice has offered bob a share, on a bad network.
+fn shared() -> World {
+    let mut sim = world(2, 4, 0.3, 0.1);
+    run(&mut sim, 120);
+    let offer = Offer {
+        to: "bob".into(),
+        id: 7,
+        name: "photos".into(),
+        bytes: 1 << 40,
+        ticket: "a ticket".into(),
+    };
+    ask(&mut sim, 0, Command::Share(offer));
+    sim
+}
+
+/// What both have to do about it, after both were killed and have had time.
+fn stages(sim: &mut World) -> [Option<Stage>; 2] {
+    run(sim, 0);
+    for who in [0, 1] {
+        crash(sim, who);
+        restart(sim, who);
+    }
+    run(sim, 300);
+    [0, 1].map(|who| Some(sim.peer(Peer(who))?.shares().next()?.1.stage))
+}
+
+#[test]
+fn a_share_survives_crashes_at_every_stage_and_a_fetch_that_failed() {
+    let (mut sim, serving) = (shared(), Some(Stage::Serving));
+    for place in [Err("no room".to_owned()), Ok("there".to_owned())] {
+        assert_eq!(stages(&mut sim), [serving, Some(Stage::Asked)]);
+        ask(&mut sim, 1, accept(true));
+        assert_eq!(stages(&mut sim), [serving, Some(Stage::Fetching)]);
+        ask(&mut sim, 1, Command::Stored { number: 1, place });
+    }
+    assert_eq!(stages(&mut sim), [None, None]);
+    assert_eq!(progress(&sim, 0), Progress::Stored("bob".into()));
+}
+
+#[test]
+fn a_share_ends_when_it_is_declined_or_a_week_old() {
+    let (mut declined, mut old) = (shared(), shared());
+    run(&mut declined, 120);
+    ask(&mut declined, 1, accept(false));
+    run(&mut old, 120);
+    crash(&mut old, 0);
+    crash(&mut old, 1);
+    run(&mut old, 7 * 24 * 3600);
+    for mut sim in [declined, old] {
+        assert_eq!(stages(&mut sim), [None, None]);
+        assert!(matches!(progress(&sim, 0), Progress::Failed(_)));
+    }
 }

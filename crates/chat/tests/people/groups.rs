@@ -83,3 +83,21 @@ fn only_who_made_a_group_says_who_is_in_it() {
     assert!(reader(&sim, 1).told.iter().any(refused));
     assert_eq!(reader(&sim, 2).heard().count(), 0);
 }
+
+#[test]
+fn two_groups_of_one_name_do_not_hear_each_other() {
+    let mut sim = world(5, 2, 0.0, 0.0);
+    run(&mut sim, 2);
+    ask(&mut sim, 0, invite(&["bob"]));
+    ask(&mut sim, 1, invite(&["alice", "carol"]));
+    run(&mut sim, 2);
+    let told = "cannot add you to their group tea: you are in another of that name";
+    assert_eq!(hearers(&sim, told), [0, 1]);
+    ask(&mut sim, 0, say("not for carol's group"));
+    run(&mut sim, 2);
+    assert_eq!(hearers(&sim, "not for carol's group"), [0u32; 0]);
+    assert_eq!(
+        reader(&sim, 0).deliveries()["not for carol's group"],
+        Delivery::Failed
+    );
+}

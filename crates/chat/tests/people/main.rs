@@ -11,5 +11,6 @@ mod dialects;
 mod files;
 mod games;
 mod groups;
+mod secrets;
 mod talk;
 mod world;

@@ -146,6 +146,8 @@ fn walk(recorded: &Recorded, at: &OperationAt, output: Output) -> Result<(), Fai
 
 #[cfg(test)]
 mod tests {
+    use peerglass_core::Peer;
+
     use super::*;
 
     #[test]

@@ -133,6 +133,31 @@ def crash(home: Path) -> None:
     assert bob.has("before") == bob.has("while away") == 1
 
 
+def folders(home: Path) -> None:
+    """A folder goes by file sharing, though both programs are killed, and replaces nothing."""
+    alice, bob = Person("alice", home), Person("bob", home)
+    meet(alice, bob)
+    content = os.urandom(3_000_000)
+    (home / "trip").mkdir()
+    (home / "trip/.film").write_bytes(content)
+    for name in ("trip", "trip-2"):
+        alice.type("SEND FILE trip bob")
+        bob.wait("file", state="offered", name="trip")
+        alice.kill()
+        bob.type("ACCEPT")
+        bob.wait("file", state="moving")
+        bob.kill()
+        alice.start()
+        bob.start()
+        path = Path(bob.wait("file", state="stored")["detail"])
+        assert path.name == name and (path / ".film").read_bytes() == content
+        alice.wait("file", state="stored")
+    assert not list(home.glob("*/chat/*/state.transfers/*")), "nothing is served any more"
+    (home / "trip/backup").write_bytes((home / "alice/chat/@alice/state.redb").read_bytes())
+    alice.type("SEND FILE trip bob")
+    assert "backup" in alice.wait("refused")["why"], "her key stays at home"
+
+
 def together(home: Path) -> None:
     """Three people: posts, a like, a group, a file, a picture and a game."""
     people = alice, bob, carol = [Person(name, home) for name in ("alice", "bob", "carol")]
@@ -293,7 +318,8 @@ def cable(*addresses: str, bits: int = 24) -> Iterator[list[str]]:
 
 
 CASES: dict[str, Callable[[Path], None]] = {
-    case.__name__: case for case in (talk, crash, together, others, scripts, machines, beyond)
+    case.__name__: case
+    for case in (talk, crash, folders, together, others, scripts, machines, beyond)
 }
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ use crate::experiment;
 use crate::registry;
 use crate::runner::AnyProtocol;
 use crate::scenario::{Origin, Scenario, ScenarioError, Wrong, position, take};
-use crate::text;
+use peerglass_core::text;
 
 impl Scenario {
     /// Reads and checks a scenario file.

@@ -11,7 +11,7 @@
 
 mod ferry;
 mod harbour;
-mod ports;
+pub(crate) mod ports;
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -17,6 +17,7 @@ use super::addresses::{Addresses, ME, PORT, Place};
 use super::far::{self, Far, id_of};
 use super::invitation::Invitation;
 use super::received;
+use super::transfers::{self, Transfers};
 use crate::carrier::Signal;
 use crate::carriers::{Libp2p, Libp2pError};
 use crate::clock::Clock;
@@ -109,6 +110,8 @@ pub struct Lan {
     received: PathBuf,
     sockets: Sockets,
     far: Option<Far>,
+    /// Only a peer that keeps something has any.
+    transfers: Option<Transfers>,
     file: Option<SavedFile>,
     clock: Clock,
     dice: Rng,
@@ -150,6 +153,9 @@ impl Lan {
             config,
             addresses,
             interfaces,
+            transfers: options.file.as_ref().map(|file| {
+                Transfers::new(file.with_extension("transfers"), options.received.clone())
+            }),
             received: options.received,
             sockets,
             far: None,
@@ -172,10 +178,9 @@ impl Lan {
             lan.notices.push_back(Notice::Event(Event::Warning(why)));
         }
         let mut restored = None;
-        lan.call(|_, cx| restored = Chat::restore(&saved, cx))?;
+        lan.call(|chat, cx| restored = Chat::restore(&saved, cx).map(|restored| *chat = restored))?;
         match restored {
-            Some(chat) => {
-                lan.chat = chat;
+            Some(()) => {
                 if user.is_some() {
                     lan.command(Command::Profile {
                         user,
@@ -191,18 +196,22 @@ impl Lan {
     }
 
     /// Reaches friends who are not on this LAN too, over a libp2p node that keeps its key, and who
-    /// they are, in this folder. [`Notice::Invitation`] tells how they meet this peer.
+    /// they are, in its data directory. [`Notice::Invitation`] tells how they meet this peer.
     ///
     /// # Errors
     ///
     /// When the node cannot start.
-    pub async fn go_beyond(&mut self, folder: &Path) -> Result<(), NetError> {
+    pub async fn go_beyond(
+        &mut self,
+        options: impl Fn() -> peerglass_node::Options,
+    ) -> Result<(), NetError> {
         if let Some(far) = &self.far {
             let invitation = far.invitation().cloned();
             self.notices.extend(invitation.map(Notice::Invitation));
             return Ok(());
         }
-        let carrier = Libp2p::start_carrying("lsnp", || peerglass_node::Options::new(folder));
+        let folder = options().data_dir;
+        let carrier = Libp2p::start_carrying("lsnp", options);
         let far = Far::new(carrier.await?, Some(folder.join("friends")));
         self.addresses.set_id(far.id());
         self.far = Some(far);
@@ -250,10 +259,45 @@ impl Lan {
         self.call(|chat, cx| chat.on_command(command, cx))
     }
 
+    /// Offers a file or folder by file sharing, once it is read. False if that is not the way to this
+    /// person: [`Command::SendFile`] is, for other programs, and for friends elsewhere as far as it
+    /// can carry it, because it needs no connection of its own.
+    pub fn share(&mut self, path: &Path, to: &str) -> bool {
+        let found = self.chat.find(to);
+        let place = found
+            .as_ref()
+            .and_then(|(_, address)| self.addresses.place((*address)?));
+        let fits = path
+            .metadata()
+            .is_ok_and(|file| file.is_file() && file.len() <= self.config.file as u64);
+        let is_shared = match found {
+            Some((who, _)) => who.is_ours() && !(fits && matches!(place, Some(Place::Far(_)))),
+            // Either way ends in the same refusal.
+            None => !fits,
+        };
+        let Some(transfers) = self.transfers.as_mut().filter(|_| is_shared) else {
+            return false;
+        };
+        transfers.send(self.dice.bits(), path.to_owned(), to.to_owned());
+        true
+    }
+
+    /// Whether something that is to be [shared](Lan::share) is not offered yet.
+    #[must_use]
+    pub fn is_reading(&self) -> bool {
+        self.transfers.as_ref().is_some_and(Transfers::is_reading)
+    }
+
+    fn follow_shares(&mut self) {
+        if let Some(transfers) = &mut self.transfers {
+            transfers.follow(self.chat.shares());
+        }
+    }
+
     /// Whether something that was said has left and may be acknowledged any moment.
     #[must_use]
     pub fn is_busy(&self) -> bool {
-        !self.notices.is_empty() || self.chat.is_busy(&self.config)
+        !self.notices.is_empty() || self.is_reading() || self.chat.is_busy(&self.config)
     }
 
     /// Waits for something to happen, does what is to be done, and tells what concerns the person.
@@ -283,6 +327,13 @@ impl Lan {
                     }
                 }
                 signal = far::next(&mut self.far) => self.hear_from_afar(signal)?,
+                outcome = transfers::next(&mut self.transfers) => {
+                    match outcome {
+                        Ok(command) => self.command(command)?,
+                        Err(event) => self.notices.push_back(Notice::Event(event)),
+                    }
+                    self.follow_shares();
+                }
                 () = tokio::time::sleep(pause) => self.wake()?,
             }
         }
@@ -410,6 +461,10 @@ impl Lan {
                 Effect::Event(event) => match *event {
                     Event::Arrived(file) => self.store(file)?,
                     Event::Picture { of, picture } => self.store_picture(of, &picture),
+                    event @ Event::File(_) => {
+                        self.follow_shares();
+                        self.notices.push_back(Notice::Event(event));
+                    }
                     event => self.notices.push_back(Notice::Event(event)),
                 },
                 effect => self.carry_out(effect, now),

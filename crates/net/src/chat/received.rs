@@ -23,18 +23,16 @@ pub(crate) fn store(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<PathB
     Ok(path)
 }
 
+/// `photo.jpg`, `photo-2.jpg` and so on.
+pub(crate) fn names(name: &str) -> impl Iterator<Item = String> {
+    let (stem, end) = name.split_at(name.rfind('.').filter(|at| *at > 0).unwrap_or(name.len()));
+    let numbered = (2..=MOST).map(move |number| format!("{stem}-{number}{end}"));
+    std::iter::once(name.to_owned()).chain(numbered)
+}
+
 /// Makes a file of this name, or of one like it if there is one.
 fn create(folder: &Path, name: &str) -> io::Result<(PathBuf, File)> {
-    let (stem, end) = match name.rsplit_once('.') {
-        Some((stem, end)) if !stem.is_empty() => (stem, format!(".{end}")),
-        _ => (name, String::new()),
-    };
-    for number in 1..=MOST {
-        let name = if number == 1 {
-            name.to_owned()
-        } else {
-            format!("{stem}-{number}{end}")
-        };
+    for name in names(name) {
         let path = folder.join(name);
         match OpenOptions::new().write(true).create_new(true).open(&path) {
             Ok(file) => return Ok((path, file)),

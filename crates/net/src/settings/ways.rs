@@ -40,6 +40,8 @@ pub(super) struct Libp2pKeys {
     pub(super) listen: Vec<String>,
     pub(super) announce: Vec<String>,
     pub(super) bootstrap: Vec<String>,
+    pub(super) relay: Vec<String>,
+    pub(super) upnp: bool,
 }
 
 fn wrong(name: &str, value: &str, expected: &'static str) -> SettingsError {
@@ -129,12 +131,14 @@ impl Libp2pKeys {
             };
             list.iter().map(read).collect::<Result<Vec<_>, String>>()
         };
-        let listen = read(&self.listen)?;
+        let (listen, relays) = (read(&self.listen)?, read(&self.relay)?);
         let (announce, bootstrap) = (read(&self.announce)?, read(&self.bootstrap)?);
         let options = || Options {
             listen: listen.clone(),
             announce: announce.clone(),
             bootstrap: bootstrap.clone(),
+            relays: relays.clone(),
+            forwarding: self.upnp,
             ..Options::new(&folder)
         };
         let opened = Libp2p::start(options).await;

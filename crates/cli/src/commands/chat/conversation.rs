@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use peerglass_chat::{Command, Config, Event, Picture};
 use peerglass_net::chat::{Invitation, Lan, Notice};
+use peerglass_node::{Multiaddr, Options};
 use tokio::time::{Instant, sleep_until};
 
 use super::deliveries::Deliveries;
@@ -23,11 +24,28 @@ use crate::output::count;
 /// So long what was said last may take to arrive when the input has ended.
 const LAST_WORDS: Duration = Duration::from_secs(10);
 
+/// How friends beyond the LAN are reached.
+pub(super) struct Beyond {
+    /// Keeps who they are.
+    pub(super) folder: PathBuf,
+    pub(super) relays: Vec<Multiaddr>,
+    pub(super) upnp: bool,
+}
+
+impl Beyond {
+    fn options(&self) -> Options {
+        Options {
+            relays: self.relays.clone(),
+            forwarding: self.upnp,
+            ..Options::new(&self.folder)
+        }
+    }
+}
+
 pub(super) struct Conversation {
     lan: Lan,
     screen: Screen,
-    /// Where it is kept how friends beyond the LAN are reached.
-    beyond: PathBuf,
+    beyond: Beyond,
     /// Whether the person waits for a word to invite friends by.
     invites: bool,
     /// Whom plain words are for.
@@ -40,7 +58,7 @@ pub(super) struct Conversation {
 }
 
 impl Conversation {
-    pub(super) fn new(lan: Lan, screen: Screen, beyond: PathBuf) -> Self {
+    pub(super) fn new(lan: Lan, screen: Screen, beyond: Beyond) -> Self {
         Self {
             lan,
             screen,
@@ -64,10 +82,10 @@ impl Conversation {
 
     /// Reaches friends beyond the LAN if that was wanted before. Without them the rest goes on.
     pub(super) async fn go_beyond_again(&mut self) -> Result<(), Failure> {
-        if !self.beyond.exists() {
+        if !self.beyond.folder.exists() {
             return Ok(());
         }
-        match self.lan.go_beyond(&self.beyond).await {
+        match self.lan.go_beyond(|| self.beyond.options()).await {
             Ok(()) => Ok(()),
             Err(why) => {
                 let warning = Event::Warning(why.to_string());
@@ -79,14 +97,14 @@ impl Conversation {
     /// Shows a word by which friends beyond the LAN can meet this person, as soon as there is one.
     pub(super) async fn invite(&mut self) -> Result<(), Failure> {
         self.invites = true;
-        let gone = self.lan.go_beyond(&self.beyond).await;
+        let gone = self.lan.go_beyond(|| self.beyond.options()).await;
         gone.while_doing(|| "invite friends beyond this LAN".to_owned())
     }
 
     /// Meets a friend beyond the LAN.
     pub(super) async fn meet(&mut self, friend: &Invitation) -> Result<(), Failure> {
         let doing = || "meet a friend beyond this LAN".to_owned();
-        let gone = self.lan.go_beyond(&self.beyond).await;
+        let gone = self.lan.go_beyond(|| self.beyond.options()).await;
         gone.while_doing(doing)?;
         if !self.lan.meet(friend).while_doing(doing)? {
             return self.refuse("this is your own invitation: your friend types it");
@@ -156,6 +174,9 @@ impl Conversation {
         let mut flaws = Vec::new();
         if self.refused > 0 {
             flaws.push(format!("{} refused", count(self.refused, "line")));
+        }
+        if self.lan.is_reading() {
+            flaws.push("a file is not offered, because it was still read".to_owned());
         }
         if late > 0 {
             flaws.push(format!(
@@ -277,6 +298,9 @@ impl Conversation {
     }
 
     fn send_file(&mut self, path: &str, to: String) -> Result<(), Failure> {
+        if self.lan.share(path.as_ref(), &to) {
+            return Ok(());
+        }
         let name = Path::new(path).file_name().unwrap_or_default();
         let name = name.to_string_lossy().into_owned();
         match read(path, Config::default().file) {

@@ -15,7 +15,7 @@ use peerglass_chat::{Command, Config, Event};
 use peerglass_net::chat::{Lan, Notice, Options};
 use tokio::time::{Instant, timeout_at};
 
-use self::conversation::Conversation;
+use self::conversation::{Beyond, Conversation};
 use self::screen::Screen;
 use crate::args::ChatArgs;
 use crate::failure::{Code, Failure, While};
@@ -25,8 +25,8 @@ use crate::running::Home;
 /// So long others have to answer before it is said who is there.
 const LOOK: Duration = Duration::from_millis(1_500);
 const OPEN_TO_ALL: &str = "What you say to other programs of this kind (LSNP) can be read by all on \
-                           this LAN. Between two peerglass chats messages are signed, and those for \
-                           one person are sealed.";
+                           this LAN. Between two peerglass chats everything is signed and \
+                           encrypted; only your profile is for all.";
 
 /// Runs the command.
 pub(crate) async fn run(args: &ChatArgs, output: Output) -> Result<(), Failure> {
@@ -50,7 +50,12 @@ pub(crate) async fn run(args: &ChatArgs, output: Output) -> Result<(), Failure> 
     });
     let lan = lan.while_doing(|| format!("start the chat of {name}"))?;
     let (screen, keyboard) = screen::open(output);
-    let mut conversation = Conversation::new(lan, screen, folder.join("beyond"));
+    let beyond = Beyond {
+        folder: folder.join("beyond"),
+        relays: args.relay.clone(),
+        upnp: args.upnp,
+    };
+    let mut conversation = Conversation::new(lan, screen, beyond);
     conversation.say(format_args!(
         "You are {name}. HELP shows what you can do.\n{OPEN_TO_ALL}"
     ))?;

@@ -63,9 +63,10 @@ LIKE NUMBER            like a post, by the number behind it, or NAME's last one;
 GROUP                  your groups
 GROUP CREATE ID NAME…  make one, or add somebody; GROUP REMOVE ID NAME; GROUP LEAVE ID
 GROUP ID TEXT          say something in it; GROUP ID alone: all that follows is for it
-SEND FILE PATH NAME    offer a file; ACCEPT or DECLINE one, also by number or name
+SEND FILE PATH NAME    offer a file or folder; ACCEPT or DECLINE one, also by number or name
 PLAY NAME [PLACE]      tic-tac-toe: invite, look, or play at 0 to 8; PLAY NAME STOP gives up
 PROFILE                who you are; PROFILE NAME …, PROFILE STATUS …, PROFILE PICTURE PATH
+TRUST NAME#KEY         a friend has a new key: they get what waits for them
 HISTORY [NAME] [100]   what was said last: 20 entries, or so many
 SEARCH WORD [100]      the same, with that word in it
 VERBOSE                show every datagram, or no longer
@@ -131,6 +132,8 @@ fn command(word: &str, rest: &str) -> Option<Typed> {
         "LIKE" | "UNLIKE" if rest.is_empty() => Typed::Usage("LIKE NUMBER, or LIKE NAME"),
         "LIKE" => like(all, true),
         "UNLIKE" => like(all, false),
+        "TRUST" if rest.is_empty() => Typed::Usage("TRUST NAME#KEY, as LIST shows it"),
+        "TRUST" => Typed::Ask(Command::Trust { whom: all }),
         "GROUP" => group(&name, text),
         "SEND" => send(rest),
         "ACCEPT" => accept(all, true),

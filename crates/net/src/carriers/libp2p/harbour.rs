@@ -68,6 +68,9 @@ impl Harbour {
 
     /// Runs until the carrier is gone or the node has stopped.
     pub(super) async fn run(mut self, mut out: mpsc::Receiver<(Address, Vec<u8>)>) {
+        // Behind a router, the address that matters is the one that a relay gives. If the node has
+        // stopped, the news says so.
+        let _ = self.node.settled().await;
         let mut look = interval(LOOK);
         loop {
             let signal = tokio::select! {
@@ -245,7 +248,8 @@ fn full(info: &PeerInfo) -> String {
     let id = &info.id;
     let whole = info.addresses.iter().map(|address| {
         let address = address.to_string();
-        if address.contains("/p2p/") {
+        // An address at a relay has the relay's id in it.
+        if address.ends_with(&format!("/p2p/{id}")) {
             address
         } else {
             format!("{address}/p2p/{id}")

@@ -9,7 +9,7 @@ use peerglass_node::{Node, Options, StartError};
 const FILE: &str = "listens";
 
 /// Starts a node. Unless the options say where it listens, it is where it was before.
-pub(super) async fn start(options: impl Fn() -> Options) -> Result<Node, StartError> {
+pub(crate) async fn start(options: impl Fn() -> Options) -> Result<Node, StartError> {
     let mut wanted = options();
     let file = wanted.data_dir.join(FILE);
     if !wanted.listen.is_empty() {
@@ -36,14 +36,18 @@ async fn note(node: &Node, file: &Path) {
     let Ok(status) = node.status().await else {
         return;
     };
-    let everywhere = status.addresses.iter().map(|address| {
-        let text = address.to_string();
-        let mut parts = text.splitn(4, '/').skip(1);
-        match (parts.next(), parts.nth(1)) {
-            (Some("ip6"), Some(rest)) => format!("/ip6/::/{rest}\n"),
-            (_, rest) => format!("/ip4/0.0.0.0/{}\n", rest.unwrap_or_default()),
-        }
-    });
+    let everywhere = status
+        .addresses
+        .iter()
+        .map(ToString::to_string)
+        .filter(|text| !text.contains("/p2p-circuit"))
+        .map(|text| {
+            let mut parts = text.splitn(4, '/').skip(1);
+            match (parts.next(), parts.nth(1)) {
+                (Some("ip6"), Some(rest)) => format!("/ip6/::/{rest}\n"),
+                (_, rest) => format!("/ip4/0.0.0.0/{}\n", rest.unwrap_or_default()),
+            }
+        });
     let everywhere: BTreeSet<String> = everywhere.collect();
     // The next start finds another port then.
     let _ = tokio::fs::write(file, everywhere.into_iter().collect::<String>()).await;

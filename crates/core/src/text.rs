@@ -8,16 +8,10 @@
 //!
 //! Where lines end by a carriage return alone, as in Excel's "CSV (Macintosh)", they end here as others do.
 
-use std::io;
-use std::path::Path;
-
-/// The text of a file of which only numbers matter: letters of a code page may come out wrong.
-///
-/// # Errors
-/// When it cannot be read.
-pub(crate) fn read_numbers(file: &Path) -> io::Result<String> {
-    let bytes = std::fs::read(file)?;
-    Ok(decode(&bytes).unwrap_or_else(|| with_lines(bytes.into_iter().map(char::from).collect())))
+/// A text of which only numbers matter: letters of a code page may come out wrong.
+#[must_use]
+pub fn decode_numbers(bytes: &[u8]) -> String {
+    decode(bytes).unwrap_or_else(|| with_lines(bytes.iter().copied().map(char::from).collect()))
 }
 
 /// The text, if it is in UTF-8 or UTF-16.

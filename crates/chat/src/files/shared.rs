@@ -1,0 +1,347 @@
+//! Files and folders that go by file sharing: the conversation carries only their tickets.
+//!
+//! ```text
+//!   alice ──FILE_OFFER with a ticket──▶ bob     he says yes, and his driver fetches it from hers
+//!   alice ◀─FILE_RECEIVED──────────────  bob     it is on his disk, or he does not want it
+//! ```
+//!
+//! Both messages go through the outbox, and both sides save where they are: either may be away, or
+//! be killed, at any moment. A driver serves and fetches what [`Chat::shares`] lists.
+
+use core::time::Duration;
+
+use peerglass_core::{Cx, Peer, Saved, Time};
+
+use super::{Progress, safe_name};
+use crate::Chat;
+use crate::history::What;
+use crate::inbox::Sender;
+use crate::lines::{Lines, Style};
+use crate::message::{Kind, Message};
+use crate::outbox::REFUSED;
+use crate::people::Who;
+use crate::talk::Timer;
+
+const ROW: &str = "share";
+
+/// Something that a driver serves, to be offered to one person.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Offer {
+    /// To whom, by any of their names.
+    pub to: String,
+    /// What the driver calls it.
+    pub id: u64,
+    /// The name of the file or folder.
+    pub name: String,
+    /// The bytes of all files.
+    pub bytes: u64,
+    /// What the other's driver needs to fetch it. It travels sealed.
+    pub ticket: String,
+}
+
+/// An offer that stands, at either end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Share {
+    /// What the sender's driver calls it.
+    pub id: u64,
+    /// The name of the file or folder: never a path.
+    pub name: String,
+    /// The bytes of all files, as the sender says.
+    pub bytes: u64,
+    /// See [`Offer::ticket`].
+    pub ticket: String,
+    /// What is to be done.
+    pub stage: Stage,
+    with: Who,
+    until: Time,
+}
+
+/// What is to be done about a [`Share`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stage {
+    /// The driver serves it.
+    Serving,
+    /// The person says yes or no.
+    Asked,
+    /// The driver fetches it, and answers with [`Command::Stored`](crate::Command::Stored).
+    Fetching,
+}
+
+impl Stage {
+    const fn word(self) -> &'static str {
+        match self {
+            Stage::Serving => "serving",
+            Stage::Asked => "asked",
+            Stage::Fetching => "fetching",
+        }
+    }
+}
+
+impl Share {
+    fn read(lines: &Lines, stage: Stage, with: Who, until: Time) -> Option<Self> {
+        Some(Self {
+            id: lines.number("SHARE")?,
+            name: safe_name(lines.get("FILENAME")?)?,
+            bytes: lines.number("FILESIZE")?,
+            ticket: lines.get("TICKET")?.to_owned(),
+            stage,
+            with,
+            until,
+        })
+    }
+
+    fn write(&self, lines: Lines) -> Lines {
+        lines
+            .with("SHARE", self.id)
+            .with("FILENAME", &self.name)
+            .with("FILESIZE", self.bytes)
+            .with("TICKET", &self.ticket)
+    }
+
+    fn save(&self) -> Vec<u8> {
+        self.write(Lines::new())
+            .with("STAGE", self.stage.word())
+            .with("WITH", &self.with)
+            .with("UNTIL", self.until.as_secs())
+            .encode(Style::Spaced)
+    }
+
+    fn restore(value: &[u8]) -> Option<Self> {
+        let (lines, ..) = Lines::parse(value).ok()?;
+        let mut stages = [Stage::Serving, Stage::Asked, Stage::Fetching].into_iter();
+        let stage = stages.find(|stage| lines.get("STAGE") == Some(stage.word()))?;
+        let until = Time::ZERO + Duration::from_secs(lines.number("UNTIL")?);
+        Self::read(&lines, stage, Who::parse(lines.get("WITH")?)?, until)
+    }
+}
+
+impl Chat {
+    /// The offers that stand, by the numbers of their entries.
+    pub fn shares(&self) -> impl Iterator<Item = (u64, &Share)> {
+        self.files
+            .shared
+            .iter()
+            .map(|(number, share)| (*number, share))
+    }
+
+    /// Whom `name` means, if that is clear, and where they are if they are here.
+    #[must_use]
+    pub fn find(&self, name: &str) -> Option<(Who, Option<Peer>)> {
+        let who = self.people.find(name).ok()?;
+        let address = self.people.get(&who)?.address;
+        Some((who, address))
+    }
+
+    pub(crate) fn restore_shares(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {
+        for (number, value) in saved.row(ROW) {
+            if let Some(share) = Share::restore(value) {
+                self.begin_share(number, share, cx);
+            }
+        }
+    }
+
+    pub(crate) fn offer_share(&mut self, offer: Offer, cx: &mut Cx<'_, Self>) {
+        let Some(with) = self.mean(&offer.to, cx) else {
+            return;
+        };
+        let label = self.people.label(&with);
+        let Some(name) = safe_name(&offer.name) else {
+            return Self::refuse(format!("{:?} is no name of a file", offer.name), cx);
+        };
+        if !with.is_ours() {
+            return Self::refuse(format!("the program of {label} cannot fetch shares"), cx);
+        } else if !self.has_room_for_share(Stage::Serving, cx) {
+            return Self::refuse(
+                "too many files wait to be accepted: send a folder, or try again later",
+                cx,
+            );
+        }
+        let share = Share {
+            id: offer.id,
+            name,
+            bytes: offer.bytes,
+            ticket: offer.ticket,
+            stage: Stage::Serving,
+            with: with.clone(),
+            until: cx.now() + cx.config().patience,
+        };
+        let mut draft = letter(Kind::FileOffer, cx);
+        draft.lines = share.write(draft.lines);
+        let deed = format!("offer {} to {label}", share.name);
+        if let Some(number) = self.post_letter(draft, What::Deed, &deed, &[with], cx) {
+            self.begin_share(number, share, cx);
+        }
+    }
+
+    /// An offer comes, or the answer to one.
+    pub(crate) fn take_share(
+        &mut self,
+        sender: &Sender,
+        message: &Message,
+        cx: &mut Cx<'_, Self>,
+    ) -> Result<(), &'static str> {
+        if !sender.who.is_ours() {
+            return Err("it is about a share, and not signed");
+        } else if message.kind == Kind::FileReceived {
+            self.take_share_answer(sender, message, cx);
+        } else if !self.has_come(sender, message) {
+            let until = cx.now() + cx.config().patience;
+            let share = Share::read(&message.lines, Stage::Asked, sender.who.clone(), until);
+            let Some(share) = share.filter(|_| self.has_room_for_share(Stage::Asked, cx)) else {
+                self.decline(sender, message, cx);
+                return Err("it offers no file that could be kept, or there are too many");
+            };
+            self.remember(sender, message, cx);
+            let deed = format!("offers you {} ({} bytes)", share.name, share.bytes);
+            let entry = self.entry_of(sender, message, What::Deed, deed, cx);
+            let number = self.note(entry, cx);
+            self.save_person(&sender.who, true, cx);
+            self.begin_share(number, share, cx);
+        }
+        self.acknowledge(sender, message, cx);
+        Ok(())
+    }
+
+    fn take_share_answer(&mut self, sender: &Sender, message: &Message, cx: &mut Cx<'_, Self>) {
+        let meant = (Stage::Serving, &sender.who, message.lines.number("SHARE"));
+        let found = self
+            .shares()
+            .find(|(_, share)| (share.stage, &share.with, Some(share.id)) == meant);
+        if let Some((number, _)) = found {
+            let progress = match message.get("STATUS") {
+                Some(REFUSED) => Progress::Failed("they did not take it".to_owned()),
+                _ => Progress::Stored(self.people.label(&sender.who)),
+            };
+            self.end_share(number, progress, cx);
+        }
+    }
+
+    /// Those that wait for a yes or no, and from whom they are.
+    pub(super) fn shares_offered(&self) -> impl Iterator<Item = (u64, &Who)> {
+        let asked = self
+            .shares()
+            .filter(|(_, share)| share.stage == Stage::Asked);
+        asked.map(|(number, share)| (number, &share.with))
+    }
+
+    pub(super) fn accept_share(&mut self, number: u64, is_wanted: bool, cx: &mut Cx<'_, Self>) {
+        if is_wanted {
+            self.move_share(number, Stage::Fetching, Progress::Moving, cx);
+        } else {
+            self.answer_share(
+                number,
+                Progress::Failed("you did not want it".to_owned()),
+                cx,
+            );
+        }
+    }
+
+    /// The driver has fetched a share to this place. If it could not, the offer still stands.
+    pub(super) fn fetched(
+        &mut self,
+        number: u64,
+        place: Result<String, String>,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        match place {
+            Ok(place) => self.answer_share(number, Progress::Stored(place), cx),
+            Err(why) => {
+                let why = format!("{why}; ACCEPT {number} goes on where it stopped");
+                self.move_share(number, Stage::Asked, Progress::Failed(why), cx);
+            }
+        }
+    }
+
+    pub(super) fn expire_share(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
+        if self
+            .files
+            .shared
+            .get(&number)
+            .is_some_and(|share| share.until <= cx.now())
+        {
+            self.end_share(
+                number,
+                Progress::Failed("the offer is too old".to_owned()),
+                cx,
+            );
+        }
+    }
+
+    /// The share of this entry, if it has one, is offered to `new` from now on.
+    pub(crate) fn readdress_share(&mut self, number: u64, new: &Who, cx: &mut Cx<'_, Self>) {
+        if let Some(share) = self.files.shared.get_mut(&number) {
+            share.with = new.clone();
+            cx.save((ROW, number), share.save());
+        }
+    }
+
+    fn has_room_for_share(&self, stage: Stage, cx: &Cx<'_, Self>) -> bool {
+        self.shares()
+            .filter(|(_, share)| share.stage == stage)
+            .count()
+            < cx.config().files
+    }
+
+    fn begin_share(&mut self, number: u64, share: Share, cx: &mut Cx<'_, Self>) {
+        cx.wake_in(share.until.since(cx.now()), Timer::File { entry: number });
+        let stage = share.stage;
+        let progress = match stage {
+            Stage::Serving | Stage::Asked => Progress::Offered,
+            Stage::Fetching => Progress::Moving,
+        };
+        self.files.shared.insert(number, share);
+        self.move_share(number, stage, progress, cx);
+    }
+
+    fn move_share(&mut self, number: u64, stage: Stage, progress: Progress, cx: &mut Cx<'_, Self>) {
+        if let Some(share) = self.files.shared.get_mut(&number) {
+            share.stage = stage;
+            cx.save((ROW, number), share.save());
+            self.tell_share(number, progress, cx);
+        }
+    }
+
+    /// Ends a share at its receiver, and tells its sender how.
+    fn answer_share(&mut self, number: u64, progress: Progress, cx: &mut Cx<'_, Self>) {
+        let (status, deed) = match progress {
+            Progress::Stored(_) => ("COMPLETE", "take"),
+            _ => (REFUSED, "decline"),
+        };
+        if let Some(share) = self.end_share(number, progress, cx) {
+            let draft = letter(Kind::FileReceived, cx)
+                .with("SHARE", share.id)
+                .with("STATUS", status);
+            let deed = format!("{deed} {}", share.name);
+            self.post_letter(draft, What::Deed, &deed, &[share.with], cx);
+        }
+    }
+
+    /// Ends the share of this entry, if it has one.
+    pub(crate) fn end_share(
+        &mut self,
+        number: u64,
+        progress: Progress,
+        cx: &mut Cx<'_, Self>,
+    ) -> Option<Share> {
+        self.tell_share(number, progress, cx);
+        let share = self.files.shared.remove(&number)?;
+        cx.unsave((ROW, number));
+        Some(share)
+    }
+
+    fn tell_share(&self, number: u64, progress: Progress, cx: &mut Cx<'_, Self>) {
+        if let Some(share) = self.files.shared.get(&number) {
+            let about = (&share.with, share.name.as_str(), share.bytes);
+            self.tell_file(number, about, share.stage == Stage::Serving, progress, cx);
+        }
+    }
+}
+
+/// The lines that both messages have. The outbox fills in the empty ones.
+fn letter(kind: Kind, cx: &mut Cx<'_, Chat>) -> Message {
+    Message::new(kind)
+        .with("FROM", "")
+        .with("TO", "")
+        .with("TIMESTAMP", cx.now().as_secs())
+        .with("MESSAGE_ID", Chat::draw_id(cx))
+}

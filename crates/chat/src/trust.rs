@@ -1,0 +1,70 @@
+//! A friend's name with another key: a new computer, or somebody else.
+//!
+//! Nothing can tell which, so what waits for the friend stays where it is until the person says that
+//! the new key is theirs. Then it is sealed anew, under the same ids.
+
+use peerglass_core::Cx;
+
+use crate::Chat;
+use crate::history::History;
+use crate::people::Who;
+use crate::talk::Event;
+
+impl Chat {
+    /// Warns if a stranger has come under the name of somebody who is known.
+    pub(crate) fn warn_of_new_key(&self, who: &Who, cx: &mut Cx<'_, Self>) {
+        let is_stranger = self.people.get(who).is_some_and(|person| !person.is_kept);
+        if is_stranger && let Some(old) = self.namesakes(who).first() {
+            let (new, old) = (self.people.label(who), self.people.label(old));
+            cx.emit(Event::Warning(format!(
+                "{new} has another key than {old}, whom you know, and gets nothing that waits for them. \
+                 If it is the same person (PROFILE shows them their key), type TRUST {new}"
+            )));
+        }
+    }
+
+    /// Takes `whom` for the person who was known by this name with another key.
+    pub(crate) fn trust(&mut self, whom: &str, cx: &mut Cx<'_, Self>) {
+        let Some(new) = self.mean(whom, cx) else {
+            return;
+        };
+        let old = match &self.namesakes(&new)[..] {
+            [old] => old.clone(),
+            [] => return Self::refuse(format!("you know {whom} by no other key"), cx),
+            _ => {
+                let why = format!(
+                    "you know several of that name, and {whom} may be any of them: write to {whom} anew"
+                );
+                return Self::refuse(why, cx);
+            }
+        };
+        for number in self.outbox.readdress(&old, &new, cx) {
+            Self::keep(History::ROW, self.history.readdress(number, &old, &new), cx);
+            self.readdress_share(number, &new, cx);
+        }
+        self.drop_from_groups(&old, cx);
+        self.forget_person(&old, cx);
+        self.save_person(&new, true, cx);
+        self.tell_of(&new, Event::Here, cx);
+        self.resume(&new, cx);
+    }
+
+    /// Those who are remembered under the same name with another key.
+    fn namesakes(&self, who: &Who) -> Vec<Who> {
+        let Some(name) = self
+            .people
+            .get(who)
+            .filter(|_| who.is_ours())
+            .map(|person| person.short())
+        else {
+            return Vec::new();
+        };
+        let others = self
+            .people
+            .iter()
+            .filter(|(other, _)| *other != who && other.is_ours());
+        let same = others
+            .filter(|(_, person)| person.is_kept && person.short().eq_ignore_ascii_case(name));
+        same.map(|(other, _)| other.clone()).collect()
+    }
+}

@@ -1,0 +1,117 @@
+//! What others on the LAN can read, and who gets what waits for a friend.
+
+use std::sync::{Arc, Mutex};
+
+use peerglass_chat::{Chat, Command, Delivery, Event, Kind};
+use peerglass_core::Peer;
+use peerglass_sim::PeerFault;
+
+use crate::world::{Reader, ask, crash, dm, reader, restart, run, world};
+
+#[test]
+fn but_for_announcements_nothing_on_the_wire_can_be_read() {
+    let mut sim = world(2, 1, 0.0, 0.0);
+    let wire = Arc::new(Mutex::new(Vec::new()));
+    let tapped = Arc::clone(&wire);
+    sim.tap(Arc::new(move |packet| {
+        tapped.lock().unwrap().push(packet.message.clone());
+        Vec::new()
+    }));
+    let (secret, bob) = (|| "secret".to_owned(), || "bob".to_owned());
+    for (who, command) in [
+        (
+            1,
+            Command::Follow {
+                whom: "alice".into(),
+                follows: true,
+            },
+        ),
+        (0, dm("bob", secret())),
+        (0, Command::Post { text: secret() }),
+        (
+            0,
+            Command::Invite {
+                group: secret(),
+                names: vec![bob()],
+            },
+        ),
+        (
+            0,
+            Command::Group {
+                group: secret(),
+                text: secret(),
+            },
+        ),
+        (
+            0,
+            Command::Play {
+                with: bob(),
+                at: None,
+            },
+        ),
+        (
+            0,
+            Command::SendFile {
+                to: bob(),
+                name: secret(),
+                bytes: secret().as_bytes().into(),
+            },
+        ),
+        (
+            1,
+            Command::Accept {
+                which: String::new(),
+                is_wanted: true,
+            },
+        ),
+    ] {
+        run(&mut sim, 2);
+        ask(&mut sim, who, command);
+    }
+    run(&mut sim, 2);
+    let heard = reader(&sim, 1)
+        .heard()
+        .filter(|(text, _)| text.contains("secret"));
+    assert_eq!(heard.count(), 5);
+    assert!(sim.totals().message("FILE_RECEIVED").delivered > 0);
+    for message in wire.lock().unwrap().iter() {
+        if !matches!(message.kind, Kind::Profile | Kind::Ping | Kind::Discovery) {
+            let keys: Vec<&str> = message.lines.iter().map(|(key, _)| key).collect();
+            assert_eq!(keys, ["TYPE", "ENC", "DATA", "PUBKEY", "SIG"]);
+        }
+    }
+}
+
+#[test]
+fn a_changed_key_gets_what_waits_only_when_it_is_trusted() {
+    let mut sim = world(2, 1, 0.0, 0.0);
+    run(&mut sim, 2);
+    crash(&mut sim, 1);
+    ask(&mut sim, 0, dm("bob", "for bob"));
+    let fresh = Some(Box::new((Chat::new(&[77; 32], "bob"), Reader::default())));
+    sim.fault_now(Peer(1), PeerFault::Restart { fresh })
+        .unwrap();
+    run(&mut sim, 60);
+    assert_eq!(reader(&sim, 1).heard().count(), 0);
+    let whom = reader(&sim, 0).told.iter().find_map(|event| match event {
+        Event::Warning(text) => Some(text.split_once("TRUST ")?.1.to_owned()),
+        _ => None,
+    });
+    ask(
+        &mut sim,
+        0,
+        Command::Trust {
+            whom: whom.unwrap(),
+        },
+    );
+    run(&mut sim, 2);
+    assert_eq!(reader(&sim, 0).deliveries()["for bob"], Delivery::Delivered);
+    // The name means one person again, and he is found at once after a crash.
+    crash(&mut sim, 0);
+    restart(&mut sim, 0);
+    run(&mut sim, 1);
+    ask(&mut sim, 0, dm("bob", "again"));
+    run(&mut sim, 1);
+    let heard: Vec<_> = reader(&sim, 1).heard().collect();
+    assert_eq!(heard, [("for bob", false), ("again", false)]);
+}

@@ -1,0 +1,260 @@
+//! [`Transfers`]: files and folders that people send each other by file sharing.
+//!
+//! Each has a node of its own at both ends, and the two are a closed group whose invitation travels
+//! in the sealed offer. So nobody else learns the CID, or could use it. A node's data stays in a
+//! folder for as long as the offer stands: after a restart both sides go on where they were.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::fs;
+use std::future::pending;
+use std::path::{Path, PathBuf};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use peerglass_chat::{Command, Event, Offer, Share, Stage};
+use peerglass_node::{Get, Invitation, Node, Options};
+use peerglass_store::ImportOptions;
+use tokio::sync::{Notify, mpsc};
+use tokio::task::JoinHandle;
+
+use super::received;
+use crate::carriers::libp2p::ports;
+
+/// In a transfer's folder: the secret of the two nodes, and the name under which it arrives.
+const INVITATION: &str = "invitation";
+const NAME: &str = "name";
+/// Bytes that may come beyond what was offered: the names and hashes of a million files.
+const LISTINGS: u64 = 256 << 20;
+
+type Failed = Box<dyn Error + Send + Sync>;
+
+/// What came of reading or fetching: something for the chat to do, or for the person to know.
+pub(super) type Outcome = Result<Command, Event>;
+
+/// The transfers of one person.
+pub(super) struct Transfers {
+    /// Holds a folder for each.
+    folder: PathBuf,
+    received: PathBuf,
+    /// What serves or fetches, by folder.
+    tasks: BTreeMap<PathBuf, Task>,
+    tell: mpsc::UnboundedSender<(PathBuf, Outcome)>,
+    told: mpsc::UnboundedReceiver<(PathBuf, Outcome)>,
+}
+
+/// Ends with its node when it is dropped.
+struct Task {
+    handle: JoinHandle<()>,
+    /// The chat knows nothing of it yet.
+    is_reading: bool,
+}
+
+impl Drop for Task {
+    fn drop(&mut self) {
+        self.handle.abort();
+    }
+}
+
+/// Waits for what comes of a transfer, for ever if there are none.
+pub(super) async fn next(transfers: &mut Option<Transfers>) -> Outcome {
+    if let Some(Transfers { told, tasks, .. }) = transfers
+        && let Some((folder, outcome)) = told.recv().await
+    {
+        tasks
+            .entry(folder)
+            .and_modify(|task| task.is_reading = false);
+        return outcome;
+    }
+    pending().await
+}
+
+impl Transfers {
+    pub(super) fn new(folder: PathBuf, received: PathBuf) -> Self {
+        let (tell, told) = mpsc::unbounded_channel();
+        Self {
+            folder,
+            received,
+            tasks: BTreeMap::new(),
+            tell,
+            told,
+        }
+    }
+
+    /// Reads what is at `path`, and then has it offered.
+    pub(super) fn send(&mut self, id: u64, path: PathBuf, to: String) {
+        let folder = self.sent(id);
+        self.spawn(folder.clone(), true, async move {
+            match share(&folder, &path, id, to).await {
+                Ok((node, offer)) => (Some(node), Some(Ok(Command::Share(offer)))),
+                Err(why) => {
+                    let why = format!("{} cannot be sent: {why}", path.display());
+                    (None, Some(Err(Event::Refused { why })))
+                }
+            }
+        });
+    }
+
+    /// Whether something is still read, and not offered yet.
+    pub(super) fn is_reading(&self) -> bool {
+        self.tasks.values().any(|task| task.is_reading)
+    }
+
+    /// Serves and fetches what these offers say, and clears away what is left of others.
+    pub(super) fn follow<'a>(&mut self, shares: impl Iterator<Item = (u64, &'a Share)>) {
+        let mut standing = BTreeMap::new();
+        for (number, share) in shares {
+            let folder = match share.stage {
+                Stage::Serving => self.sent(share.id),
+                Stage::Asked | Stage::Fetching => self.folder.join(format!("in-{number}")),
+            };
+            match share.stage {
+                _ if self.tasks.contains_key(&folder) => {}
+                Stage::Serving => self.serve_again(folder.clone(), share.name.clone()),
+                Stage::Fetching => self.fetch(folder.clone(), number, share.clone()),
+                Stage::Asked => {}
+            }
+            standing.insert(folder, share.stage != Stage::Asked);
+        }
+        self.tasks
+            .retain(|folder, task| task.is_reading || standing.get(folder) == Some(&true));
+        for folder in self.folders() {
+            if !standing.contains_key(&folder) && !self.tasks.contains_key(&folder) {
+                // What cannot be removed now is tried again the next time.
+                let _ = fs::remove_dir_all(folder);
+            }
+        }
+    }
+
+    fn sent(&self, id: u64) -> PathBuf {
+        self.folder.join(format!("out-{id}"))
+    }
+
+    fn folders(&self) -> impl Iterator<Item = PathBuf> + use<> {
+        let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten();
+        entries.map(|entry| entry.path())
+    }
+
+    fn serve_again(&mut self, folder: PathBuf, name: String) {
+        self.spawn(folder.clone(), false, async move {
+            match start(&folder).await {
+                Ok(node) => (Some(node), None),
+                Err(why) => {
+                    let why = format!("{name} cannot be fetched from here: {why}");
+                    (None, Some(Err(Event::Warning(why))))
+                }
+            }
+        });
+    }
+
+    fn fetch(&mut self, folder: PathBuf, number: u64, share: Share) {
+        let out = self.place(&folder, &share.name);
+        self.spawn(folder.clone(), false, async move {
+            let place = async { fetch(&folder, &share, out?).await };
+            let place = place.await.map_err(|why| why.to_string());
+            (None, Some(Ok(Command::Stored { number, place })))
+        });
+    }
+
+    /// Where a transfer arrives: in the place of nothing else, and the same after a restart.
+    fn place(&self, folder: &Path, name: &str) -> Result<PathBuf, Failed> {
+        let chosen = |folder: &Path| {
+            fs::read_to_string(folder.join(NAME))
+                .ok()
+                .filter(|name| !name.is_empty())
+        };
+        fs::create_dir_all(&self.received)?;
+        if let Some(name) = chosen(folder) {
+            return Ok(self.received.join(name));
+        }
+        let taken: Vec<String> = self.folders().filter_map(|other| chosen(&other)).collect();
+        let is_there = |name: &str| self.received.join(name).symlink_metadata().is_ok();
+        let is_free = |name: &String| {
+            !taken.contains(name) && !is_there(name) && !is_there(&format!("{name}.part"))
+        };
+        let name = received::names(name)
+            .find(is_free)
+            .ok_or("there are too many of this name")?;
+        fs::create_dir_all(folder)?;
+        fs::write(folder.join(NAME), &name)?;
+        Ok(self.received.join(name))
+    }
+
+    /// Tells what comes of `work`, and keeps its node running.
+    fn spawn<F>(&mut self, folder: PathBuf, is_reading: bool, work: F)
+    where
+        F: Future<Output = (Option<Node>, Option<Outcome>)> + Send + 'static,
+    {
+        let (tell, own) = (self.tell.clone(), folder.clone());
+        let handle = tokio::spawn(async move {
+            let (_node, outcome) = work.await;
+            if let Some(outcome) = outcome {
+                // A chat that has ended goes on from its disk.
+                let _ = tell.send((own, outcome));
+            }
+            pending().await
+        });
+        self.tasks.insert(folder, Task { handle, is_reading });
+    }
+}
+
+async fn start(folder: &Path) -> Result<Node, Failed> {
+    let invitation = Invitation::load(&folder.join(INVITATION))?;
+    let options = || Options {
+        invitation: Some(invitation.clone()),
+        // The sender may have another address by the time that the offer is accepted.
+        mdns: Some(true),
+        ..Options::new(folder)
+    };
+    Ok(ports::start(options).await?)
+}
+
+async fn share(folder: &Path, path: &Path, id: u64, to: String) -> Result<(Node, Offer), Failed> {
+    let whole = path.canonicalize()?;
+    let name = path.file_name().or(whole.file_name()).unwrap_or_default();
+    fs::create_dir_all(folder)?;
+    Invitation::create(&folder.join(INVITATION))?;
+    let node = start(folder).await?;
+    let options = ImportOptions {
+        hidden: true,
+        ..ImportOptions::default()
+    };
+    let shared = node.share(&whole, options, |_| ()).await?;
+    if let Some(left) = shared.imported.left_out.first() {
+        return Err(format!("{}: {}", left.path.display(), left.why).into());
+    }
+    let secret = STANDARD.encode(fs::read(folder.join(INVITATION))?);
+    let offer = Offer {
+        to,
+        id,
+        name: name.to_string_lossy().into_owned(),
+        bytes: shared.imported.bytes,
+        ticket: format!("{} {secret}", shared.ticket),
+    };
+    Ok((node, offer))
+}
+
+async fn fetch(folder: &Path, share: &Share, out: PathBuf) -> Result<String, Failed> {
+    let (ticket, secret) = share.ticket.split_once(' ').ok_or("its ticket is none")?;
+    let get = Get::by_ticket(&ticket.parse()?, out);
+    fs::write(folder.join(INVITATION), STANDARD.decode(secret)?)?;
+    let node = start(folder).await?;
+    // The person said yes to a size.
+    let too_much = Notify::new();
+    let fetching = node.get(get, |progress| {
+        let size = progress.download.bytes.max(progress.download.total);
+        if size > share.bytes.saturating_add(LISTINGS) {
+            too_much.notify_one();
+        }
+    });
+    let fetched = tokio::select! {
+        fetched = fetching => fetched.map_err(Failed::from),
+        () = too_much.notified() => Err("it is larger than was offered".into()),
+    };
+    node.shutdown().await?;
+    let finished = fetched?.finished;
+    match finished.left_out.first() {
+        Some(left) => Err(format!("{}: {}", left.path.display(), left.why).into()),
+        None => Ok(finished.path.display().to_string()),
+    }
+}

@@ -1,0 +1,43 @@
+//! [`Log`]: what a peer does and decides, as lines of JSON for whatever collects logs.
+//!
+//! Each line is a record. Those about a message have its `id`, which is the same at sender and
+//! receiver, on every carrier and after every restart. No line holds what a message says.
+
+use std::fs::File;
+use std::io::{self, Write};
+use std::path::Path;
+
+use peerglass_record::json::put_record;
+use peerglass_record::{Capture, Record, Recorder};
+
+/// Appends records to a file, each at once: a program that is killed has told all that it did.
+pub(crate) struct Log {
+    file: File,
+    line: Vec<u8>,
+}
+
+impl Log {
+    pub(crate) fn open(path: &Path) -> io::Result<Self> {
+        let file = File::options().append(true).create(true).open(path)?;
+        let line = Vec::new();
+        Ok(Self { file, line })
+    }
+}
+
+impl Recorder for Log {
+    fn wants(&self) -> Capture {
+        Capture::Operations
+    }
+
+    fn record(&mut self, record: &Record) {
+        // Another recorder beside it may want more.
+        let Some(record) = self.wants().of(record) else {
+            return;
+        };
+        self.line.clear();
+        put_record(&mut self.line, &record);
+        self.line.push(b'\n');
+        // A log without room loses lines, and must not stop messages.
+        let _ = self.file.write_all(&self.line);
+    }
+}
