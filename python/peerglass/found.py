@@ -6,6 +6,7 @@ from typing import Any
 
 from peerglass import pictures
 from peerglass._native import PeerglassError
+from peerglass.run import Run
 
 
 class Found:
@@ -53,25 +54,22 @@ class Found:
             return says
         lines = [f"{self.broken}"]
         lines += in_lines(self.path)
+        lines.append(f"     again    {self._answer['again']}")
         return "\n".join([*lines, f"     covered  {self.covered} ({numbers})"])
 
     __repr__ = __str__
 
+    @property
+    def run(self) -> Run:
+        """The run that breaks the law, as any other. Its events are a millisecond apart."""
+        if not self:
+            raise PeerglassError("there is no run to show: no law is broken")
+        run: Run = self._answer["run"]
+        return run
+
     def sequence(self) -> pictures.Picture:
         """The run as a chart of messages."""
-        if not self:
-            raise PeerglassError("there is no run to draw: no law is broken")
-        rows: list[dict[str, Any]] = []
-        for number, event in enumerate(self.path):
-            if event["what"] == "message":
-                name = type(event["value"]).__name__
-                lost = event["surprise"] == "lost"
-                rows.append(
-                    {"kind": "sent", "seq": number, "peer": event["from"], "other": event["peer"]}
-                    | {"name": name}
-                )
-                rows.append({"kind": "dropped" if lost else "received", "cause": number})
-        return pictures.sequence(rows, len(rows))
+        return self.run.sequence(limit=self.run.count("kind == sent") + len(self.path))
 
     def _repr_html_(self) -> str:
         text = f"<pre>{pictures.escape(str(self))}</pre>"

@@ -10,7 +10,8 @@
                 print(item.text)
                 item.accept()                          # only now does it leave the inbox
 
-`alice.card` is one word to paste: whoever has it can write to her.
+`alice.card` is one word to paste: whoever has it can write to her. The same code runs on a
+simulated network: `peerglass.world`.
 """
 
 from __future__ import annotations
@@ -126,6 +127,8 @@ class Stranger:
     """To add them by."""
     has_written: bool
     """What they wrote arrives once they are added."""
+    namesake: str | None
+    """The key of a contact of the same name: see `Net.replace`."""
 
 
 _ITEMS: dict[str, type[Message | Question | Broadcast | Stranger]] = {
@@ -181,9 +184,9 @@ class Sent:
 class Net:
     """An identity, contacts and messages, as long as the `async with` block lasts."""
 
-    def __init__(self, start: Callable[[], _native.NetPeer]) -> None:
-        self._start = start
-        self._started: _native.NetPeer | None = None
+    def __init__(self, peer: _native.NetPeer | Callable[[], _native.NetPeer]) -> None:
+        self._start = peer if callable(peer) else None
+        self._started = None if callable(peer) else peer
         self._coming: asyncio.Future[Any] | None = None
         self._turn = asyncio.Lock()
 
@@ -194,7 +197,7 @@ class Net:
         return self._started
 
     async def __aenter__(self) -> Self:
-        if self._started is not None:
+        if self._start is None or self._started is not None:
             raise PeerglassError("this peer was started before: `open` it anew")
         self._started = await asyncio.to_thread(self._start)
         return self
@@ -222,6 +225,12 @@ class Net:
         messages for each other's friends who are away.
         """
         return self._peer.add(card, friend)
+
+    def replace(self, who: str, card: str) -> str:
+        """Accepts that a contact has a new key, and gives it. What waits for them goes to the owner
+        of `card`: make sure by another way that it is the same person.
+        """
+        return self._peer.replace(who, card)
 
     def remove(self, who: str) -> None:
         """Removes a contact, and what waits for them."""
@@ -306,12 +315,13 @@ def open(
     carriers: Sequence[str] | None = None,
     strangers: Literal["ask", "welcome", "ignore"] | None = None,
     settings: str | PathLike[str] | None = None,
+    log: str | PathLike[str] | None = None,
 ) -> Net:
     """A peer that keeps its identity and its messages in `file`, or as a file of `settings` says.
 
     `name` is what others see. `carriers` are `lan`, `libp2p` and `websocket`, in the order in which
     they count; without any it is the LAN. `strangers` who write are told of (`ask`), added
-    (`welcome`) or not heard (`ignore`).
+    (`welcome`) or not heard (`ignore`). `log` gets a line of JSON for all that the peer does.
     """
     return Net(
         lambda: _native.open_net(
@@ -320,5 +330,6 @@ def open(
             name=name,
             carriers=None if carriers is None else list(carriers),
             strangers=strangers,
+            log=None if log is None else fspath(log),
         )
     )

@@ -101,6 +101,12 @@ class Event:
         self.name = name
         self.__dict__.update(fields)
 
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Event) and vars(self) == vars(other)
+
+    def __hash__(self) -> int:
+        return hash(self.name)
+
     def __repr__(self) -> str:
         fields = ", ".join(f"{key}={value!r}" for key, value in vars(self).items() if key != "name")
         return f"{self.name}({fields})"

@@ -73,7 +73,9 @@ class Scenario:
             data = file.read_bytes()
         except OSError as why:
             raise PeerglassError(f"cannot read the scenario {file}: {why.strerror}") from why
-        return cls.from_text(data.decode("utf-8-sig", errors="replace"), file)
+        if (text := _native.decode(data)) is None:
+            raise PeerglassError(f"cannot read the scenario {file}: save it as UTF-8")
+        return cls.from_text(text, file)
 
     @classmethod
     def from_text(cls, text: str, file: str | Path = "scenario.toml") -> Self:
@@ -149,7 +151,8 @@ class Scenario:
         """Runs it. The same version, scenario and seed give the same run to the last byte.
 
         `folder` keeps the records there; without it they live as long as the `Run`. `capture` is
-        how much is recorded: `summary`, `full`, or `wire` with the bytes of messages. `progress`
+        how much is recorded: `off` (the fastest: there is only `Run.summary`), `operations`,
+        `summary`, `full`, or `wire` with the bytes of messages. `progress`
         is called with the share that is done, or draws a line if it is `True`; without it a line
         is drawn on a terminal. Ctrl-C stops at once. `force` runs what needs more memory than
         there is. `faults` come on top of those of the scenario.
@@ -211,6 +214,7 @@ class Scenario:
             raise PeerglassError(f"there is no surprise of the kind `{unknown}`: {hint}")
         _native.check_scenario(*self.told())
         order = sorted(self._asks, key=lambda ask: nanoseconds(ask.at))
+        holder = tempfile.TemporaryDirectory(prefix="peerglass-")
         answer = _native.search(
             self._protocol,
             self["peers"],
@@ -221,7 +225,13 @@ class Scenario:
             surprises,
             list(kinds),
             states,
+            Path(holder.name),
         )
+        if "says" in answer:
+            answer["run"] = Run(Path(holder.name), _holder=holder)
+            answer["again"] = f"check({answer['surprises']}, kinds={list(kinds)}, states={states})"
+        else:
+            holder.cleanup()
         if raised := answer.get("raised"):
             if isinstance(raised, Exception):  # not Ctrl-C
                 raised.add_note("\n".join(["after", *in_lines(answer["path"])]))

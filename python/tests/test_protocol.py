@@ -71,6 +71,10 @@ def test_the_checker_finds_the_shortest_run_that_breaks_a_law() -> None:
     assert [event["surprise"] for event in found.path if event["surprise"]] == ["copied"]
     assert "p0 gets Pong(n=1) from p1" in str(found)
     assert "<svg" in found._repr_html_()
+    kinds = ["sent", "received", "event"]
+    assert [found.run.count(f"kind == {kind}") for kind in kinds] == [2, 3, 2]
+    again = str(found).split("again")[-1].splitlines()[0].strip()
+    assert eval(again, {"check": pings(Gullible).check}).path == found.path
 
 
 def test_a_broken_law_ends_a_simulation_and_gives_its_run() -> None:

@@ -174,3 +174,15 @@ def test_labs_run_from_their_files() -> None:
     assert "What to look at" in scenario.lesson
     run = scenario.but(peers=100, content=[], crash=[]).simulate()
     assert json.loads((run.folder / "summary.json").read_text())["peers"] == 100
+
+
+def test_a_file_from_notepad_runs_and_without_records_to_the_same_summary(tmp_path: Path) -> None:
+    file = tmp_path / "ten.toml"
+    text = 'title = "Zoë"\r\npeers = 10\r\nduration = "20 s"\r\n'
+    file.write_bytes(text.encode("utf-16"))
+    scenario = pg.Scenario.from_file(file)
+    assert scenario.title == "Zoë"
+    assert scenario.simulate(capture="off").summary == scenario.simulate().summary
+    file.write_bytes(text.encode("latin-1"))
+    with pytest.raises(pg.PeerglassError, match="save it as UTF-8"):
+        pg.Scenario.from_file(file)

@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,9 +23,9 @@ use crate::peer::Peer;
 use crate::protocol::Told;
 
 /// Peers of a class, each with the numbers of what it is asked for.
-struct Students {
-    class: Arc<Class>,
-    asks: Vec<Vec<usize>>,
+pub(crate) struct Students {
+    pub(crate) class: Arc<Class>,
+    pub(crate) asks: Vec<Vec<usize>>,
     /// Peers as laws see them, by where their state and what they told lie: the same for many states
     /// of the whole.
     shown: RefCell<HashMap<(u32, usize, usize), Py<PyAny>>>,
@@ -235,9 +236,9 @@ impl System for Students {
 }
 
 /// Searches every order of events. Gives what was found as a dict, or the exception that ended the
-/// search as `raised`, with the path that led to it.
+/// search as `raised`, with the path that led to it. A run that breaks a law is recorded in `folder`.
 #[pyfunction]
-#[pyo3(signature = (class, peers, asks, survives, laws, at_rest, surprises, kinds, states))]
+#[pyo3(signature = (class, peers, asks, survives, laws, at_rest, surprises, kinds, states, folder))]
 #[allow(
     clippy::too_many_arguments,
     reason = "the package gives them all, once"
@@ -253,6 +254,7 @@ pub(crate) fn search<'py>(
     surprises: u32,
     kinds: Vec<String>,
     states: usize,
+    folder: PathBuf,
 ) -> PyResult<Bound<'py, PyDict>> {
     let mut of = vec![Vec::new(); peers];
     for (number, (peer, _)) in asks.iter().enumerate() {
@@ -336,6 +338,7 @@ pub(crate) fn search<'py>(
     found.set_item("thrown", system.has_thrown.get())?;
     found.set_item("rested", has_rested)?;
     if let Some(broken) = report.broken {
+        crate::found::record(&system, &broken.path, &folder)?;
         found.set_item("says", broken.says)?;
         found.set_item("surprises", broken.surprises)?;
         found.set_item("path", system.path(py, &broken.path)?)?;

@@ -11,6 +11,7 @@ mod context;
 mod data;
 mod error;
 mod experiment;
+mod found;
 mod laws;
 mod message;
 mod net;
@@ -22,6 +23,7 @@ mod recorded;
 mod simulate;
 mod subject;
 mod table;
+mod world;
 
 use pyo3::prelude::*;
 
@@ -47,9 +49,11 @@ mod _native {
     #[pymodule_export]
     use super::recorded::Recorded;
     #[pymodule_export]
-    use super::simulate::{check_scenario, scenario_to_toml, simulate};
+    use super::simulate::{check_scenario, decode, scenario_to_toml, simulate};
     #[pymodule_export]
     use super::table::Table;
+    #[pymodule_export]
+    use super::world::NetWorld;
 
     use super::{Bound, PyModule, PyModuleMethods, PyResult};
 

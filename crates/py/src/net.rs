@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use futures::future::{AbortHandle, BoxFuture, FutureExt, abortable};
 use peerglass_net::{
     AskError, Card, Item, Message, Net, Public, Question, Received, Sent, Settings, SettingsError,
     Strangers, Unanswered,
@@ -14,7 +15,7 @@ use peerglass_net::{
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
-use tokio::task::AbortHandle;
+use tokio::sync::mpsc::UnboundedSender;
 
 use crate::error::{PeerglassError, raise};
 use crate::node::runtime;
@@ -34,25 +35,42 @@ impl NetCall {
     }
 }
 
-/// Has something done on another thread, and tells what came of it.
-fn spawn<T, F>(done: Done, work: F) -> PyResult<NetCall>
-where
-    T: for<'py> IntoPyObject<'py> + Send + 'static,
-    F: Future<Output = PyResult<T>> + Send + 'static,
-{
-    let call = runtime()?.spawn(async move {
-        let result = work.await;
-        // At the end of the interpreter nobody waits any more.
-        Python::try_attach(move |py| {
-            let (value, error) = match result.and_then(|value| value.into_py_any(py)) {
-                Ok(value) => (value, py.None()),
-                Err(error) => (py.None(), error.into_value(py).into_any()),
-            };
-            // It only hands the result to a loop. If that is closed, nobody waits either.
-            let _ = done.call1(py, (value, error));
+/// Where the calls of a peer are carried out.
+#[derive(Clone)]
+pub(crate) enum Executor {
+    /// On another thread.
+    Runtime,
+    /// By a simulated world, when it goes on.
+    World(UnboundedSender<BoxFuture<'static, ()>>),
+}
+
+impl Executor {
+    /// Has something done, and tells what came of it.
+    fn spawn<T, F>(&self, done: Done, work: F) -> PyResult<NetCall>
+    where
+        T: for<'py> IntoPyObject<'py> + Send + 'static,
+        F: Future<Output = PyResult<T>> + Send + 'static,
+    {
+        let (call, handle) = abortable(async move {
+            let result = work.await;
+            // At the end of the interpreter nobody waits any more.
+            Python::try_attach(move |py| {
+                let (value, error) = match result.and_then(|value| value.into_py_any(py)) {
+                    Ok(value) => (value, py.None()),
+                    Err(error) => (py.None(), error.into_value(py).into_any()),
+                };
+                // It only hands the result to a loop. If that is closed, nobody waits either.
+                let _ = done.call1(py, (value, error));
+            });
         });
-    });
-    Ok(NetCall(call.abort_handle()))
+        match self {
+            Self::Runtime => drop(runtime()?.spawn(call)),
+            Self::World(calls) => calls
+                .send(call.map(drop).boxed())
+                .map_err(|_| PeerglassError::new_err("the world of this peer has ended"))?,
+        }
+        Ok(NetCall(handle))
+    }
 }
 
 /// Who somebody is, as text.
@@ -62,17 +80,17 @@ fn read_key(text: &str) -> PyResult<Public> {
 }
 
 /// A number of seconds.
-fn seconds(number: f64, doing: &str) -> PyResult<Duration> {
+pub(crate) fn seconds(number: f64, doing: &str) -> PyResult<Duration> {
     Duration::try_from_secs_f64(number).map_err(|why| raise(doing, &why))
 }
 
 /// A running peer.
 #[pyclass(frozen, module = "peerglass._native")]
-pub(crate) struct NetPeer(Net);
+pub(crate) struct NetPeer(pub(crate) Net, pub(crate) Executor);
 
 /// Starts a peer with these settings.
 #[pyfunction]
-#[pyo3(signature = (file, *, settings, name, carriers, strangers))]
+#[pyo3(signature = (file, *, settings, name, carriers, strangers, log))]
 pub(crate) fn open_net(
     py: Python<'_>,
     file: Option<PathBuf>,
@@ -80,6 +98,7 @@ pub(crate) fn open_net(
     name: Option<String>,
     carriers: Option<Vec<String>>,
     strangers: Option<&str>,
+    log: Option<PathBuf>,
 ) -> PyResult<NetPeer> {
     let wrong = |why: SettingsError| raise("use the settings", &why);
     let mut wanted = match (file, settings) {
@@ -90,6 +109,9 @@ pub(crate) fn open_net(
     wanted = wanted.environment().map_err(wrong)?;
     if let Some(name) = name {
         wanted = wanted.named(name);
+    }
+    if let Some(log) = log {
+        wanted = wanted.log(log);
     }
     if let Some(carriers) = carriers {
         wanted = wanted.carriers(carriers).map_err(wrong)?;
@@ -107,7 +129,7 @@ pub(crate) fn open_net(
     py.detach(|| {
         let started = runtime()?.block_on(wanted.start());
         started
-            .map(NetPeer)
+            .map(|net| NetPeer(net, Executor::Runtime))
             .map_err(|why| raise("start the peer", &why))
     })
 }
@@ -132,6 +154,13 @@ impl NetPeer {
         Ok(key.to_string())
     }
 
+    fn replace(&self, who: &str, card: &str) -> PyResult<String> {
+        let card: Card = card
+            .parse()
+            .map_err(|why| raise("accept a new key", &why))?;
+        Ok(self.0.replace(read_key(who)?, card).to_string())
+    }
+
     fn remove(&self, who: &str) -> PyResult<()> {
         self.0.remove(read_key(who)?);
         Ok(())
@@ -140,7 +169,7 @@ impl NetPeer {
     /// Key, name, whether they are here, and how many messages wait for them.
     fn people(&self, done: Done) -> PyResult<NetCall> {
         let net = self.0.clone();
-        spawn(done, async move {
+        self.1.spawn(done, async move {
             let people = net.people().await;
             let people = people.map_err(|why| raise("list the contacts", &why))?;
             let person = people.into_iter().map(|person| {
@@ -160,7 +189,7 @@ impl NetPeer {
         key: Option<String>,
         done: Done,
     ) -> PyResult<NetCall> {
-        let (net, to) = (self.0.clone(), read_key(to)?);
+        let (net, executor, to) = (self.0.clone(), self.1.clone(), read_key(to)?);
         let mut message = Message::new(body.to_vec()).topic(topic);
         if let Some(expires) = expires {
             message = message.expires(seconds(expires, "let it expire then")?);
@@ -168,9 +197,12 @@ impl NetPeer {
         if let Some(key) = key {
             message = message.key(key);
         }
-        spawn(done, async move {
+        self.1.spawn(done, async move {
             let sent = net.send(to, message).await;
-            Ok(NetSent(sent.map_err(|why| raise("send it", &why))?))
+            Ok(NetSent(
+                sent.map_err(|why| raise("send it", &why))?,
+                executor,
+            ))
         })
     }
 
@@ -191,7 +223,7 @@ impl NetPeer {
     ) -> PyResult<NetCall> {
         let (net, to, body) = (self.0.clone(), read_key(to)?, body.to_vec());
         let patience = seconds(patience, "wait so long")?;
-        spawn(done, async move {
+        self.1.spawn(done, async move {
             let answer = net.ask(to, topic, body, patience, is_repeatable).await;
             let became = match answer {
                 Ok(answer) => return Ok((Some(answer.to_vec()), "", String::new())),
@@ -206,7 +238,7 @@ impl NetPeer {
 
     fn broadcast(&self, topic: String, body: &[u8], done: Done) -> PyResult<NetCall> {
         let (net, body) = (self.0.clone(), body.to_vec());
-        spawn(done, async move {
+        self.1.spawn(done, async move {
             let reached = net.broadcast(topic, body).await;
             reached.map_err(|why| raise("tell everybody", &why))
         })
@@ -216,7 +248,7 @@ impl NetPeer {
     /// stopped.
     fn next(&self, done: Done) -> PyResult<NetCall> {
         let net = self.0.clone();
-        spawn(done, async move {
+        self.1.spawn(done, async move {
             loop {
                 match net.next().await {
                     None => return Ok(None),
@@ -233,7 +265,7 @@ impl NetPeer {
 
     fn metrics(&self, done: Done) -> PyResult<NetCall> {
         let net = self.0.clone();
-        spawn(done, async move {
+        self.1.spawn(done, async move {
             let metrics = net.metrics().await;
             metrics.map_err(|why| raise("count", &why))
         })
@@ -251,7 +283,9 @@ impl NetPeer {
 /// Calls that wait have a handle to the peer too, and would keep it alive.
 impl Drop for NetPeer {
     fn drop(&mut self) {
-        if let Ok(runtime) = runtime() {
+        if matches!(self.1, Executor::Runtime)
+            && let Ok(runtime) = runtime()
+        {
             runtime.spawn(self.0.clone().close());
         }
     }
@@ -259,7 +293,7 @@ impl Drop for NetPeer {
 
 /// A message that was sent.
 #[pyclass(frozen, module = "peerglass._native")]
-pub(crate) struct NetSent(Sent);
+pub(crate) struct NetSent(Sent, Executor);
 
 #[pymethods]
 impl NetSent {
@@ -274,7 +308,7 @@ impl NetSent {
     /// Waits until it is on the receiver's disk.
     fn delivered(&self, done: Done) -> PyResult<NetCall> {
         let mut sent = self.0.clone();
-        spawn(done, async move {
+        self.1.spawn(done, async move {
             let delivered = sent.delivered().await;
             delivered.map_err(|why| raise("deliver it", &why))
         })
@@ -286,7 +320,7 @@ enum Shown {
     Message([String; 2], Vec<u8>, bool, NetItem),
     Question([String; 2], Vec<u8>, NetItem),
     Broadcast([String; 2], Vec<u8>),
-    Stranger([String; 3], bool),
+    Stranger([String; 3], bool, Option<String>),
 }
 
 impl Shown {
@@ -310,7 +344,11 @@ impl Shown {
             }
             Item::Stranger(stranger) => {
                 let (key, text) = (stranger.card.key.to_string(), stranger.card.to_string());
-                Self::Stranger([key, stranger.card.name, text], stranger.has_written)
+                Self::Stranger(
+                    [key, stranger.card.name, text],
+                    stranger.has_written,
+                    stranger.namesake.map(|key| key.to_string()),
+                )
             }
             _ => return None,
         })
@@ -333,8 +371,8 @@ impl<'py> IntoPyObject<'py> for Shown {
             Self::Broadcast([from, topic], body) => {
                 ("Broadcast", from, topic, body).into_pyobject(py)
             }
-            Self::Stranger([key, name, card], has_written) => {
-                ("Stranger", key, name, card, has_written).into_pyobject(py)
+            Self::Stranger([key, name, card], has_written, namesake) => {
+                ("Stranger", key, name, card, has_written, namesake).into_pyobject(py)
             }
         }
     }

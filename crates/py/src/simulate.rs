@@ -26,6 +26,12 @@ pub(crate) fn scenario_to_toml(json: &str) -> PyResult<String> {
     toml::to_string(&value).map_err(|why| raise("write the scenario down", &why))
 }
 
+/// The text of a file as an editor saved it. `None`: its encoding is not known.
+#[pyfunction]
+pub(crate) fn decode(bytes: &[u8]) -> Option<String> {
+    peerglass_core::text::decode(bytes)
+}
+
 /// A class, what its peers are asked for, what survives a crash, and laws.
 pub(crate) type PythonProtocol = (Py<PyAny>, Vec<Py<PyAny>>, Vec<String>, Vec<Py<PyAny>>);
 
@@ -114,11 +120,13 @@ pub(crate) fn simulate(
 
 fn level(capture: &str) -> PyResult<Capture> {
     match capture {
+        "off" => Ok(Capture::Off),
+        "operations" => Ok(Capture::Operations),
         "summary" => Ok(Capture::Summary),
         "full" => Ok(Capture::Full),
         "wire" => Ok(Capture::Wire),
         other => Err(PeerglassError::new_err(format!(
-            "there is no capture level `{other}`: use summary, full or wire"
+            "there is no capture level `{other}`: use off, operations, summary, full or wire"
         ))),
     }
 }

@@ -1,0 +1,136 @@
+//! The run that the checker found, recorded like any other.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use peerglass_archive::Recording;
+use peerglass_check::{Moment, Surprise, path};
+use peerglass_core::codec::Codec;
+use peerglass_core::{Peer, Time};
+use peerglass_trace::{Capture, Cause, DropCause, Journal, RunHeader, What};
+use pyo3::prelude::*;
+
+use crate::check::Students;
+use crate::data::Data;
+use crate::error::raise;
+use crate::protocol::{Asked, Said, Told};
+use crate::subject::Wire;
+
+/// Between two events. The checker knows their order, and no times.
+const STEP: Duration = Duration::from_millis(1);
+
+/// Records `path` into `folder`.
+pub(crate) fn record(system: &Students, path: &[Moment<Students>], folder: &Path) -> PyResult<()> {
+    let doing = || format!("record into {}", folder.display());
+    let header = RunHeader::sim(system.class.name(), 0);
+    let recording = Recording::create(folder, header, Capture::Full);
+    let mut run = Run {
+        journal: Journal::new(recording.map_err(|why| raise(&doing(), &why))?),
+        wire: Wire::of(Arc::clone(&system.class)),
+        now: Time::ZERO,
+        is_up: vec![false; system.asks.len()],
+        under_way: Vec::new(),
+    };
+    for moment in path {
+        run.now += STEP;
+        let cause = run.event(system, moment);
+        run.effects(moment, cause);
+    }
+    run.journal.finish().map_err(|why| raise(&doing(), &why))
+}
+
+struct Run {
+    journal: Journal<Recording>,
+    wire: Wire,
+    now: Time,
+    is_up: Vec<bool>,
+    /// Sender, receiver and message, with the record that it was sent.
+    under_way: Vec<((usize, usize, Data), Cause)>,
+}
+
+impl Run {
+    fn event(&mut self, system: &Students, moment: &Moment<Students>) -> Cause {
+        let (now, me, none) = (self.now, Peer(moment.peer as u32), Cause::NONE);
+        match &moment.what {
+            path::What::Start => {
+                self.is_up[moment.peer] = true;
+                self.journal.note(now, me, none, |_| What::Up)
+            }
+            path::What::Crash => {
+                self.is_up[moment.peer] = false;
+                let why = "crash".into();
+                self.journal.note(now, me, none, |_| What::Down { why })
+            }
+            path::What::Ask(nth) => {
+                let asked = Asked::Planned(system.asks[moment.peer][*nth] as u32);
+                self.journal
+                    .note(now, me, none, |words| What::Command(words.describe(&asked)))
+            }
+            path::What::Timer(timer) => {
+                let timer = Told::of("timer", vec![("value".to_owned(), timer.clone())]);
+                self.journal
+                    .note(now, me, none, |words| What::Timer(words.describe(&timer)))
+            }
+            path::What::Message { from, message } => {
+                self.arrive((*from, moment.peer, message.clone()), moment.surprise)
+            }
+        }
+    }
+
+    fn arrive(&mut self, packet: (usize, usize, Data), surprise: Option<Surprise>) -> Cause {
+        let cause = match self
+            .under_way
+            .iter()
+            .position(|(other, _)| *other == packet)
+        {
+            Some(at) if surprise == Some(Surprise::Copied) => self.under_way[at].1,
+            Some(at) => self.under_way.remove(at).1,
+            None => Cause::NONE,
+        };
+        let (from, to, said) = (
+            Peer(packet.0 as u32),
+            Peer(packet.1 as u32),
+            Said::of(packet.2),
+        );
+        let bytes = self.wire.wire_len(&said);
+        let lost = (surprise == Some(Surprise::Lost)).then_some(DropCause::Loss);
+        let lost = lost.or((!self.is_up[to.index()]).then_some(DropCause::PeerDown));
+        let at = if lost.is_some() { from } else { to };
+        self.journal.note(self.now, at, cause, |words| {
+            let message = words.describe(&said);
+            match lost {
+                Some(why) => What::Dropped {
+                    to,
+                    message,
+                    bytes,
+                    why,
+                },
+                None => What::Received {
+                    from,
+                    message,
+                    bytes,
+                },
+            }
+        })
+    }
+
+    fn effects(&mut self, moment: &Moment<Students>, cause: Cause) {
+        let (now, me) = (self.now, Peer(moment.peer as u32));
+        for (to, message) in &moment.sent {
+            let said = Said::of(message.clone());
+            let sent = self.journal.note(now, me, cause, |words| What::Sent {
+                to: Peer(*to as u32),
+                message: words.describe(&said),
+                bytes: self.wire.wire_len(&said),
+            });
+            self.under_way
+                .push(((moment.peer, *to, message.clone()), sent));
+        }
+        for (name, fields) in &moment.told {
+            let told = Told::of(name, fields.clone());
+            self.journal
+                .note(now, me, cause, |words| What::Event(words.describe(&told)));
+        }
+    }
+}
