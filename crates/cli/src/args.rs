@@ -120,6 +120,13 @@ pub(crate) struct ChatArgs {
     /// Meet a friend who is not on this LAN, by the word that INVITE shows there. Once is enough
     #[arg(long, value_name = "WORD", conflicts_with = "discover")]
     pub(crate) meet: Vec<Invitation>,
+    /// Peer that passes friends elsewhere on to this machine if its router lets nobody in: an address
+    /// as `peerglass node --network private` prints it there
+    #[arg(long, value_name = "MULTIADDR", conflicts_with = "discover")]
+    pub(crate) relay: Vec<peerglass_node::Multiaddr>,
+    /// Have the router at home let friends elsewhere in, if it takes such wishes (UPnP)
+    #[arg(long, conflicts_with = "discover")]
+    pub(crate) upnp: bool,
     /// Where keys, histories and received files are kept. Default: the platform's data directory
     #[arg(long, value_name = "DIR", env = "PEERGLASS_DATA_DIR")]
     pub(crate) data_dir: Option<PathBuf>,

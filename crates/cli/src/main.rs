@@ -16,6 +16,7 @@ mod observing;
 mod output;
 mod panics;
 mod program;
+mod qr;
 mod reach;
 mod recording;
 #[cfg(test)]
@@ -109,6 +110,7 @@ fn run(cli: &Cli) -> Result<ExitCode, Failure> {
         Command::Compare(args) => {
             panics::apart(|| commands::compare::run(args, output).map(|()| ExitCode::SUCCESS))
         }
+        Command::Assignment(args) => commands::assignment::run(args),
         Command::Check(args) => panics::apart(|| commands::check::run(args, output)),
         Command::Hunt(args) => panics::apart(|| commands::hunt::run(args, output)),
         Command::Inspect(args) => commands::inspect::run(args, output).map(|()| ExitCode::SUCCESS),

@@ -6,6 +6,7 @@ use crate::args::{
     ChatArgs, CompareArgs, DataArgs, DemoArgs, DiffArgs, GetArgs, HuntArgs, InspectArgs, ListArgs,
     MergeArgs, NodeCommandArgs, ShareArgs, SimArgs, TopologyArgs, TraceArgs, UnshareArgs,
 };
+use crate::commands::assignment::AssignmentArgs;
 use crate::commands::check::CheckArgs;
 use crate::commands::content::{RetrieveArgs, StoreArgs};
 use crate::commands::follow::{FollowArgs, UnfollowArgs};
@@ -147,6 +148,8 @@ pub(crate) enum Command {
                       --report found.md"
     )]
     Compare(CompareArgs),
+    /// Lay out, try and grade assignments for a class; it needs the Python package
+    Assignment(AssignmentArgs),
     /// Look at a recorded run: an overview, records that pass a filter, or counts
     #[command(
         after_help = "RUN is a directory that `peerglass sim --out` or `--record` left, finished \

@@ -1,35 +1,44 @@
-//! What exports are read with in tests: packages for Python and for Node, each kind in a folder of
-//! its own below the target folder. Nothing outside is touched.
+//! Other programs that tests use: packages for Python and for Node that read exports, Kubo and
+//! Helia. Each kind has a folder of its own below the target folder. Nothing outside is touched.
 
 use std::path::Path;
 use std::process::Command;
 
 use crate::tools::{self, Failure};
 
-/// Where the lists are, and the scripts that use what stands in them.
-const READERS: &str = "crates/trace/tests/readers";
-
 /// Packages that are installed together.
 struct Packages {
     what: &'static str,
     /// Where they go, below the target folder.
     folder: &'static str,
-    /// Which, in which versions: a file of the readers.
+    /// Which, in which versions: a file of the repository.
     list: &'static str,
-    install: fn(&Path) -> Result<(), Failure>,
+    install: fn(folder: &Path, list: &Path) -> Result<(), Failure>,
 }
 
-const PACKAGES: [Packages; 2] = [
+const PACKAGES: [Packages; 4] = [
     Packages {
-        what: "Python",
+        what: "packages for Python",
         folder: "python",
-        list: "requirements.txt",
+        list: "crates/trace/tests/readers/requirements.txt",
         install: with_pip,
     },
     Packages {
-        what: "Node",
+        what: "packages for Node",
         folder: "node",
-        list: "package-lock.json",
+        list: "crates/trace/tests/readers/package-lock.json",
+        install: with_npm,
+    },
+    Packages {
+        what: "Kubo, and the Node that Helia needs",
+        folder: "ipfs",
+        list: "crates/cli/tests/ipfs/conda.txt",
+        install: with_micromamba,
+    },
+    Packages {
+        what: "Helia",
+        folder: "helia",
+        list: "crates/cli/tests/ipfs/package-lock.json",
         install: with_npm,
     },
 ];
@@ -38,7 +47,7 @@ const PACKAGES: [Packages; 2] = [
 /// say so and are skipped.
 pub(crate) fn set_up() {
     for packages in &PACKAGES {
-        println!("== readers of exports, for {}", packages.what);
+        println!("== {}", packages.what);
         match packages.made() {
             Ok(what) => println!("{what}"),
             Err(why) => println!("not set up, so what needs them is skipped: {why}"),
@@ -48,25 +57,22 @@ pub(crate) fn set_up() {
 
 impl Packages {
     fn made(&self) -> Result<&'static str, Failure> {
-        let wanted = std::fs::read_to_string(reader(self.list))
-            .map_err(|why| format!("cannot read {READERS}/{}: {why}", self.list))?;
+        let list = tools::root().join(self.list);
+        let wanted = std::fs::read_to_string(&list)
+            .map_err(|why| format!("cannot read {}: {why}", self.list))?;
         let folder = tools::target_dir().join(self.folder);
         let note = folder.join("installed.txt");
         if std::fs::read_to_string(&note).is_ok_and(|installed| installed == wanted) {
             return Ok("they are there");
         }
-        (self.install)(&folder)?;
+        (self.install)(&folder, &list)?;
         std::fs::write(&note, wanted)
             .map_err(|why| format!("cannot write {}: {why}", note.display()))?;
         Ok("installed in the target folder")
     }
 }
 
-fn reader(file: &str) -> std::path::PathBuf {
-    tools::root().join(READERS).join(file)
-}
-
-fn with_pip(folder: &Path) -> Result<(), Failure> {
+fn with_pip(folder: &Path, list: &Path) -> Result<(), Failure> {
     tools::quiet(
         Command::new("python3")
             .args(["-m", "venv", "--clear"])
@@ -80,20 +86,15 @@ fn with_pip(folder: &Path) -> Result<(), Failure> {
         "--disable-pip-version-check",
         "--requirement",
     ];
-    tools::quiet(
-        Command::new(tools::python())
-            .args(pip)
-            .arg(reader("requirements.txt")),
-    )
-    .map(|_| ())
+    tools::quiet(Command::new(tools::python()).args(pip).arg(list)).map(|_| ())
 }
 
-fn with_npm(folder: &Path) -> Result<(), Failure> {
+fn with_npm(folder: &Path, list: &Path) -> Result<(), Failure> {
     std::fs::create_dir_all(folder)
         .map_err(|why| format!("cannot make {}: {why}", folder.display()))?;
     for file in ["package.json", "package-lock.json"] {
-        std::fs::copy(reader(file), folder.join(file))
-            .map_err(|why| format!("cannot copy {READERS}/{file}: {why}"))?;
+        std::fs::copy(list.with_file_name(file), folder.join(file))
+            .map_err(|why| format!("cannot copy {file} beside {}: {why}", list.display()))?;
     }
     let npm = if cfg!(windows) { "npm.cmd" } else { "npm" };
     tools::quiet(
@@ -102,4 +103,17 @@ fn with_npm(folder: &Path) -> Result<(), Failure> {
             .current_dir(folder),
     )
     .map(|_| ())
+}
+
+fn with_micromamba(folder: &Path, list: &Path) -> Result<(), Failure> {
+    let mut command = Command::new("micromamba");
+    command.args([
+        "create",
+        "--yes",
+        "--quiet",
+        "--channel",
+        "conda-forge",
+        "--prefix",
+    ]);
+    tools::quiet(command.arg(folder).arg("--file").arg(list)).map(|_| ())
 }

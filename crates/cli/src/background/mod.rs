@@ -60,8 +60,8 @@ pub(crate) enum Request {
     Protect(String, String),
     /// Read what has these names, or all, and tell what is damaged.
     Verify(Vec<Name>),
-    /// Mend that, also with what peers have.
-    Repair(Vec<Name>, bool),
+    /// Mend that; also with what peers have, if they are waited for.
+    Repair(Vec<Name>, Option<std::time::Duration>),
     /// Keep a copy of what is there, perhaps with parity.
     Store(Name, Option<String>),
     /// Give back what has this name, to this place, and whether it may replace what is there.

@@ -217,9 +217,10 @@ impl Office {
                 };
                 values(blocking(read).await?)
             }
-            Request::Repair(what, from_peers) => {
-                let node = from_peers.then_some(&self.node);
-                values(repair::mend(self.node.store(), node, what).await?)
+            Request::Repair(what, patience) => {
+                let node = &self.node;
+                let peers = patience.map(|patience| repair::Peers { node, patience });
+                values(repair::mend(self.node.store(), peers, what).await?)
             }
             request @ (Request::Store(..)
             | Request::Retrieve(..)

@@ -48,11 +48,7 @@ impl Given {
         tokio::spawn(tell(codes.news(), output));
         let code = codes.give(terms.words.into(), terms.people).await;
         let code = code.while_doing(making)?;
-        if total >= LONG {
-            output.say(format_args!(
-                "the code is {code}: it can be typed already while the files are read"
-            ));
-        }
+        tell_early(&code, total, output);
         Ok(Self {
             codes,
             code,
@@ -113,6 +109,15 @@ impl Counter {
             Some(codes) => codes.fill(&code, parcel(things)).await.while_doing(making),
             None => Ok(()),
         }
+    }
+}
+
+/// Says a code before so many bytes are read, if that takes a while.
+pub(crate) fn tell_early(code: impl std::fmt::Display, total: u64, output: Output) {
+    if total >= LONG {
+        output.say(format_args!(
+            "the code is {code}: it can be typed already while the files are read"
+        ));
     }
 }
 

@@ -11,6 +11,8 @@ use peerglass_store::disk::{Root, RootKind};
 use peerglass_store::parity::{Damage, Damaged, Mending};
 use peerglass_store::{Cid, DiskStore, ParityError};
 use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use tokio::time::timeout;
 
 use crate::args::NodeArgs;
 use crate::background::{self, Name, Request};
@@ -36,6 +38,13 @@ pub(crate) struct RepairArgs {
 
 const FROM_PEERS: &str = "not all can be made from what is here: looking for peers who have it";
 
+/// Who is asked for what cannot be made here, and for how long in vain.
+#[derive(Clone, Copy)]
+pub(crate) struct Peers<'a> {
+    pub(crate) node: &'a Node,
+    pub(crate) patience: Duration,
+}
+
 /// What became of something damaged.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Shown {
@@ -55,17 +64,18 @@ pub(crate) async fn run(args: &RepairArgs, output: Output) -> Result<(), Failure
     let home = Home::of(&args.node)?;
     let names = || args.what.iter().map(|what| meant(what)).collect::<Vec<_>>();
     let doing = || "repair".to_owned();
-    let ask = |from_peers| {
-        let items = background::ask(home.path(), &Request::Repair(names(), from_peers))?;
+    let patience = Duration::from_secs(args.patience);
+    let ask = |patience| {
+        let items = background::ask(home.path(), &Request::Repair(names(), patience))?;
         let shown = items.map(|items| items.into_iter().map(serde_json::from_value));
         let shown = shown.map(Iterator::collect::<Result<Vec<Shown>, _>>);
         shown.transpose().while_doing(doing)
     };
-    if let Some(mut done) = ask(false)? {
+    if let Some(mut done) = ask(None)? {
         if done.iter().any(|shown| shown.state == "lost") {
             output.say(FROM_PEERS);
             done.retain(|shown| shown.state == "mended");
-            done.extend(ask(true)?.unwrap_or_default());
+            done.extend(ask(Some(patience))?.unwrap_or_default());
         }
         return tell(done, output);
     }
@@ -78,11 +88,18 @@ pub(crate) async fn run(args: &RepairArgs, output: Output) -> Result<(), Failure
     drop(store);
     if done.iter().any(|shown| shown.state == "lost") {
         output.say(FROM_PEERS);
-        let patience = Duration::from_secs(args.patience);
         let node = running::start_patient(&args.node, &home, patience, output).await?;
         let mending = async {
             node.joined().await;
-            mend(node.store(), Some(&*node), names()).await
+            mend(
+                node.store(),
+                Some(Peers {
+                    node: &node,
+                    patience,
+                }),
+                names(),
+            )
+            .await
         };
         done.retain(|shown| shown.state == "mended");
         done.extend(running::until_done(&node, mending, output).await?);
@@ -107,17 +124,17 @@ fn tell(all: Vec<Shown>, output: Output) -> Result<(), Failure> {
     }
 }
 
-/// Mends what is kept under these names, or all; with a node also from peers.
+/// Mends what is kept under these names, or all; with `peers` also from them.
 pub(crate) async fn mend(
     store: &DiskStore,
-    node: Option<&Node>,
+    peers: Option<Peers<'_>>,
     what: Vec<Name>,
 ) -> Result<Vec<Shown>, Failure> {
     let (is_named, at) = (!what.is_empty(), store.clone());
     let (mut all, mut whole) = (Vec::new(), Vec::new());
     for one in blocking(move || chosen(&at, &what)).await? {
         let root = one.root.clone();
-        let some = mend_one(store, node, one, is_named).await?;
+        let some = mend_one(store, peers, one, is_named).await?;
         if some.iter().any(|shown| shown.state == "mended") {
             whole.push(root);
         }
@@ -163,7 +180,7 @@ fn end_shares_of_damage(store: &DiskStore, whole: &[Root]) -> Result<Vec<Root>, 
 
 async fn mend_one(
     store: &DiskStore,
-    node: Option<&Node>,
+    peers: Option<Peers<'_>>,
     chosen: Chosen,
     is_named: bool,
 ) -> Result<Vec<Shown>, Failure> {
@@ -198,7 +215,7 @@ async fn mend_one(
                 all.push(Shown::new(file, "left", why));
                 continue;
             }
-            _ => mend_file(store, node, &chosen.root.cid, file, &mending).await,
+            _ => mend_file(store, peers, &chosen.root.cid, file, &mending).await,
         };
         all.push(match mended {
             Ok((from, kept)) => Shown {
@@ -248,7 +265,7 @@ async fn mend_one(
 /// not.
 async fn mend_file(
     store: &DiskStore,
-    node: Option<&Node>,
+    peers: Option<Peers<'_>>,
     root: &Cid,
     damaged: &Damaged,
     mending: &Arc<Mending>,
@@ -263,9 +280,9 @@ async fn mend_file(
         why,
         ParityError::Storage(_) | ParityError::Download(_) | ParityError::Import(_)
     );
-    let fetched = match node.filter(|_| is_lost) {
-        Some(node) => {
-            let fetched = fetch(node, root, damaged).await;
+    let fetched = match peers.filter(|_| is_lost) {
+        Some(peers) => {
+            let fetched = fetch(peers, root, damaged).await;
             fetched.map_err(|peers| format!("{why}. From peers: {peers}"))
         }
         None => Err(why.to_string()),
@@ -285,7 +302,11 @@ async fn mend_file(
 }
 
 /// Fetches what the copy beside a damaged file lacks, and nothing else.
-async fn fetch(node: &Node, root: &Cid, damaged: &Damaged) -> Result<(), String> {
+async fn fetch(
+    Peers { node, patience }: Peers<'_>,
+    root: &Cid,
+    damaged: &Damaged,
+) -> Result<(), String> {
     // They are known by the whole share.
     let found = node.find_providers(*root, 0).await.unwrap_or_default();
     let others = found.peers.into_iter().filter(|peer| peer.id != node.id());
@@ -293,8 +314,20 @@ async fn fetch(node: &Node, root: &Cid, damaged: &Damaged) -> Result<(), String>
         sources: others.collect(),
         ..Get::new(damaged.cid, damaged.copy_path())
     };
-    let fetched = node.get(get, |_| {}).await;
-    fetched.map(drop).map_err(|why| why.to_string())
+    // A node in the background has a patience of its own. One that was started for this says more
+    // of why it gives up, and has a second for that.
+    let (came, mut is_whole) = watch::channel(false);
+    let silence = async {
+        let limit = patience.saturating_add(Duration::from_secs(1));
+        while timeout(limit, is_whole.changed()).await.is_ok() || *is_whole.borrow() {}
+    };
+    let fetching = node.get(get, |far| {
+        came.send_replace(far.download.bytes == far.download.total);
+    });
+    tokio::select! {
+        fetched = fetching => fetched.map(drop).map_err(|why| why.to_string()),
+        () = silence => Err(format!("nobody gave any of it for {} s (--patience)", patience.as_secs())),
+    }
 }
 
 impl Shown {

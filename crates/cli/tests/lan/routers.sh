@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # routers.sh PROGRAM WAY KIND KIND: two homes, each behind a router of that KIND, and a machine that everybody
 # can reach. What one home shares arrives in the other by the ticket alone, or by the code and the name of
-# that machine, and the program says WAY.
+# that machine, and the program says WAY, or one of several with | between them. With the WAY `chat`, the
+# two talk instead.
 #
 #   sharer 10.1.0.2 ── router 192.88.99.1 ──┬── router 192.88.99.2 ── getter 10.2.0.2
 #                                           └── friend 192.88.99.9
@@ -11,6 +12,7 @@
 # moved     the same, another number
 # address   one port for all         who was sent something, from any port
 # open      one port for all         everybody
+# forwarded one port for all         everybody, also before anything was sent
 # symmetric another port for each    who was sent something, from the port that it went to
 #
 # Runs in a network namespace of its own. Exits 77 where that cannot be built.
@@ -44,6 +46,7 @@ home() {
     moved) out="oifname \"wan\" meta l4proto { tcp, udp } snat ip to 192.88.99.$3 : th sport map { 4001 : 14001 };" ;;
     address) in='iifname "wan" ip saddr . udp dport @met dnat to udp dport map @open;' ;;
     open) in='iifname "wan" dnat to udp dport map @open;' ;;
+    forwarded) in="iifname \"wan\" meta l4proto { tcp, udp } dnat to 10.$3.0.2;" ;;
     symmetric) out='oifname "wan" masquerade random;' ;;
   esac
   on "${!1}" nft -f - <<END || untried "needs nft; on Debian: apt-get install nftables"
@@ -76,6 +79,21 @@ XDG_DATA_HOME=$folder/friend.data nsenter --net="/proc/$friend/ns/net" "$program
 until grep -q '"addresses"' friend; do sleep 0.1; done
 relay=$(grep -o '/ip4/192.88.99.9/[^"]*' friend | head -n 1)
 
+if [ "$way" = chat ]; then
+  mkfifo keyboard; exec 3<>keyboard
+  nsenter --net="/proc/$sharer/ns/net" "$program" chat --json --data-dir . --name alice --relay "$relay" --invite <&3 >shared 2>said &
+  running="$running $!"
+  comes() { for _ in $(seq 600); do grep -q "$1" "$2" && return; sleep 0.1; done; wrong "no $1 in $2"; }
+  comes pgi1 shared
+  mkfifo other; exec 4<>other
+  nsenter --net="/proc/$getter/ns/net" "$program" chat --json --data-dir . --name bob --meet "$(grep -om 1 'pgi1[^"]*' shared)" <&4 >got 2>errors &
+  running="$running $!"
+  comes '"here"' got
+  echo 'DM alice through two routers' >&4
+  comes '"delivered"' got; comes 'through two routers' shared
+  exit
+fi
+
 XDG_DATA_HOME=$folder/sharer nsenter --net="/proc/$sharer/ns/net" \
   "$program" share --json --listen /ip4/0.0.0.0/udp/4001/quic-v1 --relay "$relay" film.mp4 >shared 2>said & running="$running $!"
 until grep -q '"ticket"' shared; do sleep 0.1; kill -0 $! || wrong "it is not shared"; done
@@ -89,7 +107,7 @@ fetches() {
   XDG_DATA_HOME=$folder/getter on "$getter" timeout 60 "$program" get --json --listen /ip4/0.0.0.0/udp/4001/quic-v1 "$@" -o copy >got 2>errors ||
     wrong "got nothing: $*"
   cmp film.mp4 copy || wrong "what came is something else"
-  grep -q "\"ways\":{\"$way\":1}" got || wrong "the connection is not $way"
+  grep -qE "\"ways\":\{\"($way)\":1\}" got || wrong "the connection is not $way"
 }
 fetches "$ticket"
 fetches --relay "$relay" --yes "$code"

@@ -366,3 +366,30 @@ pub(crate) fn noise(bytes: usize, seed: &str) -> Vec<u8> {
     content.truncate(bytes);
     content
 }
+
+/// Runs a script of `tests/` with the program, in a network namespace without a way out. One that
+/// exits with 77 cannot be tried on this machine.
+#[track_caller]
+pub(crate) fn in_a_namespace(script: &str, arguments: &[&str]) {
+    let test = format!("{script} {}", arguments.join(" "));
+    let language = if script.ends_with(".py") {
+        "python3"
+    } else {
+        "bash"
+    };
+    let mut alone = Command::new("unshare");
+    // Whoever is not root may be so in a namespace.
+    alone.args(["--map-root-user", "--net", language]);
+    alone.arg(format!("{}/tests/{script}", env!("CARGO_MANIFEST_DIR")));
+    alone.arg(env!("CARGO_BIN_EXE_peerglass")).args(arguments);
+    let output = match alone.env("PYTHONDONTWRITEBYTECODE", "1").output() {
+        Err(error) => return skip(&test, &format!("unshare: {error}")),
+        Ok(output) => output,
+    };
+    let said = [output.stdout, output.stderr].concat();
+    let said = String::from_utf8_lossy(&said);
+    if output.status.code() == Some(77) || said.contains("unshare failed") {
+        return skip(&test, said.trim());
+    }
+    assert!(output.status.success(), "{test}: {said}");
+}

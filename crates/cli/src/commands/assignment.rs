@@ -1,0 +1,40 @@
+//! `peerglass assignment`: hands over to the Python package, in which students' protocols run.
+
+use std::ffi::OsString;
+use std::process::{Command, ExitCode};
+
+use clap::Args;
+
+use crate::failure::{Code, Failure, While};
+
+#[derive(Debug, Args)]
+#[command(disable_help_flag = true)]
+pub(crate) struct AssignmentArgs {
+    /// new, grade, verify, handout or gradescope, and what these take
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    words: Vec<OsString>,
+}
+
+/// Runs the command.
+pub(crate) fn run(args: &AssignmentArgs) -> Result<ExitCode, Failure> {
+    let doing = || "work on an assignment".to_owned();
+    // With `-P` no file of a student stands in for a module.
+    let has_package = |python: &&str| {
+        let tried = Command::new(python)
+            .args(["-P", "-c", "import peerglass"])
+            .output();
+        tried.is_ok_and(|tried| tried.status.success())
+    };
+    let Some(python) = ["python3", "python"].into_iter().find(has_package) else {
+        let why = "no Python on the path has the package peerglass: run `pip install .` in a clone";
+        return Err(Failure::new(Code::Failed, doing(), why));
+    };
+    let mut command = Command::new(python);
+    command
+        .args(["-P", "-m", "peerglass", "assignment"])
+        .args(&args.words);
+    let code = command.status().while_doing(doing)?.code();
+    Ok(code
+        .and_then(|code| u8::try_from(code).ok())
+        .map_or(ExitCode::FAILURE, ExitCode::from))
+}
