@@ -1,12 +1,15 @@
 //! [`Rates`]: how many bytes of blocks a node sends and takes in a second.
 //!
 //! All streams of a direction share one limit. Whoever wants to move a block waits for its turn, first
-//! come, first served, and moves it at once; the next waits until that block is paid for:
+//! come, first served, and moves it; the next waits until that block is paid for:
 //!
 //! ```text
 //!   owed  ┤█▆▅▃▁ █▆▅▃▁ █▆▅▃▁      a block is owed when it moves, and paid off at the rate
 //!         └──────────────────▶ time
 //! ```
+//!
+//! A block is sent evenly over that time. In one burst, the first would make the receiver take the sender
+//! for fast, the second for lost, and all that follow would be asked of others too.
 //!
 //! Only blocks count. Questions, pings and the DHT are small, and would only make everything slow. What
 //! is passed on for others behind routers does not count either: the relay sees streams, not blocks.
@@ -16,9 +19,13 @@ use std::str::FromStr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures::{AsyncWrite, AsyncWriteExt};
 use thiserror::Error;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
+
+/// Under a limit, a block is written in so many slices a second.
+const SLICES: u64 = 20;
 
 /// Bytes a second. Peers take who is slower than [`Rate::LEAST`] for gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -171,6 +178,26 @@ impl Limit {
         }
     }
 
+    /// Writes what was [taken](Self::take), no faster than the rate.
+    pub(crate) async fn write<S: AsyncWrite + Unpin>(
+        &self,
+        stream: &mut S,
+        mut data: &[u8],
+    ) -> std::io::Result<()> {
+        let mut next = Instant::now();
+        while let Some(Rate(rate)) = self.get()
+            && data.len() as u64 > rate / SLICES
+        {
+            let (slice, rest) = data.split_at((rate / SLICES) as usize);
+            stream.write_all(slice).await?;
+            stream.flush().await?;
+            data = rest;
+            next += Duration::from_millis(1000 / SLICES);
+            sleep_until(next).await;
+        }
+        stream.write_all(data).await
+    }
+
     fn lock(&self) -> MutexGuard<'_, Account> {
         self.account.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -231,6 +258,17 @@ mod tests {
         limit.set(None);
         waiting.await.unwrap();
         assert_eq!(began.elapsed().as_secs(), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_block_takes_as_long_as_on_a_line_of_that_rate() {
+        let limit = Limit::default();
+        limit.set(Some("100000".parse().unwrap()));
+        let (block, mut line) = (b"0123456".repeat(100_000), Vec::new());
+        let began = Instant::now();
+        limit.write(&mut line, &block).await.unwrap();
+        assert_eq!(began.elapsed(), Duration::from_millis(6950));
+        assert!(line == block);
     }
 
     #[test]

@@ -7,27 +7,29 @@
 //! and the protocol holds them against the peer.
 //!
 //! ```text
-//!   read frame n+2 ──▶ [queue of 2] ──▶ frame n: decode, hash, store ──▶ driver
+//!   read frames ──▶ [queue] ──▶ two at once: decode, hash, store ──▶ driver, in their order
 //! ```
 //!
 //! Reading goes on while a frame is stored. When the disk is slower than the network, the queue is
 //! full, nothing is read, and the remote's window closes. A frame holds its part of the memory
 //! budget until its blocks are stored.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::AsyncRead;
+use futures::{AsyncRead, StreamExt, stream};
 use peerglass_core::Peer;
 use peerglass_core::wire::WireError;
 use peerglass_store::Block;
 use peerglass_transfer::wire::{FRAME_LIMIT, WireBlock, WireMessage};
 use peerglass_transfer::{Block as Named, Message};
-use tokio::sync::mpsc;
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
-use super::frame::{Frame, FrameError, FrameReader};
-use super::link::{Gone, Link};
+use super::TOGETHER;
+use super::frame::{Budget, Frame, FrameError, FrameReader};
+use super::link::Link;
 use crate::asked::Fate;
 use crate::disk::Disk;
 use crate::driver::inputs::Input;
@@ -36,8 +38,13 @@ use crate::driver::inputs::Input;
 const IDLE: Duration = Duration::from_secs(300);
 /// A frame of this size has a block in it, or so much else that it counts like one.
 const MOSTLY_BLOCK: u64 = 4096;
-/// Frames read ahead of the one being stored.
-const AHEAD: usize = 2;
+/// Small frames read ahead of those being stored. One large frame fills the queue alone.
+const AHEAD: usize = 64;
+/// One block is hashed while the disk writes another.
+const AT_ONCE: usize = 2;
+
+/// A frame, and its room in the queue.
+type Queued = (Frame, OwnedSemaphorePermit);
 
 /// Receives until the stream ends, is idle or breaks the rules.
 pub(crate) async fn receive<S: AsyncRead + Unpin>(stream: S, link: Link, disk: Arc<Disk>) {
@@ -45,7 +52,8 @@ pub(crate) async fn receive<S: AsyncRead + Unpin>(stream: S, link: Link, disk: A
     tokio::join!(read(stream, &link, queue), store(frames, &link, &disk));
 }
 
-async fn read<S: AsyncRead + Unpin>(stream: S, link: &Link, queue: mpsc::Sender<Frame>) {
+async fn read<S: AsyncRead + Unpin>(stream: S, link: &Link, queue: mpsc::Sender<Queued>) {
+    let room = Budget::new(TOGETHER);
     let mut reader = FrameReader::new(stream, FRAME_LIMIT, link.budget.clone());
     loop {
         let next = tokio::select! {
@@ -59,7 +67,8 @@ async fn read<S: AsyncRead + Unpin>(stream: S, link: &Link, queue: mpsc::Sender<
                     // As long as nothing is read, the remote's window closes.
                     link.rates.down.take(size).await;
                 }
-                if queue.send(frame).await.is_err() {
+                let room = room.take(frame.body.len().min(TOGETHER)).await;
+                if queue.send((frame, room)).await.is_err() {
                     return;
                 }
             }
@@ -69,11 +78,30 @@ async fn read<S: AsyncRead + Unpin>(stream: S, link: &Link, queue: mpsc::Sender<
     }
 }
 
-async fn store(mut frames: mpsc::Receiver<Frame>, link: &Link, disk: &Arc<Disk>) {
-    while let Some(frame) = frames.recv().await {
-        if handle(frame, link, disk).await.is_err() {
-            // Closing the queue ends the reading side too, which resets the stream.
-            return;
+async fn store(frames: mpsc::Receiver<Queued>, link: &Link, disk: &Arc<Disk>) {
+    let batches = stream::unfold(frames, |mut frames| async {
+        let mut batch = Vec::new();
+        (frames.recv_many(&mut batch, AHEAD).await > 0).then_some((batch, frames))
+    });
+    let handled = batches.map(|batch| {
+        let frames: Vec<Frame> = batch.into_iter().map(|(frame, _)| frame).collect();
+        let (link, at) = (link.clone(), Arc::clone(disk));
+        disk.blocking(move || {
+            let (mut frames, mut inputs) = (frames.into_iter(), Vec::new());
+            let understood = frames.try_for_each(|frame| handle(frame, &link, &at, &mut inputs));
+            (inputs, understood)
+        })
+    });
+    let mut handled = pin!(handled.buffered(AT_ONCE));
+    // Returning closes the queue, which ends the reading side too and resets the stream.
+    while let Some(Ok((inputs, understood))) = handled.next().await {
+        for input in inputs {
+            if link.send(input).await.is_err() {
+                return;
+            }
+        }
+        if let Err(error) = understood {
+            return link.complain("bitswap", &FrameError::Wire(error)).await;
         }
     }
 }
@@ -85,60 +113,36 @@ struct Sorted {
     failed: Vec<Input>,
 }
 
-async fn handle(frame: Frame, link: &Link, disk: &Arc<Disk>) -> Result<(), Gone> {
+/// Stores a frame's blocks, and adds to `inputs` what the driver is to hear of it. Blocks.
+fn handle(
+    frame: Frame,
+    link: &Link,
+    disk: &Disk,
+    inputs: &mut Vec<Input>,
+) -> Result<(), WireError> {
     let body = Bytes::from_owner(frame.body);
-    let mut wire = match WireMessage::decode(&body) {
-        Ok(wire) => wire,
-        Err(error) => return complain(link, error).await,
-    };
+    let mut wire = WireMessage::decode(&body)?;
     // The data of blocks is in the store, if anywhere. That of an empty block is nowhere in the
     // frame.
     let first = wire.blocks.iter().find(|block| !block.data.is_empty());
     let data =
         first.and_then(|block| (block.data.as_ptr() as usize).checked_sub(body.as_ptr() as usize));
     let arrived = link.arrived(&body, data.unwrap_or(body.len()));
-    drop(body);
-    let mut named = Vec::new();
-    if !wire.blocks.is_empty() {
-        let (peer, at, blocks) = (
-            link.peer,
-            Arc::clone(disk),
-            std::mem::take(&mut wire.blocks),
-        );
-        match disk
-            .blocking(move || sort(peer, &blocks, &at))
-            .await
-            .map_err(|_| Gone)?
-        {
-            Ok(sorted) => {
-                named = sorted.blocks;
-                for failure in sorted.failed {
-                    link.send(failure).await?;
-                }
-            }
-            Err(error) => return complain(link, error).await,
-        }
-    }
+    let sorted = sort(link.peer, &std::mem::take(&mut wire.blocks), disk)?;
+    inputs.extend(sorted.failed);
     let message = Message {
-        blocks: named,
+        blocks: sorted.blocks,
         ..wire.into_message([])
     };
     disk.asked().answered(link.peer, &message);
-    if message.is_empty() && message.pending_bytes == 0 {
-        return Ok(());
+    if !message.is_empty() || message.pending_bytes > 0 {
+        inputs.push(Input::Transfer {
+            peer: link.peer,
+            message,
+            arrived,
+        });
     }
-    link.send(Input::Transfer {
-        peer: link.peer,
-        message,
-        arrived,
-    })
-    .await
-}
-
-/// Nothing more is read from a stream that is not understood.
-async fn complain(link: &Link, error: WireError) -> Result<(), Gone> {
-    link.complain("bitswap", &FrameError::Wire(error)).await;
-    Err(Gone)
+    Ok(())
 }
 
 /// Hashes the blocks, and stores those that were asked of `peer`. Runs on a blocking thread.

@@ -7,7 +7,8 @@
 //! A message names blocks; their bytes are read only when the stream is writable, so what is queued
 //! for a slow peer is names and not blocks. Each block goes into a frame of its own, behind the
 //! frame with the rest of its message: so a block that cannot be read any more, because somebody
-//! changed the file, can still become a DONT_HAVE instead of a broken frame.
+//! changed the file, can still become a DONT_HAVE instead of a broken frame. Small blocks that wait
+//! together are read and written together: waking a thread costs more than reading one.
 //!
 //! ```text
 //!   queue of messages ──▶ read block n+2 on a blocking thread ──▶ [2 ready] ──▶ write frame n
@@ -30,10 +31,12 @@ use peerglass_transfer::{Block, Message, Presence, Want};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::{sleep, timeout};
 
+use super::TOGETHER;
 use super::link::{Gone, Link};
 use super::unanswered::Unanswered;
 use crate::disk::Disk;
 use crate::driver::inputs::Input;
+use crate::rate::Limit;
 use crate::swarm::{OpenError, Substream};
 
 /// Messages that may wait for one peer.
@@ -54,12 +57,43 @@ const SLOWEST: u64 = 12_500;
 /// Blocks that are read before the stream can take them.
 const AHEAD: usize = 2;
 
-/// A frame, ready to be written: what comes before a block's bytes, and these.
+/// What goes into one frame.
+enum Part {
+    /// A message without its blocks.
+    Words(Message),
+    Block(Block),
+}
+
+/// Frames, ready to be written: what comes before the last block's bytes, and these.
+#[derive(Default)]
 struct Piece {
     head: Vec<u8>,
     data: Bytes,
     wants: Vec<Want>,
-    _memory: Option<OwnedSemaphorePermit>,
+    /// Held for its blocks, if it has any.
+    memory: Option<OwnedSemaphorePermit>,
+}
+
+impl Piece {
+    fn add_words(&mut self, message: Message) {
+        self.add(&wire::encode(&message, Version::V1_2, &[]), Bytes::new());
+        self.wants.extend(message.wants);
+    }
+
+    fn add_block(&mut self, block: Block, data: Bytes) {
+        let message = Message {
+            blocks: vec![block],
+            ..Message::default()
+        };
+        // With nothing but a block in it, nothing comes after the block.
+        self.add(&wire::split(&message, Version::V1_2, data.len()).head, data);
+    }
+
+    fn add(&mut self, head: &[u8], data: Bytes) {
+        self.head.extend_from_slice(&self.data);
+        self.head.extend_from_slice(head);
+        self.data = data;
+    }
 }
 
 /// Sends what comes out of `messages`, until nothing does for a while.
@@ -114,77 +148,87 @@ async fn prepare(
                 continue;
             }
         };
-        let blocks = message.blocks.clone();
-        send(rest_of(message), &queue).await?;
-        for block in blocks {
-            prepare_block(block, link, disk, &queue).await?;
+        let (mut parts, mut bytes) = (Vec::new(), 0);
+        let waiting = std::iter::from_fn(|| messages.try_recv().ok());
+        for part in [message].into_iter().chain(waiting).flat_map(parts_of) {
+            bytes += match &part {
+                Part::Words(message) => wire::wire_len(message),
+                Part::Block(block) => block.size as usize,
+            };
+            parts.push(part);
+            if bytes >= TOGETHER {
+                prepare_piece(std::mem::take(&mut parts), link, disk, &queue).await?;
+                bytes = 0;
+            }
+        }
+        if !parts.is_empty() {
+            prepare_piece(parts, link, disk, &queue).await?;
         }
     }
 }
 
-/// The message without its blocks, as a frame; nothing if it says nothing else.
-fn rest_of(mut message: Message) -> Option<Piece> {
-    message.blocks.clear();
-    (!message.is_empty() || message.pending_bytes > 0).then(|| frame_of(&message))
+fn parts_of(mut message: Message) -> impl Iterator<Item = Part> {
+    let blocks = std::mem::take(&mut message.blocks);
+    let words = (!message.is_empty() || message.pending_bytes > 0).then_some(Part::Words(message));
+    words.into_iter().chain(blocks.into_iter().map(Part::Block))
 }
 
-fn frame_of(message: &Message) -> Piece {
-    Piece {
-        head: wire::encode(message, Version::V1_2, &[]),
-        data: Bytes::new(),
-        wants: message.wants.clone(),
-        _memory: None,
-    }
-}
-
-async fn send(piece: Option<Piece>, queue: &mpsc::Sender<Piece>) -> Result<(), Gone> {
-    match piece {
-        Some(piece) => queue.send(piece).await.map_err(|_| Gone),
-        None => Ok(()),
-    }
-}
-
-async fn prepare_block(
-    block: Block,
+async fn prepare_piece(
+    parts: Vec<Part>,
     link: &Link,
     disk: &Arc<Disk>,
     queue: &mpsc::Sender<Piece>,
 ) -> Result<(), Gone> {
-    // First a place, then memory, then the block: a slow peer makes us hold three blocks and no
+    // First a place, then memory, then the blocks: a slow peer makes us hold three pieces and no
     // more.
     let place = queue.reserve().await.map_err(|_| Gone)?;
-    let memory = disk.sending().take(block.size as usize).await;
-    let (cid, at) = (block.cid, Arc::clone(disk));
-    match disk
-        .blocking(move || at.read(&cid))
-        .await
-        .map_err(|_| Gone)?
-    {
-        Ok(data) => {
-            let message = Message {
-                blocks: vec![block],
-                ..Message::default()
-            };
-            // With nothing but a block in it, nothing comes after the block.
-            let head = wire::split(&message, Version::V1_2, data.len()).head;
-            place.send(Piece {
-                head,
-                data,
-                wants: Vec::new(),
-                _memory: Some(memory),
-            });
+    let sizes = parts.iter().filter_map(|part| match part {
+        Part::Words(_) => None,
+        Part::Block(block) => Some(block.size as usize),
+    });
+    let (piece, unreadable) = match sizes.reduce(|sum, size| sum + size) {
+        None => piece_of(parts, disk, None),
+        Some(bytes) => {
+            let (memory, at) = (disk.sending().take(bytes).await, Arc::clone(disk));
+            let read = disk.blocking(move || piece_of(parts, &at, Some(memory)));
+            read.await.map_err(|_| Gone)?
         }
-        Err(error) => {
-            if let Some(input) = Input::unreadable(cid, &error) {
-                link.send(input).await?;
-            }
-            place.send(frame_of(&Message {
-                presences: vec![Presence { cid, have: false }],
-                ..Message::default()
-            }));
+    };
+    for input in unreadable {
+        link.send(input).await?;
+    }
+    place.send(piece);
+    Ok(())
+}
+
+/// The frames of these parts, and what to tell of blocks that cannot be read. Blocks, if there are
+/// any to read.
+fn piece_of(
+    parts: Vec<Part>,
+    disk: &Disk,
+    memory: Option<OwnedSemaphorePermit>,
+) -> (Piece, Vec<Input>) {
+    let mut piece = Piece {
+        memory,
+        ..Piece::default()
+    };
+    let mut unreadable = Vec::new();
+    for part in parts {
+        match part {
+            Part::Words(message) => piece.add_words(message),
+            Part::Block(block @ Block { cid, .. }) => match disk.read(&cid) {
+                Ok(data) => piece.add_block(block, data),
+                Err(error) => {
+                    unreadable.extend(Input::unreadable(cid, &error));
+                    piece.add_words(Message {
+                        presences: vec![Presence { cid, have: false }],
+                        ..Message::default()
+                    });
+                }
+            },
         }
     }
-    Ok(())
+    (piece, unreadable)
 }
 
 /// Writes frames, over as many streams as it takes.
@@ -217,7 +261,7 @@ impl Writer<'_> {
     async fn write(&mut self, piece: Piece, flush: bool) -> Result<(), OpenError> {
         let size = (piece.head.len() + piece.data.len()) as u64;
         let patience = PATIENCE + Duration::from_millis(size * 1000 / SLOWEST);
-        if !piece.data.is_empty() {
+        if piece.memory.is_some() {
             self.link.rates.up.take(size).await;
         }
         let mut tries = 0;
@@ -226,7 +270,8 @@ impl Writer<'_> {
                 Some(stream) => stream,
                 None => self.link.open(self.protocol.clone()).await?,
             };
-            let why = match timeout(patience, write_piece(&mut stream, &piece, flush)).await {
+            let written = write_piece(&mut stream, &piece, &self.link.rates.up, flush);
+            let why = match timeout(patience, written).await {
                 Ok(Ok(())) => {
                     self.unanswered.sent(piece.wants, &stream);
                     self.stream = Some(stream);
@@ -252,11 +297,12 @@ impl Writer<'_> {
         if self.again > AGAIN {
             return Err(OpenError::Closed);
         }
-        let message = Message {
+        let mut piece = Piece::default();
+        piece.add_words(Message {
             wants,
             ..Message::default()
-        };
-        self.write(frame_of(&message), true).await
+        });
+        self.write(piece, true).await
     }
 
     /// The peer knows by the end of a stream that nothing is cut off; whether it still hears it
@@ -271,9 +317,10 @@ impl Writer<'_> {
 async fn write_piece<S: AsyncWrite + Unpin>(
     stream: &mut S,
     piece: &Piece,
+    limit: &Limit,
     flush: bool,
 ) -> std::io::Result<()> {
     stream.write_all(&piece.head).await?;
-    stream.write_all(&piece.data).await?;
+    limit.write(stream, &piece.data).await?;
     if flush { stream.flush().await } else { Ok(()) }
 }

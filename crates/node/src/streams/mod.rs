@@ -29,3 +29,6 @@ pub(crate) mod kad_in;
 pub(crate) mod kad_out;
 pub(crate) mod link;
 mod unanswered;
+
+/// Small blocks go to and from the disk together, until they are so many bytes.
+const TOGETHER: usize = 64 << 10;

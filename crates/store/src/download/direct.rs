@@ -3,7 +3,7 @@
 //! A block of a large file is written once and rarely read again soon, yet the usual way copies it
 //! into fresh pages of the system's cache, which have to be found, zeroed on some systems, written
 //! back by another thread, and pushed out again with everything else that was worth keeping. Taken
-//! together that was more than half of what a fetcher did (docs/benchmarks.md, Transfer). With
+//! together that was more than half of what a fetcher did (decision 0007). With
 //! `O_DIRECT` the disk takes the bytes from where they are.
 //!
 //! ```text
