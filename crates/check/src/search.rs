@@ -324,6 +324,10 @@ impl<S: System> Search<'_, '_, S> {
         let depth = self.nodes[number as usize].depth + 1;
         let (mut is_at_rest, mut after) = (true, row.clone());
         for what in self.happenings(row, surprising) {
+            // More states wait than will be looked at: keeping others would only take time and memory.
+            if !is_at_rest && self.seen.len() > self.limits.states {
+                break;
+            }
             let step = self.world.step(row, what)?;
             for outcome in 0..step.outcomes() {
                 self.steps += 1;
