@@ -110,6 +110,22 @@ fn known_damage_is_listed_and_told_to_who_shares_it_again() {
 }
 
 #[test]
+fn the_parity_of_damage_does_not_bring_the_damage_back() {
+    // Shares of one second are mended in the order of their CIDs.
+    for block in 0..3 {
+        let home = Home::new();
+        let content = home.file("trip.mp4", 3_000_000);
+        let first = share(&home, &["--parity", "trip.mp4"], 2);
+        decay(&home, "trip.mp4", &[block]);
+        let second = share(&home, &["--parity", "trip.mp4"], 2);
+        assert_eq!(second[0]["earlier"][0], first[0]["cid"]);
+        home.run(&["repair"]).fine();
+        assert!(home.read("trip.mp4") == content);
+        home.run(&["verify"]).fine();
+    }
+}
+
+#[test]
 fn a_newer_share_of_a_folder_stays_when_the_older_one_is_mended() {
     let home = Home::new();
     std::fs::create_dir(home.path("trip")).unwrap();

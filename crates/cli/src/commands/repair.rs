@@ -1,5 +1,7 @@
 //! `peerglass repair`: mend what is damaged, from parity first, then from peers.
 
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -132,9 +134,13 @@ pub(crate) async fn mend(
 ) -> Result<Vec<Shown>, Failure> {
     let (is_named, at) = (!what.is_empty(), store.clone());
     let (mut all, mut whole) = (Vec::new(), Vec::new());
-    for one in blocking(move || chosen(&at, &what)).await? {
+    let mut shares = blocking(move || chosen(&at, &what)).await?;
+    // Of several versions of a file that all miss something, the last one is meant.
+    shares.sort_by_key(|one| Reverse(one.root.when));
+    let mut files = BTreeSet::new();
+    for one in shares {
         let root = one.root.clone();
-        let some = mend_one(store, peers, one, is_named).await?;
+        let some = mend_one(store, peers, one, is_named, &mut files).await?;
         if some.iter().any(|shown| shown.state == "mended") {
             whole.push(root);
         }
@@ -142,7 +148,7 @@ pub(crate) async fn mend(
     }
     if !whole.is_empty() {
         let at = store.clone();
-        let ended = blocking(move || end_shares_of_damage(&at, &whole)).await?;
+        let ended = blocking(move || end_shares_of_damage(&at, &whole, &files)).await?;
         let is_of_damage = |shown: &Shown| {
             let mut ended = ended.iter();
             ended.any(|root| Path::new(&shown.path).starts_with(&root.path))
@@ -156,11 +162,15 @@ pub(crate) async fn mend(
 
 /// Who shared something again while it was damaged did not mean the damage: what was mended is no longer
 /// that, and that share is ended.
-fn end_shares_of_damage(store: &DiskStore, whole: &[Root]) -> Result<Vec<Root>, Failure> {
+fn end_shares_of_damage(
+    store: &DiskStore,
+    whole: &[Root],
+    files: &BTreeSet<PathBuf>,
+) -> Result<Vec<Root>, Failure> {
     let doing = || "end the share of what was damaged".to_owned();
     let is_other = |root: &Root| {
         root.kind == RootKind::Shared
-            && whole.iter().any(|mended| mended.path == root.path)
+            && files.iter().any(|file| file.starts_with(&root.path))
             && !whole.iter().any(|mended| mended.cid == root.cid)
     };
     let mut ended = store.roots().while_doing(doing)?;
@@ -170,7 +180,7 @@ fn end_shares_of_damage(store: &DiskStore, whole: &[Root]) -> Result<Vec<Root>, 
         let report = store.verify(&root, &mut peerglass_store::import::unwatched);
         let mut damaged = report.while_doing(doing)?.damaged.into_iter();
         // What its owner has changed or deleted since is no damage.
-        if damaged.any(|file| file.damage == Damage::Decayed) {
+        if damaged.any(|file| file.damage == Damage::Decayed && files.contains(&file.path)) {
             of_damage.push(root);
         }
     }
@@ -178,11 +188,13 @@ fn end_shares_of_damage(store: &DiskStore, whole: &[Root]) -> Result<Vec<Root>, 
     ended.while_doing(doing)
 }
 
+/// Mends what one share misses, and adds to the `files` that were mended.
 async fn mend_one(
     store: &DiskStore,
     peers: Option<Peers<'_>>,
     chosen: Chosen,
     is_named: bool,
+    files: &mut BTreeSet<PathBuf>,
 ) -> Result<Vec<Shown>, Failure> {
     let (root, at) = (chosen.root.clone(), store.clone());
     let look = move || {
@@ -192,7 +204,9 @@ async fn mend_one(
         Ok::<_, Failure>((report.while_doing(doing)?, Arc::new(mending)))
     };
     let (report, mending) = blocking(look).await?;
-    let damaged: Vec<Damaged> = chosen.damaged(&report).cloned().collect();
+    let damaged = chosen.damaged(&report).cloned();
+    // To a share of the damage, or of another version, what was just mended looks damaged.
+    let (other, damaged): (Vec<_>, Vec<_>) = damaged.partition(|file| files.contains(&file.path));
     // Whoever names a folder does not mean each file that they have written in it.
     let is_meant = |file: &Damaged| {
         is_named && (file.path == chosen.root.path || chosen.within.as_ref() == Some(&file.path))
@@ -217,6 +231,9 @@ async fn mend_one(
             }
             _ => mend_file(store, peers, &chosen.root.cid, file, &mending).await,
         };
+        if mended.is_ok() {
+            files.insert(file.path.clone());
+        }
         all.push(match mended {
             Ok((from, kept)) => Shown {
                 from: Some(from.to_owned()),
@@ -226,6 +243,9 @@ async fn mend_one(
             },
             Err(why) => Shown::new(file, "lost", &why),
         });
+    }
+    if !other.is_empty() {
+        return Ok(all);
     }
     let at = store.clone();
     let blocks = move || {

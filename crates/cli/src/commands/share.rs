@@ -8,6 +8,7 @@ use std::path::Path;
 
 use peerglass_core::plain::{is_obeyed, one_line};
 use peerglass_node::{Network, Node, Shared};
+use peerglass_store::disk::RootKind;
 use peerglass_store::import::measure;
 use peerglass_store::unixfs::Entry;
 use peerglass_store::{Cid, HashKind, ImportOptions, Imported, LeftOut, Why, parse_cid};
@@ -294,6 +295,9 @@ pub(crate) struct Shown {
     /// How many of these they should get.
     #[serde(default, skip_serializing_if = "is_zero")]
     failed: usize,
+    /// CIDs under which the same path was shared before, and still is.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    earlier: Vec<String>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks so")]
@@ -327,7 +331,7 @@ async fn share(
     let shown = Shown {
         code: Some(given.code().to_string()),
         command: command(&shared.ticket.to_string(), called, args),
-        ..Shown::of(called, &shared)
+        ..Shown::of(called, &shared, node)?
     };
     shown.print(args, output)?;
     tell_missing(&shared.imported, output);
@@ -347,13 +351,20 @@ pub(crate) async fn add(
 ) -> Result<(Shown, Cid), Failure> {
     let shared = node.share(path, options, |_| {}).await;
     let shared = shared.while_doing(|| "share".to_owned())?;
-    Ok((Shown::of(path, &shared), shared.imported.root))
+    Ok((Shown::of(path, &shared, node)?, shared.imported.root))
 }
 
 impl Shown {
-    fn of(path: &Path, shared: &Shared) -> Self {
+    fn of(path: &Path, shared: &Shared, node: &Node) -> Result<Self, Failure> {
         let Shared { imported, ticket } = shared;
-        Self {
+        let roots = node.store().roots().while_doing(|| "share".to_owned())?;
+        let shares = roots
+            .into_iter()
+            .filter(|root| root.kind == RootKind::Shared);
+        let (same, mut earlier): (Vec<_>, Vec<_>) =
+            shares.partition(|root| root.cid == imported.root);
+        earlier.retain(|root| same.iter().any(|new| new.path == root.path));
+        Ok(Self {
             path: path.display().to_string(),
             code: None,
             cid: imported.root.to_string(),
@@ -364,7 +375,8 @@ impl Shown {
             hidden: imported.hidden,
             left_out: imported.left_out.iter().map(Missing::of).collect(),
             failed: failures(imported),
-        }
+            earlier: earlier.iter().map(|root| root.cid.to_string()).collect(),
+        })
     }
 
     /// The same for those who type a code.
@@ -390,6 +402,12 @@ impl Shown {
             }
             _ => String::new(),
         };
+        for cid in &self.earlier {
+            output.warn(format_args!(
+                "an earlier version of {path} stays shared as it was, with all that was in it: \
+                 `peerglass unshare {cid}` ends that"
+            ));
+        }
         crate::qr::show(&self.ticket, output);
         output.result(
             self,

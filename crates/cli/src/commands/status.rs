@@ -77,8 +77,10 @@ pub(crate) fn status(args: &DataArgs, output: Output) -> Result<(), Failure> {
     let number = |key: &str| status[key].as_u64().unwrap_or_default();
     let addresses = status["addresses"].as_array().into_iter().flatten();
     let addresses = addresses.filter_map(Value::as_str);
+    // IPFS programs dial no address without it.
+    let id = format!("/p2p/{}", word("peer"));
     let addresses: String = addresses
-        .map(|address| format!("\n  {}", one_line(address)))
+        .map(|address| format!("\n  {}{id}", one_line(address.trim_end_matches(&id))))
         .collect();
     let checked = serde_json::from_value::<Option<Last>>(status["checked"].clone());
     let checked = match checked {
