@@ -347,6 +347,7 @@ impl Protocol for Chat {
             Command::Forfeit { with } => self.forfeit(&with, cx),
             Command::SendFile { to, name, bytes } => self.offer(&to, &name, bytes, cx),
             Command::Share(offer) => self.offer_share(offer, cx),
+            Command::Changed { id } => self.share_changed(id, cx),
             Command::Trust { whom } => self.trust(&whom, cx),
             Command::Accept { which, is_wanted } => self.accept(&which, is_wanted, cx),
             Command::Stored { number, place } => self.stored(number, place, cx),

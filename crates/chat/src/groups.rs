@@ -150,8 +150,7 @@ impl Chat {
                 None => return,
             },
         };
-        let update = Message::new(Kind::GroupUpdate).with("CREATOR", &group.creator);
-        let update = self.listed(update, id, "REMOVE", &BTreeSet::from([gone.clone()]));
+        let update = self.removal(id, &group, &gone);
         if name.is_none() {
             self.set_group(id, None, cx);
         } else {
@@ -192,18 +191,35 @@ impl Chat {
             .collect()
     }
 
-    /// Takes somebody out of this peer's copy of every group.
-    pub(crate) fn drop_from_groups(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
-        for (id, group) in &mut self.groups {
-            if group.members.remove(who) {
-                cx.save((ROW, row_of(id)), group.save(id));
+    /// Takes an old key out of every group: for all members where this peer made the group, and
+    /// otherwise for itself.
+    pub(crate) fn drop_from_groups(&mut self, old: &Who, cx: &mut Cx<'_, Self>) {
+        for (id, mut group) in self.groups.clone() {
+            if !group.members.remove(old) {
+                continue;
             }
+            let others: Vec<Who> = group.members.iter().cloned().collect();
+            if group.creator == self.me() && !others.is_empty() {
+                let update = self.removal(&id, &group, old);
+                let deed = format!("take out {}", self.people.label(old));
+                self.post_letter(stamped(update, cx), What::Deed, &deed, &others, cx);
+            }
+            self.set_group(&id, Some((group.creator, group.members)), cx);
         }
+    }
+
+    fn removal(&self, id: &str, group: &Group, gone: &Who) -> Message {
+        let update = Message::new(Kind::GroupUpdate).with("CREATOR", &group.creator);
+        self.listed(update, id, "REMOVE", &BTreeSet::from([gone.clone()]))
     }
 
     fn set_group(&mut self, id: &str, group: Option<(Who, BTreeSet<Who>)>, cx: &mut Cx<'_, Self>) {
         match group {
             Some((creator, members)) => {
+                // So that nobody else is taken for one of them by their name.
+                for member in &members {
+                    self.save_person(member, true, cx);
+                }
                 let group = Group { creator, members };
                 cx.save((ROW, row_of(id)), group.save(id));
                 self.groups.insert(id.to_owned(), group);

@@ -183,6 +183,11 @@ pub enum Command {
         /// Where, or why not.
         place: Result<String, String>,
     },
+    /// What a driver served has changed on its disk: the offer ends.
+    Changed {
+        /// See [`Offer::id`].
+        id: u64,
+    },
     /// Say who one is. What is `None` stays.
     Profile {
         /// The part of the user id before the `@`.
@@ -233,6 +238,7 @@ impl Describe for Command {
             Command::Forfeit { .. } => "forfeit",
             Command::SendFile { .. } => "send_file",
             Command::Share(_) => "share",
+            Command::Changed { .. } => "changed",
             Command::Trust { .. } => "trust",
             Command::Accept { .. } => "accept",
             Command::Stored { .. } => "stored",

@@ -42,6 +42,7 @@ impl Chat {
             Self::keep(History::ROW, self.history.readdress(number, &old, &new), cx);
             self.readdress_share(number, &new, cx);
         }
+        self.end_shares_with(&old, cx);
         self.drop_from_groups(&old, cx);
         self.forget_person(&old, cx);
         self.save_person(&new, true, cx);

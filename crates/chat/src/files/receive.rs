@@ -130,7 +130,8 @@ impl Chat {
         let meant = asked.filter(|(at, from)| {
             number.is_none_or(|number| *at == number) && who.as_ref().is_none_or(|who| *from == who)
         });
-        let Some(number) = meant.map(|(at, _)| at).max() else {
+        let own = number.filter(|number| !is_wanted && self.serves(*number));
+        let Some(number) = own.or(meant.map(|(at, _)| at).max()) else {
             return Self::refuse("no such file is offered to you", cx);
         };
         if self.files.shared.contains_key(&number) {

@@ -23,6 +23,8 @@ use crate::people::Who;
 use crate::talk::Timer;
 
 const ROW: &str = "share";
+/// The status of a FILE_RECEIVED by which the sender ends an offer.
+const WITHDRAWN: &str = "WITHDRAWN";
 
 /// Something that a driver serves, to be offered to one person.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -152,7 +154,7 @@ impl Chat {
             return Self::refuse(format!("the program of {label} cannot fetch shares"), cx);
         } else if !self.has_room_for_share(Stage::Serving, cx) {
             return Self::refuse(
-                "too many files wait to be accepted: send a folder, or try again later",
+                "too many files wait to be accepted: DECLINE NUMBER takes an offer back",
                 cx,
             );
         }
@@ -203,13 +205,15 @@ impl Chat {
     }
 
     fn take_share_answer(&mut self, sender: &Sender, message: &Message, cx: &mut Cx<'_, Self>) {
-        let meant = (Stage::Serving, &sender.who, message.lines.number("SHARE"));
-        let found = self
-            .shares()
-            .find(|(_, share)| (share.stage, &share.with, Some(share.id)) == meant);
+        let meant = (&sender.who, message.lines.number("SHARE"));
+        let is_mine = message.get("STATUS") != Some(WITHDRAWN);
+        let found = self.shares().find(|(_, share)| {
+            (&share.with, Some(share.id)) == meant && (share.stage == Stage::Serving) == is_mine
+        });
         if let Some((number, _)) = found {
             let progress = match message.get("STATUS") {
                 Some(REFUSED) => Progress::Failed("they did not take it".to_owned()),
+                Some(WITHDRAWN) => Progress::Failed("it has changed, or was taken back".to_owned()),
                 _ => Progress::Stored(self.people.label(&sender.who)),
             };
             self.end_share(number, progress, cx);
@@ -225,7 +229,9 @@ impl Chat {
     }
 
     pub(super) fn accept_share(&mut self, number: u64, is_wanted: bool, cx: &mut Cx<'_, Self>) {
-        if is_wanted {
+        if self.serves(number) {
+            self.answer_share(number, Progress::Failed("you took it back".to_owned()), cx);
+        } else if is_wanted {
             self.move_share(number, Stage::Fetching, Progress::Moving, cx);
         } else {
             self.answer_share(
@@ -233,6 +239,33 @@ impl Chat {
                 Progress::Failed("you did not want it".to_owned()),
                 cx,
             );
+        }
+    }
+
+    /// Whether this entry is an offer of one's own that stands.
+    pub(super) fn serves(&self, number: u64) -> bool {
+        self.files
+            .shared
+            .get(&number)
+            .is_some_and(|share| share.stage == Stage::Serving)
+    }
+
+    pub(crate) fn share_changed(&mut self, id: u64, cx: &mut Cx<'_, Self>) {
+        let found = self
+            .shares()
+            .find(|(number, share)| share.id == id && self.serves(*number));
+        if let Some((number, _)) = found {
+            let why = "it has changed since it was offered: send it again".to_owned();
+            self.answer_share(number, Progress::Failed(why), cx);
+        }
+    }
+
+    /// Ends all shares with a key that is no longer its owner's: it has their tickets.
+    pub(crate) fn end_shares_with(&mut self, old: &Who, cx: &mut Cx<'_, Self>) {
+        let theirs = self.shares().filter(|(_, share)| share.with == *old);
+        for number in theirs.map(|(number, _)| number).collect::<Vec<_>>() {
+            let why = "the offer ends with their old key".to_owned();
+            self.end_share(number, Progress::Failed(why), cx);
         }
     }
 
@@ -301,10 +334,11 @@ impl Chat {
         }
     }
 
-    /// Ends a share at its receiver, and tells its sender how.
+    /// Ends a share, and tells the other side how.
     fn answer_share(&mut self, number: u64, progress: Progress, cx: &mut Cx<'_, Self>) {
         let (status, deed) = match progress {
             Progress::Stored(_) => ("COMPLETE", "take"),
+            _ if self.serves(number) => (WITHDRAWN, "take back"),
             _ => (REFUSED, "decline"),
         };
         if let Some(share) = self.end_share(number, progress, cx) {

@@ -2,6 +2,7 @@
 
 use peerglass_chat::{Command, Delivery, Event};
 
+use crate::secrets::{advised_trust, lose_key};
 use crate::world::{World, ask, crash, reader, restart, run, world};
 
 fn invite(names: &[&str]) -> Command {
@@ -100,4 +101,22 @@ fn two_groups_of_one_name_do_not_hear_each_other() {
         reader(&sim, 0).deliveries()["not for carol's group"],
         Delivery::Failed
     );
+}
+
+#[test]
+fn a_members_new_key_is_a_stranger_and_trust_takes_the_old_one_out_for_all() {
+    let mut sim = world(3, 1, 0.0, 0.0);
+    run(&mut sim, 2);
+    ask(&mut sim, 0, invite(&["bob", "carol"]));
+    run(&mut sim, 2);
+    lose_key(&mut sim, 1, "bob");
+    run(&mut sim, 2);
+    let trust = advised_trust(&sim, 0);
+    assert_eq!(advised_trust(&sim, 2), trust);
+    ask(&mut sim, 0, trust);
+    run(&mut sim, 2);
+    ask(&mut sim, 2, Command::Groups);
+    run(&mut sim, 1);
+    let groups = Event::Groups(vec![("tea".into(), vec!["alice".into()])]);
+    assert!(reader(&sim, 2).told.contains(&groups));
 }

@@ -6,7 +6,26 @@ use peerglass_chat::{Chat, Command, Delivery, Event, Kind};
 use peerglass_core::Peer;
 use peerglass_sim::PeerFault;
 
-use crate::world::{Reader, ask, crash, dm, reader, restart, run, world};
+use crate::world::{Reader, World, ask, crash, dm, reader, restart, run, world};
+
+/// Somebody comes back with a new computer.
+pub(crate) fn lose_key(sim: &mut World, who: u32, name: &str) {
+    crash(sim, who);
+    let fresh = Some(Box::new((Chat::new(&[77; 32], name), Reader::default())));
+    sim.fault_now(Peer(who), PeerFault::Restart { fresh })
+        .unwrap();
+}
+
+/// What the warning of a new key says to type.
+pub(crate) fn advised_trust(sim: &World, who: u32) -> Command {
+    let whom = reader(sim, who).told.iter().find_map(|event| match event {
+        Event::Warning(text) => Some(text.split_once("TRUST ")?.1.to_owned()),
+        _ => None,
+    });
+    Command::Trust {
+        whom: whom.unwrap(),
+    }
+}
 
 #[test]
 fn but_for_announcements_nothing_on_the_wire_can_be_read() {
@@ -88,22 +107,11 @@ fn a_changed_key_gets_what_waits_only_when_it_is_trusted() {
     run(&mut sim, 2);
     crash(&mut sim, 1);
     ask(&mut sim, 0, dm("bob", "for bob"));
-    let fresh = Some(Box::new((Chat::new(&[77; 32], "bob"), Reader::default())));
-    sim.fault_now(Peer(1), PeerFault::Restart { fresh })
-        .unwrap();
+    lose_key(&mut sim, 1, "bob");
     run(&mut sim, 60);
     assert_eq!(reader(&sim, 1).heard().count(), 0);
-    let whom = reader(&sim, 0).told.iter().find_map(|event| match event {
-        Event::Warning(text) => Some(text.split_once("TRUST ")?.1.to_owned()),
-        _ => None,
-    });
-    ask(
-        &mut sim,
-        0,
-        Command::Trust {
-            whom: whom.unwrap(),
-        },
-    );
+    let trust = advised_trust(&sim, 0);
+    ask(&mut sim, 0, trust);
     run(&mut sim, 2);
     assert_eq!(reader(&sim, 0).deliveries()["for bob"], Delivery::Delivered);
     // The name means one person again, and he is found at once after a crash.

@@ -153,6 +153,19 @@ def folders(home: Path) -> None:
         assert path.name == name and (path / ".film").read_bytes() == content
         alice.wait("file", state="stored")
     assert not list(home.glob("*/chat/*/state.transfers/*")), "nothing is served any more"
+    alice.type("my pin is 1234")
+    assert "to whom?" in alice.wait("refused")["why"], "bob has not written to her"
+    (home / "note").write_bytes(content)
+    alice.type("SEND FILE note bob")
+    alice.type(f"DECLINE {alice.wait('file', state='offered', name='note')['entry']}")
+    assert "taken back" in bob.wait("file", state="failed", name="note")["detail"]
+    (home / "note").rename(home / "draft")
+    alice.type("SEND FILE draft bob")
+    bob.wait("file", state="offered", name="draft")
+    (home / "draft").write_text("new")
+    bob.type("ACCEPT")
+    for one in (alice, bob):
+        assert "changed" in one.wait("file", state="failed", name="draft")["detail"]
     (home / "trip/backup").write_bytes((home / "alice/chat/@alice/state.redb").read_bytes())
     alice.type("SEND FILE trip bob")
     assert "backup" in alice.wait("refused")["why"], "her key stays at home"

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_chat::lines::Oddity;
-use peerglass_chat::{Arrived, Chat, Command, Config, Event, Message, Picture, Timer};
+use peerglass_chat::{Arrived, Chat, Command, Config, Event, Message, Picture, Stage, Timer};
 use peerglass_core::{Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Saved, Time};
 use peerglass_store::{SavedError, SavedFile};
 use thiserror::Error;
@@ -286,6 +286,14 @@ impl Lan {
     #[must_use]
     pub fn is_reading(&self) -> bool {
         self.transfers.as_ref().is_some_and(Transfers::is_reading)
+    }
+
+    /// Whether something that was offered is not fetched yet.
+    #[must_use]
+    pub fn is_serving(&self) -> bool {
+        self.chat
+            .shares()
+            .any(|(_, share)| share.stage == Stage::Serving)
     }
 
     fn follow_shares(&mut self) {

@@ -13,8 +13,9 @@ use std::path::{Path, PathBuf};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use peerglass_chat::{Command, Event, Offer, Share, Stage};
-use peerglass_node::{Get, Invitation, Node, Options};
+use peerglass_node::{Get, Invitation, Node, Notice, Options};
 use peerglass_store::ImportOptions;
+use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
 
@@ -86,7 +87,7 @@ impl Transfers {
         let folder = self.sent(id);
         self.spawn(folder.clone(), true, async move {
             match share(&folder, &path, id, to).await {
-                Ok((node, offer)) => (Some(node), Some(Ok(Command::Share(offer)))),
+                Ok((node, offer)) => (Some((node, id)), Some(Ok(Command::Share(offer)))),
                 Err(why) => {
                     let why = format!("{} cannot be sent: {why}", path.display());
                     (None, Some(Err(Event::Refused { why })))
@@ -110,7 +111,7 @@ impl Transfers {
             };
             match share.stage {
                 _ if self.tasks.contains_key(&folder) => {}
-                Stage::Serving => self.serve_again(folder.clone(), share.name.clone()),
+                Stage::Serving => self.serve_again(folder.clone(), share.id, share.name.clone()),
                 Stage::Fetching => self.fetch(folder.clone(), number, share.clone()),
                 Stage::Asked => {}
             }
@@ -135,10 +136,10 @@ impl Transfers {
         entries.map(|entry| entry.path())
     }
 
-    fn serve_again(&mut self, folder: PathBuf, name: String) {
+    fn serve_again(&mut self, folder: PathBuf, id: u64, name: String) {
         self.spawn(folder.clone(), false, async move {
             match start(&folder).await {
-                Ok(node) => (Some(node), None),
+                Ok(node) => (Some((node, id)), None),
                 Err(why) => {
                     let why = format!("{name} cannot be fetched from here: {why}");
                     (None, Some(Err(Event::Warning(why))))
@@ -180,21 +181,35 @@ impl Transfers {
         Ok(self.received.join(name))
     }
 
-    /// Tells what comes of `work`, and keeps its node running.
+    /// Tells what comes of `work`, and keeps the node running that serves the offer of that id.
     fn spawn<F>(&mut self, folder: PathBuf, is_reading: bool, work: F)
     where
-        F: Future<Output = (Option<Node>, Option<Outcome>)> + Send + 'static,
+        F: Future<Output = (Option<(Node, u64)>, Option<Outcome>)> + Send + 'static,
     {
         let (tell, own) = (self.tell.clone(), folder.clone());
         let handle = tokio::spawn(async move {
-            let (_node, outcome) = work.await;
-            if let Some(outcome) = outcome {
-                // A chat that has ended goes on from its disk.
-                let _ = tell.send((own, outcome));
+            // A chat that has ended goes on from its disk.
+            let tell = |outcome| drop(tell.send((own.clone(), outcome)));
+            let (serving, outcome) = work.await;
+            outcome.into_iter().for_each(tell);
+            if let Some((node, id)) = serving {
+                changed(&node).await;
+                tell(Ok(Command::Changed { id }));
             }
-            pending().await
         });
         self.tasks.insert(folder, Task { handle, is_reading });
+    }
+}
+
+/// Waits until the node finds that it cannot give what it shares.
+async fn changed(node: &Node) {
+    let mut notices = node.notices();
+    loop {
+        match notices.recv().await {
+            Ok(Notice::Unreadable { .. }) => return,
+            Err(RecvError::Closed) => pending().await,
+            _ => {}
+        }
     }
 }
 

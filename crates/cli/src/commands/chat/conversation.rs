@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use peerglass_chat::{Command, Config, Event, Picture};
+use peerglass_chat::{Command, Config, Event, Picture, What};
 use peerglass_net::chat::{Invitation, Lan, Notice};
 use peerglass_node::{Multiaddr, Options};
 use tokio::time::{Instant, sleep_until};
@@ -52,6 +52,10 @@ pub(super) struct Conversation {
     with: Option<With>,
     /// Those who are here.
     here: BTreeSet<String>,
+    /// Who wrote to this person while nobody else was here.
+    caller: Option<String>,
+    /// Whether a file was offered that has to be fetched from here.
+    has_shared: bool,
     deliveries: Deliveries,
     /// Lines that could not be done.
     refused: u64,
@@ -66,6 +70,8 @@ impl Conversation {
             invites: false,
             with: None,
             here: BTreeSet::new(),
+            caller: None,
+            has_shared: false,
             deliveries: Deliveries::default(),
             refused: 0,
         }
@@ -162,7 +168,7 @@ impl Conversation {
                 }
                 _ = &mut interrupted => return Ok(()),
             }
-            if end.is_some() && !self.lan.is_busy() {
+            if end.is_some() && !self.lan.is_busy() && !self.is_serving() {
                 return self.judge();
             }
         }
@@ -178,6 +184,9 @@ impl Conversation {
         if self.lan.is_reading() {
             flaws.push("a file is not offered, because it was still read".to_owned());
         }
+        if self.is_serving() {
+            flaws.push("a file is not fetched yet: it can be while this chat runs".to_owned());
+        }
         if late > 0 {
             flaws.push(format!(
                 "{} not delivered yet: what is kept is sent when this chat runs again",
@@ -192,6 +201,10 @@ impl Conversation {
                 flaws.join(", and "),
             )),
         }
+    }
+
+    fn is_serving(&self) -> bool {
+        self.has_shared && self.lan.is_serving()
     }
 
     fn prompt(&self) -> String {
@@ -221,6 +234,9 @@ impl Conversation {
                 self.here.remove(&contact.label);
             }
             Notice::Event(Event::Said { entry, .. }) if entry.from.is_some() => {
+                if entry.what == What::Dm {
+                    self.caller = self.here.first().filter(|_| self.here.len() == 1).cloned();
+                }
                 let number = entry.number;
                 self.ask(Command::Shown { number })?;
             }
@@ -253,6 +269,10 @@ impl Conversation {
                     prompt.trim_end_matches("> ")
                 ))?;
             }
+            Typed::Close => match self.with.take() {
+                Some(_) => self.say("the conversation is closed")?,
+                None => self.refuse("DM NAME TEXT, or DM NAME")?,
+            },
             Typed::SendFile { path, to } => self.send_file(&path, to)?,
             Typed::Picture(path) => self.show_picture(&path)?,
             Typed::Me => self.ask(Command::Me)?,
@@ -280,12 +300,12 @@ impl Conversation {
     }
 
     /// Says plain words to whom they are for: the conversation that is open, or the only one who is
-    /// here.
+    /// here, if they wait for an answer.
     fn talk(&mut self, text: String) -> Result<(), Failure> {
         if self.with.is_none()
-            && let Some(only) = self.here.first().filter(|_| self.here.len() == 1)
+            && self.here.len() == 1
+            && let Some(only) = self.caller.take_if(|caller| self.here.contains(caller))
         {
-            let only = only.clone();
             self.say(format_args!(
                 "what you type is for {only}, who is alone here"
             ))?;
@@ -299,6 +319,7 @@ impl Conversation {
 
     fn send_file(&mut self, path: &str, to: String) -> Result<(), Failure> {
         if self.lan.share(path.as_ref(), &to) {
+            self.has_shared = true;
             return Ok(());
         }
         let name = Path::new(path).file_name().unwrap_or_default();

@@ -296,7 +296,10 @@ fn show_file(file: &File, screen: &mut Screen) -> Result<(), Failure> {
     };
     let (name, with) = (one_line(&file.name), one_line(&file.with));
     let text = match (&file.progress, file.is_mine) {
-        (Progress::Offered, true) => format!("  {with} is asked whether to take {name}"),
+        (Progress::Offered, true) => format!(
+            "  {with} is asked whether to take {name}; DECLINE {} takes it back",
+            file.number
+        ),
         (Progress::Offered, false) => {
             let number = file.number;
             format!("  ACCEPT {number} takes {name}, DECLINE {number} does not")

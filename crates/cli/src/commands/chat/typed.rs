@@ -28,6 +28,8 @@ pub(super) enum Typed {
     Ask(Command),
     /// From now on plain words are for them.
     Open(With),
+    /// From now on they are for nobody.
+    Close,
     /// Offer the file at this path.
     SendFile {
         path: String,
@@ -54,7 +56,7 @@ pub(super) enum Typed {
 }
 
 pub(super) const HELP: &str = "\
-DM NAME TEXT           say something to one person; DM NAME alone: all that follows is for them
+DM NAME TEXT           say something to one person; after DM NAME alone all is for them, until DM
 LIST                   who is here
 INVITE                 a word for friends who are not on this LAN; they type MEET WORD
 POST TEXT              say something to all who follow you
@@ -63,7 +65,7 @@ LIKE NUMBER            like a post, by the number behind it, or NAME's last one;
 GROUP                  your groups
 GROUP CREATE ID NAME…  make one, or add somebody; GROUP REMOVE ID NAME; GROUP LEAVE ID
 GROUP ID TEXT          say something in it; GROUP ID alone: all that follows is for it
-SEND FILE PATH NAME    offer a file or folder; ACCEPT or DECLINE one, also by number or name
+SEND FILE PATH NAME    offer a file or folder; ACCEPT or DECLINE one, also by number or sender
 PLAY NAME [PLACE]      tic-tac-toe: invite, look, or play at 0 to 8; PLAY NAME STOP gives up
 PROFILE                who you are; PROFILE NAME …, PROFILE STATUS …, PROFILE PICTURE PATH
 TRUST NAME#KEY         a friend has a new key: they get what waits for them
@@ -71,7 +73,7 @@ HISTORY [NAME] [100]   what was said last: 20 entries, or so many
 SEARCH WORD [100]      the same, with that word in it
 VERBOSE                show every datagram, or no longer
 QUIT                   the end
-Commands also work as /dm, /list and so on.";
+Commands also work as /dm, /list and so on. In a conversation they need capitals or the slash.";
 
 /// Understands a line. Within a conversation, a line that only begins like a command (`post it to
 /// me`) is something to say: there, commands with more words need capitals or a slash.
@@ -84,6 +86,8 @@ pub(super) fn read(line: &str, is_talking: bool) -> Typed {
     if line.is_empty() {
         return Typed::Nothing;
     }
+    // Taken for words, what is meant for one person would go to another.
+    let is_meant = is_meant || word.eq_ignore_ascii_case("dm");
     let command = (is_meant || !is_talking).then(|| command(&word.to_ascii_uppercase(), rest));
     match command.flatten() {
         Some(typed) => typed,
@@ -115,7 +119,7 @@ fn command(word: &str, rest: &str) -> Option<Typed> {
     let accept = |which, is_wanted| Typed::Ask(Command::Accept { which, is_wanted });
     let all = rest.to_owned();
     Some(match word {
-        "DM" if rest.is_empty() => Typed::Usage("DM NAME TEXT, or DM NAME"),
+        "DM" if rest.is_empty() => Typed::Close,
         "DM" if text.is_empty() => Typed::Open(With::Person(name)),
         "DM" => Typed::Ask(Command::Dm { to: name, text }),
         "POST" if rest.is_empty() => Typed::Usage("POST TEXT"),
@@ -274,6 +278,8 @@ mod tests {
         assert_eq!(read("quit", true), Typed::Quit);
         assert_eq!(read("DM carol hi", true), dm("carol", "hi"));
         assert_eq!(read("/dm carol hi", true), dm("carol", "hi"));
+        assert_eq!(read("dm carol hi", true), dm("carol", "hi"));
+        assert_eq!(read("dm", true), Typed::Close);
         assert_eq!(read("I do", true), words("I do"));
     }
 }
