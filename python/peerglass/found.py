@@ -12,7 +12,8 @@ from peerglass.run import Run
 class Found:
     """The answer of `Scenario.check`: what was covered, and the shortest run that breaks a law.
 
-    It is true when a law is broken, so `assert not scenario.check()` is a test.
+    It is true when a law is broken, or when there are laws for rest and no rest comes. So
+    `assert not scenario.check()` is a test.
     """
 
     def __init__(self, answer: dict[str, Any], has_rest_laws: bool = False) -> None:
@@ -30,7 +31,7 @@ class Found:
         """The run that breaks the law, an event each."""
 
     def __bool__(self) -> bool:
-        return self.broken is not None
+        return self.broken is not None or self._is_untried
 
     @property
     def covered(self) -> str:
@@ -47,7 +48,7 @@ class Found:
 
     def __str__(self) -> str:
         numbers = f"{self.states:,} states, {self._answer['calls']:,} handler calls"
-        if not self:
+        if self.broken is None:
             says = f"no law is broken in {self.covered} ({numbers})"
             if self._is_untried:
                 says += "\nthe laws for rest were never tried: something is always under way"
@@ -61,8 +62,8 @@ class Found:
 
     @property
     def run(self) -> Run:
-        """The run that breaks the law, as any other. Its events are a millisecond apart."""
-        if not self:
+        """The records of the run that breaks the law. Its events are a millisecond apart."""
+        if self.broken is None:
             raise PeerglassError("there is no run to show: no law is broken")
         run: Run = self._answer["run"]
         return run
@@ -73,20 +74,23 @@ class Found:
 
     def _repr_html_(self) -> str:
         text = f"<pre>{pictures.escape(str(self))}</pre>"
-        return text + (self.sequence().html if self else "")
+        return text + (self.sequence().html if self.broken else "")
 
 
 def in_lines(path: list[dict[str, Any]]) -> list[str]:
     """A run in words, a line each event."""
     lines = []
+    is_down: dict[int, bool] = {}
     for number, event in enumerate(path, 1):
-        what, does = _what(event), _does(event)
+        if event["what"] in ("start", "crash"):
+            is_down[event["peer"]] = event["what"] == "crash"
+        what, does = _what(event, is_down.get(event["peer"], False)), _does(event)
         surprise = f"   surprise: {event['surprise']}" if event["surprise"] else ""
         lines.append(f"{number:3}  {what:<40} {does}{surprise}".rstrip())
     return lines
 
 
-def _what(event: dict[str, Any]) -> str:
+def _what(event: dict[str, Any], is_down: bool) -> str:
     peer, value = f"p{event['peer']}", event["value"]
     match event["what"]:
         case "start":
@@ -99,6 +103,8 @@ def _what(event: dict[str, Any]) -> str:
             return f"{peer}'s timer {value!r} fires"
         case _ if event["surprise"] == "lost":
             return f"{value!r} from p{event['from']} to {peer} is lost"
+        case _ if is_down:
+            return f"{value!r} from p{event['from']} is lost: {peer} is down"
         case _:
             return f"{peer} gets {value!r} from p{event['from']}"
 

@@ -41,6 +41,10 @@ Body = str | bytes
 
 
 def _bytes(body: Body) -> bytes:
+    if not isinstance(body, str | bytes | bytearray | memoryview):
+        raise TypeError(
+            f"cannot send a {type(body).__name__}: give text or bytes, as json.dumps does"
+        )
     return body.encode() if isinstance(body, str) else bytes(body)
 
 
@@ -323,6 +327,7 @@ def open(
     they count; without any it is the LAN. `strangers` who write are told of (`ask`), added
     (`welcome`) or not heard (`ignore`). `log` gets a line of JSON for all that the peer does.
     """
+    carriers = [carriers] if isinstance(carriers, str) else carriers
     return Net(
         lambda: _native.open_net(
             None if file is None else fspath(file),

@@ -29,7 +29,7 @@ class Scenario:
 
     It takes the keys of a scenario file (docs/scenarios.md) as they are; tables are dicts. With a
     `Protocol` of your own in place of the title, the peers run that: `asks` says what their
-    applications ask for, and `laws` what must hold.
+    applications ask for, and `laws` what must hold; `at_rest` are laws for `check` alone.
 
     >>> calm = Scenario(peers=20, duration="20 s", network={"loss": 0.0})
     >>> lossy = calm.but({"network.loss": 0.2})
@@ -59,8 +59,6 @@ class Scenario:
         self._text: str | None = None
         self._file = Path("scenario.toml")
         if self._protocol is not None:
-            last = max((nanoseconds(ask.at) for ask in self._asks), default=0)
-            self._keys.setdefault("duration", f"{last // 10**9 + 30} s")
             self._keys.setdefault("join", {"within": "0 s"})
         elif self._asks or self._laws or self._at_rest:
             raise PeerglassError("`asks` and `laws` are for a Protocol of your own: give its class")
@@ -113,7 +111,12 @@ class Scenario:
         new._keys = copy.deepcopy(self._keys)
         new._text = None
         for key, value in {**(changes or {}), **keys}.items():
-            new._set(key.split("."), copy.deepcopy(value))
+            if key in ("asks", "laws", "at_rest") and self._protocol is not None:
+                setattr(new, f"_{key}", _several(value, Ask if key == "asks" else Callable))
+            elif key == "faults":
+                new._keys["fault"] = [*map(_fault, _several(value, dict))]
+            else:
+                new._set(key.split("."), copy.deepcopy(value))
         return new
 
     def _set(self, path: list[str], value: Any) -> None:
@@ -135,7 +138,9 @@ class Scenario:
                 {"kind": "ask", "count": 1, "from": _time(ask.at), "who": {"peers": [ask.peer]}}
                 for ask in self._asks
             ]
+            last = max((nanoseconds(ask.at) for ask in self._asks), default=0)
             keys = keys | {"protocol": "python", "workload": asked}
+            keys.setdefault("duration", f"{last // 10**9 + 30} s")
         return _native.scenario_to_toml(_json(keys))
 
     def simulate(
@@ -235,6 +240,9 @@ class Scenario:
         if raised := answer.get("raised"):
             if isinstance(raised, Exception):  # not Ctrl-C
                 raised.add_note("\n".join(["after", *in_lines(answer["path"])]))
+            has_crashed = any(event["what"] == "crash" for event in answer["path"])
+            if has_crashed and isinstance(raised, AttributeError):
+                raised.add_note("a peer that is down has only what survives: laws ask `peer.up`")
             raise raised
         return Found(answer, has_rest_laws=bool(self._at_rest))
 

@@ -38,6 +38,15 @@ def test_the_class_of_a_simulation_runs_on_sockets(tmp_path: Path) -> None:
     assert run.count("kind == received && type == Pong") >= 1
 
 
+def test_a_message_to_oneself_arrives() -> None:
+    async def ping() -> pg.Event:
+        async with pg.Node(PingPong) as alone:
+            await alone.ask(alone.address)
+            return await first(alone)
+
+    assert asyncio.run(ping()).name == "answered"
+
+
 def test_names_mean_the_messages_of_the_nodes_own_protocol() -> None:
     @pg.message
     class Pong:

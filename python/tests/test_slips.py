@@ -11,6 +11,8 @@ from typing import Any
 
 import peerglass as pg
 import pytest
+from peerglass.world import World
+from pingpong import PingPong
 
 ASKS = [pg.ask(0, pg.Peer(1))]
 
@@ -111,7 +113,36 @@ class Restless(pg.Protocol):
 def test_laws_that_were_never_tried_are_named() -> None:
     lab = pg.Scenario(Restless, peers=2, asks=ASKS, at_rest=[nothing_is_told])
     found = lab.check(kinds=())
-    assert not found.rested and "never tried" in str(found)
+    assert found and not found.rested and "never tried" in str(found)
+
+
+def test_a_peer_that_there_is_not_gives_no_all_clear() -> None:
+    lab = pg.Scenario(Restless, peers=2).but(asks=pg.ask(0, pg.Peer(2)))
+    with pytest.raises(pg.PeerglassError, match="p2: the peers are p0 to p1"):
+        lab.check()
+
+
+def test_what_a_crash_does_is_said() -> None:
+    def is_answered(world: pg.World) -> None:
+        assert world.peers[0].events
+
+    lab = pg.Scenario(PingPong, peers=2, asks=ASKS)
+    assert "is lost: p0 is down" in str(lab.but(at_rest=is_answered).check(1))
+    with pytest.raises(AttributeError, match="only what survives"):
+        lab.but(laws=lambda world: world.peers[0].state.sent < 5).check(1)
+    assert lab.but(faults=pg.crash(1, at=0.5)).simulate().count("type == answered") == 0
+
+
+def test_a_message_that_loss_prevents_counts_as_none() -> None:
+    lab = pg.Scenario(PingPong, peers=2, asks=ASKS)
+    measures, sweep = {"pongs": "messages.Pong.sent"}, {"network.loss": [0.0, 1.0]}
+    found = pg.Experiment({"a": lab}, measures=measures, sweep=sweep, runs=2).run()
+    assert found.means.to_arrow()["mean"].to_pylist() == [1, 0]
+
+
+def test_a_number_is_not_sent_as_so_many_zeros() -> None:
+    with World() as world, pytest.raises(TypeError, match="text or bytes"):
+        world.run(world.open("alice").broadcast("news", 5))
 
 
 class Keeper(pg.Protocol):

@@ -117,7 +117,12 @@ impl Students {
                     Deed::Send(to, data, _) if (to as usize) < self.asks.len() => {
                         outcome.sent.push((to as usize, data));
                     }
-                    Deed::Send(..) => {}
+                    Deed::Send(to, ..) => {
+                        let last = self.asks.len() - 1;
+                        return Err(raised(PeerglassError::new_err(format!(
+                            "cannot send to p{to}: the peers are p0 to p{last}"
+                        ))));
+                    }
                     Deed::Wake(delay, timer) => {
                         let timer = Data::of(timer.bind(py), "a timer")?;
                         outcome.timers.push((delay, timer));

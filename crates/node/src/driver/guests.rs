@@ -326,7 +326,8 @@ impl Driver {
         to: Peer,
         frame: Vec<u8>,
     ) -> Result<(), DropCause> {
-        if to == self.book.me() || self.book.id_of(to).is_none() {
+        let is_me = to == self.book.me();
+        if !is_me && self.book.id_of(to).is_none() {
             return Err(DropCause::NoSuchPeer);
         }
         let link = self.link(to);
@@ -337,8 +338,12 @@ impl Driver {
         guest.sending.retain(|_, pipe| pipe.is_open());
         let pipe = guest.sending.entry(to).or_insert_with(|| {
             let (pipe, frames) = Pipe::new();
-            let sending = guest::send(link, name, guest.protocol.clone(), frames);
-            self.tasks.spawn(sending);
+            if is_me {
+                self.tasks.spawn(guest::send_back(link, name, frames));
+            } else {
+                let sending = guest::send(link, name, guest.protocol.clone(), frames);
+                self.tasks.spawn(sending);
+            }
             pipe
         });
         pipe.put(frame).then_some(()).ok_or(DropCause::QueueFull)

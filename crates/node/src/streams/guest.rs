@@ -130,6 +130,13 @@ async fn gone(link: &Link, of: &'static str, why: &OpenError) {
     let _ = link.send(Input::GuestLost { of, peer, why }).await;
 }
 
+/// Hands a protocol what it sends to itself, as the simulator does.
+pub(crate) async fn send_back(link: Link, of: &'static str, mut frames: mpsc::Receiver<Waiting>) {
+    while let Some((frame, _room)) = frames.recv().await {
+        receive(&frame[..], link.clone(), of).await;
+    }
+}
+
 /// Receives frames for the protocol called `of` until the stream ends, is idle or breaks the rules.
 pub(crate) async fn receive<S: AsyncRead + Unpin>(stream: S, link: Link, of: &'static str) {
     let mut reader = FrameReader::new(stream, LIMIT, link.budget.clone());
