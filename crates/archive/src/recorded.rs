@@ -253,10 +253,18 @@ impl Recorded {
             let steps = self.among("seq", some.iter().flat_map(|at| [at.first, at.last]))?;
             let causes = some.iter().filter_map(|at| steps.get(&at.last)?.cause);
             let told = self.among("(kind == event || kind == step) && cause", causes)?;
+            let aims = steps.values().filter_map(Outline::aim);
+            let reached = self.among("kind == step && type", aims.map(|aim| format!("{aim:?}")))?;
             all.extend(some.iter().map(|at| {
                 let (Some(first), Some(last)) = (steps.get(&at.first), steps.get(&at.last)) else {
                     return Outline::of(&Row::default(), &Row::default(), None);
                 };
+                let mut within = reached.range(at.first..=at.last).map(|(_, row)| row);
+                let reached = within.find(|row| {
+                    (row.peer, &row.operation) == (at.peer, &first.operation)
+                        && row.name.as_deref() == Outline::aim(first)
+                });
+                let last = reached.unwrap_or(last);
                 let is_along = |row: &&Row| (row.peer, row.cause) == (at.peer, last.cause);
                 // Steps may follow the end: a get tells its result, and then corrects others.
                 let before = told.range(..=at.last).rev().map(|(_, row)| row);
@@ -273,18 +281,18 @@ impl Recorded {
         Ok(all)
     }
 
-    /// The records of which the number in `column` is one of these, by their own numbers.
+    /// The records of which the value in `column` is one of these, by their own numbers.
     fn among(
         &self,
         column: &str,
-        numbers: impl Iterator<Item = u64>,
+        values: impl Iterator<Item = impl ToString>,
     ) -> Result<BTreeMap<u64, Row>, RecordedError> {
-        let numbers: BTreeSet<String> = numbers.map(|number| number.to_string()).collect();
-        if numbers.is_empty() {
+        let values: BTreeSet<String> = values.map(|value| value.to_string()).collect();
+        if values.is_empty() {
             return Ok(BTreeMap::new());
         }
-        let numbers: Vec<String> = numbers.into_iter().collect();
-        let filter = own_filter(&format!("{column} in {{{}}}", numbers.join(", ")));
+        let values: Vec<String> = values.into_iter().collect();
+        let filter = own_filter(&format!("{column} in {{{}}}", values.join(", ")));
         let rows = self.rows(filter.as_ref())?;
         rows.map(|row| row.map(|row| (row.seq, row))).collect()
     }

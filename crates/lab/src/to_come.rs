@@ -130,6 +130,8 @@ fn message_of(name: &str) -> Option<&str> {
 fn messages(scenario: &Scenario) -> BTreeSet<String> {
     let mut few = scenario.clone().with_peers(scenario.peers.min(FEW));
     few.watch = None;
+    // Where every question is lost, its answer is no slip.
+    few.network.loss = Default::default();
     let seed = few.seed;
     let Ok(mut run) = few.start(seed, Box::new(Off), None) else {
         return BTreeSet::new();

@@ -300,7 +300,9 @@ impl Swim {
             helped: false,
         });
         cx.step(probe(number), |step| {
-            step.named("ping").with("peer", target)
+            step.named("ping")
+                .with("peer", target)
+                .with("aim", "answer")
         });
         let asker = None;
         self.send(target, Body::Ping { asker, number }, cx);

@@ -4,14 +4,14 @@
 //!   find node of a8e64f21…, 2 hops, found
 //!   fetch of bafybeigdyrzt…, 12 blocks
 //!   join, 3 hops, 20 contacts
-//!   ping of p5, last answer
+//!   ping of p5, got no answer
 //!   find providers of 3f9a0c11…, open
 //! ```
 //!
 //! It is made from what any protocol tells of itself, in three records: the first step, which says
 //! what is begun (its field `job`, or else the step's name) and of what (the first field that names
 //! a thing); the last step; and the event that the application was told because of it, if there is
-//! one.
+//! one. A first step may name, as its `aim`, the step that means success.
 
 use core::fmt;
 
@@ -21,7 +21,7 @@ use peerglass_record::line::Shortened;
 use crate::Row;
 
 /// Steps that end their operation.
-pub(crate) const LAST: [&str; 3] = ["done", "failed", "cancelled"];
+pub(crate) const LAST: [&str; 5] = ["done", "found", "not_found", "failed", "cancelled"];
 
 /// Characters of a text that are shown.
 const SHOWN: usize = 13;
@@ -46,6 +46,16 @@ impl Outline {
             .is_some_and(|name| LAST.contains(&name))
     }
 
+    /// The name of the step that means success, if the `first` one says it.
+    #[must_use]
+    pub fn aim(first: &Row) -> Option<&str> {
+        let is_word = |text: &str| text.chars().all(|c| c.is_ascii_lowercase() || c == '_');
+        match first.field("aim") {
+            Some(Value::Text(aim)) if is_word(aim) => Some(aim),
+            _ => None,
+        }
+    }
+
     /// The operation that began with the step `first`, of which `last` is the last so far. `told` is
     /// what the application was told because of the same record.
     #[must_use]
@@ -62,7 +72,9 @@ impl Outline {
             Some(Value::Text(job)) => job.clone(),
             _ => first.name.clone().unwrap_or_default(),
         };
-        let things = first.fields.iter().filter(|(name, _)| name != "job");
+        // What stands behind the aim explains the step.
+        let things = first.fields.iter().take_while(|(name, _)| name != "aim");
+        let things = things.filter(|(name, _)| name != "job");
         Self {
             what,
             // A join is told as the search for oneself.
@@ -109,6 +121,9 @@ fn thing(value: &Value) -> Option<String> {
 
 fn end(first: &Row, last: &Row, told: Option<&Row>) -> String {
     let name = last.name.as_deref().unwrap_or_default();
+    if let Some(aim) = Outline::aim(first) {
+        return format!("got {} {aim}", if name == aim { "the" } else { "no" });
+    }
     let came = told.and_then(|told| {
         let mut fields = told.fields.iter();
         fields.find_map(|(name, value)| came(name, value))
@@ -132,7 +147,7 @@ fn end(first: &Row, last: &Row, told: Option<&Row>) -> String {
         _ => None,
     });
     let why = match last.field("why") {
-        Some(Value::Text(why)) => Some(format!("{name}: {why}")),
+        Some(Value::Text(why)) => Some(format!("{}: {why}", name.replace('_', " "))),
         _ => None,
     };
     let said: Vec<String> = count.into_iter().chain(why).chain(came).collect();
@@ -230,6 +245,12 @@ mod tests {
         );
         let vote = row("vote_for", vec![("peer", Value::Peer(Peer(1)))]);
         assert_eq!(outline(&vote, &vote, None), "vote for p1, nothing after it");
+        let campaign = row(
+            "campaign",
+            vec![("aim", "lead".into()), ("why", "silence".into())],
+        );
+        assert_eq!(outline(&campaign, &later, None), "campaign, got the lead");
+        assert_eq!(outline(&campaign, &vote, None), "campaign, got no lead");
         let lost = row("failed", vec![("why", "no quorum".into())]);
         assert_eq!(outline(&first, &lost, None), "election, failed: no quorum");
         assert_eq!(

@@ -72,6 +72,7 @@ impl Raft {
         let (term, last) = (self.term, self.log.last());
         cx.step(of_term(term), |step| {
             step.named("campaign")
+                .with("aim", "lead")
                 .with("why", "no leader was heard of")
                 .with("log_ends_with", last.to_string())
         });

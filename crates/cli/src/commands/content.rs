@@ -10,8 +10,7 @@ use peerglass_store::export::{Found, look, resolve};
 use peerglass_store::{DiskStore, ImportOptions, ParityError, import, parity};
 use serde::{Deserialize, Serialize};
 
-use crate::args::DataArgs;
-use crate::args::Parity;
+use crate::args::{DataArgs, Parity};
 use crate::background::{Name, Request};
 use crate::checking::unix_seconds;
 use crate::commands::chunked;

@@ -204,7 +204,17 @@ pub(super) fn interval(mean: &Mean, cell: &Cell) -> String {
     if mean.runs == 0 {
         return "never".to_owned();
     }
-    let interval = format!("{} ± {}", short(mean.mean), short(mean.half()));
+    // Those of the bootstrap reach further to one side.
+    let is_skewed = (mean.high - mean.mean - mean.half()).abs() > 1e-9 * mean.high.abs();
+    let interval = match is_skewed {
+        true => format!(
+            "{} [{}, {}]",
+            short(mean.mean),
+            short(mean.low),
+            short(mean.high)
+        ),
+        false => format!("{} ± {}", short(mean.mean), short(mean.half())),
+    };
     match mean.runs < cell.runs {
         true => format!("{interval} ({} of {} runs)", mean.runs, cell.runs),
         false => interval,

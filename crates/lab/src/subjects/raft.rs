@@ -99,12 +99,14 @@ impl Subject for Servers {
             }
         }
         // Who led when it went down, and how long it took to have another.
-        let mut without = Vec::new();
+        // One gap an election: a leader that is back, and crashes again, did not lead meanwhile.
+        let mut without: BTreeMap<Time, f64> = BTreeMap::new();
         for absence in seen.absences() {
             let led = leader_at(seen, absence.from);
             let next = elected.values().find(|at| **at > absence.from);
             if let Some(next) = next.filter(|_| led == Some(absence.peer)) {
-                without.push(next.since(absence.from).as_secs_f64());
+                let gap = without.entry(*next).or_default();
+                *gap = gap.max(next.since(absence.from).as_secs_f64());
             }
         }
         let logs: BTreeSet<u64> = seen.peers.iter().map(|peer| peer.state.commit()).collect();
@@ -116,7 +118,7 @@ impl Subject for Servers {
             },
             Measure {
                 name: "without_leader",
-                amount: Amount::Seconds(Quantiles::of(without)),
+                amount: Amount::Seconds(Quantiles::of(without.into_values().collect::<Vec<_>>())),
                 says: "from a leader's crash until the next election",
             },
             Measure {

@@ -122,11 +122,12 @@ fn what_is_said_of_raft_is_what_its_servers_were_told() {
         let elected: BTreeMap<u64, (Time, Peer)> = elected
             .map(|(record, event)| (number(event, "term"), (record.time, record.peer)))
             .collect();
-        let mut without = Vec::new();
+        let (mut without, mut ended) = (Vec::new(), BTreeSet::new());
         for away in told.absences(from) {
             let led = elected.values().rfind(|(at, _)| *at <= away.from);
             let next = elected.values().find(|(at, _)| *at > away.from);
-            if led.is_some_and(|(_, leader)| *leader == away.peer) {
+            // Its first crash ends its lead.
+            if led.is_some_and(|(at, leader)| *leader == away.peer && ended.insert(*at)) {
                 without.extend(next.map(|(at, _)| at.since(away.from).as_secs_f64()));
             }
         }

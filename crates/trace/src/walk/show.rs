@@ -65,16 +65,22 @@ impl fmt::Display for Walk {
             bytes,
         } = self.cost();
         let time = time.as_secs_f64();
+        write!(f, "cost: {time:.3} s")?;
+        if requests > 0 {
+            write!(
+                f,
+                ", {requests} requests ({answered} answered, {lost} lost), {bytes} bytes asked"
+            )?;
+        }
+        if !shown.candidates.is_empty() {
+            return f.write_str(WORDS);
+        }
+        // A lookup names each peer that it asks; a flood or a campaign does not.
         write!(
             f,
-            "cost: {time:.3} s, {requests} requests ({answered} answered, {lost} lost), {bytes} \
-             bytes asked"
-        )?;
-        f.write_str(if shown.candidates.is_empty() {
-            ""
-        } else {
-            WORDS
-        })
+            "\n      only requests that a step names are counted; `inspect --follow {}:{name}` shows the others",
+            self.peer
+        )
     }
 }
 
@@ -240,8 +246,7 @@ mod tests {
         let expected = "p1 kad#7, from 1.000000 s\n  +0.000 s  begin\n              shortlist  heard: \
                         p4, p9\n  +0.010 s  query peer=p4\n  +0.100 s  answer peer=p4\n              \
                         shortlist  new: p31 (1); out: p9\n  +0.110 s  done\n              result     \
-                        the nearest that answered: p4\ncost: 0.110 s, 0 requests (0 answered, 0 \
-                        lost), 0 bytes asked\nwords: ";
+                        the nearest that answered: p4\ncost: 0.110 s\nwords: ";
         assert!(nearest.starts_with(expected), "{nearest}");
     }
 

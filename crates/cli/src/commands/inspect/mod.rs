@@ -16,8 +16,7 @@ use peerglass_trace::export::{self, Format, Options};
 use peerglass_trace::{By, Filter, RunHeader, Tallies, Tally};
 use serde::Serialize;
 
-use crate::args::Followed;
-use crate::args::{Export, GraphFormat, InspectArgs};
+use crate::args::{Export, Followed, GraphFormat, InspectArgs};
 use crate::commands::topology;
 use crate::destination::{Destination, companion};
 use crate::failure::{Code, Failure, While};
