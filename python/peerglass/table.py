@@ -46,10 +46,11 @@ class Table:
         """As a table of PyArrow."""
         return _library("pyarrow").table(self._native)
 
-    def to_pandas(self) -> pandas.DataFrame:
-        """As a dataframe of pandas."""
-        _library("pandas")
-        frame: pandas.DataFrame = self.to_arrow().to_pandas()
+    def to_pandas(self, *, copy: bool = True) -> pandas.DataFrame:
+        """As a dataframe of pandas: copied into NumPy's types, or as it lies, in Arrow's."""
+        as_it_lies = _library("pandas").ArrowDtype
+        types = None if copy else as_it_lies
+        frame: pandas.DataFrame = self.to_arrow().to_pandas(types_mapper=types)
         return frame
 
     def to_polars(self) -> polars.DataFrame:

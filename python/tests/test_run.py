@@ -186,3 +186,10 @@ def test_a_file_from_notepad_runs_and_without_records_to_the_same_summary(tmp_pa
     file.write_bytes(text.encode("latin-1"))
     with pytest.raises(pg.PeerglassError, match="save it as UTF-8"):
         pg.Scenario.from_file(file)
+
+
+def test_pandas_takes_a_table_where_it_lies() -> None:
+    records = pg.Scenario(peers=5, duration="20 s").simulate().records
+    taken = records.to_pandas(copy=False)["cause"].array.__arrow_array__()
+    there = records.to_arrow()["cause"]
+    assert taken.chunk(0).buffers()[1].address == there.chunk(0).buffers()[1].address

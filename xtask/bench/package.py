@@ -45,10 +45,11 @@ def native() -> None:
 
 
 def table() -> None:
-    run = pg.Scenario.from_file(LAB).but(peers=3000).simulate()
+    run = pg.Scenario.from_file(LAB).but(peers=3300).simulate()
     rows = len(run.records.to_pandas())
-    took = timeit.repeat(lambda: pg.open(run.folder).records.to_pandas(), number=1, repeat=3)
-    print(f"{rows:,} records into pandas: {statistics.median(took):.2f} s")
+    for copy in [True, False]:
+        took = timeit.repeat(lambda copy=copy: run.records.to_pandas(copy=copy), number=1, repeat=3)
+        print(f"{rows:,} records into pandas, {copy=}: {statistics.median(took):.2f} s")
 
 
 if __name__ == "__main__":
