@@ -7,6 +7,7 @@
 )]
 
 mod disk;
+mod laws;
 mod nonsense;
 mod world;
 

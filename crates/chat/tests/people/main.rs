@@ -6,6 +6,7 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
+mod anything;
 mod cases;
 mod dialects;
 mod files;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use peerglass_chat::hosts::Simulated;
 use peerglass_chat::{Chat, Command, Config, Delivery, Event, Message, Wire};
 use peerglass_core::{Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Saved, Time};
-use peerglass_record::Off;
+use peerglass_record::{Capture, Counting};
 use peerglass_sim::{
     Detection, Frames, Host, HostCx, Impairment, Latency, LinkFault, LinkRule, Loss, Network,
     PeerFault, PeerSet, Simulation, Start,
@@ -68,9 +68,9 @@ impl Host<Chat> for Reader {
     }
 }
 
-pub(crate) type World = Simulation<Chat, Reader, Off>;
+pub(crate) type World = Simulation<Chat, Reader, Counting>;
 
-const NAMES: [&str; 5] = ["alice", "bob", "carol", "dave", "erin"];
+pub(crate) const NAMES: [&str; 5] = ["alice", "bob", "carol", "dave", "erin"];
 
 /// Peers `p0` (alice), `p1` (bob) and so on, each on a machine of its own, on one LAN that loses and
 /// doubles so many datagrams.
@@ -88,26 +88,41 @@ pub(crate) fn world(people: usize, seed: u64, loss: f64, duplicate: f64) -> Worl
         detection: Detection::Never,
         ..Network::default()
     };
-    begin(&NAMES[..people], 1, seed, network)
+    begin(&NAMES[..people], 1, seed, network, Config::default())
 }
 
 /// People of these names, all on one machine.
 pub(crate) fn world_on(names: &[&str], seed: u64) -> World {
-    begin(names, names.len() as u32, seed, Network::default())
+    begin(
+        names,
+        names.len() as u32,
+        seed,
+        Network::default(),
+        Config::default(),
+    )
 }
 
-fn begin(names: &[&str], each: u32, seed: u64, network: Network) -> World {
+/// Four people with these limits, who lose a tenth of their datagrams.
+pub(crate) fn lossy(seed: u64, config: Config) -> World {
+    let network = Network {
+        loss: Loss::Bernoulli(0.1),
+        ..Network::default()
+    };
+    begin(&NAMES[..4], 1, seed, network, config)
+}
+
+fn begin(names: &[&str], each: u32, seed: u64, network: Network, config: Config) -> World {
     let config = Config {
         lan: (0..names.len() as u32).map(Peer).collect(),
         hosts: Arc::new(Simulated { each }),
-        ..Config::default()
+        ..config
     };
     let mut sim = Simulation::start(Start {
         seed,
         config,
         network,
         frames: Frames::of(Wire),
-        recorder: Off,
+        recorder: Counting::new(Capture::Full),
     })
     .unwrap();
     for (index, name) in names.iter().enumerate() {

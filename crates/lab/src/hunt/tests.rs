@@ -370,3 +370,34 @@ fn a_fault_of_the_simulator_is_no_finding() {
         "{said}"
     );
 }
+
+#[test]
+fn whatever_a_case_shrinks_to_is_written_down_as_it_was_run() {
+    let labs = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../labs");
+    let drawing = Drawing {
+        most: 6,
+        byzantine: true,
+    };
+    let drawn = (0..40).map(|seed| drawing.draw(&scenario(""), seed));
+    let written = [
+        "bad-day",
+        "popular-files",
+        "sybils",
+        "first-look",
+        "churn",
+        "nats",
+    ];
+    let written = written.map(|name| Scenario::load(&labs.join(format!("{name}.toml"))).unwrap());
+    let mut tried = 0;
+    for case in drawn.chain(written) {
+        let all = simpler::PASSES.iter().flat_map(|pass| pass(&case));
+        for simpler in all.filter(|simpler| simpler.check().is_ok()) {
+            assert!(simpler.peers <= case.peers && simpler.duration.0 <= case.duration.0);
+            let text = simpler.to_toml().unwrap();
+            let read = Scenario::parse(&text, "case.toml".as_ref()).unwrap();
+            assert!(read == simpler, "{text}");
+            tried += 1;
+        }
+    }
+    assert!(tried > 1000, "{tried}");
+}

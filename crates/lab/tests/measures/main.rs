@@ -4,4 +4,5 @@
 
 mod files;
 mod groups;
+mod latency;
 mod told;

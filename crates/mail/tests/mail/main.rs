@@ -5,6 +5,7 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
+mod anything;
 mod carriers;
 mod friends;
 mod promises;

@@ -9,7 +9,7 @@ use peerglass_mail::{
     Carrier, Command, Config, Draft, Event, Hint, Id, Letter, Mail, Path, Places, Public, State,
     Tier, Wire,
 };
-use peerglass_record::Off;
+use peerglass_record::{Capture, Counting};
 use peerglass_sim::{
     Detection, Frames, Host, HostCx, Impairment, Latency, LinkFault, Loss, Meddling, Network,
     PeerFault, Simulation, Start,
@@ -83,7 +83,7 @@ impl Host<Mail> for Person {
     }
 }
 
-pub(crate) type Sim = Simulation<Mail, Person, Off>;
+pub(crate) type Sim = Simulation<Mail, Person, Counting>;
 
 /// Addresses on cards are the numbers of peers.
 struct Numbers;
@@ -157,7 +157,7 @@ pub(crate) fn strangers(
         config,
         network,
         frames: Frames::of(Wire),
-        recorder: Off,
+        recorder: Counting::new(Capture::Full),
     };
     let mut sim = Simulation::start(start).unwrap();
     for who in 0..people {

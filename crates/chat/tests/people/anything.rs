@@ -1,0 +1,140 @@
+//! People who type anything, within narrow limits, while their programs are killed.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use peerglass_chat::{Command, Config, Delivery, Offer, Picture};
+use peerglass_core::Rng;
+
+use crate::world::{NAMES, ask, crash, dm, lossy, reader, restart, run};
+
+/// Any command. A message that names whom it is for is said once.
+fn anything(dice: &mut Rng, number: u64) -> Command {
+    // Erin is not there.
+    let name = NAMES[dice.index(5)].to_owned();
+    let group = ["tea", "chess", "go", "no name"][dice.index(4)].to_owned();
+    let (yes, size) = (dice.chance(0.7), dice.index(6000));
+    let text = ["news", "", &"long".repeat(1000)][dice.index(3)].to_owned();
+    let which = if dice.chance(0.5) {
+        name.clone()
+    } else {
+        dice.below(number / 4 + 1).to_string()
+    };
+    let (bytes, id) = (vec![7; size].into(), dice.below(3));
+    match dice.below(28) {
+        0 => Command::Post { text },
+        1 => Command::Follow {
+            whom: name,
+            follows: yes,
+        },
+        2 => Command::Like { which, likes: yes },
+        3 => Command::Invite {
+            group,
+            names: vec![name],
+        },
+        4 => Command::Expel {
+            group,
+            name: yes.then_some(name),
+        },
+        5 => Command::Group { group, text },
+        6..=9 => Command::Play {
+            with: name,
+            at: yes.then_some(size as u8 % 10),
+        },
+        10 => Command::Forfeit { with: name },
+        11 => Command::SendFile {
+            to: name,
+            name: text,
+            bytes,
+        },
+        12 => Command::Share(Offer {
+            to: name,
+            id,
+            name: text,
+            bytes: 1,
+            ticket: group,
+        }),
+        13 => Command::Changed { id },
+        14 | 15 => Command::Accept {
+            which,
+            is_wanted: yes,
+        },
+        16 => Command::Profile {
+            user: None,
+            name: None,
+            status: Some(text),
+        },
+        17 => Command::Picture(Picture {
+            kind: "image/png".into(),
+            bytes,
+        }),
+        18 => Command::History {
+            with: yes.then_some(name),
+            word: Some(text),
+            most: 5,
+        },
+        19 => Command::Trust { whom: name },
+        20 => [
+            Command::Me,
+            Command::People,
+            Command::Groups,
+            Command::Announce,
+        ][size % 4]
+            .clone(),
+        21 => dm(&name, text),
+        _ => dm(&name, format!("for {name} alone, {number}")),
+    }
+}
+
+#[test]
+fn whatever_else_is_typed_a_message_reaches_one_person_once() {
+    for seed in 0..6 {
+        let config = Config {
+            patience: Duration::from_secs(300),
+            members: 2,
+            groups: 2,
+            games: 2,
+            files: 2,
+            outbox: 6,
+            file: 5000,
+            picture: 5000,
+            ..Config::default()
+        };
+        let (mut sim, mut dice) = (lossy(seed, config), Rng::new(seed));
+        let mut away = None;
+        for number in 0..800 {
+            let who = dice.below(4) as u32;
+            if dice.chance(0.01) {
+                match away.take() {
+                    Some(back) => restart(&mut sim, back),
+                    None => crash(&mut sim, *away.insert(who)),
+                }
+            } else if away != Some(who) {
+                ask(&mut sim, who, anything(&mut dice, number));
+            }
+            run(&mut sim, 3);
+        }
+        assert!(sim.panics().is_empty(), "seed {seed}: {:?}", sim.panics());
+        let mut heard = BTreeSet::new();
+        for (who, name) in (0..4).zip(NAMES) {
+            for (text, is_again) in reader(&sim, who)
+                .heard()
+                .filter(|(text, _)| text.starts_with("for "))
+            {
+                assert!(text.contains(name), "seed {seed}: {name} read {text}");
+                assert!(heard.insert(text) || is_again, "seed {seed}: twice {text}");
+            }
+        }
+        assert!(heard.len() > 20, "seed {seed}: {heard:?}");
+        for (text, delivery) in (0..4).flat_map(|who| reader(&sim, who).deliveries()) {
+            let is_claimed = text.starts_with("for ") && delivery == Delivery::Delivered;
+            assert!(!is_claimed || heard.contains(text), "seed {seed}: {text}");
+        }
+        let told: usize = (0..4).map(|who| reader(&sim, who).told.len()).sum();
+        assert_eq!(
+            sim.recorder().count("event"),
+            told as u64,
+            "all is in the glass"
+        );
+    }
+}
