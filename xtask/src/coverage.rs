@@ -52,7 +52,8 @@ impl Lines {
     }
 }
 
-/// Runs the tests of all crates up to the lab, and says how much of each they run.
+/// Runs all tests in Rust, and says how much they run of each crate up to the lab. Those of the upper
+/// floors count too: what needs sockets or a running node is tested there.
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     if let Some(unknown) = arguments.first() {
         return Err(format!(
@@ -67,10 +68,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
         command.current_dir(tools::root()).envs(readers.clone());
         command
     };
-    let mut tests = command(&["--no-report", "--no-fail-fast"]);
-    for name in crates() {
-        tests.args(["--package", &format!("peerglass-{name}")]);
-    }
+    let mut tests = command(&["--workspace", "--no-report", "--no-fail-fast"]);
     if !tools::aloud(&mut tests, |_| ())? {
         return Err("tests failed: see above".to_owned());
     }
