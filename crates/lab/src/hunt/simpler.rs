@@ -248,9 +248,17 @@ fn cut(scenario: &mut Scenario, end: Span) {
     for fault in &mut scenario.fault {
         let left = end.0.saturating_sub(fault.at.0);
         fault.within = Span(fault.within.0.min(left));
+        // No file can say a freeze without an end.
+        let is_freeze = matches!(
+            fault.what,
+            Fault::Peers {
+                what: PeerTrouble::Freeze,
+                ..
+            }
+        );
         fault.lasting = fault
             .lasting
-            .filter(|lasting| lasting.0 + fault.within.0 <= left);
+            .filter(|lasting| is_freeze || lasting.0 + fault.within.0 <= left);
         if let Some(every) = fault.every {
             let rounds = left.saturating_sub(fault.lasts()).as_nanos() / every.0.as_nanos().max(1);
             fault.times = fault.times.map(|times| times.min(rounds as u32 + 1));
