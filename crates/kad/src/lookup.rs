@@ -139,6 +139,8 @@ enum Phase {
 
 /// An iterative lookup.
 #[derive(Clone, Debug)]
+// Released so.
+#[repr(C)]
 pub struct Lookup {
     shape: Shape,
     me: Peer,
