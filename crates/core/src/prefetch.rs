@@ -2,7 +2,7 @@
 //!
 //! A simulator of many peers spends most of its time waiting for memory: hardly anything that an
 //! event needs is still in the cache. So it says some events ahead what it will need
-//! ([`Protocol::prefetch`](crate::Protocol::prefetch)), and the waits overlap. A plain read would
+//! ([`Protocol::prefetch`]), and the waits overlap. A plain read would
 //! do as well, were it not that the processor cannot go on for long past a read that it waits for.
 
 use crate::{Acquaintances, Peer, Protocol};

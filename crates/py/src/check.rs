@@ -279,21 +279,14 @@ pub(crate) fn search<'py>(
         has_read_clock: Cell::new(false),
         has_thrown: Cell::new(false),
     };
-    let kinds = [
-        Surprise::Lost,
-        Surprise::Copied,
-        Surprise::Crash,
-        Surprise::Early,
-    ]
-    .into_iter()
-    .filter(|kind| kinds.iter().any(|name| name == kind.name()))
-    .collect();
-    let limits = Limits {
+    let mut limits = Limits {
         surprises,
-        kinds,
         states,
         ..Limits::default()
     };
+    limits
+        .kinds
+        .retain(|kind| kinds.iter().any(|name| name == kind.name()));
     let (report, has_rested) = loop {
         let hold = |laws: &[Py<PyAny>], views: &[View<'_, Students>]| {
             if laws.is_empty() {
