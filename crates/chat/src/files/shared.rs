@@ -8,8 +8,6 @@
 //! Both messages go through the outbox, and both sides save where they are: either may be away, or
 //! be killed, at any moment. A driver serves and fetches what [`Chat::shares`] lists.
 
-use core::time::Duration;
-
 use peerglass_core::{Cx, Peer, Saved, Time};
 
 use super::{Progress, safe_name};
@@ -112,7 +110,7 @@ impl Share {
         let (lines, ..) = Lines::parse(value).ok()?;
         let mut stages = [Stage::Serving, Stage::Asked, Stage::Fetching].into_iter();
         let stage = stages.find(|stage| lines.get("STAGE") == Some(stage.word()))?;
-        let until = Time::ZERO + Duration::from_secs(lines.number("UNTIL")?);
+        let until = Time::from_secs(lines.number("UNTIL")?);
         Self::read(&lines, stage, Who::parse(lines.get("WITH")?)?, until)
     }
 }
@@ -253,7 +251,7 @@ impl Chat {
     pub(crate) fn share_changed(&mut self, id: u64, cx: &mut Cx<'_, Self>) {
         let found = self
             .shares()
-            .find(|(number, share)| share.id == id && self.serves(*number));
+            .find(|(_, share)| share.id == id && share.stage == Stage::Serving);
         if let Some((number, _)) = found {
             let why = "it has changed since it was offered: send it again".to_owned();
             self.answer_share(number, Progress::Failed(why), cx);

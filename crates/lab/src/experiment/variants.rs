@@ -5,7 +5,7 @@ use std::path::Path;
 
 use toml::{Table, Value};
 
-use super::ExperimentError;
+use super::{ExperimentError, TABLES};
 use crate::registry;
 use crate::scenario::Scenario;
 
@@ -165,10 +165,9 @@ const ONE_FOR_ALL: &str = "which is the same for all variants: say it once, in i
 
 /// Whether a key describes the experiment, and not a run of it.
 fn is_of_experiment(key: &str) -> bool {
-    matches!(
-        key.split('.').next(),
-        Some("experiment" | "compare" | "sweep")
-    )
+    key.split('.')
+        .next()
+        .is_some_and(|table| TABLES.contains(&table))
 }
 
 /// The other protocol whose parameter a key is, for a scenario that is `about` one.
