@@ -14,7 +14,7 @@ const TOOLS: [&[&str]; 3] = [
 ];
 
 pub(crate) fn check() -> Result<Verdict, Failure> {
-    readers::set_up();
+    readers::set_up_python();
     let python = tools::python();
     if !python.exists() {
         let problem = "its packages could not be installed: see above".to_owned();

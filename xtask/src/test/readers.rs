@@ -16,13 +16,15 @@ struct Packages {
     install: fn(folder: &Path, list: &Path) -> Result<(), Failure>,
 }
 
+const PYTHON: Packages = Packages {
+    what: "packages for Python",
+    folder: "python",
+    list: "crates/trace/tests/readers/requirements.txt",
+    install: with_pip,
+};
+
 const PACKAGES: [Packages; 4] = [
-    Packages {
-        what: "packages for Python",
-        folder: "python",
-        list: "crates/trace/tests/readers/requirements.txt",
-        install: with_pip,
-    },
+    PYTHON,
     Packages {
         what: "packages for Node",
         folder: "node",
@@ -46,16 +48,23 @@ const PACKAGES: [Packages; 4] = [
 /// Installs them, once for every change of a list. Where that cannot be, the tests that need them
 /// say so and are skipped.
 pub(crate) fn set_up() {
-    for packages in &PACKAGES {
-        println!("== {}", packages.what);
-        match packages.made() {
+    PACKAGES.iter().for_each(Packages::set_up);
+}
+
+/// The same for Python alone: checks need no more.
+pub(crate) fn set_up_python() {
+    PYTHON.set_up();
+}
+
+impl Packages {
+    fn set_up(&self) {
+        println!("== {}", self.what);
+        match self.made() {
             Ok(what) => println!("{what}"),
             Err(why) => println!("not set up, so what needs them is skipped: {why}"),
         }
     }
-}
 
-impl Packages {
     fn made(&self) -> Result<&'static str, Failure> {
         let list = tools::root().join(self.list);
         let wanted = std::fs::read_to_string(&list)
