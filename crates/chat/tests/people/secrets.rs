@@ -92,7 +92,8 @@ fn but_for_announcements_nothing_on_the_wire_can_be_read() {
         .heard()
         .filter(|(text, _)| text.contains("secret"));
     assert_eq!(heard.count(), 5);
-    assert!(sim.totals().message("FILE_RECEIVED").delivered > 0);
+    // Who has all pieces acknowledged and no receipt yet asks for one more.
+    assert_eq!(sim.totals().message("FILE_RECEIVED").delivered, 2);
     for message in wire.lock().unwrap().iter() {
         if !matches!(message.kind, Kind::Profile | Kind::Ping | Kind::Discovery) {
             let keys: Vec<&str> = message.lines.iter().map(|(key, _)| key).collect();
