@@ -297,7 +297,7 @@ fn show_file(file: &File, screen: &mut Screen) -> Result<(), Failure> {
     let (name, with) = (one_line(&file.name), one_line(&file.with));
     let text = match (&file.progress, file.is_mine) {
         (Progress::Offered, true) => format!(
-            "  {with} is asked whether to take {name}; DECLINE {} takes it back",
+            "  {with} is asked whether to take {name} (offer {})",
             file.number
         ),
         (Progress::Offered, false) => {
