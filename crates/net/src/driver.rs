@@ -369,11 +369,7 @@ impl Driver {
         let Batch { saves, effects } = batch;
         if !saves.is_empty() {
             let disk = Arc::clone(&self.parts.disk);
-            match tokio::task::spawn_blocking(move || disk.write(saves)).await {
-                Ok(written) => written?,
-                // Nothing cancels it, so it panicked, and that is passed on.
-                Err(error) => std::panic::resume_unwind(error.into_panic()),
-            }
+            peerglass_node::blocking(move || disk.write(saves)).await?;
         }
         for (at, cause, effect) in effects {
             match effect {

@@ -336,12 +336,7 @@ impl Settings {
         config.places = Arc::new(table.clone());
 
         let path = file.clone();
-        let opened = tokio::task::spawn_blocking(move || open(&path)).await;
-        let (disk, saved) = match opened {
-            Ok(opened) => opened?,
-            // Nothing cancels it, so it panicked, and that is passed on.
-            Err(error) => std::panic::resume_unwind(error.into_panic()),
-        };
+        let (disk, saved) = peerglass_node::blocking(move || open(&path)).await?;
         let mut seeds = [[0; 32], [0; 32]];
         for seed in &mut seeds {
             getrandom::fill(seed)?;

@@ -33,6 +33,7 @@
 //! | [`notice`], [`error`] | what it tells, and what can go wrong |
 
 mod asked;
+mod blocking;
 pub mod book;
 pub mod codes;
 mod content;
@@ -68,6 +69,7 @@ pub mod way;
 mod within;
 pub mod words;
 
+pub use blocking::blocking;
 pub use codes::{Codes, Taken};
 pub use content::{Fetched, Get, Progress, Shared};
 pub use control::Control;

@@ -170,7 +170,7 @@ impl Node {
             return Err(RunError::Twice(name));
         }
         let directory = self.inner.data_dir.join(SAVED);
-        let open = tokio::task::spawn_blocking(move || {
+        let open = crate::blocking(move || {
             std::fs::create_dir_all(&directory).map_err(|source| RunError::Directory {
                 path: directory.clone(),
                 source,
@@ -187,11 +187,7 @@ impl Node {
                 }
             }
         });
-        let (disk, saved) = match open.await {
-            Ok(opened) => opened?,
-            // Nothing cancels it, so it panicked, and that is passed on.
-            Err(error) => std::panic::resume_unwind(error.into_panic()),
-        };
+        let (disk, saved) = open.await?;
         let (tell, ended) = oneshot::channel();
         let guest = Guest {
             machine,

@@ -212,13 +212,7 @@ fn open_store(
         let roots = roots.map(|root| root.cid).collect();
         Ok::<_, StartError>((Arc::new(Disk::new(store, source, offer)), roots))
     };
-    async {
-        match tokio::task::spawn_blocking(open).await {
-            Ok(result) => result,
-            // Nothing cancels it, so it panicked, and that is passed on.
-            Err(error) => std::panic::resume_unwind(error.into_panic()),
-        }
-    }
+    crate::blocking(open)
 }
 
 fn bootstrap(options: &Options) -> Result<Vec<Multiaddr>, StartError> {
