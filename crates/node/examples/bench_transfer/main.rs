@@ -22,6 +22,10 @@ const TRANSPORTS: [(&str, &str); 2] = [
     ("quic", "/ip4/127.0.0.1/udp/0/quic-v1"),
 ];
 
+/// As in the command line.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();

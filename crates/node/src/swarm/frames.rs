@@ -18,7 +18,7 @@ use std::task::{Context, Poll, ready};
 use futures::{AsyncRead, AsyncWrite};
 
 /// No frame passed on has a longer body.
-const PIECE: u32 = 64 << 10;
+pub(super) const PIECE: u32 = 64 << 10;
 /// Version, type, flags (2 bytes), stream (4), length (4).
 const HEADER: usize = 12;
 /// The type of frames with a body.

@@ -32,7 +32,7 @@ use libp2p::core::upgrade::{InboundConnectionUpgrade, OutboundConnectionUpgrade}
 use tokio::time::{Sleep, sleep};
 use yamux::{Connection, ConnectionError, Mode};
 
-use super::frames::ShortFrames;
+use super::frames::{PIECE, ShortFrames};
 
 /// Streams that Yamux keeps count of on one connection, both sides together, those just reset
 /// included.
@@ -56,6 +56,8 @@ impl Default for Yamux {
     fn default() -> Self {
         let mut config = yamux::Config::default();
         config
+            // Each frame costs two system calls and wakes two tasks; the default is 16 KiB.
+            .set_split_send_size(PIECE as usize)
             .set_max_num_streams(MAX_STREAMS)
             .set_max_connection_receive_window(Some(MAX_STREAMS * FIRST_WINDOW + GROWTH));
         Self(config)

@@ -12,6 +12,7 @@ use std::convert::Infallible;
 use std::io;
 use std::time::{Duration, SystemTime};
 
+use futures::io::BufReader;
 use libp2p::core::Transport;
 use libp2p::core::muxing::StreamMuxerBox;
 use libp2p::core::transport::dummy::DummyTransport;
@@ -24,6 +25,7 @@ use thiserror::Error;
 
 use super::behaviour::{StreamEvent, Streams};
 use super::door::Door;
+use super::frames::PIECE;
 use super::handler::Limits;
 use super::muxer::Yamux;
 use super::routers::{RouterEvent, Routers};
@@ -190,6 +192,8 @@ fn door(
         .multiplex(Yamux::default())
         .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)));
     let tcp = tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
+        // TLS reads 4 KiB a system call. With long frames this gains a sixth (`bench transfer`).
+        .map(|socket, _| BufReader::with_capacity(PIECE as usize, socket))
         .upgrade(Version::V1Lazy)
         .authenticate(security)
         .multiplex(Yamux::default())
