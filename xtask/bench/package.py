@@ -8,7 +8,8 @@ from pathlib import Path
 
 import peerglass as pg
 
-LAB = Path(__file__).parents[2] / "labs/first-look.toml"
+ROOT = Path(__file__).parents[2]
+LAB = ROOT / "labs/first-look.toml"
 
 
 @pg.message
@@ -33,15 +34,31 @@ def handlers(peers: int) -> None:
         print(f"{peers} peers, capture {capture}: {calls / statistics.median(took):,.0f} calls/s")
 
 
+def seconds(*words: str | Path) -> float:
+    """What the command line takes, as a whole process."""
+    command = [sys.argv[1], *words]
+    return timeit.timeit(lambda: subprocess.run(command, check=True, capture_output=True), number=1)
+
+
 def native() -> None:
     scenario = pg.Scenario.from_file(LAB)
-    command = [sys.argv[1], "sim", LAB, "--threads", "1"]
     ratios = [
         timeit.timeit(lambda: scenario.simulate(capture="off"), number=1)
-        / timeit.timeit(lambda: subprocess.run(command, check=True, capture_output=True), number=1)
+        / seconds("sim", LAB, "--threads", "1")
         for _ in range(7)
     ]
     print(f"{LAB.name}: {statistics.median(ratios):.2f} times as long as by the command line")
+
+
+def checker() -> None:
+    sys.path.append(str(ROOT / "python/tests"))
+    from test_protocol import Paxos, agreement
+
+    took = timeit.repeat(lambda: agreement(Paxos).check(surprises=0), number=1, repeat=5)
+    states = agreement(Paxos).check(surprises=0).states
+    print(f"Paxos in Python, {states:,} states: {statistics.median(took):.2f} s")
+    raft = ["check", ROOT / "labs/leader.toml", "--states", "1000000"]
+    print(f"Raft, a million states: {statistics.median(seconds(*raft) for _ in range(5)):.2f} s")
 
 
 def table() -> None:
@@ -56,4 +73,5 @@ if __name__ == "__main__":
     handlers(100)
     handlers(10_000)
     native()
+    checker()
     table()

@@ -27,6 +27,12 @@ mod world;
 
 use pyo3::prelude::*;
 
+/// The command line's allocator, without which a simulation takes a seventh longer. It is tried
+/// beside the allocators of PyArrow and Polars on Linux only.
+#[cfg(target_os = "linux")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// What `python/peerglass` calls.
 #[pymodule(gil_used = true)]
 mod _native {
