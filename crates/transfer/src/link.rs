@@ -351,9 +351,16 @@ impl Link {
 
     /// When the first outstanding want is late.
     pub(crate) fn deadline(&self, config: &Config) -> Option<Time> {
+        // A later want is only due sooner if less lay before it. Of hundreds of small ones, few are.
+        let mut least = u64::MAX;
         let first = self
             .asks
             .iter()
+            .filter(|ask| {
+                let is_less = ask.ahead < least;
+                least = least.min(ask.ahead);
+                is_less
+            })
             .map(|ask| self.deadline_of(ask, config))
             .min()?;
         Some(first.min(self.silent_at(config)?))
