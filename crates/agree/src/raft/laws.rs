@@ -1,7 +1,8 @@
 //! The five properties that hold in every run (figure 3 of the paper), as something that watches.
 //!
 //! [`Safety`] is shown all servers again and again, best after every event, and says which property
-//! is broken, if any. Whoever looks less often also tells it what servers tell their applications. It knows what a run looked like before: a leader of long ago may not have
+//! is broken, if any. Whoever looks less often also tells it what servers tell their
+//! applications. It knows what a run looked like before: a leader of long ago may not have
 //! been the only one of its term, and a committed entry may not change after its server crashed.
 
 use core::fmt;
@@ -91,8 +92,12 @@ impl fmt::Display for Broken {
 /// Holds a run against the five properties.
 #[derive(Clone, Debug, Default)]
 pub struct Safety {
-    /// Who led each term, and how long its log was when it was last seen.
-    leaders: BTreeMap<u64, (Peer, Position)>,
+    /// The one property that is watched, if not all are.
+    only: Option<Property>,
+    /// Who led each term.
+    leaders: BTreeMap<u64, Peer>,
+    /// Where the log of a term's leader ended when it was last seen.
+    ends: BTreeMap<(u64, Peer), Position>,
     /// Every entry that any server took for committed, and the least term of a server that did.
     committed: BTreeMap<u64, (Entry, u64)>,
     /// Every command that any application was given.
@@ -102,6 +107,15 @@ pub struct Safety {
 }
 
 impl Safety {
+    /// Watches one property alone, whatever becomes of the others.
+    #[must_use]
+    pub fn of(property: Property) -> Self {
+        Self {
+            only: Some(property),
+            ..Self::default()
+        }
+    }
+
     /// Looks at all servers, those that are down included: their logs are on disk.
     pub fn look<'a>(
         &mut self,
@@ -110,12 +124,21 @@ impl Safety {
         let servers: Vec<(Peer, &Raft)> = servers.collect();
         for (peer, raft) in &servers {
             self.has_one_leader_that_only_adds(*peer, raft)?;
-            self.applies_the_same(*peer, raft)?;
+            // It also notes what is committed, which leaders must have.
+            if self.watches(Property::StateMachineSafety)
+                || self.watches(Property::LeaderCompleteness)
+            {
+                self.applies_the_same(*peer, raft)?;
+            }
         }
         for (at, (peer, raft)) in servers.iter().enumerate() {
-            self.leads_with_all(*peer, raft)?;
-            for (_, other) in &servers[..at] {
-                match_logs(*peer, raft, other)?;
+            if self.watches(Property::LeaderCompleteness) {
+                self.leads_with_all(*peer, raft)?;
+            }
+            if self.watches(Property::LogMatching) {
+                for (_, other) in &servers[..at] {
+                    match_logs(*peer, raft, other)?;
+                }
             }
         }
         Ok(())
@@ -125,9 +148,9 @@ impl Safety {
     pub fn hear(&mut self, peer: Peer, event: &Event) -> Result<(), Broken> {
         match event {
             Event::Leader { peer: leader, term } if *leader == peer => {
-                self.leads_alone(peer, *term, Position::default())?;
+                self.leads_alone(peer, *term)?;
             }
-            Event::Committed { index, command } => {
+            Event::Committed { index, command } if self.watches(Property::StateMachineSafety) => {
                 let known = self
                     .applied
                     .entry(*index)
@@ -146,11 +169,17 @@ impl Safety {
         Ok(())
     }
 
-    /// Gives where the log of this leader ended when it was last seen.
-    fn leads_alone(&mut self, peer: Peer, term: u64, last: Position) -> Result<Position, Broken> {
-        let (leader, before) = *self.leaders.entry(term).or_insert((peer, last));
+    fn watches(&self, property: Property) -> bool {
+        self.only.is_none_or(|only| only == property)
+    }
+
+    fn leads_alone(&mut self, peer: Peer, term: u64) -> Result<(), Broken> {
+        if !self.watches(Property::ElectionSafety) {
+            return Ok(());
+        }
+        let leader = *self.leaders.entry(term).or_insert(peer);
         if leader == peer {
-            return Ok(before);
+            return Ok(());
         }
         Err(Broken {
             property: Property::ElectionSafety,
@@ -165,7 +194,11 @@ impl Safety {
             return Ok(());
         }
         let (term, last) = (raft.term(), raft.log().last());
-        let before = self.leads_alone(peer, term, last)?;
+        self.leads_alone(peer, term)?;
+        if !self.watches(Property::LeaderAppendOnly) {
+            return Ok(());
+        }
+        let before = self.ends.insert((term, peer), last).unwrap_or(last);
         let is_there = before.index <= raft.log().snapshot_at().index
             || raft.log().term(before.index) == Some(before.term);
         if !is_there {
@@ -176,11 +209,11 @@ impl Safety {
                 found: format!("a log that ends with {last}"),
             });
         }
-        self.leaders.insert(term, (peer, last));
         Ok(())
     }
 
     fn applies_the_same(&mut self, peer: Peer, raft: &Raft) -> Result<(), Broken> {
+        let must_agree = self.watches(Property::StateMachineSafety);
         let compared = self.compared.insert(peer, raft.commit()).unwrap_or(0);
         // A server that restarted applies once more.
         let from = if compared > raft.commit() {
@@ -196,7 +229,7 @@ impl Safety {
                 .committed
                 .entry(index)
                 .or_insert_with(|| (entry.clone(), raft.term()));
-            if known != entry {
+            if must_agree && known != entry {
                 return Err(Broken {
                     property: Property::StateMachineSafety,
                     peer,

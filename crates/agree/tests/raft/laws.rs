@@ -54,3 +54,20 @@ fn two_commands_at_one_index_are_heard() {
         (Peer(2), Property::StateMachineSafety)
     );
 }
+
+#[test]
+fn a_property_watched_alone_is_not_hidden_by_others_that_break_first() {
+    let ([one, _], [other, _]) = (servers(b"ab"), servers(b"xb"));
+    let broken = Property::ALL.into_iter().filter_map(|property| {
+        let both = [(Peer(0), &one), (Peer(1), &other)].into_iter();
+        Some(Safety::of(property).look(both).err()?.property)
+    });
+    assert_eq!(
+        broken.collect::<Vec<_>>(),
+        [
+            Property::ElectionSafety,
+            Property::LogMatching,
+            Property::StateMachineSafety
+        ]
+    );
+}

@@ -135,8 +135,8 @@ impl Subject for Servers {
             .find(|known| known.name() == name)?;
         Some(Box::new(Holds {
             property,
-            safety: Safety::default(),
-            heard: BTreeMap::new(),
+            safety: Safety::of(property),
+            heard: Vec::new(),
         }))
     }
 }
@@ -158,8 +158,8 @@ fn leader_at(seen: &Seen<'_, Servers>, at: Time) -> Option<Peer> {
 struct Holds {
     property: Property,
     safety: Safety,
-    /// How many events of each server were held against it.
-    heard: BTreeMap<Peer, usize>,
+    /// How many events of each server were held against it, by the server's number.
+    heard: Vec<usize>,
 }
 
 impl Law<Raft, Heard<Raft>> for Holds {
@@ -172,24 +172,21 @@ impl Law<Raft, Heard<Raft>> for Holds {
     }
 
     fn on_peers(&mut self, peers: &[Shown<'_, Raft, Heard<Raft>>]) -> Verdict {
+        let most = peers.iter().map(|shown| shown.peer.index() + 1);
+        self.heard
+            .resize(most.fold(self.heard.len(), usize::max), 0);
         for shown in peers {
-            let heard = self.heard.entry(shown.peer).or_default();
+            let heard = &mut self.heard[shown.peer.index()];
             for (_, event) in shown.host.events().iter().skip(*heard) {
                 *heard += 1;
-                judge(self.property, self.safety.hear(shown.peer, event))?;
+                self.safety.hear(shown.peer, event).map_err(breach)?;
             }
         }
         let servers = peers.iter().map(|shown| (shown.peer, shown.protocol));
-        judge(self.property, self.safety.look(servers))
+        self.safety.look(servers).map_err(breach)
     }
 }
 
-/// Each law speaks for its own property.
-fn judge(property: Property, outcome: Result<(), Broken>) -> Verdict {
-    match outcome {
-        Err(broken) if broken.property == property => {
-            Err(Breach::new(broken.expected, broken.found).of(broken.peer))
-        }
-        _ => Ok(()),
-    }
+fn breach(broken: Broken) -> Breach {
+    Breach::new(broken.expected, broken.found).of(broken.peer)
 }
