@@ -32,11 +32,13 @@
 //! | [`search`] | [`check`], [`Limits`] and the [`Report`] |
 //! | [`path`] | [`Moment`], one event of the run that broke a law |
 //! | [`native`] | [`Native`], a protocol of ours as a system |
-//! | `world` | the state of a system as numbers, and what may happen to it |
+//! | `row` | the state of a system as numbers |
+//! | `world` | what they stand for, and what may happen to it |
 
 pub mod native;
 pub mod path;
 mod quick;
+mod row;
 pub mod search;
 pub mod system;
 mod world;

@@ -36,9 +36,4 @@ impl Hasher for Mixed {
     fn write_u32(&mut self, number: u32) {
         self.add(u64::from(number) + 1);
     }
-
-    /// A key that is as good as random already.
-    fn write_u128(&mut self, number: u128) {
-        self.0 ^= number as u64;
-    }
 }

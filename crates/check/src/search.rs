@@ -5,8 +5,9 @@ use std::collections::{HashMap, HashSet};
 
 use crate::path::{Moment, What};
 use crate::quick::Quick;
+use crate::row::{Key, Packed, Row};
 use crate::system::{Surprise, System, View};
-use crate::world::{Happening, Packed, Row, World};
+use crate::world::{Happening, World};
 
 /// How far a search goes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -162,12 +163,12 @@ struct Search<'s, 'l, S: System> {
     world: World<'s, S>,
     limits: Limits,
     /// Every state that was looked at or waits for that, with the fewest events that lead there.
-    seen: HashMap<u128, u32, Quick>,
+    seen: HashMap<Key, u32, Quick>,
     nodes: Vec<Node>,
     /// The state that is looked at.
     at: u32,
     /// Laws look at peers only: each row of them once.
-    judged: HashSet<u128, Quick>,
+    judged: HashSet<Key, Quick>,
     /// States that were looked at once more, because fewer events lead there.
     again: usize,
     steps: u64,
@@ -247,7 +248,7 @@ impl<S: System> Search<'_, '_, S> {
             }
         }
         let first = states.into_iter().filter_map(|(row, node)| {
-            let is_new = self.seen.insert(row.key, node.depth).is_none();
+            let is_new = self.seen.insert(row.key(), node.depth).is_none();
             is_new.then(|| Waiting {
                 row: row.pack(),
                 node,
@@ -325,15 +326,16 @@ impl<S: System> Search<'_, '_, S> {
         let (mut is_at_rest, mut after) = (true, row.clone());
         for what in self.happenings(row, surprising) {
             // More states wait than will be looked at: keeping others would only take time and memory.
-            if !is_at_rest && self.seen.len() > self.limits.states {
+            let is_full = self.seen.len() > self.limits.states;
+            if is_full && !is_at_rest {
                 break;
             }
             let step = self.world.step(row, what)?;
             for outcome in 0..step.outcomes() {
                 self.steps += 1;
                 self.world.take(row, &step, outcome, &mut after);
-                is_at_rest &= after.key == row.key;
-                if self.is_new(after.key, depth) {
+                is_at_rest &= after.key() == row.key();
+                if !is_full && self.is_new(after.key(), depth) {
                     let node = Node {
                         from: number,
                         what,
@@ -351,14 +353,17 @@ impl<S: System> Search<'_, '_, S> {
     }
 
     fn happenings(&self, row: &Row, surprising: bool) -> Vec<Happening> {
+        if !surprising {
+            return self.world.happenings(row, &[]);
+        }
         let mut all = self.world.happenings(row, &self.limits.kinds);
-        all.retain(|what| what.surprise().is_some() == surprising);
+        all.retain(|what| what.surprise().is_some());
         all
     }
 
     /// Whether a state is to be looked at that so many events lead to. Where runs may not be long, a
     /// shorter way to a known state leads further.
-    fn is_new(&mut self, key: u128, depth: u32) -> bool {
+    fn is_new(&mut self, key: Key, depth: u32) -> bool {
         if depth > self.limits.events {
             self.is_cut |= !self.seen.contains_key(&key);
             return false;
@@ -387,7 +392,7 @@ impl<S: System> Search<'_, '_, S> {
                 let step = self.world.step(&row, what)?;
                 for outcome in 0..step.outcomes() {
                     self.world.take(&row, &step, outcome, &mut after);
-                    if !self.seen.contains_key(&after.key) {
+                    if !self.seen.contains_key(&after.key()) {
                         return Ok(true);
                     }
                 }

@@ -1,4 +1,4 @@
-//! The state of a system as numbers, and what may happen to it next.
+//! [`World`]: what the numbers of a [`Row`] stand for, and what may happen to it next.
 
 use core::hash::Hash;
 use core::time::Duration;
@@ -6,11 +6,8 @@ use std::collections::HashMap;
 use std::rc::Rc;
 
 use crate::quick::Quick;
+use crate::row::Row;
 use crate::system::{Event, Outcome, Surprise, System, View};
-
-/// Equal messages on one link that are kept: a protocol that retries for ever would never come to
-/// an end otherwise.
-const COPIES: usize = 2;
 
 /// Things that are equal have the same number.
 struct Numbers<T> {
@@ -90,21 +87,6 @@ pub(crate) struct Packet<M> {
     pub(crate) from: usize,
     pub(crate) to: usize,
     pub(crate) message: M,
-}
-
-/// A state of the system: a number for each peer, and the numbers of the messages under way.
-pub(crate) struct Row {
-    pub(crate) peers: Vec<u32>,
-    /// Sorted.
-    pub(crate) packets: Vec<u32>,
-    /// Equal for equal rows, and different for others but for one chance in 10^20 or so.
-    pub(crate) key: u128,
-}
-
-/// A row that is kept, in as little memory as it takes: peers first.
-pub(crate) struct Packed {
-    numbers: Box<[u32]>,
-    key: u128,
 }
 
 /// What may happen next.
@@ -208,15 +190,7 @@ impl<'s, S: System> World<'s, S> {
             asked: 0,
             clock: Duration::ZERO,
         });
-        let peers = vec![nobody; self.system.peers()];
-        let key = (0..).zip(&*peers).fold(0, |key: u128, (peer, local)| {
-            key.wrapping_add(of_peer(peer, *local))
-        });
-        Row {
-            peers,
-            packets: Vec::new(),
-            key,
-        }
+        Row::of(vec![nobody; self.system.peers()])
     }
 
     /// The peers as laws see them.
@@ -233,7 +207,7 @@ impl<'s, S: System> World<'s, S> {
 
     /// Everything that may happen to the system: first what is ordinary.
     pub(crate) fn happenings(&self, row: &Row, surprises: &[Surprise]) -> Vec<Happening> {
-        let mut all = Vec::new();
+        let mut all = Vec::with_capacity(3 * (row.packets.len() + row.peers.len()));
         let may = |surprise| surprises.contains(&surprise);
         let mut last = None;
         for packet in row.packets.iter().copied() {
@@ -422,95 +396,4 @@ fn due<T: PartialEq>(timers: &[(Duration, T)]) -> impl Iterator<Item = u32> + '_
                 .all(|(earlier, other)| earlier > mine && other != timer)
         })
         .map(|at| at as u32)
-}
-
-impl Clone for Row {
-    fn clone(&self) -> Self {
-        Self {
-            peers: self.peers.clone(),
-            packets: self.packets.clone(),
-            key: self.key,
-        }
-    }
-
-    fn clone_from(&mut self, other: &Self) {
-        self.peers.clone_from(&other.peers);
-        self.packets.clone_from(&other.packets);
-        self.key = other.key;
-    }
-}
-
-impl Row {
-    pub(crate) fn pack(&self) -> Packed {
-        Packed {
-            numbers: [&self.peers[..], &self.packets].concat().into(),
-            key: self.key,
-        }
-    }
-
-    /// Becomes a row that was kept, of so many peers.
-    pub(crate) fn unpack(&mut self, row: &Packed, peers: usize) {
-        let (peers, packets) = row.numbers.split_at(peers);
-        self.peers.clear();
-        self.peers.extend_from_slice(peers);
-        self.packets.clear();
-        self.packets.extend_from_slice(packets);
-        self.key = row.key;
-    }
-
-    fn change(&mut self, peer: u32, local: u32) {
-        let old = core::mem::replace(&mut self.peers[peer as usize], local);
-        self.key = self
-            .key
-            .wrapping_sub(of_peer(peer, old))
-            .wrapping_add(of_peer(peer, local));
-    }
-
-    fn remove(&mut self, packet: u32) {
-        if let Ok(at) = self.packets.binary_search(&packet) {
-            self.packets.remove(at);
-            self.key = self.key.wrapping_sub(of_packet(packet));
-        }
-    }
-
-    /// Adds a message, unless there are enough equal ones. Whether it did.
-    fn add(&mut self, packet: u32) -> bool {
-        let at = self.packets.partition_point(|other| *other < packet);
-        let equal = self.packets[at..]
-            .iter()
-            .take_while(|other| **other == packet);
-        if equal.count() >= COPIES {
-            return false;
-        }
-        self.packets.insert(at, packet);
-        self.key = self.key.wrapping_add(of_packet(packet));
-        true
-    }
-
-    /// The part of the key that the peers make.
-    pub(crate) fn peers_key(&self) -> u128 {
-        (0..).zip(&*self.peers).fold(0, |key: u128, (peer, local)| {
-            key.wrapping_add(of_peer(peer, *local))
-        })
-    }
-}
-
-fn of_peer(peer: u32, local: u32) -> u128 {
-    scatter(u64::from(peer) << 32 | u64::from(local))
-}
-
-fn of_packet(packet: u32) -> u128 {
-    scatter(u64::from(u32::MAX) << 32 | u64::from(packet))
-}
-
-/// A number among 2^128 for each of 2^64: sums of them are as good as random, whatever the order.
-fn scatter(seed: u64) -> u128 {
-    let half = |seed: u64| {
-        // The finaliser of SplitMix64.
-        let mut x = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        x = (x ^ x >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        x = (x ^ x >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        x ^ x >> 31
-    };
-    u128::from(half(seed)) << 64 | u128::from(half(half(seed ^ 0x5851_f42d_4c95_7f2d)))
 }

@@ -1,0 +1,135 @@
+//! [`Row`]: the state of a system as numbers, and the key by which it is known again.
+
+/// Equal messages on one link that are kept: a protocol that retries for ever would never come to
+/// an end otherwise.
+const COPIES: usize = 2;
+
+/// A state of the system: a number for each peer, and the numbers of the messages under way.
+pub(crate) struct Row {
+    pub(crate) peers: Vec<u32>,
+    /// Sorted.
+    pub(crate) packets: Vec<u32>,
+    /// The sum of a scattered number for each peer and message: a step changes it by a few terms.
+    sum: u128,
+}
+
+/// Equal for equal rows. That two of a million others have the same is one chance in 10^17. A search
+/// mostly waits for the table of these, which would be twice as large with all 128 bits.
+pub(crate) type Key = [u32; 3];
+
+/// A row that is kept, in as little memory as it takes: peers first.
+pub(crate) struct Packed {
+    numbers: Box<[u32]>,
+    sum: u128,
+}
+
+impl Clone for Row {
+    fn clone(&self) -> Self {
+        Self {
+            peers: self.peers.clone(),
+            packets: self.packets.clone(),
+            sum: self.sum,
+        }
+    }
+
+    fn clone_from(&mut self, other: &Self) {
+        self.peers.clone_from(&other.peers);
+        self.packets.clone_from(&other.packets);
+        self.sum = other.sum;
+    }
+}
+
+impl Row {
+    /// These peers, and no message under way.
+    pub(crate) fn of(peers: Vec<u32>) -> Self {
+        Self {
+            sum: of_peers(&peers),
+            peers,
+            packets: Vec::new(),
+        }
+    }
+
+    pub(crate) fn key(&self) -> Key {
+        key_of(self.sum)
+    }
+
+    pub(crate) fn pack(&self) -> Packed {
+        Packed {
+            numbers: [&self.peers[..], &self.packets].concat().into(),
+            sum: self.sum,
+        }
+    }
+
+    /// Becomes a row that was kept, of so many peers.
+    pub(crate) fn unpack(&mut self, row: &Packed, peers: usize) {
+        let (peers, packets) = row.numbers.split_at(peers);
+        self.peers.clear();
+        self.peers.extend_from_slice(peers);
+        self.packets.clear();
+        self.packets.extend_from_slice(packets);
+        self.sum = row.sum;
+    }
+
+    pub(crate) fn change(&mut self, peer: u32, local: u32) {
+        let old = core::mem::replace(&mut self.peers[peer as usize], local);
+        self.sum = self
+            .sum
+            .wrapping_sub(of_peer(peer, old))
+            .wrapping_add(of_peer(peer, local));
+    }
+
+    pub(crate) fn remove(&mut self, packet: u32) {
+        if let Ok(at) = self.packets.binary_search(&packet) {
+            self.packets.remove(at);
+            self.sum = self.sum.wrapping_sub(of_packet(packet));
+        }
+    }
+
+    /// Adds a message, unless there are enough equal ones. Whether it did.
+    pub(crate) fn add(&mut self, packet: u32) -> bool {
+        let at = self.packets.partition_point(|other| *other < packet);
+        let equal = self.packets[at..]
+            .iter()
+            .take_while(|other| **other == packet);
+        if equal.count() >= COPIES {
+            return false;
+        }
+        self.packets.insert(at, packet);
+        self.sum = self.sum.wrapping_add(of_packet(packet));
+        true
+    }
+
+    /// The key of the peers alone.
+    pub(crate) fn peers_key(&self) -> Key {
+        key_of(of_peers(&self.peers))
+    }
+}
+
+fn key_of(sum: u128) -> Key {
+    [sum as u32, (sum >> 32) as u32, (sum >> 64) as u32]
+}
+
+fn of_peers(peers: &[u32]) -> u128 {
+    let terms = (0..).zip(peers).map(|(peer, local)| of_peer(peer, *local));
+    terms.fold(0, u128::wrapping_add)
+}
+
+fn of_peer(peer: u32, local: u32) -> u128 {
+    scatter(u64::from(peer) << 32 | u64::from(local))
+}
+
+fn of_packet(packet: u32) -> u128 {
+    scatter(u64::from(u32::MAX) << 32 | u64::from(packet))
+}
+
+/// A number among 2^128 for each of 2^64: sums of them are as good as random, whatever the order.
+fn scatter(seed: u64) -> u128 {
+    let half = |seed: u64| {
+        // The finaliser of SplitMix64.
+        let mut x = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        x = (x ^ x >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        x = (x ^ x >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+        x ^ x >> 31
+    };
+    u128::from(half(seed)) << 64 | u128::from(half(half(seed ^ 0x5851_f42d_4c95_7f2d)))
+}
