@@ -108,19 +108,7 @@ impl Stat {
 pub fn stat(source: &dyn BlockSource, root: &Cid) -> Result<Stat, ExportError> {
     Ok(match read_node(source, root)? {
         Node::File { size, .. } => Stat::File(size),
-        Node::Directory(entries) => Stat::Directory(
-            entries
-                .iter()
-                .fold(0, |sum, entry| entry.size.saturating_add(sum)),
-        ),
-        Node::Shard(shard) => {
-            let sizes = shard
-                .entries
-                .iter()
-                .map(|entry| entry.size)
-                .chain(shard.shards.iter().map(|link| link.size));
-            Stat::Directory(sizes.fold(0, u64::saturating_add))
-        }
+        node @ (Node::Directory(_) | Node::Shard(_)) => Stat::Directory(node.total()),
         Node::Symlink(target) => Stat::Symlink(target),
     })
 }

@@ -225,6 +225,19 @@ impl Node {
         }
     }
 
+    /// Bytes of all below it: exact for a file, its author's word for a directory.
+    pub(crate) fn total(&self) -> u64 {
+        let (entries, shards) = match self {
+            Node::File { size, .. } => return *size,
+            Node::Symlink(_) => return 0,
+            Node::Directory(entries) => (entries, &[][..]),
+            Node::Shard(shard) => (&shard.entries, &shard.shards[..]),
+        };
+        let sizes = entries.iter().map(|entry| entry.size);
+        let sizes = sizes.chain(shards.iter().map(|link| link.size));
+        sizes.fold(0, u64::saturating_add)
+    }
+
     fn from_pb(node: PbNode) -> Result<Self, NodeError> {
         let message = NodeData::decode(
             node.data

@@ -430,3 +430,44 @@ fn content_that_unfolds_without_end_is_refused() {
     let error = download.fill(&world.source).unwrap_err();
     assert!(matches!(error, DownloadError::TooManyBlocks), "{error}");
 }
+
+#[test]
+fn a_sharded_directory_fills_an_empty_one_and_is_completed_unless_other_things_lie_there() {
+    let world = World::new();
+    let folder = world.dir.path().join("long names");
+    fs::create_dir(&folder).unwrap();
+    for number in 0..1200 {
+        fs::write(folder.join(format!("{number:0200}")), number.to_string()).unwrap();
+    }
+    let made = import::import_path(&folder, &small(), &mut &world.source, &mut quiet).unwrap();
+    let top = world.source.read(&made.root).unwrap();
+    assert!(matches!(
+        unixfs::Node::decode(&made.root, &top),
+        Ok(unixfs::Node::Shard(_))
+    ));
+    let below = export::stat(&world.source, &made.root).unwrap().size();
+    assert_eq!(below + top.len() as u64, made.dag_size);
+    fs::create_dir(world.out()).unwrap();
+    for _ in 0..2 {
+        world.fetch(made.root, false).unwrap();
+        assert!(snapshot(&world.out()) == snapshot(&folder));
+        fs::remove_file(world.out().join(format!("{:0200}", 77))).unwrap();
+    }
+    fs::write(world.out().join("mine"), "").unwrap();
+    let refused = world.fetch(made.root, false);
+    assert!(matches!(refused, Err(DownloadError::OutputExists(_))));
+}
+
+#[test]
+fn a_leaf_is_passed_on_as_soon_as_it_is_written_and_not_after_it_was_changed() {
+    let world = World::new();
+    let bytes = noise("passed on", 2500);
+    let download = world.begin(world.import(&bytes)).unwrap();
+    download.accept(&world.block(*download.root())).unwrap();
+    let leaf = cid_of(cid::RAW, HashKind::Blake3, &bytes[..1000]);
+    assert_eq!(download.read(&leaf), None);
+    download.accept(&world.block(leaf)).unwrap();
+    assert_eq!(download.read(&leaf).unwrap(), bytes[..1000]);
+    fs::write(world.part(), [0; 2500]).unwrap();
+    assert_eq!(download.read(&leaf), None);
+}

@@ -310,3 +310,25 @@ fn copies_in_the_store_are_mended_too() {
     export::cat(&world.store, &made.root, &mut read).unwrap();
     assert!(read == content);
 }
+
+#[test]
+fn parity_is_made_again_only_when_some_of_it_is_lost() {
+    let world = World::new();
+    fs::write(world.path("film"), noise("again", 5 * CHUNK)).unwrap();
+    let (root, first) = world.protect("film", &chunks(1024));
+    let reads_again = || {
+        let mut has_read = false;
+        let made = world
+            .store
+            .protect(&root.cid, Code::default(), &mut |bytes| {
+                has_read = true;
+                quiet(bytes)
+            });
+        assert_eq!(made.unwrap().manifest, first.manifest);
+        has_read
+    };
+    assert!(!reads_again());
+    fs::remove_file(&spare_shards(&world.path("store"))[0]).unwrap();
+    assert!(reads_again());
+    assert!(world.verify().is_whole());
+}

@@ -480,7 +480,7 @@ impl Download {
         let mut state = self.lock();
         let state = &mut *state;
         if number == 0 {
-            state.output.meet(node);
+            state.output.meet(node, &self.store);
         }
         let actions = state.plan.apply(number, node)?;
         let metadata = Metadata::of_block(block.cid(), block.data());
@@ -520,7 +520,7 @@ impl Download {
             }
         }
         if number == 0 {
-            state.progress.total = total(node);
+            state.progress.total = node.total();
         }
         self.note(state, number, home, block)?;
         Ok(writes)
@@ -636,24 +636,5 @@ impl Drop for Alarm<'_> {
     fn drop(&mut self) {
         self.0.lock().failed = true;
         self.0.placed.notify_all();
-    }
-}
-
-/// The size of the whole, from its root.
-fn total(root: &Node) -> u64 {
-    match root {
-        Node::File { size, .. } => *size,
-        Node::Directory(entries) => entries
-            .iter()
-            .fold(0, |sum, entry| entry.size.saturating_add(sum)),
-        Node::Shard(shard) => {
-            let sizes = shard
-                .entries
-                .iter()
-                .map(|entry| entry.size)
-                .chain(shard.shards.iter().map(|link| link.size));
-            sizes.fold(0, u64::saturating_add)
-        }
-        Node::Symlink(_) => 0,
     }
 }

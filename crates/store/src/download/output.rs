@@ -15,7 +15,7 @@
 //! Nothing is ever written through a symbolic link that came with the content: links are made last,
 //! those of a killed run are removed before it goes on, and only real directories are moved into.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -39,7 +39,7 @@ use crate::platform::{
     allocated, create_for_writing, free_space, open_for_reading, open_for_writing,
 };
 use crate::unixfs::Node;
-use crate::{DiskStore, MAX_BLOCK, Metadata, Stamp, StorageError};
+use crate::{DiskStore, MAX_BLOCK, Metadata, Stamp, StorageError, export};
 
 /// Files that are kept open.
 const MAX_OPEN: usize = 32;
@@ -245,14 +245,20 @@ impl Output {
 
     /// Takes in what the whole is. A directory that holds nothing but names of the content may be
     /// completed.
-    pub(super) fn meet(&mut self, root: &Node) {
-        if let (Standing::Directory, Node::Directory(entries)) = (self.standing, root) {
-            let mut others = list(&self.out);
-            for entry in entries {
-                others.retain(|name| name.as_encoded_bytes() != entry.name);
+    pub(super) fn meet(&mut self, root: &Node, store: &DiskStore) {
+        let entries = match (self.standing, root) {
+            (Standing::Directory, Node::Directory(entries)) => entries,
+            // Its names stand in further blocks. Unless an earlier run kept them, none is known.
+            (Standing::Directory, Node::Shard(_)) => {
+                &export::list(store, &self.record.cid).unwrap_or_default()
             }
-            self.may_add |= others.is_empty();
-        }
+            _ => return,
+        };
+        let names: BTreeSet<&[u8]> = entries.iter().map(|entry| &entry.name[..]).collect();
+        let there = list(&self.out);
+        self.may_add |= there
+            .iter()
+            .all(|name| names.contains(name.as_encoded_bytes()));
     }
 
     pub(super) fn make_directory(
