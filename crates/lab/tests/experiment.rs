@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use peerglass_lab::experiment::{Experiment, Options, Row, Shard};
+use peerglass_lab::experiment::{Experiment, Intervals, Options, Row, Shard};
 
 fn lab(runs: u32) -> Experiment {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../labs/how-many-at-once.toml");
@@ -83,6 +83,14 @@ fn a_sweep_that_would_tell_nothing_is_refused() {
     let file = folder.path().join("x.toml");
     for (tables, why) in [
         ("[sweep]\nseed = [1, 5]\n", "runs = 10"),
+        ("[sweep]\npeers = 5\n", "must be a list of values"),
+        ("[sweep]\npeers = []\n", "has no values"),
+        ("[compare]\na = 8\n", "must say what is different"),
+        ("[compare]\na = { seed = 8 }\n", "a seed of its own"),
+        (
+            "[compare]\na = { raft.election = \"1 s\" }\n",
+            "at the top: protocol = \"raft\"",
+        ),
         (
             "[sweep]\n\"experiment.runs\" = [2, 5]\n",
             "the same for all variants",
@@ -104,4 +112,18 @@ fn a_sweep_that_would_tell_nothing_is_refused() {
         let error = Experiment::read(&file).unwrap_err().to_string();
         assert!(error.contains(why), "{error}\nnot {why}");
     }
+}
+
+#[test]
+fn numbers_that_give_no_interval_are_refused() {
+    let why = |change: fn(&mut Experiment)| {
+        let mut lab = lab(5);
+        change(&mut lab);
+        lab.check().unwrap_err()
+    };
+    assert!(why(|lab| lab.measures.clear()).contains("measures nothing"));
+    assert!(why(|lab| lab.confidence = 95.0).contains("such as 0.95"));
+    assert!(why(|lab| lab.intervals = Intervals::Bootstrap).contains("20 runs or more"));
+    assert!(why(|lab| lab.runs = u32::MAX).contains("fewer values"));
+    assert!("6/5".parse::<Shard>().unwrap_err().contains("write 2/5"));
 }

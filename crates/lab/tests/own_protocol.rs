@@ -493,6 +493,36 @@ fn every_order_of_events_is_searched_and_what_is_found_runs_again() {
 }
 
 #[test]
+fn a_way_to_give_up_is_found_and_its_losses_happen_again() {
+    let mut wanted = options(2);
+    wanted.reach = Some("gave_up".to_owned());
+    wanted.limits.kinds = vec![peerglass_check::Surprise::Lost];
+    let small = scenario(SMALL).expect("it is right");
+    let searched = small.search(&wanted, &mut |_| true);
+    let found = searched.expect("it can be searched").found;
+    let found = found.expect("both tries can be lost");
+    assert_eq!((found.law, found.surprises), (None, 2), "{found}");
+    let case = small.in_order(&found).to_toml().expect("it is written");
+    let (report, _) = run(&case, Box::new(Off), None);
+    let pings = &report.messages["PING"];
+    assert_eq!((pings.sent, pings.delivered), (2, 0), "{report}");
+    assert_eq!(report.dropped.values().sum::<u64>(), 2, "{report}");
+}
+
+#[test]
+fn a_search_that_runs_out_of_states_does_not_call_itself_complete() {
+    let sound = scenario(&SMALL.replace("true", "false")).expect("it is right");
+    let mut wanted = options(3);
+    for states in 3..100 {
+        wanted.limits.states = states;
+        let searched = sound.search(&wanted, &mut |_| true);
+        let searched = searched.expect("it can be searched");
+        assert_eq!((searched.states, searched.is_complete), (states, false));
+        assert!(searched.covered.contains("events"), "{searched:?}");
+    }
+}
+
+#[test]
 fn mistakes_are_named_with_their_line() {
     for (from, to, expected) in [
         (

@@ -60,3 +60,55 @@ fn real_peers_find_what_others_have_announced() {
     }
     panic!("{}", told.join("\n"));
 }
+
+/// Three servers of Raft, and what is said in `more`.
+fn servers(seconds: u64, more: &str) -> Scenario {
+    let text = format!(
+        "title = 'servers'\nprotocol = 'raft'\npeers = 3\nduration = '{seconds} s'\n\
+         join.within = '0 s'\n{more}"
+    );
+    Scenario::parse(&text, "real.toml".as_ref()).expect("a scenario")
+}
+
+#[test]
+fn real_servers_commit_after_a_partition_and_a_crash_of_all() {
+    let mut told = Vec::new();
+    for part in [2, 4, 8, 16, 32] {
+        let (from, until) = (3 * part, 3 * part + 1);
+        let faults = format!(
+            "fault = [
+                {{ kind = 'partition', at = '0 s', for = '{part} s', sides = [{{ peers = [0] }}] }},
+                {{ kind = 'crash', at = '{part} s', for = '500 ms' }},
+            ]
+            workload = [{{ kind = 'propose', count = 5, from = '{from} s', until = '{until} s' }}]"
+        );
+        let outcome = run_real(servers(4 * part, &faults), 1, None, |_| {}).unwrap();
+        let Findings::Other(report) = outcome.summary else {
+            panic!("it shares no files");
+        };
+        assert_eq!((report.crashes, report.down_at_end), (3, 0), "{report}");
+        if report.operations["propose"].succeeded == 5 && report.dropped.contains_key("fault") {
+            return;
+        }
+        told.push(report.to_string());
+    }
+    panic!("{}", told.join("\n"));
+}
+
+#[test]
+fn what_only_the_simulator_can_do_is_refused_by_name() {
+    let fault = |keys| format!("fault = [{{ at = '1 s', for = '1 s', {keys} }}]");
+    for (more, name) in [
+        (fault("kind = 'delay', extra = '1 s'"), "a delay of links"),
+        (fault("kind = 'duplicate', share = 0.5"), "duplicates"),
+        (fault("kind = 'corrupt', share = 0.5"), "damage"),
+        (fault("kind = 'freeze'"), "a fault of this kind"),
+        ("watch = true".to_owned(), "[watch]"),
+    ] {
+        let why = servers(5, &more).live(1).err().unwrap().to_string();
+        assert!(
+            why.starts_with(name) && why.contains("simulator only"),
+            "{why}"
+        );
+    }
+}

@@ -1,11 +1,12 @@
 //! The stack's own work: carrying questions between its parts and answers back to whoever asked.
 
-use peerglass_core::{Acquaintances, Cx, Describe, Effect, Peer, Protocol, Rng, Time};
+use peerglass_core::codec::{Codec, SimulatedPeers};
+use peerglass_core::{Acquaintances, Cx, Describe, Effect, Fields, Peer, Protocol, Rng, Time};
 use peerglass_kad as kad;
 use peerglass_store::{Cid, HashKind, Local, cid_of};
 use peerglass_transfer as transfer;
 
-use crate::{Command, Config, Event, Message, Rejection, Stack};
+use crate::{Command, Config, Event, Message, Rejection, Stack, Wire};
 
 struct Bench {
     stack: Stack,
@@ -246,4 +247,115 @@ fn a_search_for_providers_that_cannot_ask_anybody_ends_at_once() {
         ),
         "{effects:?}"
     );
+}
+
+/// A want-block for the root.
+fn wanted() -> transfer::Message {
+    transfer::Message {
+        wants: vec![transfer::Want {
+            cid: root(),
+            priority: 1,
+            kind: transfer::WantKind::Block,
+            cancel: false,
+            send_dont_have: false,
+        }],
+        ..transfer::Message::default()
+    }
+}
+
+#[test]
+fn what_a_client_waits_for_is_looked_up_again_when_something_is_shared() {
+    let mut bench = Bench::new();
+    bench.run(|stack, cx| stack.on_message(Peer(9), Message::Transfer(Box::new(wanted())), cx));
+    bench.command(Command::Local {
+        cid: root(),
+        found: None,
+    });
+    let effects = bench.command(Command::Share {
+        tag: 1,
+        root: root(),
+    });
+    assert!(matches!(events(&effects)[0], Event::Lookup { cid } if *cid == root()));
+}
+
+/// As filters and records name it.
+fn described(thing: &impl Describe) -> String {
+    Fields::of(thing)
+        .iter()
+        .fold(thing.name().to_owned(), |text, field| {
+            format!("{text} {}={}", field.name, field.value)
+        })
+}
+
+#[test]
+fn records_of_commands_keep_the_names_that_filters_use() {
+    let (tag, cid, peer) = (7, root(), Peer(3));
+    for (command, expected) in [
+        (
+            Command::SetMode {
+                mode: kad::Mode::Client,
+            },
+            "set_mode mode=client",
+        ),
+        (Command::Unshare { root: cid }, "unshare root=CID"),
+        (
+            Command::FetchBlock {
+                tag,
+                cid,
+                sources: vec![peer],
+            },
+            "fetch_block tag=7 cid=CID sources=[p3]",
+        ),
+        (Command::RarestFirst { tag }, "rarest_first tag=7"),
+        (Command::SearchAgain, "search_again"),
+        (
+            Command::FindNode {
+                tag,
+                target: kad::Target::Peer(peer),
+            },
+            "find_node tag=7 target=p3",
+        ),
+        (
+            Command::Written { peer, bytes: 9 },
+            "written peer=p3 bytes=9",
+        ),
+    ] {
+        assert_eq!(
+            described(&command),
+            expected.replace("CID", &cid.to_string())
+        );
+    }
+}
+
+#[test]
+fn the_record_of_a_rejection_says_why() {
+    let effects = Bench::new().command(Command::GetValue {
+        tag: 4,
+        key: Vec::new(),
+    });
+    assert!(described(events(&effects)[0]).starts_with("rejected tag=4 why=the key is empty"));
+}
+
+#[test]
+#[allow(deprecated, reason = "what was released works on")]
+fn the_codec_writes_what_bitswap_reads_and_the_released_functions_agree() {
+    let (message, mut peers) = (
+        Message::Transfer(Box::new(wanted())),
+        SimulatedPeers::default(),
+    );
+    let mut body = Vec::new();
+    Wire.encode(&message, &peers, &mut body);
+    assert_eq!(
+        crate::wire_len(&message),
+        1 + body.len() as u64,
+        "the length comes first"
+    );
+    assert!(crate::wire_format(message.protocol()).is_some());
+    assert!(crate::wire_format(Wire.name()).is_none());
+    assert!(
+        Wire.decode(&body, &mut peers).is_err(),
+        "it takes a stream to tell whose it is"
+    );
+    let read = transfer::wire::WireMessage::decode(&body.into()).unwrap();
+    assert_eq!(read.into_message([]), wanted());
 }

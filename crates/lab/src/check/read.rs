@@ -99,3 +99,16 @@ fn read(text: &str, protocols: &[&'static dyn AnyProtocol]) -> Result<Scenario, 
     }
     Ok(scenario)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_in_latin_1_is_refused_at_its_first_such_letter() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, b"peers = 3\ntitle = \"caf\xe9\"\n").unwrap();
+        let why = Scenario::load(file.path()).unwrap_err().to_string();
+        assert!(why.contains(":2:13: this letter is not in UTF-8"), "{why}");
+    }
+}

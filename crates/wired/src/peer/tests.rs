@@ -63,7 +63,9 @@ impl Protocol for Sum {
         cx.send(Peer(1), number);
     }
 
-    fn on_unreachable(&mut self, _: Peer, _: &mut Cx<'_, Self>) {}
+    fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
+        cx.emit(Number(peer.0.into()));
+    }
 
     fn peers(&self, _: &mut dyn FnMut(Peer)) {}
 }
@@ -245,4 +247,30 @@ fn a_panic_is_told_in_its_words() {
     peer.saved(&mut world);
     let turn = peer.on_frame(Peer(1), &1_u64.to_be_bytes(), &mut world);
     assert_eq!(turn, Turn::Panicked("small numbers".to_owned()));
+}
+
+#[test]
+fn a_peer_is_remembered_while_a_message_to_it_waits_for_the_disk() {
+    let ((mut peer, _), mut world) = (peer(), Table::default());
+    let held = |peer: &dyn AnyPeer| {
+        let mut held = Vec::new();
+        peer.peers(&mut |other| held.push(other));
+        held
+    };
+    let turn = peer.on_frame(Peer(4), &7_u64.to_be_bytes(), &mut world);
+    assert!(matches!(turn, Turn::Save(_)));
+    assert_eq!(held(&peer), [Peer(4)]);
+    peer.saved(&mut world);
+    assert_eq!(held(&peer), []);
+}
+
+#[test]
+fn who_cannot_be_reached_is_recorded_and_told_to_the_protocol() {
+    let ((mut peer, heard), mut world) = (peer(), Table::default());
+    assert_eq!(
+        peer.on_unreachable(Peer(4), &mut world, Cause::NONE),
+        Turn::Done
+    );
+    assert_eq!(world.noted["unreachable"], 1);
+    assert_eq!(*heard.lock().unwrap(), [4]);
 }
