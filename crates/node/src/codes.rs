@@ -48,7 +48,7 @@ use crate::node::{Inner, Node, PeerInfo};
 const TRIES: [u32; 2] = [10, 10_000];
 /// Codes that are open at once. The oldest gives way.
 const MOST_OPEN: usize = 64;
-/// How often the DHT is asked who has a number.
+/// The longest pause before the DHT is asked again who has a number.
 const SEARCH: Duration = Duration::from_secs(5);
 /// How long a record in the DHT is good for.
 const HOUR: u64 = 3600;
@@ -203,6 +203,8 @@ impl Codes {
 
     /// Has those asked too whom the DHT names for a number. Never ends by itself.
     async fn search(&self, number: u32) {
+        // At first there is nobody to ask: a relay is still being dialled.
+        let mut pause = SEARCH / 16;
         loop {
             let now = hour();
             for hour in [now, now - 1] {
@@ -214,7 +216,8 @@ impl Codes {
                     }
                 }
             }
-            tokio::time::sleep(SEARCH).await;
+            tokio::time::sleep(pause).await;
+            pause = SEARCH.min(pause * 2);
         }
     }
 }
