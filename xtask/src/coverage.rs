@@ -68,6 +68,8 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
         command.current_dir(tools::root()).envs(readers.clone());
         command
     };
+    // Programs and counts of an earlier run would be added to those of this one.
+    tools::quiet(&mut command(&["clean", "--workspace"]))?;
     let mut tests = command(&["--workspace", "--no-report", "--no-fail-fast"]);
     if !tools::aloud(&mut tests, |_| ())? {
         return Err("tests failed: see above".to_owned());

@@ -197,6 +197,34 @@ fn a_cancelled_fetch_leaves_nothing_behind_and_says_nothing_more() {
 }
 
 #[test]
+fn a_cancelled_search_leaves_nothing_behind() {
+    let (tag, cid) = (7, root());
+    for search in [
+        Command::Share { tag, root: cid },
+        Command::FindNode {
+            tag,
+            target: kad::Target::Peer(Peer(3)),
+        },
+        Command::FindProviders {
+            tag,
+            cid,
+            wanted: 0,
+        },
+        Command::GetValue {
+            tag,
+            key: b"/pk/x".to_vec(),
+        },
+    ] {
+        let mut bench = Bench::new();
+        bench.admit(Peer(5));
+        bench.command(search.clone());
+        assert!(!bench.stack.is_idle(), "{search:?}");
+        assert!(events(&bench.command(Command::Cancel { tag })).is_empty());
+        assert!(bench.stack.is_idle(), "{search:?}");
+    }
+}
+
+#[test]
 fn keys_and_values_that_cannot_be_are_rejected_with_their_tag() {
     let mut bench = Bench::new();
     let effects = bench.command(Command::PutValue {
@@ -308,6 +336,54 @@ fn records_of_commands_keep_the_names_that_filters_use() {
         ),
         (Command::RarestFirst { tag }, "rarest_first tag=7"),
         (Command::SearchAgain, "search_again"),
+        (
+            Command::Join {
+                contacts: vec![peer],
+            },
+            "join contacts=[p3]",
+        ),
+        (
+            Command::Contact { peer, server: true },
+            "contact peer=p3 server=true",
+        ),
+        (
+            Command::Neighbours { peers: vec![peer] },
+            "neighbours peers=[p3]",
+        ),
+        (Command::Share { tag, root: cid }, "share tag=7 root=CID"),
+        (
+            Command::Fetch {
+                tag,
+                root: cid,
+                sources: vec![],
+            },
+            "fetch tag=7 root=CID sources=[]",
+        ),
+        (Command::Cancel { tag }, "cancel tag=7"),
+        (
+            Command::FindProviders {
+                tag,
+                cid,
+                wanted: 2,
+            },
+            "find_providers tag=7 cid=CID wanted=2",
+        ),
+        (
+            Command::PutValue {
+                tag,
+                key: vec![10],
+                value: vec![0; 5],
+            },
+            "put_value tag=7 key=0a bytes=5",
+        ),
+        (
+            Command::GetValue { tag, key: vec![10] },
+            "get_value tag=7 key=0a",
+        ),
+        (
+            Command::Local { cid, found: None },
+            "local cid=CID here=false",
+        ),
         (
             Command::FindNode {
                 tag,
