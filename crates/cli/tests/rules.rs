@@ -43,6 +43,28 @@ fn a_limit_holds_until_it_is_lifted_while_the_node_runs() {
     node.interrupt().fine();
 }
 
+/// The one block takes 15 s.
+#[test]
+fn a_block_that_takes_longer_than_the_patience_is_waited_for_while_it_comes() {
+    let (here, there) = (Home::new(), Home::new());
+    let content = here.file("photo", 300 << 10);
+    let mut node = here.start(&[&["node", "--up", "20K"], &ALONE[..]].concat());
+    node.err("serving");
+    let shared = here.run(&["share", "--json", "--network", "private", "photo"]);
+    let shared = shared.fine().json();
+    let get = [
+        "get",
+        field(&shared, "ticket"),
+        "-o",
+        "photo",
+        "--patience",
+        "10",
+    ];
+    there.run(&[&get, &ALONE[..]].concat()).fine();
+    assert!(there.read("photo") == content);
+    node.interrupt().fine();
+}
+
 #[test]
 fn a_rate_at_which_nothing_would_arrive_is_refused() {
     let here = Home::new();

@@ -100,6 +100,13 @@ impl Stack {
         }
     }
 
+    /// More bytes came of a block that is slow to arrive: see [`Transfer::on_receiving`].
+    pub fn on_receiving(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
+        if self.is_fetching() {
+            self.with_transfer(cx, |transfer, cx| transfer.on_receiving(peer, cx));
+        }
+    }
+
     /// Starts an operation of Kademlia. It is written down before its events are looked at, so that
     /// even an operation that ends at once is answered.
     fn ask_kad(

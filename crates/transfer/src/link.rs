@@ -17,7 +17,8 @@
 //! ```
 //!
 //! A source that is the only one gets eight times as long. One timer is armed per source, for the
-//! earliest deadline, and not one per want.
+//! earliest deadline, and not one per want. Nothing is late while the driver sees the bytes of a
+//! block come in ([`Link::receiving`]): over a mobile link one takes most of a minute.
 //!
 //! **Overdue.** Where another source is idle, a want that its source has probably lost need not
 //! wait for a deadline. Answers come in the order of the wants, so a want that a later one overtook
@@ -42,6 +43,10 @@ const RECENT: usize = 256;
 /// A source that is the only one gets this many times longer: there is nobody to fall back to, and
 /// asking twice would only make it send twice.
 const ALONE: u32 = 8;
+/// How long the next bytes of a block that has begun to arrive may take.
+const NEXT_BYTES: Duration = Duration::from_secs(10);
+/// The largest block takes less at 100 kbit/s. Bytes that make no block for longer are no excuse.
+const LONGEST_BLOCK: Duration = Duration::from_secs(180);
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ask {
@@ -82,6 +87,10 @@ pub(crate) struct Link {
     /// The sizes that blocks with links, and leaves, are taken to have.
     sizes: [u64; 2],
     heard: Time,
+    /// When a block last came that it was asked for.
+    gave: Time,
+    /// Until when nothing is late, because a block is arriving.
+    excused: Time,
     /// How many wants were moved away as overdue since it was last heard.
     doubts: u32,
     pub(crate) silences: u32,
@@ -106,6 +115,8 @@ impl Link {
             base: None,
             sizes: [0; 2],
             heard: now,
+            gave: now,
+            excused: Time::ZERO,
             doubts: 0,
             silences: 0,
             strikes: 0,
@@ -298,6 +309,15 @@ impl Link {
         self.doubts = 0;
     }
 
+    /// A part of a block came. Says whether that counts as progress.
+    pub(crate) fn receiving(&mut self, now: Time) -> bool {
+        let counts = !self.asks.is_empty() && now.since(self.gave) < LONGEST_BLOCK;
+        if counts {
+            self.excused = now + NEXT_BYTES;
+        }
+        counts
+    }
+
     /// A block arrived. Says whether it was outstanding.
     pub(crate) fn delivered(&mut self, cid: &Cid, size: u32, now: Time, config: &Config) -> bool {
         self.heard(now);
@@ -306,6 +326,7 @@ impl Link {
         let Some(index) = self.asks.iter().position(|ask| ask.cid == *cid) else {
             return false;
         };
+        self.gave = now;
         let was_full = !self.is_free();
         if let Some(ask) = self.asks.remove(index) {
             self.pace.delivered(size, ask.at, self.base, now);
@@ -363,12 +384,15 @@ impl Link {
             })
             .map(|ask| self.deadline_of(ask, config))
             .min()?;
-        Some(first.min(self.silent_at(config)?))
+        Some(first.min(self.silent_at(config)?).max(self.excused))
     }
 
     /// The wants that are late, and whether the peer was silent altogether. They stay outstanding
     /// until withdrawn.
     pub(crate) fn late(&self, now: Time, config: &Config) -> (Vec<Cid>, bool) {
+        if now < self.excused {
+            return (Vec::new(), false);
+        }
         let silent = self.silent_at(config).is_some_and(|at| at <= now);
         let late = self
             .asks

@@ -114,6 +114,12 @@ impl Transfer {
         self.run(cx, |client, env| client.on_lost(peer, true, env));
     }
 
+    /// More bytes came of a block from `peer` that is slow to arrive. A driver that says so every few
+    /// seconds keeps the source from being taken for silent, and fetches from giving up.
+    pub fn on_receiving(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
+        self.run(cx, |client, env| client.on_receiving(peer, env));
+    }
+
     /// Who gave and took how much.
     #[must_use]
     pub fn ledger(&self) -> &Ledger {

@@ -367,6 +367,7 @@ impl Shown {
 
     fn text(&self) -> String {
         let speed = self.bytes_received as f64 / self.seconds.max(1e-9) / f64::from(1 << 20);
+        let digits = if speed < 10.0 { 2 } else { 0 };
         let resumed = if self.bytes_found > 0 {
             // Blocks have a little more than the bytes of files.
             let found = self.bytes_found.min(self.bytes);
@@ -387,7 +388,7 @@ impl Shown {
             false => "not whole",
         };
         format!(
-            "{}: {} bytes, {whole}; {blocks} from {peers}{ways} in {:.2} s ({speed:.0} MiB/s){resumed}",
+            "{}: {} bytes, {whole}; {blocks} from {peers}{ways} in {:.2} s ({speed:.digits$} MiB/s){resumed}",
             one_line(&self.path),
             self.bytes,
             self.seconds

@@ -47,6 +47,8 @@ pub(crate) enum Input {
         message: transfer::Message,
         arrived: OnWire,
     },
+    /// More bytes came of a block that is slow to arrive.
+    Receiving { peer: Peer },
     /// Messages to this peer were lost.
     TransferLost { peer: Peer, why: OpenError },
     /// A frame for a guest.

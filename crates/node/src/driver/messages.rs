@@ -61,6 +61,9 @@ impl Driver {
                         .received(self.clock.now(), Cause::NONE, peer, &message, arrived);
                 self.feed(cause, |stack, cx| stack.on_message(peer, message, cx));
             }
+            Input::Receiving { peer } => {
+                self.feed(Cause::NONE, |stack, cx| stack.on_receiving(peer, cx));
+            }
             Input::TransferLost { peer, why } => self.on_transfer_lost(peer, &why),
             Input::Guest { of, peer, frame } => self.befall(of, Occasion::Frame(peer, frame)),
             Input::GuestLost { of, peer, why } => {

@@ -55,9 +55,11 @@ pub(crate) async fn receive<S: AsyncRead + Unpin>(stream: S, link: Link, disk: A
 async fn read<S: AsyncRead + Unpin>(stream: S, link: &Link, queue: mpsc::Sender<Queued>) {
     let room = Budget::new(TOGETHER);
     let mut reader = FrameReader::new(stream, FRAME_LIMIT, link.budget.clone());
+    // A driver without room for this hears it again soon.
+    let trickles = || drop(link.inputs.try_send(Input::Receiving { peer: link.peer }));
     loop {
         let next = tokio::select! {
-            next = reader.next(IDLE) => next,
+            next = reader.next_telling(IDLE, trickles) => next,
             () = queue.closed() => return,
         };
         match next {

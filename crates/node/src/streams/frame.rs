@@ -34,6 +34,8 @@ const GROWTH: usize = 40;
 const PATIENCE: Duration = Duration::from_secs(10);
 /// The slowest a frame may come, in bytes per second: what Bitswap implementations put up with.
 const SLOWEST: u64 = 12_500;
+/// A frame that takes longer is slow.
+const TRICKLE: Duration = Duration::from_millis(500);
 
 /// Memory that all streams share.
 #[derive(Clone, Debug)]
@@ -149,6 +151,15 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
     /// The next frame, or `None` when the remote closed its side between two frames. Waits for its
     /// first byte for at most `idle`.
     pub async fn next(&mut self, idle: Duration) -> Result<Option<Frame>, FrameError> {
+        self.next_telling(idle, || {}).await
+    }
+
+    /// The same; `trickles` is called when more comes of a slow frame, at most once in [`TRICKLE`].
+    pub(crate) async fn next_telling(
+        &mut self,
+        idle: Duration,
+        trickles: impl Fn(),
+    ) -> Result<Option<Frame>, FrameError> {
         if self.start == self.end {
             let read = timeout_at(Instant::now() + idle, self.fill())
                 .await
@@ -162,7 +173,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
             .await
             .map_err(|_| FrameError::Slow)??;
         let deadline = began + PATIENCE + Duration::from_millis(length as u64 * 1000 / SLOWEST);
-        timeout_at(deadline, self.body(length))
+        timeout_at(deadline, self.body(length, trickles))
             .await
             .map_err(|_| FrameError::Slow)?
             .map(Some)
@@ -203,7 +214,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         }
     }
 
-    async fn body(&mut self, length: usize) -> Result<Frame, FrameError> {
+    async fn body(&mut self, length: usize, trickles: impl Fn()) -> Result<Frame, FrameError> {
         let buffered = length.min(self.end - self.start);
         let mut body = self
             .budget
@@ -211,7 +222,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
             .body(&self.head[self.start..self.start + buffered], buffered);
         self.start += buffered;
         let mut memory: Option<OwnedSemaphorePermit> = None;
-        let mut received = buffered;
+        let (mut received, mut told) = (buffered, Instant::now());
         while received < length {
             if received == body.len() {
                 let larger = length.min((received * GROWTH).max(FIRST));
@@ -227,6 +238,10 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
             match self.stream.read(&mut body[received..]).await? {
                 0 => return Err(cut_short()),
                 read => received += read,
+            }
+            if told.elapsed() >= TRICKLE {
+                told = Instant::now();
+                trickles();
             }
         }
         Ok(Frame { body, memory })

@@ -1,11 +1,13 @@
 //! [`Activity`]: what moved on one connection, as its streams saw it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Written bytes that count as a sign of life. A remote that is gone takes none: buffers on the way
 /// are full soon.
 const TAKEN: u64 = 64 << 10;
+/// On a slow link bytes move in bursts, with up to this long between them.
+const LATELY: Duration = Duration::from_secs(8);
 
 /// Shared by all streams of a connection.
 #[derive(Debug)]
@@ -43,7 +45,17 @@ impl Activity {
 
     /// When the last byte moved, or the connection began.
     pub(super) fn last_used(&self) -> Instant {
-        self.began + std::time::Duration::from_millis(self.last.load(Ordering::Relaxed))
+        self.began + Duration::from_millis(self.last.load(Ordering::Relaxed))
+    }
+
+    /// Bytes in both directions so far.
+    pub(super) fn bytes(&self) -> u64 {
+        self.read.load(Ordering::Relaxed) + self.written.load(Ordering::Relaxed)
+    }
+
+    /// Whether much has moved since there were so many [bytes](Self::bytes), and still does.
+    pub(super) fn is_busy_since(&self, bytes: u64) -> bool {
+        self.bytes() >= bytes + TAKEN && self.last_used().elapsed() < LATELY
     }
 
     /// A number that grows while the remote is alive and something is going on.

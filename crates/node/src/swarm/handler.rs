@@ -6,7 +6,7 @@
 //! streams once they are negotiated; over the cap the stream is reset and the refusal is an event,
 //! never silent.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
@@ -115,6 +115,9 @@ impl Default for Limits {
     }
 }
 
+/// So many times longer a negotiation may take that has to wait behind blocks on a slow link.
+const BEHIND_BLOCKS: u32 = 6;
+
 /// Who asked for a stream; the handler itself, if nobody.
 type Asker = Option<Token>;
 type Event = ConnectionHandlerEvent<Protocols, Asker, FromHandler>;
@@ -134,6 +137,8 @@ pub struct Handler {
     /// Opens that wait for their turn.
     patient: VecDeque<(Token, StreamProtocol)>,
     opening: usize,
+    /// Opens that are tried for the first time, each with the bytes that had moved before.
+    first_tries: HashMap<Token, (StreamProtocol, u64)>,
     waker: Option<Waker>,
 }
 
@@ -158,6 +163,7 @@ impl Handler {
             queue: VecDeque::new(),
             patient: VecDeque::new(),
             opening: 0,
+            first_tries: HashMap::new(),
             waker: None,
         }
     }
@@ -182,13 +188,18 @@ impl Handler {
             return self.patient.push_back((token, protocol));
         }
         self.opening += 1;
-        let request = self.request(protocol, Some(token));
-        self.push(request);
+        let moved = self.connection.activity.bytes();
+        self.first_tries.insert(token, (protocol.clone(), moved));
+        self.push(Self::request(
+            protocol,
+            Some(token),
+            self.limits.negotiation,
+        ));
     }
 
-    fn request(&self, protocol: StreamProtocol, asker: Asker) -> Event {
-        let protocol = SubstreamProtocol::new(Protocols(Arc::from([protocol])), asker)
-            .with_timeout(self.limits.negotiation);
+    fn request(protocol: StreamProtocol, asker: Asker, patience: Duration) -> Event {
+        let protocol =
+            SubstreamProtocol::new(Protocols(Arc::from([protocol])), asker).with_timeout(patience);
         ConnectionHandlerEvent::OutboundSubstreamRequest { protocol }
     }
 
@@ -226,6 +237,7 @@ impl Handler {
             stream.ignore_for_keep_alive();
             return self.pings.opened(stream);
         };
+        self.first_tries.remove(&token);
         let stream = Substream::new(stream, protocol, self.connection.clone(), None);
         self.answered(FromHandler::Opened(token, stream));
     }
@@ -237,6 +249,14 @@ impl Handler {
             StreamUpgradeError::Io(error) => OpenError::Io(error.to_string()),
             StreamUpgradeError::Apply(never) => match never {},
         };
+        if let Some((protocol, moved)) = asker.and_then(|token| self.first_tries.remove(&token))
+            && error == OpenError::Timeout
+            && self.connection.activity.is_busy_since(moved)
+        {
+            // The connection is full, not dead. To give it up would lose the block that is on it.
+            let patience = self.limits.negotiation * BEHIND_BLOCKS;
+            return self.push(Self::request(protocol, asker, patience));
+        }
         match asker {
             Some(token) => self.answered(FromHandler::Failed(token, error)),
             None if error == OpenError::Unsupported => self.pings.refused(),
@@ -273,7 +293,7 @@ impl ConnectionHandler for Handler {
         }
         if let Poll::Ready(next) = self.pings.poll(cx) {
             return Poll::Ready(match next {
-                ping::Next::Open => self.request(PING, None),
+                ping::Next::Open => Self::request(PING, None, self.limits.negotiation),
                 ping::Next::Alive(after) => {
                     ConnectionHandlerEvent::NotifyBehaviour(FromHandler::Ping(Some(after)))
                 }
@@ -325,6 +345,34 @@ impl ConnectionHandler for Handler {
             // Others concern the local side, or an inbound stream whose negotiation failed: there
             // is nothing to hand out.
             _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_open_that_waits_behind_blocks_is_tried_once_more_and_for_longer() {
+        for (moving, expected) in [(100, &[10][..]), (100_000, &[10, 60])] {
+            let (id, activity) = (ConnectionId::new_unchecked(1), Arc::new(Activity::new()));
+            let mut handler = Handler::new(
+                id,
+                false,
+                Arc::clone(&activity),
+                Arc::new([]),
+                Limits::default(),
+            );
+            handler.open(Token(1), PING);
+            let mut waited = Vec::new();
+            while let Some(Event::OutboundSubstreamRequest { protocol }) = handler.queue.pop_front()
+            {
+                waited.push(protocol.timeout().as_secs());
+                activity.read(moving);
+                handler.unopened(Some(Token(1)), StreamUpgradeError::Timeout);
+            }
+            assert_eq!((&waited[..], handler.opening), (expected, 0));
         }
     }
 }

@@ -14,8 +14,11 @@
 //! When the same peer comes on another connection, it may have been killed and started again: then
 //! the older ones are asked at once, and an answer may take 1.5 s.
 //!
-//! What counts as an answer: the same bytes, any other byte that arrives meanwhile, and "I do not
-//! serve ping", which js-libp2p peers may say. (`libp2p-ping` takes that for a reason not to answer
+//! Who receives blocks pings too. On a slow link the sender's own pings wait behind them, and it
+//! would hear nothing for minutes.
+//!
+//! What counts as an answer: the same bytes, any other byte or ping that arrives meanwhile, and "I do
+//! not serve ping", which js-libp2p peers may say. (`libp2p-ping` takes that for a reason not to answer
 //! the remote's pings any more; hence this module.)
 //!
 //! The protocol is `/ipfs/ping/1.0.0`: 32 bytes that come back, any number of times on a stream.
@@ -48,6 +51,8 @@ const UNANSWERED: u32 = 2;
 const ANSWERING: usize = 8;
 /// How long such a stream may be silent.
 const IDLE: Duration = Duration::from_secs(120);
+/// So many signs of life between two looks are blocks that come in.
+const BLOCKS: u64 = 64 << 10;
 const LENGTH: usize = 32;
 
 /// What the handler has to do.
@@ -65,6 +70,8 @@ pub(super) enum Next {
 pub(super) struct Pings {
     activity: Arc<Activity>,
     seen: u64,
+    /// Whether the remote has pinged since the last look. That is no use of the connection.
+    was_pinged: bool,
     /// When to look next: at the end of a quiet time, or of the wait for an answer.
     alarm: Pin<Box<Sleep>>,
     /// How long an answer may take.
@@ -81,6 +88,7 @@ impl Pings {
         Self {
             activity,
             seen: 0,
+            was_pinged: false,
             alarm: Box::pin(sleep(QUIET)),
             patience: ANSWER,
             asked: None,
@@ -93,7 +101,7 @@ impl Pings {
     /// The peer has come on another connection: is there anybody on this one?
     pub(super) fn hurry(&mut self) {
         self.rest();
-        self.seen = self.activity.signs_of_life();
+        (self.seen, self.was_pinged) = (self.activity.signs_of_life(), false);
         self.patience = HURRIED;
         self.alarm.as_mut().reset(Instant::now());
     }
@@ -103,6 +111,7 @@ impl Pings {
     where
         S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     {
+        self.was_pinged = true;
         if self.answering.len() < ANSWERING {
             self.answering.push(echo(stream).boxed());
         }
@@ -139,9 +148,15 @@ impl Pings {
         }
         while self.alarm.as_mut().poll(cx).is_ready() {
             let signs = self.activity.signs_of_life();
-            if std::mem::replace(&mut self.seen, signs) != signs {
+            let more = signs - std::mem::replace(&mut self.seen, signs);
+            if more > 0 {
                 self.rest();
-                continue;
+                if more < BLOCKS {
+                    continue;
+                }
+            }
+            if std::mem::take(&mut self.was_pinged) {
+                self.rest();
             }
             if self.asked.is_some() {
                 self.unanswered += 1;
@@ -257,6 +272,16 @@ mod tests {
         let activity = Arc::new(Activity::new());
         let moving = Arc::clone(&activity);
         let (told, _) = run(&activity, 100, |_| moving.read(1000)).await;
+        assert!(told.iter().all(|next| *next == Next::Open));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn who_receives_blocks_pings_and_its_sender_takes_that_for_an_answer() {
+        let activity = Arc::new(Activity::new());
+        let (_, after) = run(&activity, 5, |_| activity.read(100_000)).await;
+        assert_eq!(after, QUIET + 4 * ANSWER, "a ping at each look");
+        let pinged = |pings: &mut Pings| pings.answer(futures::io::Cursor::new(Vec::new()));
+        let (told, _) = run(&Arc::new(Activity::new()), 100, pinged).await;
         assert!(told.iter().all(|next| *next == Next::Open));
     }
 

@@ -39,6 +39,23 @@ impl Client {
         wanted
     }
 
+    /// A part of a block came: the fetches that wait for this source get on.
+    pub(crate) fn on_receiving(&mut self, from: Peer, env: &mut Env<'_, '_>) {
+        let now = env.cx.now();
+        let Some(link) = self.links.get_mut(&from) else {
+            return;
+        };
+        if !link.receiving(now) {
+            return;
+        }
+        let wants = link.asks().filter_map(|ask| self.wants.get(&ask.cid));
+        for fetch in wants.flat_map(|want| &want.fetches) {
+            if let Some(session) = self.sessions.get_mut(fetch) {
+                session.progressed(now);
+            }
+        }
+    }
+
     fn arrived(&mut self, from: Peer, block: Block, env: &mut Env<'_, '_>) {
         let Block { cid, size } = block;
         let now = env.cx.now();
