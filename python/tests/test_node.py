@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import multiprocessing
 import subprocess
 import sys
 from pathlib import Path
@@ -45,6 +46,23 @@ def test_a_message_to_oneself_arrives() -> None:
             return await first(alone)
 
     assert asyncio.run(ping()).name == "answered"
+
+
+def id_of_a_new_node() -> str:
+    async def start() -> str:
+        async with pg.Node(PingPong) as node:
+            return node.address.rpartition("/")[2]
+
+    return asyncio.run(start())
+
+
+@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
+def test_forked_children_run_nodes_with_keys_of_their_own_after_their_parent_did() -> None:
+    ids = {id_of_a_new_node()}
+    for _ in range(2):
+        with multiprocessing.get_context("fork").Pool(1) as child:
+            ids.add(child.apply_async(id_of_a_new_node).get(SECONDS))
+    assert len(ids) == 3
 
 
 def test_names_mean_the_messages_of_the_nodes_own_protocol() -> None:

@@ -20,6 +20,7 @@ mod object;
 mod peer;
 mod protocol;
 mod recorded;
+mod runtime;
 mod simulate;
 mod subject;
 mod table;
@@ -65,6 +66,7 @@ mod _native {
 
     #[pymodule_init]
     fn init(module: &Bound<'_, PyModule>) -> PyResult<()> {
+        super::runtime::reseed_after_forks(module.py())?;
         module.add("__version__", env!("CARGO_PKG_VERSION"))
     }
 }

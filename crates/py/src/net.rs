@@ -18,7 +18,7 @@ use pyo3::types::PyTuple;
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::error::{PeerglassError, raise};
-use crate::node::runtime;
+use crate::runtime::runtime;
 
 /// Called with a result and `None`, or with `None` and an exception.
 type Done = Py<PyAny>;

@@ -4,7 +4,7 @@
 //! hands it to the event loop of the program.
 
 use std::path::PathBuf;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use peerglass_archive::Live;
 use peerglass_node::options::BoxedRecorder;
@@ -13,7 +13,6 @@ use peerglass_node::{Network, Options, PeerInfo, identity};
 use peerglass_trace::{Capture, RunHeader};
 use peerglass_wired::Wired;
 use pyo3::prelude::*;
-use tokio::runtime::Runtime;
 use tokio::sync::{Mutex, mpsc};
 
 use crate::class::{Class, Real};
@@ -21,15 +20,8 @@ use crate::data::Data;
 use crate::error::{PeerglassError, raise};
 use crate::peer::Peer;
 use crate::protocol::{Asked, Student, Told};
+use crate::runtime::runtime;
 use crate::subject::Wire;
-
-/// What all that has sockets runs on. A thread may have to wait for the interpreter: there are two.
-static RUNTIME: LazyLock<std::io::Result<Runtime>> = LazyLock::new(|| {
-    tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .enable_all()
-        .build()
-});
 
 /// What a node tells.
 enum News {
@@ -212,12 +204,6 @@ async fn pass_on(
         Some(mut hosted) => Some(raise("run the protocol any longer", &hosted.ended().await)),
     };
     let _ = Python::attach(|py| tell.call1(py, ("ended", why)));
-}
-
-pub(crate) fn runtime() -> PyResult<&'static Runtime> {
-    RUNTIME
-        .as_ref()
-        .map_err(|why| raise("start threads for sockets", why))
 }
 
 fn stopped(why: peerglass_node::Stopped) -> PyErr {
