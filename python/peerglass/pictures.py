@@ -5,6 +5,7 @@ from __future__ import annotations
 import html
 import math
 from collections.abc import Iterable, Mapping
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -28,6 +29,15 @@ class Picture:
     def html(self) -> str:
         """The picture with what is said below it."""
         return f"<div>{self.svg}<p>{html.escape(self.note)}</p></div>"
+
+    def save(self, file: str | Path) -> Path:
+        """Writes the SVG, which any browser shows."""
+        file = Path(file)
+        file.write_text(self.svg, encoding="utf-8")
+        return file
+
+    def __repr__(self) -> str:
+        return '<Picture: a notebook shows it, save("picture.svg") writes it>'
 
     def _repr_html_(self) -> str:
         return self.html

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import tempfile
+import warnings
 from collections.abc import Iterator
+from difflib import get_close_matches
 from functools import cached_property
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 from peerglass import _native, pictures
 from peerglass._native import PeerglassError
@@ -65,11 +68,30 @@ class Run:
 
     def filter(self, condition: str | None) -> Table:
         """The records that pass a filter (docs/filters.md): `type == FIND_NODE && peer == 7`."""
-        return Table(self._native.records(condition))
+        table = Table(self._native.records(condition))
+        self._warn_of_slips(condition, len(table))
+        return table
 
     def count(self, condition: str) -> int:
         """How many records pass a filter."""
-        return self._native.count(condition)
+        passed = self._native.count(condition)
+        self._warn_of_slips(condition, passed)
+        return passed
+
+    def _warn_of_slips(self, condition: str | None, passed: int) -> None:
+        """Nothing is a valid answer, so a misspelt type would go unnoticed."""
+        if passed or not condition:
+            return
+        for name in re.findall(r'\btype\s*==\s*"?(\w+)', condition):
+            known = {other.lower(): other for other in sorted(self._types)}
+            near = get_close_matches(name.lower(), known, n=1, cutoff=0.9)
+            if near and name not in self._types:
+                hint = f"no record has the type `{name}`: did you mean `{known[near[0]]}`?"
+                warnings.warn(hint, stacklevel=3)
+
+    @cached_property
+    def _types(self) -> set[str]:
+        return self._native.types()
 
     @property
     def messages(self) -> Table:
@@ -89,6 +111,7 @@ class Run:
     def rows(self, condition: str | None = None, limit: int | None = None) -> Iterator[Row]:
         """The records that pass a filter as dicts with their contents, without any library."""
         lines = self._native.export("jsonl", condition, limit).decode().splitlines()
+        self._warn_of_slips(condition, len(lines) - 1)
         return (json.loads(line) for line in lines[1:])
 
     # Views.
@@ -134,6 +157,12 @@ class Run:
             )
         shutil.copytree(self.folder, folder)
         return folder
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError(
+            "a Run cannot be pickled, its records are files: hand over run.summary, or "
+            "run.save(folder) and peerglass.open that"
+        )
 
     def __repr__(self) -> str:
         seed = f", seed {self.header['seed']}" if "seed" in self.header else ""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import html
 import importlib
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from peerglass import _native
 from peerglass._native import PeerglassError
@@ -57,6 +57,9 @@ class Table:
         """As a dataframe of Polars."""
         frame: polars.DataFrame = _library("polars").DataFrame(self._native)
         return frame
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("a Table cannot be pickled: hand over table.to_arrow() or .to_pandas()")
 
     def __repr__(self) -> str:
         return f"<Table: {len(self):,} rows of {', '.join(self.columns)}>"

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import json
+import pickle
 import subprocess
 import sys
 from itertools import pairwise
 from pathlib import Path
+from xml.etree import ElementTree
 
 import duckdb
 import networkx
@@ -32,6 +34,26 @@ def test_the_summary_agrees_with_the_records(run: pg.Run) -> None:
     assert run.summary["lookups"]["ended"] == 20
     sent = run.records.to_pandas().query("kind == 'sent' and name == 'FIND_NODE'")
     assert run.summary["messages"]["FIND_NODE"]["sent"] == len(sent)
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_misspelt_type_is_warned_of_and_one_that_just_did_not_occur_is_not(run: pg.Run) -> None:
+    for look in [run.count, run.filter, run.sequence]:
+        with pytest.warns(UserWarning, match="`FIND_NOD`: did you mean `FIND_NODE`"):
+            look("kind == sent && type == FIND_NOD")
+    assert run.count("type == PUT_VALUE") == run.count("type == FIND_NODE && peer == 99") == 0
+
+
+def test_what_cannot_cross_processes_names_what_can(run: pg.Run) -> None:
+    for thing, advice in [(run, "save"), (run.peers, "to_arrow")]:
+        with pytest.raises(TypeError, match=advice):
+            pickle.dumps(thing)
+
+
+def test_a_picture_is_saved_as_browsers_read_it(run: pg.Run, tmp_path: Path) -> None:
+    saved = ElementTree.parse(run.sequence().save(tmp_path / "chart.svg")).getroot()
+    assert saved.tag == "{http://www.w3.org/2000/svg}svg"
+    assert "FIND_NODE" in "".join(saved.itertext())
 
 
 def test_every_library_reads_the_same_table(run: pg.Run) -> None:

@@ -1,6 +1,6 @@
 //! [`Recorded`]: a run on disk, as Python looks at it.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -70,6 +70,20 @@ impl Recorded {
                 .map_or(Ok(self.run.len()), |filter| self.run.count(filter))
         })
         .map_err(|why| self.blame(&why))
+    }
+
+    /// All that filters can name as a `type`.
+    fn types(&self, py: Python<'_>) -> PyResult<BTreeSet<String>> {
+        py.detach(|| {
+            let mut types = BTreeSet::new();
+            for batch in self.run.scan_columns(None) {
+                for row in batch.map_err(|why| self.blame(&why))?.rows() {
+                    let new = row.name().filter(|name| !types.contains(*name));
+                    types.extend(new.map(str::to_owned));
+                }
+            }
+            Ok(types)
+        })
     }
 
     /// Every message with what became of it.
