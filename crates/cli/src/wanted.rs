@@ -35,7 +35,7 @@ impl Wanted {
             true => text,
             false => text.trim_end(),
         };
-        let text = text.trim_matches(['"', '\'', '`']);
+        let text = unquoted(text);
         if ticket::is_meant(text) {
             let (ticket, path) = text.split_once('/').unwrap_or((text, ""));
             let ticket: Ticket = ticket
@@ -81,6 +81,19 @@ impl Wanted {
             Some(name) => name.into(),
         }
     }
+}
+
+/// Without quotes that were pasted along. One that closes none belongs to the last name of a path.
+fn unquoted(text: &str) -> &str {
+    const QUOTES: [char; 3] = ['"', '\'', '`'];
+    if !text.contains('/') {
+        return text.trim_matches(QUOTES);
+    }
+    let inner = text.trim_start_matches(QUOTES);
+    let opening = text[..text.len() - inner.len()].chars();
+    opening.fold(inner, |inner, quote| {
+        inner.strip_suffix(quote).unwrap_or(inner)
+    })
 }
 
 /// The CID and the path behind it.
@@ -162,6 +175,8 @@ mod tests {
             ("ipfs/CID/sub", "sub"),
             ("ipfs://CID/a%20b/Stra%C3%9Fe?filename=x#top", "a b/Straße"),
             ("\"ipfs://CID\"", ""),
+            ("CID/the girls'", "the girls'"),
+            ("'CID/12\"'", "12\""),
             (" CID ", ""),
             ("CID/trail \n", "trail "),
             ("https://ipfs.io/ipfs/CID/a/100%", "a/100%"),

@@ -61,7 +61,8 @@ impl Asked {
 fn within(what: &str, path: &str) -> String {
     match path {
         "" => what.to_owned(),
-        path => format!("{}/{path}", what.trim()),
+        // The last slash keeps the end of a name from being trimmed, as that of pasted text is.
+        path => format!("{}/{path}/", what.trim()),
     }
 }
 
@@ -158,7 +159,10 @@ async fn ask(
         output.say("looking for whoever made the code");
         let mut bar = None;
         let patience = Duration::from_secs(args.patience);
-        let begin = |total| output.bar("the other side is still reading", Units::Bytes, total);
+        let begin = |total| {
+            output.say("found; the other side is still reading its files");
+            output.bar("read there", Units::Bytes, total)
+        };
         let reading = |done, total| bar.get_or_insert_with(|| begin(total)).set(done, total);
         let taken = codes.take(code, patience, reading).await;
         let taken = taken.map_err(|error| {
@@ -380,7 +384,7 @@ mod tests {
         );
         assert_eq!(
             asked(&["pg1abc", "a/b"]).unwrap(),
-            Asked::Other("pg1abc/a/b".to_owned())
+            Asked::Other("pg1abc/a/b/".to_owned())
         );
         assert!(asked(&["pg1abc", "a", "b"]).is_err());
         assert!(
