@@ -81,6 +81,9 @@ pub(crate) fn run(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure>
         searched: &searched,
     };
     output.result(&report, &report)?;
+    if found.is_none() && searched.states >= args.states {
+        output.say("the search stopped at its limit: --states raises it");
+    }
     Ok(match (&searched.found, &args.reach) {
         (Some(_), None) => Code::Broken.into(),
         (None, Some(_)) => Code::NotFound.into(),
@@ -96,12 +99,7 @@ fn keep(
     output: Output,
 ) -> Result<Case, Failure> {
     let file = args.out.clone().unwrap_or_else(|| name_of(&args.scenario));
-    let doing = || {
-        format!(
-            "write the run to {} (choose another with --out)",
-            name(&file)
-        )
-    };
+    let doing = || format!("write the run to {}", name(&file));
     let seed = scenario.seed;
     let text = scenario.moved_to(&file).in_order(found).to_toml();
     let text = text.while_doing(doing)?;

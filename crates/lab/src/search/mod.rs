@@ -442,7 +442,8 @@ fn covered<S: peerglass_check::System>(report: &Report<S>, limits: &Limits) -> S
     match (whole, part) {
         (Some(whole), Some(part)) => format!("{whole}; {part}"),
         (Some(one), None) | (None, Some(one)) => one,
-        (None, None) => "nothing yet".to_owned(),
+        // The first round neither ended nor stopped: it found something.
+        (None, None) => "all shorter runs without a surprise".to_owned(),
     }
 }
 

@@ -43,8 +43,8 @@ pub enum DownloadError {
     #[error("{path} is being downloaded already: wait for it", path = .0.display())]
     Busy(PathBuf),
     /// Not enough space on the disk.
-    #[error("{path} needs {needed} more bytes and {free} are free: free some space or choose \
-             another disk, then run the same command again", path = path.display())]
+    #[error("{path} needs at least {needed} more bytes and {free} are free: free some space or \
+             choose another disk, then run the same command again", path = path.display())]
     NoSpace {
         /// The file.
         path: PathBuf,
