@@ -49,7 +49,7 @@ pub(crate) enum Input {
     },
     /// More bytes came of a block that is slow to arrive.
     Receiving { peer: Peer },
-    /// Messages to this peer were lost.
+    /// Messages to this peer, or from it, were lost.
     TransferLost { peer: Peer, why: OpenError },
     /// A frame for a guest.
     Guest {

@@ -107,7 +107,7 @@ impl Driver {
         }
     }
 
-    /// Messages of block exchange to `peer` were lost. If only the stream failed, the peer is still
+    /// Messages of block exchange with `peer` were lost. If only the stream failed, the peer is still
     /// good for Kademlia.
     fn on_transfer_lost(&mut self, peer: Peer, why: &OpenError) {
         if !self.connections.is_connected(peer) || matches!(why, OpenError::Unreachable(_)) {

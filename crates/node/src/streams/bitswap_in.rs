@@ -33,6 +33,7 @@ use super::link::Link;
 use crate::asked::Fate;
 use crate::disk::Disk;
 use crate::driver::inputs::Input;
+use crate::swarm::OpenError;
 
 /// How long a stream may be silent. Longer than senders keep theirs open.
 const IDLE: Duration = Duration::from_secs(300);
@@ -49,17 +50,26 @@ type Queued = (Frame, OwnedSemaphorePermit);
 /// Receives until the stream ends, is idle or breaks the rules.
 pub(crate) async fn receive<S: AsyncRead + Unpin>(stream: S, link: Link, disk: Arc<Disk>) {
     let (queue, frames) = mpsc::channel(AHEAD);
-    tokio::join!(read(stream, &link, queue), store(frames, &link, &disk));
+    tokio::join!(
+        read(stream, &link, &disk, queue),
+        store(frames, &link, &disk)
+    );
 }
 
-async fn read<S: AsyncRead + Unpin>(stream: S, link: &Link, queue: mpsc::Sender<Queued>) {
+async fn read<S: AsyncRead + Unpin>(
+    stream: S,
+    link: &Link,
+    disk: &Disk,
+    queue: mpsc::Sender<Queued>,
+) {
     let room = Budget::new(TOGETHER);
     let mut reader = FrameReader::new(stream, FRAME_LIMIT, link.budget.clone());
+    let is_awaited = || disk.asked().is_asked(link.peer);
     // A driver without room for this hears it again soon.
     let trickles = || drop(link.inputs.try_send(Input::Receiving { peer: link.peer }));
     loop {
         let next = tokio::select! {
-            next = reader.next_telling(IDLE, trickles) => next,
+            next = reader.next_block(IDLE, is_awaited, trickles) => next,
             () = queue.closed() => return,
         };
         match next {
@@ -75,6 +85,12 @@ async fn read<S: AsyncRead + Unpin>(stream: S, link: &Link, queue: mpsc::Sender<
                 }
             }
             Ok(None) => return,
+            Err(FrameError::Slow) => {
+                // Its sender may have written all, and will not notice: it has to be asked again.
+                let (peer, why) = (link.peer, OpenError::Io(FrameError::Slow.to_string()));
+                let _ = link.send(Input::TransferLost { peer, why }).await;
+                return;
+            }
             Err(error) => return link.complain("bitswap", &error).await,
         }
     }

@@ -151,13 +151,15 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
     /// The next frame, or `None` when the remote closed its side between two frames. Waits for its
     /// first byte for at most `idle`.
     pub async fn next(&mut self, idle: Duration) -> Result<Option<Frame>, FrameError> {
-        self.next_telling(idle, || {}).await
+        self.next_block(idle, || false, || {}).await
     }
 
-    /// The same; `trickles` is called when more comes of a slow frame, at most once in [`TRICKLE`].
-    pub(crate) async fn next_telling(
+    /// The same where blocks come. One that `is_awaited` may be half as fast: it may share a slow link
+    /// with another. `trickles` is called when more comes of it, at most once in [`TRICKLE`].
+    pub(crate) async fn next_block(
         &mut self,
         idle: Duration,
+        is_awaited: impl Fn() -> bool,
         trickles: impl Fn(),
     ) -> Result<Option<Frame>, FrameError> {
         if self.start == self.end {
@@ -172,7 +174,8 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         let length = timeout_at(began + PATIENCE, self.length())
             .await
             .map_err(|_| FrameError::Slow)??;
-        let deadline = began + PATIENCE + Duration::from_millis(length as u64 * 1000 / SLOWEST);
+        let slowest = if is_awaited() { SLOWEST / 2 } else { SLOWEST };
+        let deadline = began + PATIENCE + Duration::from_millis(length as u64 * 1000 / slowest);
         timeout_at(deadline, self.body(length, trickles))
             .await
             .map_err(|_| FrameError::Slow)?
@@ -365,6 +368,25 @@ mod tests {
         #[test]
         fn any_bytes_are_read_to_an_end(bytes: Vec<u8>) {
             let _ = read_all(&bytes, 1000);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_block_at_10_kb_a_second_is_told_of_and_only_read_if_it_is_awaited() {
+        use futures::{StreamExt, TryStreamExt, stream};
+        let mut bytes = Vec::new();
+        put_frame(&mut bytes, &vec![7; 1_000_000]);
+        for is_awaited in [true, false] {
+            let slow = stream::iter(bytes.chunks(10_000)).then(|piece| async move {
+                tokio::time::sleep(Duration::from_secs(1)).await;
+                Ok(piece)
+            });
+            let slow = Box::pin(slow).into_async_read();
+            let mut reader = FrameReader::new(slow, 1 << 20, Budget::new(1 << 21));
+            let told = std::cell::Cell::new(0);
+            let read = reader.next_block(PATIENCE, || is_awaited, || told.set(told.get() + 1));
+            assert_eq!(read.await.is_ok(), is_awaited);
+            assert!((85..=100).contains(&told.get()), "{told:?}");
         }
     }
 }
