@@ -83,10 +83,11 @@ class Run:
         if passed or not condition:
             return
         for name in re.findall(r'\btype\s*==\s*"?(\w+)', condition):
-            known = {other.lower(): other for other in sorted(self._types)}
+            known = {other.lower() for other in self._types}
             near = get_close_matches(name.lower(), known, n=1, cutoff=0.9)
             if near and name not in self._types:
-                hint = f"no record has the type `{name}`: did you mean `{known[near[0]]}`?"
+                meant = sorted(f"`{other}`" for other in self._types if other.lower() in near)
+                hint = f"no record has the type `{name}`: did you mean {' or '.join(meant)}?"
                 warnings.warn(hint, stacklevel=3)
 
     @cached_property
