@@ -48,10 +48,7 @@ fn a_limit_holds_until_it_is_lifted_while_the_node_runs() {
 fn a_block_that_takes_longer_than_the_patience_is_waited_for_while_it_comes() {
     let (here, there) = (Home::new(), Home::new());
     let content = here.file("photo", 300 << 10);
-    let mut node = here.start(&[&["node", "--up", "20K"], &ALONE[..]].concat());
-    node.err("serving");
-    let shared = here.run(&["share", "--json", "--network", "private", "photo"]);
-    let shared = shared.fine().json();
+    let (sharer, shared) = here.share(&["--up", "20K", "photo"]);
     let get = [
         "get",
         field(&shared, "ticket"),
@@ -62,7 +59,7 @@ fn a_block_that_takes_longer_than_the_patience_is_waited_for_while_it_comes() {
     ];
     there.run(&[&get, &ALONE[..]].concat()).fine();
     assert!(there.read("photo") == content);
-    node.interrupt().fine();
+    sharer.interrupt().fine();
 }
 
 #[test]
