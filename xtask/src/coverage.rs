@@ -60,7 +60,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
             "`{unknown}` is not understood; it goes: cargo xtask coverage"
         ));
     }
-    let tool = tools::installed(TOOL.0, TOOL.1, "llvm-cov")?;
+    let tool = tools::installed(TOOL.0, TOOL.1, "llvm-cov", &[])?;
     let readers = readers()?;
     let command = |arguments: &[&str]| {
         let mut command = Command::new(&tool);

@@ -35,11 +35,11 @@ The project's own tasks. Run them from anywhere inside the repository.
       Benchmarks of the simulator, of what it costs to watch it, and of file transfer between two
       processes.
   cargo xtask compat
-      Whether the released version's stored data opens, and programs written for its libraries
-      compile. Takes minutes; installs cargo-semver-checks below the target folder.
+      Whether the releases' stored data opens, no library breaks its released API, and new public
+      types can grow. Takes minutes; installs cargo-semver-checks below the target folder.
 
 A first change usually goes: edit, `cargo test -p peerglass-<crate>`, `cargo xtask check`, commit.
-CI runs check and test. The rules behind the checks are in CONTRIBUTING.md.
+CI runs check, compat and test. The rules behind the checks are in CONTRIBUTING.md.
 ";
 
 fn main() -> ExitCode {

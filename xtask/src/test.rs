@@ -8,7 +8,7 @@
 //! (`CI=true`), where everything has to be there, as failed.
 
 mod determinism;
-mod programs;
+pub(crate) mod programs;
 mod python;
 pub(crate) mod readers;
 mod tally;

@@ -54,8 +54,14 @@ pub(crate) fn cargo(arguments: &[&str]) -> Command {
     command
 }
 
-/// A cargo subcommand from the registry, installed below the target folder if need be.
-pub(crate) fn installed(name: &str, version: &str, subcommand: &str) -> Result<PathBuf, Failure> {
+/// A cargo subcommand from the registry, installed below the target folder if need be, with
+/// `variables` set for its build.
+pub(crate) fn installed(
+    name: &str,
+    version: &str,
+    subcommand: &str,
+    variables: &[(&str, &str)],
+) -> Result<PathBuf, Failure> {
     let root = target_dir().join("tools");
     let program = root
         .join("bin")
@@ -67,7 +73,10 @@ pub(crate) fn installed(name: &str, version: &str, subcommand: &str) -> Result<P
     }
     println!("installing {name} {version} into {}", root.display());
     let mut install = cargo(&["install", name, "--version", version, "--locked"]);
-    install.arg("--root").arg(&root);
+    install
+        .arg("--root")
+        .arg(&root)
+        .envs(variables.iter().copied());
     match aloud(&mut install, |_| ())? {
         true => Ok(program),
         false => Err(format!("{name} {version} cannot be installed: see above")),
@@ -82,6 +91,21 @@ pub(crate) fn built() -> Result<PathBuf, Failure> {
     let targets = ["--lib", "--bins", "--examples"];
     quiet(cargo(&["build", "--quiet", "--workspace"]).args(targets))?;
     Ok(target_dir().join("debug"))
+}
+
+/// Copies a folder with all that is in it, but for what Python has compiled.
+pub(crate) fn copy_folder(from: &Path, to: &Path) -> std::io::Result<()> {
+    std::fs::create_dir_all(to)?;
+    for entry in std::fs::read_dir(from)? {
+        let entry = entry?;
+        let (source, name) = (entry.path(), entry.file_name());
+        if source.is_file() {
+            std::fs::copy(&source, to.join(name))?;
+        } else if name != "__pycache__" {
+            copy_folder(&source, &to.join(name))?;
+        }
+    }
+    Ok(())
 }
 
 /// Runs `command` quietly: its output, or an error that holds all it said.

@@ -8,13 +8,14 @@ use std::process::{Command, Stdio};
 use crate::tools::{self, Failure};
 
 /// A program, how it is asked for its version, and the package of Debian that holds it.
-const PROGRAMS: [(&str, &str, &str); 6] = [
+const PROGRAMS: [(&str, &str, &str); 7] = [
     ("tshark", "--version", "tshark"),
     ("dot", "-V", "graphviz"),
     ("node", "--version", "nodejs"),
     ("npm", "--version", "npm"),
     ("ip", "-Version", "iproute2"),
     ("nft", "--version", "nftables"),
+    ("faketime", "--version", "faketime"),
 ];
 
 /// Installs what is missing, in CI. Where that cannot be, the tests that need it say so.

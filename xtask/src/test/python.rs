@@ -42,7 +42,7 @@ fn lay_out() -> Result<PathBuf, Failure> {
     if package.exists() {
         std::fs::remove_dir_all(&package).map_err(blame)?;
     }
-    copy(&tools::root().join("python/peerglass"), &package).map_err(blame)?;
+    tools::copy_folder(&tools::root().join("python/peerglass"), &package).map_err(blame)?;
     let (library, module) = if cfg!(windows) {
         ("_native.dll", "_native.pyd")
     } else if cfg!(target_os = "macos") {
@@ -52,21 +52,6 @@ fn lay_out() -> Result<PathBuf, Failure> {
     };
     std::fs::copy(built.join(library), package.join(module)).map_err(blame)?;
     Ok(folder)
-}
-
-/// Copies a folder with all that is in it, but for what Python has compiled.
-fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
-    std::fs::create_dir_all(to)?;
-    for entry in std::fs::read_dir(from)? {
-        let entry = entry?;
-        let (source, name) = (entry.path(), entry.file_name());
-        if source.is_file() {
-            std::fs::copy(&source, to.join(name))?;
-        } else if name != "__pycache__" {
-            copy(&source, &to.join(name))?;
-        }
-    }
-    Ok(())
 }
 
 fn tests(python: &Path, package: &Path) -> Result<Tally, Failure> {

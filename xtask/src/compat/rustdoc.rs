@@ -1,0 +1,122 @@
+//! The API of every library as rustdoc's JSON, for the last release and for this checkout.
+//!
+//! cargo-semver-checks could make these files itself, but it compiles the dependencies again for
+//! every crate. Here they are compiled once.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use super::{RELEASED, folder};
+use crate::tools::{self, Failure};
+
+/// What cargo-semver-checks needs to see.
+pub(super) const FLAGS: &str = "-Z unstable-options --output-format json --document-private-items \
+                     --document-hidden-items --cap-lints allow";
+/// The crates that users do not link.
+const NO_LIBRARIES: [&str; 4] = ["peerglass", "peerglass-py", "peerglass-fuzz", "xtask"];
+
+/// A library and the files that describe its API.
+pub(super) struct Library {
+    /// The crate's name, with underscores.
+    pub(super) name: String,
+    /// `None` for a crate that is new since the release.
+    pub(super) released: Option<PathBuf>,
+    pub(super) current: PathBuf,
+}
+
+/// Describes every library of the workspace.
+pub(super) fn libraries() -> Result<Vec<Library>, Failure> {
+    // The format of the files depends on the compiler.
+    let compiler = tools::quiet(Command::new("rustc").arg("--version"))?;
+    let compiler = compiler.split_whitespace().nth(1).unwrap_or_default();
+    let released = folder().join(format!("api-{RELEASED}-{compiler}"));
+    if !released.is_dir() {
+        document(&check_out()?, &released)?;
+    }
+    let current = folder().join("api");
+    document(&tools::root(), &current)?;
+
+    let (old, new) = (crates_in(&released)?, crates_in(&current)?);
+    if let Some(lost) = old.iter().find(|name| !new.contains(name)) {
+        return Err(format!("the released library {lost} is missing"));
+    }
+    let file = |folder: &Path, name: &str| folder.join(name).with_extension("json");
+    let library = |name: String| Library {
+        released: old.contains(&name).then(|| file(&released, &name)),
+        current: file(&current, &name),
+        name,
+    };
+    Ok(new.into_iter().map(library).collect())
+}
+
+/// Writes a JSON file for each library of `workspace` into the folder `to`.
+fn document(workspace: &Path, to: &Path) -> Result<(), Failure> {
+    // A folder of its own: build scripts run again when RUSTC_BOOTSTRAP changes.
+    let build = folder().join("build");
+    let cargo = |arguments: &[&str]| {
+        let mut command = tools::cargo(arguments);
+        command
+            .current_dir(workspace)
+            .env("CARGO_TARGET_DIR", &build)
+            .env("RUSTC_BOOTSTRAP", "1")
+            .env("RUSTDOCFLAGS", FLAGS);
+        command
+    };
+    // Cargo tells checkouts apart by modification times alone, and could reuse the other's crates.
+    tools::quiet(&mut cargo(&["clean", "--workspace"]))?;
+    tools::quiet(&mut cargo(&["clean", "--doc"]))?;
+    let mut doc = cargo(&["doc", "--quiet", "--workspace", "--lib", "--no-deps"]);
+    for name in NO_LIBRARIES {
+        doc.args(["--exclude", name]);
+    }
+    tools::quiet(&mut doc)?;
+    let blame = |why: std::io::Error| format!("cannot write {}: {why}", to.display());
+    if to.exists() {
+        fs::remove_dir_all(to).map_err(blame)?;
+    }
+    fs::rename(build.join("doc"), to).map_err(blame)
+}
+
+/// The crates that have a JSON file in `folder`, sorted.
+fn crates_in(folder: &Path) -> Result<Vec<String>, Failure> {
+    let entries =
+        fs::read_dir(folder).map_err(|why| format!("cannot read {}: {why}", folder.display()))?;
+    let name = |entry: fs::DirEntry| {
+        let file = entry.file_name();
+        Some(file.to_str()?.strip_suffix(".json")?.to_owned())
+    };
+    let mut names: Vec<String> = entries.flatten().filter_map(name).collect();
+    if names.is_empty() {
+        return Err(format!("rustdoc wrote nothing to {}", folder.display()));
+    }
+    names.sort();
+    Ok(names)
+}
+
+/// Writes the released sources below the target folder.
+fn check_out() -> Result<PathBuf, Failure> {
+    let commit = format!("{RELEASED}^{{commit}}");
+    if tools::quiet(&mut git(&["cat-file", "-e", &commit])).is_err() {
+        return Err(format!(
+            "this clone lacks the released commit {RELEASED}: run `git fetch --unshallow`"
+        ));
+    }
+    let sources = folder().join(RELEASED);
+    fs::create_dir_all(&sources).map_err(|why| format!("{}: {why}", sources.display()))?;
+    let prefix = format!("--prefix={}/", sources.display());
+    for arguments in [
+        &["read-tree", RELEASED][..],
+        &["checkout-index", "--all", "--force", &prefix],
+    ] {
+        // A separate index leaves the developer's staged changes alone.
+        tools::quiet(git(arguments).env("GIT_INDEX_FILE", folder().join("index")))?;
+    }
+    Ok(sources)
+}
+
+fn git(arguments: &[&str]) -> Command {
+    let mut git = Command::new("git");
+    git.args(arguments).current_dir(tools::root());
+    git
+}
