@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import itertools
 import json
+import math
+import warnings
 from collections.abc import Callable, Iterable, Mapping
 from functools import cached_property
 from pathlib import Path
@@ -17,7 +19,7 @@ from peerglass.run import Run
 from peerglass.scenario import Scenario
 from peerglass.table import Table
 
-Measure = str | Callable[[Run], float]
+Measure = str | Callable[[Run], float | None]
 Tell = Callable[[str, int, int], None]
 
 
@@ -27,6 +29,8 @@ class Experiment:
     Several scenarios are held against the first of them. `sweep` runs all again for each value at a
     place of the scenario, and for each combination. A measure is a function that takes a `Run` and
     gives a number, or a formula of such measures and the summary's numbers (docs/experiments.md).
+    A function returns `None` or NaN for a run that has no value. Runs have the seeds from `seed`
+    on, whatever seeds the scenarios have.
 
     >>> few = Scenario(peers=20, duration="20 s", lookup=[{"count": 9, "at": "15 s"}])
     >>> many = few.but(peers=40)
@@ -139,6 +143,12 @@ class Experiment:
                 if workers is None
                 else self._spread(workers, done, tell)
             )
+        if (version := json.loads(rows[0])["engine"]) != _native.__version__:
+            warnings.warn(
+                f"these results are from the stored runs of version {version}: for runs of this "
+                "version, name a new folder",
+                stacklevel=2,
+            )
         found = Comparison(self._native.judge(rows))
         if folder is not None:
             found.save(folder)
@@ -170,7 +180,7 @@ class Experiment:
         trials, rows = self._native.trials(shard), []
         for variant, seed in trials:
             run = self._scenarios[variant].simulate(seed, capture=capture, progress=False)
-            measured = {name: float(measure(run)) for name, measure in own.items()}
+            measured = {name: _number(name, measure(run)) for name, measure in own.items()}
             rows.append(self._native.row(variant, seed, json.dumps(run.summary), measured))
             tell(rows[-1], len(rows), len(trials))
         return rows
@@ -229,7 +239,7 @@ class Comparison:
             if cell["measure"] == measure
             for setting in [", ".join(f"{key} = {of}" for key, of in cell["setting"].items())]
             for name, mean in zip(found["variants"], cell["means"], strict=True)
-            if mean["low"] is not None
+            if mean["mean"] is not None
         ]
         return Chart(_spec(measure, values))
 
@@ -251,8 +261,27 @@ class Comparison:
 
 
 def _combinations(sweep: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
-    values = [list(values) for values in sweep.values()]
+    values = [_swept(key, values) for key, values in sweep.items()]
     return [dict(zip(sweep, chosen, strict=True)) for chosen in itertools.product(*values)]
+
+
+def _swept(key: str, values: Iterable[Any]) -> list[Any]:
+    if key == "seed":
+        raise PeerglassError("cannot sweep over `seed`: each run has its own; set `runs` instead")
+    if isinstance(values, str | bytes | Mapping) or not isinstance(values, Iterable):
+        raise PeerglassError(f"the sweep over `{key}` needs a list of values: [{values!r}, …]")
+    if not (listed := list(values)):
+        raise PeerglassError(f"the sweep over `{key}` has no values: give at least one")
+    return listed
+
+
+def _number(name: str, value: float | None) -> float:
+    try:
+        return math.nan if value is None else float(value)
+    except (TypeError, ValueError):
+        raise PeerglassError(
+            f"the measure `{name}` returned {value!r}: return a number, or None for no value"
+        ) from None
 
 
 def _text(value: Any) -> str:

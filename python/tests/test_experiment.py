@@ -206,3 +206,27 @@ def test_a_worker_that_dies_is_told() -> None:
     experiment = pg.Experiment(scenario, measures={"peers": "peers"}, runs=2)
     with pytest.raises(pg.PeerglassError, match="a process that worked for us ended with 3"):
         experiment.run(workers=1)
+
+
+@pytest.mark.parametrize("nothing", [None, float("nan")])
+@pytest.mark.parametrize("name", ["own", "seconds", "messages.own"])
+def test_a_run_may_have_no_value_for_a_measure(nothing: float | None, name: str) -> None:
+    measures = {name: lambda run: 3 if run.summary["seed"] % 2 else nothing}
+    found = pg.Experiment(pg.Scenario(peers=3, duration="20 s"), measures=measures, runs=4).run()
+    means = found.means.to_pandas()
+    assert (means["mean"][0], means["runs"][0]) == (3, 2)
+    assert "(2 of 4 runs)" in str(found)
+
+
+@pytest.mark.parametrize(
+    ("sweep", "why"),
+    [
+        ({"peers": []}, "has no values"),
+        ({"peers": 5}, "needs a list"),
+        ({"duration": "5 s"}, "needs a list"),
+        ({"seed": [1, 2]}, "each run has its own"),
+    ],
+)
+def test_a_sweep_without_effect_is_refused(sweep: dict[str, Any], why: str) -> None:
+    with pytest.raises(pg.PeerglassError, match=why):
+        pg.Experiment(pg.Scenario(peers=3, duration="20 s"), measures={"n": "peers"}, sweep=sweep)

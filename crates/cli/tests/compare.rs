@@ -99,19 +99,37 @@ fn the_report_names_commands_that_give_its_numbers() {
 }
 
 #[test]
-fn runs_of_another_version_are_told_before_any_time_is_spent() {
+fn runs_of_another_version_report_and_are_never_mixed_with_new_ones() {
     let home = home();
-    home.run(&["compare", "x.toml", "--out", "old"]).fine();
+    let first = home.run(&["compare", "x.toml", "--out", "old"]).fine();
     let rows = String::from_utf8(home.read("old/runs.jsonl")).unwrap();
     let version = format!("\"engine\":\"{}\"", env!("CARGO_PKG_VERSION"));
     assert!(rows.contains(&version), "{rows}");
     let older = rows.replace(&version, "\"engine\":\"0.0.1\"");
-    std::fs::write(home.path("old/runs.jsonl"), older).unwrap();
+    std::fs::write(home.path("old/runs.jsonl"), &older).unwrap();
+    for flag in ["--merge", "--out"] {
+        let again = home
+            .run(&["compare", "x.toml", flag, "old", "--report", "x.md"])
+            .fine();
+        assert!(
+            again.out == first.out && again.err.contains("version 0.0.1"),
+            "{again:?}"
+        );
+        assert!(
+            String::from_utf8(home.read("x.md"))
+                .unwrap()
+                .contains("by version 0.0.1")
+        );
+        assert_eq!(lines(&home, "old/runs.jsonl"), 12);
+    }
+
+    let (_, incomplete) = older.split_once('\n').unwrap();
+    std::fs::write(home.path("old/runs.jsonl"), incomplete).unwrap();
     home.run(&["compare", "x.toml", "--merge", "old"])
         .fails(2, &["version 0.0.1", "leave them out"]);
     let anew = home.run(&["compare", "x.toml", "--out", "old"]).fine();
     assert!(anew.err.contains("version 0.0.1"), "{anew:?}");
-    assert_eq!(lines(&home, "old/runs.jsonl"), 24, "the old ones stay");
+    assert_eq!(lines(&home, "old/runs.jsonl"), 23, "the old ones stay");
 
     let changed = EXPERIMENT.replace("count = 20", "count = 10");
     std::fs::write(home.path("changed.toml"), changed).unwrap();

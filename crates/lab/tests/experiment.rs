@@ -58,6 +58,15 @@ fn parts_give_the_rows_of_the_whole_and_nothing_is_run_twice() {
 }
 
 #[test]
+fn runs_of_two_versions_are_not_compared() {
+    let lab = lab(2);
+    let (mut rows, _) = run(&lab, "1/1", Vec::new());
+    rows[1].engine = "0.0.1".to_owned();
+    let error = lab.judge(&rows).unwrap_err().to_string();
+    assert!(error.contains("and 0.0.1"), "{error}");
+}
+
+#[test]
 fn a_stop_from_outside_ends_the_runs_under_way() {
     let lab = lab(2);
     let options = Options {

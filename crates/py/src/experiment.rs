@@ -176,6 +176,8 @@ impl Experiment {
         let hash = of.identity();
         let mut row = self.experiment.row(variant, seed, &hash, &summary);
         row.numbers.extend(measured);
+        // NaN stands for no value. It also replaces a number of the summary with the same name.
+        row.numbers.retain(|_, number| number.is_finite());
         written(&row)
     }
 

@@ -35,12 +35,8 @@ pub(crate) fn run(args: &CompareArgs, output: Output) -> Result<(), Failure> {
     }
     let report = args.report.as_deref().map(|path| begin(path, args));
     let report = report.transpose()?;
-    let merged = merged(args, &experiment)?;
     let mut kept = args.out.as_deref().map(Rows::open).transpose()?;
-    let done = match (&mut kept, &args.out) {
-        (Some(kept), Some(dir)) => put_together(merged, (kept, dir), &experiment)?,
-        _ => merged,
-    };
+    let done = stored_runs(args, &experiment, kept.as_mut())?;
     let bar = output.bar("comparing", Units::Runs, 0);
     let mut lost = None;
     let options = Options {
@@ -91,7 +87,9 @@ pub(crate) fn run(args: &CompareArgs, output: Output) -> Result<(), Failure> {
         None => Vec::new(),
     };
     if let (Some(file), Some(path)) = (report, &args.report) {
-        let page = experiment.report(&comparison, &origin(args, &experiment, &scenarios));
+        let version = rows.first().map_or("", |row| &row.engine);
+        let origin = origin(args, &experiment, &scenarios);
+        let page = experiment.report_of_version(version, &comparison, &origin);
         write_page(file, &page).while_doing(|| format!("write {}", name(path)))?;
     }
     output.result(&comparison, &comparison)
@@ -112,47 +110,54 @@ fn too_large(short: &MemoryError, threads: usize) -> Failure {
     Failure::new(Code::Failed, "start the experiment", why)
 }
 
-/// The runs that others did. If none of a directory counts, that is told before time is spent on
-/// doing them again.
-fn merged(args: &CompareArgs, experiment: &Experiment) -> Result<Vec<Row>, Failure> {
-    let mut merged = Vec::new();
-    for dir in &args.merge {
-        let rows = Rows::read(dir)?;
-        if let Err(why) = experiment.check_kept(&rows) {
-            let why = format!(
-                "{why}: merge them with the version and the scenario file that they were made with, \
-                 or leave them out"
-            );
-            let doing = format!("merge the runs in {}", name(dir));
-            return Err(Failure::new(Code::Usage, doing, why));
-        }
-        merged.extend(rows);
-    }
-    Ok(merged)
-}
-
-/// What is done: the runs that are kept in a directory, and those merged, which are kept there too
-/// from now on.
-fn put_together(
-    merged: Vec<Row>,
-    (kept, dir): (&mut Rows, &Path),
+/// Returns the runs of `--out` and `--merge`, and adds the merged ones to `kept`. A directory
+/// whose runs do not count is named before time is spent on making them again.
+fn stored_runs(
+    args: &CompareArgs,
     experiment: &Experiment,
+    mut kept: Option<&mut Rows>,
 ) -> Result<Vec<Row>, Failure> {
-    let mut done = Rows::read(dir)?;
-    if let Err(why) = experiment.check_kept(&done) {
+    let own = args.out.as_deref().map(Rows::read).transpose()?;
+    let own = own.unwrap_or_default();
+    let merged = args.merge.iter().map(|dir| Rows::read(dir));
+    let merged: Vec<Vec<Row>> = merged.collect::<Result<_, _>>()?;
+    let all = [&own[..], &merged.concat()].concat();
+    let other = experiment.made_by_other(&all);
+    let check = |rows: &[Row]| match other {
+        // A shard is incomplete by itself.
+        Some(version) if rows.iter().any(|row| row.engine == version) => Ok(()),
+        _ => experiment.check_kept(rows),
+    };
+    for (dir, rows) in args.merge.iter().zip(&merged) {
+        check(rows).map_err(|why| {
+            let why = format!(
+                "{why}: merge all parts, with the scenario file that they were made with, or \
+                 leave them out"
+            );
+            Failure::new(Code::Usage, format!("merge the runs in {}", name(dir)), why)
+        })?;
+    }
+    if let (Some(dir), Err(why)) = (&args.out, check(&own)) {
         output::warn(format_args!(
             "the runs in {} stay there and do not count: {why}",
             name(dir)
         ));
     }
-    let known: BTreeSet<String> = done.iter().map(|row| format!("{:?}", row.key())).collect();
-    for row in merged {
-        if !known.contains(&format!("{:?}", row.key())) {
-            kept.add(&row)?;
-        }
-        done.push(row);
+    if let Some(version) = other {
+        output::warn(format_args!(
+            "these results are from the stored runs of version {version}; for runs of this \
+             version, leave out --merge and give --out a new directory"
+        ));
     }
-    Ok(done)
+    let mut known: BTreeSet<_> = own.iter().map(Row::key).collect();
+    for row in merged
+        .iter()
+        .flatten()
+        .filter(|row| known.insert(row.key()))
+    {
+        kept.as_mut().map(|kept| kept.add(row)).transpose()?;
+    }
+    Ok(all)
 }
 
 /// Begins the page for people, before time is spent on what it is to hold.

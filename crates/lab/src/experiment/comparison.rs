@@ -6,13 +6,14 @@
 //! wrong by chance: each interval is widened so that all of them hold together with the stated
 //! confidence (Bonferroni).
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-use peerglass_sim::statistics::{
-    Interval, bootstrap_interval, deviation, mean, student_quantile, t_interval,
-};
+use peerglass_sim::statistics::{Interval, bootstrap_interval, deviation, mean, t_interval};
 use serde::{Deserialize, Serialize};
 
+use super::order::order;
+use super::power::runs_needed;
 use super::{Experiment, ExperimentError, Row};
 use crate::formula::{Formula, FormulaError, Numbers};
 
@@ -36,15 +37,15 @@ impl Intervals {
         match self {
             // Of equal values there is nothing to draw.
             Intervals::Bootstrap if deviation(values) > 0.0 => {
-                bootstrap_interval(values, confidence, DICE)
+                bootstrap_interval(values, confidence, RESAMPLING_SEED)
             }
             _ => t_interval(values, confidence),
         }
     }
 }
 
-/// The seed of the dice that draw: the same runs give the same answer.
-const DICE: u64 = 1;
+/// Fixed, so that the same runs give the same answer.
+const RESAMPLING_SEED: u64 = 1;
 
 /// What an experiment says.
 #[derive(Clone, Debug, Serialize)]
@@ -122,8 +123,7 @@ pub struct Place {
     pub variant: usize,
     /// Whether it is sure that it has more than the one before.
     pub is_more: bool,
-    /// Runs that it would take to tell a difference of 5 % from the one before; 0 if that cannot be
-    /// said.
+    /// Runs that detect a difference of 5 % from the one before with 80 % power; 0 if unknown.
     pub needed: u64,
 }
 
@@ -143,7 +143,7 @@ pub struct Against {
     pub runs: usize,
     /// Pairs of runs in all.
     pub of: usize,
-    /// Runs that it would take to tell a difference of 5 %; 0 if that cannot be said.
+    /// Runs that detect a difference of 5 % with 80 % power; 0 if unknown.
     pub needed: u64,
 }
 
@@ -151,8 +151,17 @@ impl Against {
     /// Whether there is a difference.
     #[must_use]
     pub fn differs(&self) -> bool {
+        self.direction().is_ne()
+    }
+
+    /// Returns how this variant compares with the other one; `Equal` unless the interval is sure.
+    pub(super) fn direction(&self) -> Ordering {
         let none = if self.is_ratio { 1.0 } else { 0.0 };
-        !(self.low..=self.high).contains(&none)
+        match (self.low > none, self.high < none) {
+            (true, _) => Ordering::Greater,
+            (_, true) => Ordering::Less,
+            _ => Ordering::Equal,
+        }
     }
 }
 
@@ -161,8 +170,9 @@ impl Experiment {
     ///
     /// # Errors
     ///
-    /// When a run has not what a measure is made of.
+    /// When a run has not what a measure is made of, or the runs are of several versions.
     pub fn judge(&self, rows: &[Row]) -> Result<Comparison, ExperimentError> {
+        self.check_one_version(rows)?;
         let mut variants: Vec<String> = Vec::new();
         let mut settings: Vec<BTreeMap<String, String>> = Vec::new();
         for variant in &self.variants {
@@ -180,7 +190,7 @@ impl Experiment {
             for (measure, formula) in &self.measures {
                 let rows = rows.iter().filter(|row| row.setting == *setting);
                 let rows: Vec<&Row> = rows.collect();
-                let values = values(&rows, measure, formula)?;
+                let values = self.values(&rows, measure, formula)?;
                 let mut by_seed: BTreeMap<u64, Vec<Option<f64>>> = BTreeMap::new();
                 for (row, value) in rows.iter().zip(values) {
                     if let Some(at) = variants.iter().position(|name| *name == row.variant) {
@@ -230,28 +240,33 @@ impl Experiment {
         let rows: Vec<&Row> = rows.iter().collect();
         let measures = self.measures.iter();
         measures
-            .map(|(name, formula)| Ok((name.clone(), values(&rows, name, formula)?)))
+            .map(|(name, formula)| Ok((name.clone(), self.values(&rows, name, formula)?)))
             .collect()
     }
-}
 
-/// A measure of each run. One in which nothing happened that could be measured has none: no time
-/// until something is found, if nothing is.
-fn values(
-    rows: &[&Row],
-    measure: &str,
-    formula: &Formula,
-) -> Result<Vec<Option<f64>>, ExperimentError> {
-    let value = |row: &&Row| {
-        let numbers = Numbers::from(row.numbers.clone()).with_what_never_was(formula.names());
-        let value = formula.of(&numbers);
-        value.map(|value| Some(value).filter(|value| value.is_finite()))
-    };
-    let values: Result<_, FormulaError> = rows.iter().map(value).collect();
-    values.map_err(|source| ExperimentError::Measure {
-        name: measure.to_owned(),
-        source,
-    })
+    /// A measure of each run; `None` for a run that has no value, such as the time of a search
+    /// that found nothing.
+    fn values(
+        &self,
+        rows: &[&Row],
+        measure: &str,
+        formula: &Formula,
+    ) -> Result<Vec<Option<f64>>, ExperimentError> {
+        let value = |row: &&Row| {
+            let mut numbers = row.numbers.clone();
+            for name in &self.added {
+                // Missing is not zero here, even under a name like those of the message counts.
+                numbers.entry(name.clone()).or_insert(f64::NAN);
+            }
+            let value = formula.of(&Numbers::from(numbers).with_what_never_was(formula.names()));
+            value.map(|value| Some(value).filter(|value| value.is_finite()))
+        };
+        let values: Result<_, FormulaError> = rows.iter().map(value).collect();
+        values.map_err(|source| ExperimentError::Measure {
+            name: measure.to_owned(),
+            source,
+        })
+    }
 }
 
 /// What runs say: a row a seed, a column a variant.
@@ -280,60 +295,23 @@ fn cell(
     };
     // Which ones stand beside each other is known only afterwards: any two may be compared.
     let any_two = together((variants * (variants - 1) / 2).max(1));
-    let (order, apart) = order(variants, column, |one, other| pair(one, other, any_two));
+    let against: Vec<Against> = (1..variants)
+        .map(|at| pair(0, at, together((variants - 1).max(1))))
+        .collect();
+    let columns: Vec<Vec<f64>> = (0..variants).map(column).collect();
+    let (order, apart) = order(&columns, &against, |one, other| pair(one, other, any_two));
     Cell {
         setting: BTreeMap::new(),
         measure: String::new(),
         runs: seeds.len(),
-        means: (0..variants)
-            .map(|at| Mean::of(&column(at), confidence, intervals))
+        means: columns
+            .iter()
+            .map(|values| Mean::of(values, confidence, intervals))
             .collect(),
-        against: (1..variants)
-            .map(|at| pair(0, at, together((variants - 1).max(1))))
-            .collect(),
+        against,
         order,
         apart,
     }
-}
-
-/// The variants that have a measure at all, from the least to the most, and those apart of which only
-/// neighbours cannot be told from each other.
-fn order(
-    variants: usize,
-    column: impl Fn(usize) -> Vec<f64>,
-    against: impl Fn(usize, usize) -> Against,
-) -> (Vec<Place>, Vec<(usize, usize)>) {
-    let means = (0..variants).map(|at| (at, column(at)));
-    let means = means.filter(|(_, values)| !values.is_empty());
-    let mut means: Vec<(usize, f64)> = means.map(|(at, values)| (at, mean(&values))).collect();
-    means.sort_by(|(_, one), (_, other)| one.total_cmp(other));
-    let before = std::iter::once(None).chain(means.iter().map(|(at, _)| Some(*at)));
-    let place = |((variant, _), before): (&(usize, f64), Option<usize>)| {
-        let before = before.map(|before| against(before, *variant));
-        Place {
-            variant: *variant,
-            is_more: before.is_some_and(|before| before.differs()),
-            needed: before.map_or(0, |before| before.needed),
-        }
-    };
-    let order: Vec<Place> = means.iter().zip(before).map(place).collect();
-    let mut apart: Vec<(usize, usize)> = Vec::new();
-    // The nearest pairs first: those around them say nothing new.
-    for distance in 2..order.len() {
-        for from in 0..order.len() - distance {
-            let to = from + distance;
-            let is_said = order[from + 1..=to].iter().any(|place| place.is_more)
-                || apart.iter().any(|(a, b)| from <= *a && *b <= to);
-            if !is_said && against(order[from].variant, order[to].variant).differs() {
-                apart.push((from, to));
-            }
-        }
-    }
-    apart.sort_unstable();
-    let variant = |place: usize| order[place].variant;
-    let apart = apart.into_iter().map(|(a, b)| (variant(a), variant(b)));
-    let apart = apart.collect();
-    (order, apart)
 }
 
 /// The second against the first, seed by seed.
@@ -353,7 +331,10 @@ fn against(first: &[f64], second: &[f64], confidence: f64, intervals: Intervals)
         confidence,
     });
     let spread = deviation(&differences);
-    let scale = if is_ratio { 1.0 } else { mean(first).abs() };
+    let worth = match is_ratio {
+        true => libm::log1p(WORTH),
+        false => WORTH * mean(first).abs(),
+    };
     let (low, high) = if is_ratio {
         (libm::exp(low), libm::exp(high))
     } else {
@@ -370,132 +351,9 @@ fn against(first: &[f64], second: &[f64], confidence: f64, intervals: Intervals)
         },
         runs: differences.len(),
         of: differences.len(),
-        needed: needed(spread / (WORTH * scale), confidence),
+        needed: runs_needed(spread / worth, confidence),
     }
-}
-
-/// How many runs make half of an interval as long as what is to be told, if they spread by `spread` of
-/// that. 0 if no number of runs that anybody would make.
-fn needed(spread: f64, confidence: f64) -> u64 {
-    const MOST: u64 = 1 << 20;
-    let is_enough = |runs: &u64| {
-        let quantile = student_quantile(0.5 + confidence / 2.0, (runs - 1) as f64);
-        quantile * spread <= (*runs as f64).sqrt()
-    };
-    if !is_enough(&MOST) {
-        return 0;
-    }
-    let (mut few, mut enough) = (1, MOST);
-    while few + 1 < enough {
-        let middle = few.midpoint(enough);
-        match is_enough(&middle) {
-            true => enough = middle,
-            false => few = middle,
-        }
-    }
-    enough
 }
 
 #[cfg(test)]
-mod tests {
-    use peerglass_core::Rng;
-
-    use super::*;
-
-    #[test]
-    fn pairs_tell_what_two_samples_hide() {
-        // Networks differ by a factor of ten, the variant by a tenth.
-        let mut rng = Rng::new(1);
-        let first: Vec<f64> = (0..10).map(|_| 1.0 + 9.0 * rng.unit()).collect();
-        let noisy = first.iter().map(|value| value * (1.1 + 0.01 * rng.unit()));
-        let found = against(&first, &noisy.collect::<Vec<_>>(), 0.95, Intervals::Student);
-        assert!(found.differs() && found.is_ratio, "{found:?}");
-        assert!(
-            (1.09..1.12).contains(&found.low) && found.high < 1.12,
-            "{found:?}"
-        );
-    }
-
-    #[test]
-    fn intervals_hold_the_truth_as_often_as_they_say() {
-        let mut rng = Rng::new(7);
-        let (mut student, mut bootstrap) = (0, 0);
-        for _ in 0..1000 {
-            let first: Vec<f64> = (0..20).map(|_| 10.0 + rng.normal()).collect();
-            let second: Vec<f64> = first
-                .iter()
-                .map(|v| v - 20.0 + 0.5 * rng.normal())
-                .collect();
-            let holds = |intervals| {
-                let found = against(&first, &second, 0.95, intervals);
-                u32::from((found.low..=found.high).contains(&-20.0))
-            };
-            student += holds(Intervals::Student);
-            bootstrap += holds(Intervals::Bootstrap);
-        }
-        for held in [student, bootstrap] {
-            assert!((930..=970).contains(&held), "{held} of 1000");
-        }
-    }
-
-    #[test]
-    fn what_is_sure_of_variants_apart_is_told_though_neighbours_are_alike() {
-        // Each is 3 more than the one before, and they spread by about 4.
-        let mut rng = Rng::new(5);
-        let seeds: Vec<Vec<Option<f64>>> = (0..12)
-            .map(|_| {
-                let value = |at: usize| 50.0 + 3.0 * at as f64 + 4.0 * rng.normal();
-                (0..5).map(value).map(Some).collect()
-            })
-            .collect();
-        let found = cell(&seeds, 5, (0.95, Intervals::Student), 1);
-        let order: Vec<usize> = found.order.iter().map(|place| place.variant).collect();
-        assert_eq!(order, [0, 1, 2, 3, 4]);
-        assert!(found.order.iter().all(|place| !place.is_more), "{found:?}");
-        assert!(!found.apart.is_empty(), "{found:?}");
-        let column = |at: usize| seeds.iter().filter_map(|seed| seed[at]).collect::<Vec<_>>();
-        for (less, more) in found.apart {
-            let found = against(&column(less), &column(more), 0.995, Intervals::Student);
-            assert!(less + 1 < more && found.differs() && found.low > 1.0);
-        }
-    }
-
-    #[test]
-    fn runs_without_a_value_are_counted() {
-        let seeds = [Some(1.0), None, Some(1.5), Some(2.0)].map(|value| vec![Some(3.0), value]);
-        let found = cell(&seeds, 2, (0.95, Intervals::Student), 1);
-        let runs: Vec<usize> = found.means.iter().map(|mean| mean.runs).collect();
-        assert_eq!(
-            (found.runs, runs, found.against[0].runs),
-            (4, vec![4, 3], 3)
-        );
-        let column = |at: usize| [0, 2, 3].map(|seed: usize| seeds[seed][at].unwrap_or_default());
-        let alone = against(&column(0), &column(1), 0.95, Intervals::Student);
-        assert_eq!(found.against[0].needed, (alone.needed * 4).div_ceil(3));
-        let equal = [Some(3.0), None, Some(3.0)].map(|value| vec![Some(3.0), value]);
-        let found = cell(&equal, 2, (0.95, Intervals::Student), 1);
-        assert_eq!(
-            found.against[0].to_string(),
-            "the same in each of the 2 runs that both have it in"
-        );
-    }
-
-    #[test]
-    fn chance_is_not_taken_for_a_difference_and_the_missing_runs_are_told() {
-        let mut rng = Rng::new(3);
-        let mut draw = || (0..10).map(|_| 5.0 + rng.normal()).collect::<Vec<f64>>();
-        let found = against(&draw(), &draw(), 0.95, Intervals::Student);
-        assert!(!found.differs(), "{found:?}");
-        assert!(found.needed > 10, "{found:?}");
-        // As many runs as were said tell it, and one less does not.
-        let half = |runs: u64, spread: f64| {
-            student_quantile(0.975, (runs - 1) as f64) * spread / (runs as f64).sqrt()
-        };
-        for spread in [0.1, 1.0, 7.0] {
-            let runs = needed(spread, 0.95);
-            assert!(half(runs, spread) <= 1.0 && (runs == 2 || half(runs - 1, spread) > 1.0));
-        }
-        assert_eq!((needed(1e9, 0.95), needed(f64::NAN, 0.95)), (0, 0));
-        assert!(found.to_string().starts_with("no difference can be told"));
-    }
-}
+mod tests;

@@ -26,6 +26,9 @@
 
 mod comparison;
 mod identity;
+mod kept;
+mod order;
+mod power;
 mod report;
 mod show;
 mod trials;

@@ -15,6 +15,7 @@ use std::fmt::Write;
 use serde_json::{Value, json};
 
 use super::comparison::{Against, Cell, Comparison};
+use super::kept::VERSION;
 use super::show::{interval, setting};
 use super::{Experiment, Variant};
 
@@ -34,6 +35,12 @@ impl Experiment {
     /// The page about what was `found`.
     #[must_use]
     pub fn report(&self, found: &Comparison, origin: &Origin) -> String {
+        self.report_of_version(VERSION, found, origin)
+    }
+
+    /// Returns the same page for runs that `version` made ([`Row::engine`](super::Row::engine)).
+    #[must_use]
+    pub fn report_of_version(&self, version: &str, found: &Comparison, origin: &Origin) -> String {
         let mut page = format!("# {}\n\n", plain(&self.title));
         let lesson = self
             .variants
@@ -47,7 +54,7 @@ impl Experiment {
             self.runs,
             self.seed,
             self.seed.wrapping_add(u64::from(self.runs.max(1) - 1)),
-            env!("CARGO_PKG_VERSION"),
+            plain(version),
             shell(&origin.command)
         );
         page += "## What the runs say\n\n";
@@ -135,7 +142,7 @@ fn answers(found: &Comparison) -> String {
         }
         answers.push('\n');
     }
-    for note in found.runs_to_tell().into_iter().chain(found.caveat()) {
+    for note in found.notes() {
         let _ = writeln!(answers, "\n{}.", plain(&note));
     }
     answers.push('\n');

@@ -59,7 +59,7 @@ impl Comparison {
 
     /// How many runs it would take to tell the neighbours apart that cannot be told, for measures
     /// of which there are not enough.
-    pub(super) fn runs_to_tell(&self) -> Option<String> {
+    fn runs_to_tell(&self) -> Option<String> {
         let mut needed: BTreeMap<&str, u64> = BTreeMap::new();
         for cell in self.cells.iter().filter(|_| self.has_order()) {
             let unsure = cell.order.iter().skip(1).filter(|place| !place.is_more);
@@ -104,11 +104,7 @@ impl Comparison {
         for (at, name) in self.variants.iter().enumerate().skip(1) {
             writeln!(f, "\n  {name} against {}:", self.variants[0])?;
             for cell in &self.cells {
-                let setting = match &setting(cell)[..] {
-                    "" => String::new(),
-                    setting => format!(" ({setting})"),
-                };
-                writeln!(f, "    {}{setting}: {}", cell.measure, cell.against[at - 1])?;
+                writeln!(f, "    {}: {}", label(cell), cell.against[at - 1])?;
             }
         }
         Ok(())
@@ -171,12 +167,46 @@ impl Comparison {
                 ", and all that is said of differences holds together with as much"
             )?;
         }
-        let mut notes = self.runs_to_tell().into_iter().chain(self.caveat());
-        notes.try_for_each(|note| write!(f, "\n  {note}"))
+        self.notes().try_for_each(|note| write!(f, "\n  {note}"))
+    }
+
+    /// What follows the table.
+    pub(super) fn notes(&self) -> impl Iterator<Item = String> {
+        let reversed = self.cells.iter().flat_map(|cell| self.reversed(cell));
+        let general = self.runs_to_tell().into_iter().chain(self.caveat());
+        general.chain(reversed)
+    }
+
+    /// Explains each stated difference that has the opposite direction of the means.
+    fn reversed(&self, cell: &Cell) -> Vec<String> {
+        let stated: Vec<(usize, usize)> = if self.has_order() {
+            let neighbours = cell.order.windows(2).filter(|two| two[1].is_more);
+            let neighbours = neighbours.map(|two| (two[0].variant, two[1].variant));
+            neighbours.chain(cell.apart.iter().copied()).collect()
+        } else {
+            let sure = (1..).zip(&cell.against).filter(|(_, test)| test.differs());
+            let pair = |(at, test): (usize, &Against)| match test.direction().is_gt() {
+                true => (0, at),
+                false => (at, 0),
+            };
+            sure.map(pair).collect()
+        };
+        let note = |(less, more): (usize, usize)| {
+            (cell.means[less].mean > cell.means[more].mean).then(|| {
+                format!(
+                    "{}: {} has less than {} seed by seed, but the greater mean: look for a few \
+                     large values, or for runs without a value",
+                    label(cell),
+                    self.variants[less],
+                    self.variants[more]
+                )
+            })
+        };
+        stated.into_iter().filter_map(note).collect()
     }
 
     /// What a reader of the table could take for more than it is.
-    pub(super) fn caveat(&self) -> Option<String> {
+    fn caveat(&self) -> Option<String> {
         let times = self.of_successes.join(", ");
         let is_unfair = self.variants.len() > 1 && !times.is_empty();
         is_unfair.then(|| {
@@ -190,6 +220,14 @@ impl Comparison {
 fn widest<'a>(names: impl IntoIterator<Item = &'a String>) -> usize {
     let widths = names.into_iter().map(|name| name.chars().count());
     widths.max().unwrap_or(0)
+}
+
+/// The measure, and what was swept over if anything was.
+fn label(cell: &Cell) -> String {
+    match &setting(cell)[..] {
+        "" => cell.measure.clone(),
+        setting => format!("{} ({setting})", cell.measure),
+    }
 }
 
 /// What was swept over: `network.loss = 0.1`.
@@ -207,6 +245,7 @@ pub(super) fn interval(mean: &Mean, cell: &Cell) -> String {
     // Those of the bootstrap reach further to one side.
     let is_skewed = (mean.high - mean.mean - mean.half()).abs() > 1e-9 * mean.high.abs();
     let interval = match is_skewed {
+        _ if mean.low.is_nan() => format!("{} (no interval)", short(mean.mean)),
         true => format!(
             "{} [{}, {}]",
             short(mean.mean),
@@ -227,7 +266,10 @@ impl fmt::Display for Against {
         let times = if self.is_ratio { " times" } else { "" };
         let none = if self.is_ratio { 1.0 } else { 0.0 };
         if self.high.is_infinite() {
-            return f.write_str("cannot be compared: too few runs of both have it");
+            return f.write_str(match self.runs {
+                0 | 1 => "cannot be compared: too few runs of both have it",
+                _ => "cannot be compared: too few runs differ for the bootstrap; make more runs",
+            });
         }
         if (self.low, self.high) == (none, none) {
             return match self.runs {

@@ -12,6 +12,7 @@ use std::sync::{Arc, mpsc};
 use peerglass_trace::Off;
 use serde::{Deserialize, Serialize};
 
+use super::kept::VERSION;
 use super::{Experiment, ExperimentError};
 use crate::formula::Numbers;
 use crate::run::RunError;
@@ -93,31 +94,11 @@ impl Experiment {
             .map(move |(variant, run)| (variant, seed.wrapping_add(run)))
     }
 
-    /// Whether runs that somebody kept say anything of this experiment. That some of them do not is
-    /// no mistake: what is kept may be of several.
-    ///
-    /// # Errors
-    ///
-    /// Why none of them does.
-    pub fn check_kept(&self, rows: &[Row]) -> Result<(), String> {
-        let version = env!("CARGO_PKG_VERSION");
-        let is_of_this = |row: &&Row| row.engine == version;
-        let hashes = self.identities();
-        let is_known = |row: &Row| hashes.contains(&row.scenario);
-        match rows.first() {
-            Some(first) if !rows.iter().any(|row| is_of_this(&row)) => Err(format!(
-                "they were made by version {}, and this is {version}, whose runs may differ",
-                first.engine
-            )),
-            Some(_) if !rows.iter().filter(is_of_this).any(is_known) => {
-                Err("they are of another scenario, or this one was changed since, or a file that it names".to_owned())
-            }
-            _ => Ok(()),
-        }
-    }
-
     /// Runs what is not yet done and tells every new row, with how many there are and will be, to
     /// `tell`, which says whether to go on. Gives all rows of this part, in order.
+    ///
+    /// If another version made the whole experiment ([`Experiment::made_by_other`]), its rows are
+    /// returned and nothing runs.
     ///
     /// # Errors
     ///
@@ -129,14 +110,15 @@ impl Experiment {
     ) -> Result<Vec<Row>, ExperimentError> {
         let known: BTreeMap<_, _> = options.done.iter().map(|row| (row.key(), row)).collect();
         let hashes = self.identities();
+        let version = self.made_by_other(&options.done).unwrap_or(VERSION);
         let (mut rows, mut open) = (BTreeMap::new(), Vec::new());
         for (variant, seed) in self.trials(options.shard) {
-            match known.get(&(env!("CARGO_PKG_VERSION"), hashes[variant].as_str(), seed)) {
+            match known.get(&(version, hashes[variant].as_str(), seed)) {
                 Some(row) => {
-                    // It may have had another name then.
-                    let name = self.variants[variant].name.clone();
+                    // The same scenario may have had another name or setting then.
                     let row = Row {
-                        variant: name,
+                        variant: self.variants[variant].name.clone(),
+                        setting: self.variants[variant].setting.iter().cloned().collect(),
                         ..(*row).clone()
                     };
                     rows.insert((seed, variant), row);
@@ -211,7 +193,7 @@ impl Experiment {
         let variant = &self.variants[variant];
         let numbers = Numbers::of(summary);
         Row {
-            engine: env!("CARGO_PKG_VERSION").to_owned(),
+            engine: VERSION.to_owned(),
             scenario: hash.to_owned(),
             variant: variant.name.clone(),
             setting: variant.setting.iter().cloned().collect(),

@@ -181,7 +181,10 @@ const MOST_RESAMPLES: usize = 200_000;
 /// its own, each in units of its own error.
 ///
 /// It knows nothing of the distribution, so it is right for skewed values too, where Student's misses
-/// the long side. `None` if there are fewer than two values or all are equal.
+/// the long side.
+///
+/// `None` if there are fewer than two values, or so few differ from the rest that the interval has
+/// no finite end: rare events need more runs.
 #[must_use]
 pub fn bootstrap_interval(values: &[f64], confidence: f64, seed: u64) -> Option<Interval> {
     let (estimate, tail) = (mean(values), (1.0 - confidence) / 2.0);
@@ -195,20 +198,22 @@ pub fn bootstrap_interval(values: &[f64], confidence: f64, seed: u64) -> Option<
     for _ in 0..draws {
         let sample = resample(values, &mut rng);
         let own = deviation(&sample) / (sample.len() as f64).sqrt();
-        // Now and then one value is drawn again and again: that says nothing of errors.
-        if own > error * 1e-6 {
-            away.push((mean(&sample) - estimate) / own);
-        }
-    }
-    if away.is_empty() {
-        return None;
+        // A resample without spread is infinitely far away in units of its own error. With rare
+        // events such resamples are the tail, and leaving them out would shrink the interval.
+        let off = mean(&sample) - estimate;
+        away.push(match own > error * 1e-6 {
+            true => off / own,
+            false => f64::INFINITY.copysign(off),
+        });
     }
     away.sort_by(f64::total_cmp);
     let rank = |share: f64| ((share * away.len() as f64).ceil() as usize).clamp(1, away.len()) - 1;
-    Some(Interval {
+    let low = estimate - away[rank(1.0 - tail)] * error;
+    let high = estimate - away[rank(tail)] * error;
+    (low.is_finite() && high.is_finite()).then_some(Interval {
         estimate,
-        low: estimate - away[rank(1.0 - tail)] * error,
-        high: estimate - away[rank(tail)] * error,
+        low,
+        high,
         confidence,
     })
 }

@@ -118,3 +118,25 @@ fn the_bootstrap_holds_the_truth_of_skewed_values_as_often_as_it_says() {
     assert_eq!(bootstrap_interval(&[1.0], 0.95, 1), None);
     assert_eq!(bootstrap_interval(&[2.0, 2.0], 0.95, 1), None);
 }
+
+#[test]
+fn the_bootstrap_keeps_its_coverage_on_rare_events_or_declines() {
+    let mut rng = Rng::new(13);
+    for chance in [0.02, 0.05, 0.1, 0.2, 0.4] {
+        let (mut given, mut missed) = (0, 0);
+        for round in 0..300 {
+            let mut event = || 1.0 + f64::from(u8::from(rng.chance(chance)));
+            let values: Vec<f64> = (0..20).map(|_| event()).collect();
+            if let Some(interval) = bootstrap_interval(&values, 0.95, round) {
+                given += 1;
+                missed += u32::from(!interval.contains(1.0 + chance));
+            }
+        }
+        // 15 are expected at 95 %, with a deviation of 4.
+        assert!(missed <= 23, "{missed} of 300 missed at {chance}");
+        assert!(chance < 0.4 || given > 280, "only {given} at {chance}");
+    }
+    let mut one_event = [1.0; 20];
+    one_event[7] = 2.0;
+    assert_eq!(bootstrap_interval(&one_event, 0.95, 1), None);
+}
