@@ -290,6 +290,7 @@ fn the_summary_says_what_the_records_say() {
             ("messages", messages / finds),
             ("bytes", bytes / finds),
             ("upkeep", others / told.minutes_there(4)),
+            ("total", (messages + others) / told.minutes_there(4)),
             ("busiest", most / (received / 80.0)),
             ("stretch", told.stretch(&round_trips(seed))),
         ] {

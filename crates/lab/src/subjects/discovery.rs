@@ -278,6 +278,12 @@ where
             "other messages, for each minute that a peer is there",
         ),
         ratio(
+            "total",
+            (finding.sent + others) as f64,
+            minutes,
+            "messages of every kind, for each minute that a peer is there",
+        ),
+        ratio(
             "busiest",
             most,
             all / peers,
