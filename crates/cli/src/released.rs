@@ -4,12 +4,15 @@ use clap::{Arg, Command, CommandFactory, Parser};
 
 use crate::program::Cli;
 
-/// `--help` of the program and of every command, as it was.
-const HELP: &str = include_str!("../../../released/3337040/cli.txt");
+/// `--help` of the program and of every command, in each release.
+const HELPS: [&str; 2] = [
+    include_str!("../../../released/3337040/cli.txt"),
+    include_str!("../../../released/5675c0d/cli.txt"),
+];
 
 /// The help of each command, by its name; that of the program has none.
-fn commands() -> Vec<(&'static str, &'static str)> {
-    let mut sections = HELP.split("\n======== peerglass ");
+fn commands(help: &'static str) -> Vec<(&'static str, &'static str)> {
+    let mut sections = help.split("\n======== peerglass ");
     let program = ("", sections.next().unwrap_or_default());
     let command = |section: &'static str| section.split_once(" --help\n");
     std::iter::once(program)
@@ -52,7 +55,9 @@ fn every_flag_of_a_released_version_is_there() {
     let mut program = Cli::command();
     program.build();
     let mut seen = 0;
-    for (name, help) in commands() {
+    let all = HELPS.into_iter().flat_map(commands);
+    // The Python package parses the arguments of `assignment`, and its tests check them.
+    for (name, help) in all.filter(|(name, _)| !name.starts_with("assignment")) {
         let command = match name {
             "" => &program,
             _ => program.find_subcommand(name).expect(name),
@@ -85,7 +90,7 @@ fn every_flag_of_a_released_version_is_there() {
             }
         }
     }
-    assert!(seen > 100, "only {seen} were found in the help");
+    assert!(seen > 400, "only {seen} were found in the help");
 }
 
 #[test]

@@ -1,93 +1,17 @@
-//! What users stored with a released version opens, whole, in this one. `released/COMMIT` at the
-//! root holds samples, and its README says what must come out of them.
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
-mod support;
+//! The samples of release 3337040.
 
 use std::fs;
-use std::path::PathBuf;
 use std::process::{Command, Output};
 
-use serde_json::Value;
-use support::{Ended, Home, skip};
+use crate::support::{Home, skip};
+use crate::{Release, lines_say_all};
 
-/// What the first released version stored.
-const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../released/3337040");
-
-fn stored(name: &str) -> String {
-    format!("{STORED}/{name}")
-}
-
-/// The stored files in `folder` whose names end so: what stands before, and the file.
-fn ending(folder: &str, end: &str) -> Vec<(String, PathBuf)> {
-    let mut found: Vec<_> = fs::read_dir(stored(folder))
-        .unwrap()
-        .filter_map(|entry| {
-            let path = entry.unwrap().path();
-            let name = path.file_name()?.to_str()?.strip_suffix(end)?.to_owned();
-            Some((name, path))
-        })
-        .collect();
-    found.sort();
-    assert!(!found.is_empty(), "{folder} has no {end}");
-    found
-}
-
-/// Everything that `old` says, `new` says too: it may say more.
-#[track_caller]
-fn says_all(new: &Value, old: &Value, at: &str) {
-    match (new, old) {
-        (Value::Object(new), Value::Object(old)) => {
-            for (key, old) in old {
-                let at = format!("{at}.{key}");
-                // Tables were held against others than the scenario's.
-                if key != "completeness" {
-                    says_all(new.get(key).unwrap_or(&Value::Null), old, &at);
-                }
-            }
-        }
-        (Value::Array(new), Value::Array(old)) => {
-            assert_eq!(new.len(), old.len(), "{at}");
-            for (number, (new, old)) in new.iter().zip(old).enumerate() {
-                says_all(new, old, &format!("{at}[{number}]"));
-            }
-        }
-        _ => assert_eq!(new, old, "{at}"),
-    }
-}
-
-/// The same of lines of JSON.
-#[track_caller]
-fn lines_say_all(new: &str, old: &str, at: &str) {
-    let parse = |text: &str| -> Vec<Value> {
-        let lines = text.lines().filter(|line| !line.is_empty());
-        lines
-            .map(|line| serde_json::from_str(line).unwrap())
-            .collect()
-    };
-    says_all(&parse(new).into(), &parse(old).into(), at);
-}
-
-/// What a command says of the stored runs.
-fn of_runs(home: &Home, command: &str, runs: &[&str], more: &[&str]) -> Ended {
-    let runs: Vec<String> = runs
-        .iter()
-        .map(|run| stored(&format!("runs/{run}")))
-        .collect();
-    let runs: Vec<&str> = runs.iter().map(String::as_str).collect();
-    home.run(&[&[command], &runs[..], more].concat()).fine()
-}
+const RELEASE: Release = Release("3337040");
 
 #[test]
 fn stored_runs_tell_the_same_numbers() {
     let home = Home::new();
-    for (run, told) in ending("runs", ".inspect.json") {
-        let shown = of_runs(&home, "inspect", &[&run], &["--json"]);
-        lines_say_all(&shown.out, &fs::read_to_string(told).unwrap(), &run);
-    }
+    RELEASE.inspects_as_it_did(&home);
     for (command, runs, more, told) in [
         (
             "trace",
@@ -115,8 +39,8 @@ fn stored_runs_tell_the_same_numbers() {
             "sim-summary.diff",
         ),
     ] {
-        let shown = of_runs(&home, command, runs, &[more, &["--json"]].concat());
-        let old = fs::read_to_string(stored(&format!("runs/{told}.json"))).unwrap();
+        let shown = RELEASE.of_runs(&home, command, runs, &[more, &["--json"]].concat());
+        let old = fs::read_to_string(RELEASE.file(&format!("runs/{told}.json"))).unwrap();
         let mut new = shown.out;
         if command == "trace" {
             // Answers were missing that came after the asked peer had read its disk.
@@ -132,10 +56,14 @@ fn stored_runs_tell_the_same_numbers() {
 #[test]
 fn stored_records_come_out_whole_of_parquet_as_of_json_lines() {
     let home = Home::new();
-    let records = |run: &str| of_runs(&home, "inspect", &[run], &["--as", "jsonl"]).out;
+    let records = |run: &str| {
+        RELEASE
+            .of_runs(&home, "inspect", &[run], &["--as", "jsonl"])
+            .out
+    };
     for run in ["sim-wire", "sim-full", "sim-summary", "sim-operations"] {
         let lines = format!("{run}.jsonl");
-        let old = fs::read_to_string(stored(&format!("runs/{lines}"))).unwrap();
+        let old = fs::read_to_string(RELEASE.file(&format!("runs/{lines}"))).unwrap();
         lines_say_all(&records(run), &old, run);
         lines_say_all(&records(&lines), &old, &lines);
     }
@@ -145,8 +73,8 @@ fn stored_records_come_out_whole_of_parquet_as_of_json_lines() {
 fn the_two_stored_nodes_can_be_merged_as_they_were() {
     let home = Home::new();
     let runs = ["node-sender", "node-receiver.jsonl"];
-    of_runs(&home, "merge", &runs, &["-o", "merged.jsonl"]);
-    let old = fs::read_to_string(stored("runs/merged.jsonl")).unwrap();
+    RELEASE.of_runs(&home, "merge", &runs, &["-o", "merged.jsonl"]);
+    let old = fs::read_to_string(RELEASE.file("runs/merged.jsonl")).unwrap();
     let new = String::from_utf8(home.read("merged.jsonl")).unwrap();
     lines_say_all(&new, &old, "merged");
 }
@@ -154,7 +82,7 @@ fn the_two_stored_nodes_can_be_merged_as_they_were() {
 #[test]
 fn stored_scenarios_are_taken_and_run() {
     let home = Home::new();
-    for (_, scenario) in ending("scenarios", ".toml") {
+    for (_, scenario) in RELEASE.ending("scenarios", ".toml") {
         home.run(&["sim", scenario.to_str().unwrap(), "--json"])
             .fine();
     }
@@ -217,7 +145,7 @@ fn stored_shares_are_served_and_interrupted_downloads_end() {
         Command::new("unshare")
             .args(namespaces)
             .args(["bash", "-c", script, "bash"])
-            .args([env!("CARGO_BIN_EXE_peerglass"), STORED])
+            .args([env!("CARGO_BIN_EXE_peerglass"), &RELEASE.file("")])
             .arg(scratch.path())
             .env_remove("PEERGLASS_DATA_DIR")
             .output()

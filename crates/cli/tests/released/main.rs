@@ -1,0 +1,95 @@
+//! What users stored with a released version opens, whole, in this one. `released/COMMIT` at the
+//! root holds samples, and its README says what must come out of them.
+#![allow(
+    clippy::unwrap_used,
+    reason = "a test that unwraps nothing fails, as it should"
+)]
+
+mod first;
+mod second;
+#[path = "../support/mod.rs"]
+mod support;
+
+use std::fs;
+use std::path::PathBuf;
+
+use serde_json::Value;
+use support::{Ended, Home};
+
+/// The samples of the release with this commit.
+struct Release(&'static str);
+
+impl Release {
+    fn file(&self, name: &str) -> String {
+        let package = env!("CARGO_MANIFEST_DIR");
+        format!("{package}/../../released/{}/{name}", self.0)
+    }
+
+    /// The files in `folder` whose names end with `end`: the rest of the name, and the path.
+    fn ending(&self, folder: &str, end: &str) -> Vec<(String, PathBuf)> {
+        let mut found: Vec<_> = fs::read_dir(self.file(folder))
+            .unwrap()
+            .filter_map(|entry| {
+                let path = entry.unwrap().path();
+                let name = path.file_name()?.to_str()?.strip_suffix(end)?.to_owned();
+                Some((name, path))
+            })
+            .collect();
+        found.sort();
+        assert!(!found.is_empty(), "{folder} has no {end}");
+        found
+    }
+
+    /// Runs a command on stored runs.
+    fn of_runs(&self, home: &Home, command: &str, runs: &[&str], more: &[&str]) -> Ended {
+        let runs: Vec<String> = runs
+            .iter()
+            .map(|run| self.file(&format!("runs/{run}")))
+            .collect();
+        let runs: Vec<&str> = runs.iter().map(String::as_str).collect();
+        home.run(&[&[command], &runs[..], more].concat()).fine()
+    }
+
+    /// Checks `inspect` of every stored run against the release's output.
+    fn inspects_as_it_did(&self, home: &Home) {
+        for (run, told) in self.ending("runs", ".inspect.json") {
+            let shown = self.of_runs(home, "inspect", &[&run], &["--json"]);
+            lines_say_all(&shown.out, &fs::read_to_string(told).unwrap(), &run);
+        }
+    }
+}
+
+/// Everything that `old` says, `new` says too: it may say more.
+#[track_caller]
+fn says_all(new: &Value, old: &Value, at: &str) {
+    match (new, old) {
+        (Value::Object(new), Value::Object(old)) => {
+            for (key, old) in old {
+                let at = format!("{at}.{key}");
+                // Tables were held against others than the scenario's.
+                if key != "completeness" {
+                    says_all(new.get(key).unwrap_or(&Value::Null), old, &at);
+                }
+            }
+        }
+        (Value::Array(new), Value::Array(old)) => {
+            assert_eq!(new.len(), old.len(), "{at}");
+            for (number, (new, old)) in new.iter().zip(old).enumerate() {
+                says_all(new, old, &format!("{at}[{number}]"));
+            }
+        }
+        _ => assert_eq!(new, old, "{at}"),
+    }
+}
+
+/// The same of lines of JSON.
+#[track_caller]
+fn lines_say_all(new: &str, old: &str, at: &str) {
+    let parse = |text: &str| -> Vec<Value> {
+        let lines = text.lines().filter(|line| !line.is_empty());
+        lines
+            .map(|line| serde_json::from_str(line).unwrap())
+            .collect()
+    };
+    says_all(&parse(new).into(), &parse(old).into(), at);
+}

@@ -1,0 +1,215 @@
+"""stored.py PROGRAM CASE: opens the data directories and chats of release 5675c0d.
+
+Runs as root of a network namespace without a way out. Exits 77 where a tool is missing.
+"""
+
+import filecmp
+import json
+import os
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).parents[1] / "chat"))
+import people
+
+PROGRAM = sys.argv[1]
+SAMPLES = Path(__file__).resolve().parents[4] / "released/5675c0d"
+# The indexes hold absolute paths.
+HOME = Path("/tmp/peerglass-5675c0d")
+WORDS = [line.split("\t") for line in (SAMPLES / "words.txt").read_text().splitlines()]
+PRIVATE = ["--network", "private"]
+nodes: list[subprocess.Popen[str]] = []
+
+
+def run(user: str, *arguments: str, code: int = 0) -> list[Any]:
+    """Runs the program as `user`, and returns its lines of JSON."""
+    done = subprocess.run(
+        [PROGRAM, *arguments, "--json"], env=home_of(user), capture_output=True, text=True
+    )
+    assert done.returncode == code, done
+    return [json.loads(line) for line in done.stdout.splitlines()]
+
+
+def home_of(user: str) -> dict[str, str]:
+    inherited = {name: value for name, value in os.environ.items() if name != "PEERGLASS_DATA_DIR"}
+    return inherited | {"XDG_DATA_HOME": str(HOME / user)}
+
+
+def said(name: str) -> list[Any]:
+    return [json.loads(line) for line in (SAMPLES / f"said/{name}.json").read_text().splitlines()]
+
+
+def agrees(new: Any, old: Any, at: str) -> None:
+    """`new` may say more than `old`, and null stands for any value."""
+    if isinstance(old, dict):
+        for key, value in old.items():
+            assert key in new, f"{at}.{key} is gone"
+            agrees(new[key], value, f"{at}.{key}")
+    elif isinstance(old, list):
+        assert len(new) == len(old), (at, new, old)
+        for number, pair in enumerate(zip(new, old, strict=True)):
+            agrees(*pair, f"{at}[{number}]")
+    else:
+        assert old is None or new == old, (at, new, old)
+
+
+def same(one: str, other: str) -> None:
+    subprocess.run(["diff", "-r", "--no-dereference", one, other], check=True)
+
+
+def rot(file: Path, *offsets: int) -> None:
+    """Changes bytes as a failing disk does: the modification time stays."""
+    before, content = file.stat(), bytearray(file.read_bytes())
+    for offset in offsets:
+        content[offset] ^= 0xFF
+    file.write_bytes(content)
+    os.utime(file, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
+def offline() -> None:
+    agrees(run("anna", "list"), said("list"), "list")
+    agrees(run("anna", "verify"), said("verify"), "verify")
+    agrees(run("anna", "limit", "--quota"), said("quota"), "quota")
+    agrees(run("ben", "follow"), said("follow"), "follow")
+    agrees(run("ben", "search", "beach", "--seconds", "1", *PRIVATE), said("search"), "search")
+
+    shutil.copy("files/numbers.txt", "numbers")
+    rot(Path("files/numbers.txt"), 5, 2**20 + 5)
+    rot(next(Path("anna/peerglass/blocks/44").iterdir()), 5)
+    run("anna", "verify", code=4)
+    run("anna", "repair", *PRIVATE)
+    run("anna", "verify")
+    same("numbers", "files/numbers.txt")
+    for name in ("thesis.txt", "photos"):
+        run("anna", "retrieve", name, "-o", name)
+        same(name, f"files/{name}")
+    run("new", "store", "--chunks", "chunks")
+    run("new", "retrieve", "thesis.txt", "-o", "from-chunks")
+    same("from-chunks", "files/thesis.txt")
+
+
+def serve(*more: str) -> subprocess.Popen[str]:
+    listen = ["--listen=/ip4/127.0.0.1/tcp/4701", "--listen=/ip4/127.0.0.1/udp/4701/quic-v1"]
+    command = [PROGRAM, "node", "--json", *PRIVATE, *listen, *more]
+    node = subprocess.Popen(command, env=home_of("anna"), stdout=subprocess.PIPE, text=True)
+    nodes.append(node)
+    assert node.stdout and node.stdout.readline()
+    return node
+
+
+def served() -> None:
+    tickets = {what: word for kind, what, _, word in WORDS if kind == "ticket"}
+    for_the_group = tickets.pop("files/recipe.txt")
+    node = serve()
+    [status], [before] = run("anna", "status"), said("status")
+    assert status["peer"] == before["peer"] and set(before) <= set(status), status
+    for number, (what, ticket) in enumerate(tickets.items()):
+        [fetched] = run("new", "get", ticket, "-o", f"copy{number}", *PRIVATE)
+        same(what, f"copy{number}")
+        assert set(said("get")[0]) <= set(fetched), fetched
+    anna = ["--bootstrap", f"/ip4/127.0.0.1/tcp/4701/p2p/{status['peer']}", *PRIVATE]
+    [cid] = [word for kind, _, _, word in WORDS if kind == "cid"]
+    run("new", "get", cid, "-o", "meanwhile", *anna)
+    same("files/meanwhile.txt", "meanwhile")
+    followed = run("new", "follow", tickets["files/letter.txt"], "anna", *PRIVATE)
+    agrees(followed, said("followed"), "followed")
+    run("new", "get", for_the_group, "--patience", "2", *PRIVATE, code=3)
+
+    [code] = [word for kind, _, _, word in WORDS if kind == "code"]
+    resumed = run("ben", "get", code, "--yes", "-o", "fetched/numbers.txt", *PRIVATE)[-1]
+    assert resumed["bytes_received"] < resumed["bytes"] - 2**20 + 1000, resumed
+    same("files/numbers.txt", "fetched/numbers.txt")
+
+    node.send_signal(signal.SIGINT)
+    node.wait()
+    serve("--invited", "family.key")
+    run("new", "get", for_the_group, "-o", "recipe", "--invited", "family.key", *PRIVATE)
+    same("files/recipe.txt", "recipe")
+
+
+def set_chat_clock(year: int) -> None:
+    """Starts chats on 26 December of `year`. The samples were made on 25 December 2026."""
+    if not shutil.which("faketime"):
+        print("needs faketime")
+        sys.exit(77)
+    ask = ["faketime", "-m", "-f", "+0", "printenv", "LD_PRELOAD"]
+    library = subprocess.run(ask, capture_output=True, text=True, check=True).stdout.strip()
+    offset = datetime(year, 12, 26, 6, tzinfo=UTC).timestamp() - time.time()
+    variables = f"FAKETIME={offset:+.0f} FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1"
+    # Unlike the faketime command this leaves no process between the test and the program.
+    line = f'exec env LD_PRELOAD={shlex.quote(library)} {variables} {shlex.quote(PROGRAM)} "$@"'
+    wrapper = HOME / "peerglass"
+    wrapper.write_text(f"#!/bin/sh\n{line}\n")
+    wrapper.chmod(0o700)
+    people.PROGRAM = str(wrapper)
+
+
+def remembers(person: people.Person, sample: str) -> None:
+    commands = {
+        "me": "PROFILE",
+        "people": "LIST",
+        "groups": "GROUP",
+        "game": "PLAY bob",
+        "history": "HISTORY 200",
+    }
+    for event in said(sample):
+        person.type(commands[event["event"]])
+        agrees(person.wait(event["event"]), event, f"{sample}: {event['event']}")
+
+
+def chat_soon() -> None:
+    set_chat_clock(2026)
+    talk = HOME / "talk"
+    with people.cable("10.0.0.0", "10.0.0.1", bits=31) as (here, afar):
+        alice = people.Person("alice", talk, here)
+        remembers(alice, "chat-alice-soon")
+        bob, carol = people.Person("bob", talk, here), people.Person("carol", talk, afar)
+        for person in (bob, carol):
+            assert person.wait("said", text=f"this waited for {person.name}")["sealed"]
+        bob.type("ACCEPT")
+        gift = Path(bob.wait("file", state="stored")["detail"])
+        assert filecmp.cmp(gift / "gift.txt", talk / "files/gifts/gift.txt", shallow=False)
+        alice.type("GROUP tea more tea")
+        bob.wait("said", text="more tea", group="tea")
+        assert not bob.has("lunch?") and not bob.has("the tea is ready")
+
+
+def chat_late() -> None:
+    set_chat_clock(2036)
+    for name in ("alice", "bob", "carol"):
+        person = people.Person(name, HOME / "talk")
+        remembers(person, f"chat-{name}-late")
+        person.quit()
+
+
+def main() -> None:
+    if len(sys.argv) == 3:
+        os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv, "mounted"])
+    HOME.mkdir(exist_ok=True)
+    with tempfile.TemporaryDirectory() as scratch:
+        for command in (["ip", "link", "set", "lo", "up"], ["mount", "--bind", scratch, HOME]):
+            if not shutil.which(command[0]) or subprocess.run(command).returncode:
+                print(f"needs {command[0]}")
+                sys.exit(77)
+        os.chdir(HOME)
+        for name in ("data", "talk"):
+            unpack = ["tar", "-xzpf", SAMPLES / f"{name}.tar.gz", "--no-same-owner"]
+            subprocess.run(unpack, check=True)
+        try:
+            cases = (offline, served, chat_soon, chat_late)
+            {case.__name__: case for case in cases}[sys.argv[2]]()
+        finally:
+            for process in [*nodes, *people.everybody]:
+                process.kill()
+
+
+if __name__ == "__main__":
+    main()
