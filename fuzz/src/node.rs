@@ -15,10 +15,11 @@ pub(crate) fn ticket(bytes: &[u8]) {
     parsed(&format!("pg1{}", base32(&[bytes, &sum[..4]].concat())));
 }
 
-/// One ticket has one text.
+/// One ticket has one text, apart from case and line wrapping.
 fn parsed(text: &str) {
     if let Ok(ticket) = text.parse::<Ticket>() {
-        assert_eq!(ticket.to_string(), text);
+        let letters = text.replace(|c: char| !c.is_ascii_alphanumeric(), "");
+        assert_eq!(ticket.to_string(), letters.to_ascii_lowercase());
     }
 }
 

@@ -101,6 +101,8 @@ pub struct Book {
     invitation: Vec<Multiaddr>,
     /// The machine's own, without loopback.
     ips: Vec<IpAddr>,
+    /// Those of them that belong to container bridges.
+    internal: Vec<IpAddr>,
     me: Peer,
     /// Peers that the application has handles of.
     met: BTreeSet<Peer>,
@@ -120,6 +122,7 @@ impl Book {
             announced: Vec::new(),
             invitation: Vec::new(),
             ips: Vec::new(),
+            internal: Vec::new(),
             me: ME,
             met: BTreeSet::new(),
             rows: HashMap::new(),
@@ -364,12 +367,21 @@ impl Book {
         self.announced = addresses;
     }
 
+    /// Ranks these addresses of ours last, from the next [`set_own`](Self::set_own) on.
+    pub(crate) fn set_internal(&mut self, ips: Vec<IpAddr>) {
+        self.internal = ips;
+    }
+
     /// Replaces our own addresses, as given to others. Loopback addresses mean nothing to other
     /// machines: they count only if there is nothing else.
     pub fn set_own(&mut self, addresses: &[Multiaddr]) {
         let ips = addresses.iter().filter(|address| !is_loopback(address));
         self.ips = ips.filter_map(ip_of).collect();
-        let worth = worth_telling(&self.announced, addresses);
+        let mut worth = worth_telling(&self.announced, addresses);
+        worth.sort_by_key(|address| {
+            let is_internal = ip_of(address).is_some_and(|ip| self.internal.contains(&ip));
+            is_internal && !self.announced.contains(address)
+        });
         let told = worth
             .iter()
             .filter(|address| {

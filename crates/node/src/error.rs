@@ -81,7 +81,7 @@ pub enum StartError {
     /// A relay that cannot be asked.
     #[error(
         "{address} cannot be a relay: {why}. It looks like \
-         /ip4/203.0.113.7/udp/4001/quic-v1/p2p/12D3…, as `peerglass node` prints it"
+         /ip4/203.0.113.7/udp/4001/quic-v1/p2p/12D3…, as the relay prints it when it starts"
     )]
     Relay {
         /// Where.

@@ -4,16 +4,21 @@
 //! ```text
 //!   we listen at 192.168.1.5:4001 ──▶ who is the router? ──▶ "forward 4001 to 192.168.1.5:4001"
 //!        ▲                                                              │
-//!        │ other addresses, or half the time is over                    ▼
+//!        │ other addresses, or five minutes have passed                 ▼
 //!        └───────────────────────────────── 203.0.113.7:4001 stands in tickets
 //! ```
 //!
-//! Only when the user says so, and only as long as this machine listens on a private address: without
-//! one there is no such router. It forwards for an hour at a time and is asked again in between, so what
-//! a killed node leaves behind goes by itself. A node that ends takes it back.
+//! Only when the user says so, and only as long as this machine listens on a private address:
+//! without one there is no such router. A mapping has a lease of an hour, so the mapping of a
+//! killed node expires. A node that ends removes its mappings.
+//!
+//! Some routers accept only permanent mappings. Those of killed nodes are found in the router's
+//! table and removed when the next node starts at the same address.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -25,15 +30,19 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use crate::driver::inputs::Input;
-use crate::igd::{IgdError, Router};
+use crate::igd::{IgdError, Mapping, Router};
+use crate::nat::Nat;
 use crate::scope::is_global;
 
 /// For how long a router forwards.
 const LEASE: Duration = Duration::from_secs(3600);
 /// How long a router may take to say that it is there. They wait up to two seconds.
 const SEARCH: Duration = Duration::from_secs(5);
-/// When a router that did not do it is asked again.
-const AGAIN: Duration = Duration::from_secs(600);
+/// The interval between requests. It is far below the lease because a router loses its mappings
+/// when it restarts, and this timer stands still while the machine sleeps.
+const RENEW: Duration = Duration::from_secs(300);
+/// How long a router may take to list its mappings.
+const LISTING: Duration = Duration::from_secs(3);
 /// Ports that are tried, and the first that anybody may have.
 const TRIES: u16 = 10;
 const FIRST: u16 = 1024;
@@ -75,9 +84,9 @@ pub(crate) struct Asker {
 
 impl Asker {
     /// Tells the driver what comes of it. Nothing is asked before it is known where the node listens.
-    pub(crate) fn start(driver: mpsc::Sender<Input>) -> Self {
+    pub(crate) fn start(driver: mpsc::Sender<Input>, nat: Arc<Nat>) -> Self {
         let (listened, doors) = watch::channel(None);
-        let task = tokio::spawn(go_on(doors, driver));
+        let task = tokio::spawn(go_on(doors, driver, nat, find, RENEW));
         Self { listened, task }
     }
 
@@ -94,7 +103,7 @@ impl Asker {
     /// Has the router forward no longer.
     pub(crate) async fn close(self) {
         drop(self.listened);
-        // What it does not hear now ends with the hour.
+        // A mapping that is not removed in time expires, or the next node removes it.
         let _ = timeout(END, self.task).await;
     }
 }
@@ -129,6 +138,14 @@ impl Door {
         }
     }
 
+    fn inside(self) -> SocketAddr {
+        (self.ip, self.port).into()
+    }
+
+    fn is_target_of(self, mapping: &Mapping) -> bool {
+        (self.protocol(), self.inside()) == (mapping.protocol, mapping.inside)
+    }
+
     /// The same as others reach it.
     fn outside(self, ip: IpAddr, port: u16) -> Multiaddr {
         let address = Multiaddr::from(ip);
@@ -139,10 +156,24 @@ impl Door {
     }
 }
 
-/// What is forwarded: by whom, and from which port of its own.
-type Open = BTreeMap<Door, (Router, u16)>;
+/// A mapping that this node holds.
+struct Lease {
+    router: Router,
+    /// The router's external port.
+    port: u16,
+    is_permanent: bool,
+}
 
-async fn go_on(mut listened: watch::Receiver<Option<BTreeSet<Door>>>, driver: mpsc::Sender<Input>) {
+type Open = BTreeMap<Door, Lease>;
+
+/// Keeps the doors mapped at the router that `find` returns, until `listened` is closed.
+async fn go_on<F: Future<Output = Result<(Ipv4Addr, Router), String>>>(
+    mut listened: watch::Receiver<Option<BTreeSet<Door>>>,
+    driver: mpsc::Sender<Input>,
+    nat: Arc<Nat>,
+    find: impl Fn(BTreeSet<Ipv4Addr>) -> F,
+    renew: Duration,
+) {
     let mut open = Open::new();
     if listened.changed().await.is_err() {
         return;
@@ -150,7 +181,7 @@ async fn go_on(mut listened: watch::Receiver<Option<BTreeSet<Door>>>, driver: mp
     loop {
         let doors = listened.borrow_and_update().clone().unwrap_or_default();
         let found = tokio::select! {
-            found = find(&doors) => found,
+            found = find(doors.iter().map(|door| door.ip).collect()) => found,
             changed = listened.changed() => match changed {
                 Ok(()) => continue,
                 Err(_) => break,
@@ -158,6 +189,9 @@ async fn go_on(mut listened: watch::Receiver<Option<BTreeSet<Door>>>, driver: mp
         };
         let asked = match found {
             Ok((ip, router)) => {
+                if !open.keys().any(|door| door.ip == ip) {
+                    remove_stale(&router, ip, &doors).await;
+                }
                 let doors = doors.iter().filter(|door| door.ip == ip);
                 ask(&router, doors, &mut open).await
             }
@@ -166,24 +200,21 @@ async fn go_on(mut listened: watch::Receiver<Option<BTreeSet<Door>>>, driver: mp
         // Ports that are no longer listened on, and all of a network that this machine has left.
         let gone = open.extract_if(.., |door, _| !doors.contains(door));
         close(gone.collect()).await;
-        let pause = match &asked {
-            Ok(_) => LEASE / 2,
-            Err(_) => AGAIN,
-        };
+        let is_permanent = open.values().any(|lease| lease.is_permanent);
+        nat.permanent_mapping.store(is_permanent, Ordering::Relaxed);
         let news = asked.map_or_else(Forwarding::Closed, Forwarding::Open);
         // If the driver is gone, the end of this is near.
         let _ = driver.send(Input::Forwarding(news)).await;
         tokio::select! {
             changed = listened.changed() => if changed.is_err() { break },
-            () = sleep(pause) => {}
+            () = sleep(renew) => {}
         }
     }
     close(open).await;
 }
 
 /// The first router that answers, and our address on its network.
-async fn find(doors: &BTreeSet<Door>) -> Result<(Ipv4Addr, Router), String> {
-    let ours: BTreeSet<Ipv4Addr> = doors.iter().map(|door| door.ip).collect();
+async fn find(ours: BTreeSet<Ipv4Addr>) -> Result<(Ipv4Addr, Router), String> {
     if ours.is_empty() {
         return Err(
             "there is none to ask, because this machine listens on no private address of IPv4"
@@ -209,6 +240,33 @@ async fn find(doors: &BTreeSet<Door>) -> Result<(Ipv4Addr, Router), String> {
     })
 }
 
+/// Removes the mappings that killed nodes left for `ip`: those to a port without a listener, and
+/// those to our own `doors`, which this node has not mapped yet.
+async fn remove_stale(router: &Router, ip: Ipv4Addr, doors: &BTreeSet<Door>) {
+    for mapping in listed(router).await {
+        let is_ours = doors.iter().any(|door| door.is_target_of(&mapping));
+        if mapping.inside.ip() == ip && (is_ours || has_no_listener(&mapping)) {
+            // The next node tries again.
+            let _ = timeout(END, router.forget(mapping.protocol, mapping.port)).await;
+        }
+    }
+}
+
+async fn listed(router: &Router) -> Vec<Mapping> {
+    let mappings = timeout(LISTING, router.mappings()).await;
+    mappings.unwrap_or_default()
+}
+
+fn has_no_listener(mapping: &Mapping) -> bool {
+    // BSD lets a socket bind one address while another holds the wildcard, and the reverse.
+    let wildcard = (Ipv4Addr::UNSPECIFIED, mapping.inside.port()).into();
+    let is_free = |address: SocketAddr| match mapping.protocol {
+        "TCP" => TcpListener::bind(address).is_ok(),
+        _ => UdpSocket::bind(address).is_ok(),
+    };
+    is_free(mapping.inside) && is_free(wildcard)
+}
+
 /// Has `router` forward to these `doors`. Its addresses that then lead to them.
 async fn ask(
     router: &Router,
@@ -232,11 +290,11 @@ async fn ask(
     }
     let (mut addresses, mut why) = (Vec::new(), String::new());
     for door in doors {
-        let port = open.get(door).map_or(door.port, |(_, port)| *port);
+        let port = open.get(door).map_or(door.port, |lease| lease.port);
         match forward(router, *door, port).await {
-            Ok(port) => {
-                open.insert(*door, (router.clone(), port));
-                addresses.push(door.outside(outside, port));
+            Ok(lease) => {
+                addresses.push(door.outside(outside, lease.port));
+                open.insert(*door, lease);
             }
             Err(error) => why = error.to_string(),
         }
@@ -248,17 +306,29 @@ async fn ask(
 }
 
 /// Has `router` forward its `port`, or one of the next if somebody else has that.
-async fn forward(router: &Router, door: Door, port: u16) -> Result<u16, IgdError> {
+async fn forward(router: &Router, door: Door, port: u16) -> Result<Lease, IgdError> {
     /// Errors of `AddPortMapping` that are got around.
     const TAKEN: u16 = 718;
     const ONLY_FOR_EVER: u16 = 725;
-    let (protocol, inside) = (door.protocol(), SocketAddr::from((door.ip, door.port)));
+    let (protocol, inside) = (door.protocol(), door.inside());
     let (mut port, mut lease, mut tries) = (port, LEASE.as_secs(), 0..TRIES);
     loop {
         match router.forward(protocol, port, inside, lease).await {
-            Ok(()) => return Ok(port),
+            Ok(()) => {
+                return Ok(Lease {
+                    router: router.clone(),
+                    port,
+                    is_permanent: lease == 0,
+                });
+            }
             Err(IgdError::Refused { code: TAKEN, .. }) if tries.next().is_some() => {
-                port = port.checked_add(1).unwrap_or(FIRST);
+                // Some routers take a renewal for a conflict. Tickets name the port, so it is kept.
+                let is_ours =
+                    |mapping: &Mapping| mapping.port == port && door.is_target_of(mapping);
+                match listed(router).await.iter().any(is_ours) {
+                    true => router.forget(protocol, port).await?,
+                    false => port = port.checked_add(1).unwrap_or(FIRST),
+                }
             }
             Err(IgdError::Refused {
                 code: ONLY_FOR_EVER,
@@ -271,48 +341,11 @@ async fn forward(router: &Router, door: Door, port: u16) -> Result<u16, IgdError
 
 /// Has routers forward this no longer.
 async fn close(open: Open) {
-    for (door, (router, port)) in open {
-        // A router that is out of reach forgets it by itself.
+    for (door, Lease { router, port, .. }) in open {
+        // If the router is out of reach, the mapping expires or the next node removes it.
         let _ = timeout(END, router.forget(door.protocol(), port)).await;
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_what_stands_behind_a_router_is_to_be_forwarded() {
-        for (address, outside) in [
-            ("/ip4/192.168.1.5/tcp/4001", Some("/ip4/8.8.8.8/tcp/9")),
-            (
-                "/ip4/10.0.0.5/udp/4001/quic-v1",
-                Some("/ip4/8.8.8.8/udp/9/quic-v1"),
-            ),
-            ("/ip4/127.0.0.1/tcp/4001", None),
-            ("/ip4/8.8.4.4/tcp/4001", None),
-            ("/ip6/fd00::5/tcp/4001", None),
-            (
-                "/ip4/10.0.0.5/tcp/1/p2p/12D3KooWQ8mzfHEfVuQKgQPPFGUvNhqcKWjGUhWVAbqYjCrCjTpm/p2p-circuit",
-                None,
-            ),
-        ] {
-            let door = Door::of(&address.parse().unwrap());
-            let told = door.map(|door| door.outside([8, 8, 8, 8].into(), 9).to_string());
-            assert_eq!(told.as_deref(), outside, "{address}");
-        }
-    }
-
-    #[tokio::test]
-    async fn nobody_is_asked_while_the_node_listens_on_this_machine_only() {
-        let (driver, mut heard) = mpsc::channel(1);
-        let asker = Asker::start(driver);
-        let loopback: Multiaddr = "/ip4/127.0.0.1/tcp/4001".parse().unwrap();
-        asker.listens([&loopback].into_iter());
-        let Some(Input::Forwarding(Forwarding::Closed(why))) = heard.recv().await else {
-            panic!("it was asked");
-        };
-        assert!(why.contains("no private address"), "{why}");
-        asker.close().await;
-    }
-}
+mod tests;

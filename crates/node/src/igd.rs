@@ -31,6 +31,11 @@ const SERVICES: [&str; 3] = [
     "urn:schemas-upnp-org:service:WANPPPConnection:1",
 ];
 
+/// The description by which our mappings are told from those of other programs.
+const DESCRIPTION: &str = "peerglass";
+/// The maximum number of entries read from a router's table.
+const MAX_MAPPINGS: usize = 256;
+
 /// Why a router does not do what it is asked to.
 #[derive(Debug, Error)]
 pub(crate) enum IgdError {
@@ -56,6 +61,33 @@ pub(crate) struct Router {
     server: Server,
     control: String,
     service: &'static str,
+}
+
+/// A port that a router forwards.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Mapping {
+    /// `TCP` or `UDP`.
+    pub(crate) protocol: &'static str,
+    /// The router's external port.
+    pub(crate) port: u16,
+    pub(crate) inside: SocketAddr,
+}
+
+impl Mapping {
+    /// Parses an entry of a router's table, if Peerglass made it.
+    fn of_peerglass(entry: &str) -> Option<Self> {
+        let field = |name| element(entry, name);
+        let protocol = field("NewProtocol")?;
+        let ip: IpAddr = field("NewInternalClient")?.parse().ok()?;
+        let mapping = Self {
+            protocol: ["TCP", "UDP"]
+                .into_iter()
+                .find(|known| *known == protocol)?,
+            port: field("NewExternalPort")?.parse().ok()?,
+            inside: (ip, field("NewInternalPort")?.parse().ok()?).into(),
+        };
+        (field("NewPortMappingDescription")? == DESCRIPTION).then_some(mapping)
+    }
 }
 
 impl Router {
@@ -85,7 +117,7 @@ impl Router {
     }
 
     /// The router at `ip` that describes itself at `place`.
-    async fn at(place: &str, ip: IpAddr) -> Result<Self, IgdError> {
+    pub(crate) async fn at(place: &str, ip: IpAddr) -> Result<Self, IgdError> {
         let (server, path) = endpoint(place, ip).ok_or(IgdError::Malformed)?;
         let described = Server::at(&server)?.get(&path).await?.whole().await?;
         let described = String::from_utf8_lossy(&described);
@@ -128,7 +160,7 @@ impl Router {
             "<NewRemoteHost></NewRemoteHost><NewExternalPort>{port}</NewExternalPort>\
              <NewProtocol>{protocol}</NewProtocol><NewInternalPort>{inner}</NewInternalPort>\
              <NewInternalClient>{ip}</NewInternalClient><NewEnabled>1</NewEnabled>\
-             <NewPortMappingDescription>peerglass</NewPortMappingDescription>\
+             <NewPortMappingDescription>{DESCRIPTION}</NewPortMappingDescription>\
              <NewLeaseDuration>{seconds}</NewLeaseDuration>"
         );
         self.act("AddPortMapping", &wish).await.map(drop)
@@ -141,6 +173,22 @@ impl Router {
              <NewProtocol>{protocol}</NewProtocol>"
         );
         self.act("DeletePortMapping", &wish).await.map(drop)
+    }
+
+    /// Returns the mappings that Peerglass made, on any machine, as far as the router lists them.
+    pub(crate) async fn mappings(&self) -> Vec<Mapping> {
+        let mut found = Vec::new();
+        for index in 0..MAX_MAPPINGS {
+            let wish = format!("<NewPortMappingIndex>{index}</NewPortMappingIndex>");
+            match self.act("GetGenericPortMappingEntry", &wish).await {
+                Ok(entry) if element(&entry, "NewExternalPort").is_some() => {
+                    found.extend(Mapping::of_peerglass(&entry));
+                }
+                // The end of the table is an error (713).
+                _ => break,
+            }
+        }
+        found
     }
 
     async fn act(&self, action: &str, arguments: &str) -> Result<String, IgdError> {

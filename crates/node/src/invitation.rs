@@ -37,7 +37,7 @@ pub enum InvitationError {
     /// The file cannot be read.
     #[error(
         "the invitation {} cannot be read ({source}): ask whoever invited you for the file, or make \
-         one for a group of your own with `peerglass invite {}`", path.display(), path.display()
+         one for a group of your own with `peerglass invite FILE`", path.display()
     )]
     Unreadable {
         /// Which.

@@ -19,6 +19,7 @@
 //! | [`options`], [`profile`], [`scope`] | how to start one; networks; which addresses count |
 //! | [`reach`], [`way`] | who can reach a node; how peers are connected |
 //! | [`forwarding`] | a router at home that is asked to let others in |
+//! | `nat`, `interfaces` | relay problems and the relay budget; container bridges |
 //! | `within` | what stands at a path below a CID |
 //! | [`rate`] | how fast blocks are sent and taken |
 //! | [`run`] | running any other protocol on a node |
@@ -47,8 +48,10 @@ pub mod forwarding;
 pub mod http;
 pub mod identity;
 mod igd;
+mod interfaces;
 pub mod invitation;
 mod ipns;
+mod nat;
 pub mod near;
 pub mod node;
 pub mod notice;
@@ -80,6 +83,7 @@ pub use findable::comparable;
 pub use forwarding::Forwarding;
 pub use invitation::Invitation;
 pub use libp2p::Multiaddr;
+pub use nat::{RelayBudget, RelayProblem};
 pub use near::{Near, Seen};
 pub use node::{ContactInfo, Found, JoinReport, Node, PeerInfo, Status};
 pub use notice::Notice;

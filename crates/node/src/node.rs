@@ -23,6 +23,7 @@ use crate::driver::requests::{Answer, Ask, Request, peer_id_of};
 use crate::driver::watchers::Watched;
 use crate::error::{AskError, Stopped};
 use crate::forwarding::Forwarding;
+use crate::nat::Nat;
 use crate::notice::Notice;
 use crate::profile::Network;
 use crate::rate::Rates;
@@ -152,6 +153,7 @@ pub(crate) struct Inner {
     pub(crate) requests: mpsc::Sender<Request>,
     pub(crate) notices: broadcast::Sender<Notice>,
     pub(crate) forwarding: watch::Receiver<Forwarding>,
+    pub(crate) nat: Arc<Nat>,
     pub(crate) joined: Shared<BoxFuture<'static, JoinReport>>,
     pub(crate) task: Mutex<Option<JoinHandle<std::io::Result<()>>>>,
     pub(crate) tags: AtomicU64,

@@ -27,7 +27,7 @@ use crate::within::Listing;
 
 /// What a record begins with that names a folder.
 const FOLDER: &str = "/ipfs/";
-/// How long a record holds: whoever follows may come long after the node has left.
+/// How long a record is valid. Peers of the DHT drop it two days after it was last published.
 const HOLDS: Duration = Duration::from_secs(7 * 86_400);
 
 /// How long to wait before somebody is asked again.

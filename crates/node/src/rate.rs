@@ -12,7 +12,7 @@
 //! for fast, the second for lost, and all that follow would be asked of others too.
 //!
 //! Only blocks count. Questions, pings and the DHT are small, and would only make everything slow. What
-//! is passed on for others behind routers does not count either: the relay sees streams, not blocks.
+//! is relayed for others does not count either: it has a [budget](crate::RelayBudget) of its own.
 
 use std::fmt;
 use std::str::FromStr;

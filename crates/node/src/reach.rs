@@ -7,6 +7,7 @@
 //! | loopback | programs on this machine |
 //! | private, carrier-grade NAT, unique local | machines on the same network |
 //! | global, a name, or announced by hand | everybody, unless a firewall is in the way |
+//! | through a relay | the machines that reach the relay |
 //!
 //! Whether a router stands between this node and others, it can only learn from them. Identify
 //! tells how a peer sees it:
@@ -29,6 +30,7 @@ use peerglass_core::Peer;
 
 use crate::book::is_loopback;
 use crate::scope::{Scope, ip_of, is_global};
+use crate::way::relay_of;
 
 /// How far an address leads, or several together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,6 +51,9 @@ impl Reach {
     pub fn of(address: &Multiaddr) -> Self {
         if !Scope::Any.admits(address) {
             return Reach::Nobody;
+        }
+        if let Some((_, relay)) = relay_of(address) {
+            return Self::of(&relay);
         }
         match ip_of(address) {
             Some(ip) if ip.is_loopback() => Reach::Machine,

@@ -28,6 +28,7 @@ use crate::forwarding::Forwarding;
 use crate::identity;
 use crate::invitation::Invitation;
 use crate::ipns::Ipns;
+use crate::nat::Nat;
 use crate::node::{Inner, Node, PeerInfo, report};
 use crate::offer::Offer;
 use crate::options::Options;
@@ -35,8 +36,8 @@ use crate::profile::{BITSWAP, Network};
 use crate::reach::unfit_to_announce;
 use crate::scope::ip_of;
 use crate::swarm::security::knows_the_day;
-use crate::swarm::transport::AGENT;
-use crate::swarm::{Base, BaseEvent, Composition, build};
+use crate::swarm::transport::{AGENT, build_with};
+use crate::swarm::{BaseEvent, Composition, Driven};
 
 /// Requests that may wait for the driver.
 const REQUESTS: usize = 64;
@@ -70,7 +71,8 @@ impl Node {
         if is_back {
             disk.asked().expect_leftovers();
         }
-        let mut swarm = compose(&key, &options)?;
+        let nat = Arc::new(Nat::default());
+        let mut swarm = compose(&key, &options, &nat)?;
         let addresses = listen_addresses(&options, usual_port(swarm.local_peer_id()));
         let early = listen(&mut swarm, addresses, !options.listen.is_empty()).await?;
         for address in &announced {
@@ -91,6 +93,7 @@ impl Node {
             announced,
             relays,
             forwarding: (options.forwarding, told),
+            nat: Arc::clone(&nat),
             limits: options.limits,
             rates: options.rates.clone(),
             invitation: options.invitation.clone(),
@@ -117,6 +120,7 @@ impl Node {
             requests,
             notices,
             forwarding,
+            nat,
             joined: report(joined),
             task: Mutex::new(Some(task)),
             tags: AtomicU64::new(1),
@@ -300,7 +304,7 @@ fn adapts(options: &Options) -> bool {
     options.network == Network::Private && options.server.is_none() && options.announce.is_empty()
 }
 
-fn compose(key: &Keypair, options: &Options) -> Result<Swarm<Base>, StartError> {
+fn compose(key: &Keypair, options: &Options, nat: &Nat) -> Result<Swarm<Driven>, StartError> {
     let mut served = vec![BITSWAP];
     if mode(options) == peerglass_kad::Mode::Server {
         served.push(options.network.kad_protocol());
@@ -317,13 +321,13 @@ fn compose(key: &Keypair, options: &Options) -> Result<Swarm<Base>, StartError> 
         idle: options.limits.idle,
         ..Composition::default()
     };
-    Ok(build(key.clone(), &composition)?)
+    Ok(build_with(key.clone(), &composition, &nat.budget)?)
 }
 
 /// Listens everywhere it should, and waits until all transports say where that is. Returns what
 /// else happened meanwhile: neighbours may have been found, or have connected already.
 async fn listen(
-    swarm: &mut Swarm<Base>,
+    swarm: &mut Swarm<Driven>,
     addresses: Vec<Multiaddr>,
     named: bool,
 ) -> Result<Vec<SwarmEvent<BaseEvent>>, StartError> {

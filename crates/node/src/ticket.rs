@@ -8,8 +8,8 @@
 //!   body = protobuf { 1: CID, 2: peer id, 3: multiaddr, repeated }, all in their binary forms
 //! ```
 //!
-//! Parsing is strict: one text for one ticket. The checksum catches a word that lost a letter in a
-//! chat window.
+//! Parsing skips what mail and chat programs insert when they wrap a long word, and is otherwise
+//! strict: one text for one ticket. The checksum catches a word that lost a letter.
 
 use std::fmt;
 use std::str::FromStr;
@@ -83,17 +83,25 @@ impl fmt::Display for Ticket {
 /// Whether `text` begins as a ticket does, in small letters or capitals.
 #[must_use]
 pub fn is_meant(text: &str) -> bool {
-    text.get(..PREFIX.len())
-        .is_some_and(|start| start.eq_ignore_ascii_case(PREFIX))
+    let start: String = unwrapped(text).take(PREFIX.len()).collect();
+    start.eq_ignore_ascii_case(PREFIX)
+}
+
+/// Returns the characters of `text` without line breaks, indentation, the quote marks of a reply,
+/// soft hyphens and zero-width spaces.
+fn unwrapped(text: &str) -> impl Iterator<Item = char> {
+    let is_inserted = |c: char| c.is_whitespace() || matches!(c, '>' | '\u{ad}' | '\u{200b}');
+    text.chars().filter(move |c| !is_inserted(*c))
 }
 
 impl FromStr for Ticket {
     type Err = TicketError;
 
     fn from_str(text: &str) -> Result<Self, TicketError> {
-        if is_meant(text) && !text.contains(char::is_lowercase) {
+        let mut text: String = unwrapped(text).take(LONGEST + 1).collect();
+        if !text.contains(char::is_lowercase) {
             // As QR codes hold it.
-            return text.to_ascii_lowercase().parse();
+            text.make_ascii_lowercase();
         }
         let body = text.strip_prefix(PREFIX).ok_or(TicketError::Prefix)?;
         if text.len() > LONGEST {
@@ -262,6 +270,18 @@ mod tests {
         fn tickets_round_trip(seed: [u8; 32], ports in proptest::collection::vec(1u16.., 0..MAX_ADDRESSES)) {
             let ticket = ticket(seed, &ports);
             prop_assert_eq!(ticket.to_string().parse(), Ok(ticket));
+        }
+
+        #[test]
+        fn a_ticket_survives_being_wrapped(
+            width in 1usize..100,
+            gap in "\r?\n(> )?[ \t]{0,4}|\u{200b}|\u{ad}",
+        ) {
+            let letters: Vec<char> = GOLDEN.chars().collect();
+            let lines: Vec<String> = letters.chunks(width).map(String::from_iter).collect();
+            let wrapped = lines.join(&gap);
+            prop_assert!(is_meant(&wrapped));
+            prop_assert_eq!(wrapped.parse(), Ok(ticket([7; 32], &[4001])));
         }
 
         #[test]

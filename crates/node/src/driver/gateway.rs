@@ -1,10 +1,13 @@
 //! The router at home: whether it lets others in to us, and who is told of that.
 
+use std::sync::Arc;
+
 use tokio::sync::{mpsc, watch};
 
 use super::Driver;
 use super::inputs::Input;
 use crate::forwarding::{Asker, Forwarding};
+use crate::nat::Nat;
 use crate::profile::Network;
 
 /// What the driver knows of it.
@@ -22,6 +25,7 @@ impl Gateway {
         may: bool,
         network: Network,
         inputs: &mpsc::Sender<Input>,
+        nat: &Arc<Nat>,
     ) -> Self {
         let asks = may && network != Network::Lan;
         if asks {
@@ -31,7 +35,7 @@ impl Gateway {
             told.send_replace(Forwarding::Closed(why.to_owned()));
         }
         Self {
-            asker: asks.then(|| Asker::start(inputs.clone())),
+            asker: asks.then(|| Asker::start(inputs.clone(), Arc::clone(nat))),
             told,
         }
     }

@@ -24,6 +24,7 @@
 //! | `reaching` | who can reach us, whom fetches ask, where lost peers are |
 //! | `guard` | who may talk to us, in a closed group |
 //! | `relays`, `tries` | routers, ours and theirs; the ways to a peer |
+//! | `relay_problems` | which relays are unavailable or limited |
 //! | `gateway` | our router, asked to let others in |
 //! | `attempts` | what came of reaching the peers that the user named |
 //! | `watchers` | who gets records while the node runs |
@@ -41,6 +42,7 @@ mod messages;
 mod network;
 mod reaching;
 pub(crate) mod record;
+mod relay_problems;
 pub(crate) mod relays;
 pub(crate) mod requests;
 mod tries;
@@ -66,6 +68,7 @@ use crate::book::Book;
 use crate::disk::Disk;
 use crate::forwarding::Forwarding;
 use crate::invitation::Invitation;
+use crate::nat::Nat;
 use crate::node::PeerInfo;
 use crate::notice::Notice;
 use crate::options::{BoxedRecorder, Limits};
@@ -74,7 +77,7 @@ use crate::rate::Rates;
 use crate::streams::frame::Budget;
 use crate::streams::kad_out;
 use crate::streams::link::Link;
-use crate::swarm::{Base, BaseEvent, Token};
+use crate::swarm::{BaseEvent, Driven, Token};
 
 use attempts::Attempts;
 use clock::Clock;
@@ -98,7 +101,7 @@ const BURST: usize = 64;
 
 /// What a driver is made of.
 pub(crate) struct Parts {
-    pub(crate) swarm: Swarm<Base>,
+    pub(crate) swarm: Swarm<Driven>,
     /// What the swarm reported before there was a driver.
     pub(crate) early: Vec<SwarmEvent<BaseEvent>>,
     pub(crate) config: peerglass_stack::Config,
@@ -111,6 +114,7 @@ pub(crate) struct Parts {
     pub(crate) relays: Vec<PeerInfo>,
     /// Whether the router is asked to let others in, and where it is told what came of that.
     pub(crate) forwarding: (bool, watch::Sender<Forwarding>),
+    pub(crate) nat: Arc<Nat>,
     /// Whether Kademlia is served only while others can reach us.
     pub(crate) adapts: bool,
     pub(crate) limits: Limits,
@@ -126,7 +130,7 @@ pub(crate) struct Parts {
 
 /// The task's state.
 pub(crate) struct Driver {
-    swarm: Swarm<Base>,
+    swarm: Swarm<Driven>,
     early: Vec<SwarmEvent<BaseEvent>>,
     stack: Stack,
     config: peerglass_stack::Config,
@@ -146,6 +150,7 @@ pub(crate) struct Driver {
     reaching: Reaching,
     relays: Relays,
     gateway: Gateway,
+    nat: Arc<Nat>,
     guard: Guard,
     tries: Tries,
     attempts: Attempts,
@@ -186,6 +191,7 @@ impl Driver {
             announced,
             relays,
             forwarding: (asks, told),
+            nat,
             adapts,
             limits,
             rates,
@@ -222,7 +228,8 @@ impl Driver {
             connections: Connections::default(),
             reaching: Reaching::new(adapts),
             relays: Relays::new(relays),
-            gateway: Gateway::new(told, asks, network, &inputs.0),
+            gateway: Gateway::new(told, asks, network, &inputs.0, &nat),
+            nat,
             guard: Guard::new(invitation),
             tries: Tries::default(),
             attempts: Attempts::default(),

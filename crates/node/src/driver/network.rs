@@ -74,7 +74,8 @@ impl Driver {
                 addresses,
                 reason,
             } => {
-                let at_relay = self.relay_lost(listener_id);
+                let refusal = reason.as_ref().err().map(|error| innermost(error));
+                let at_relay = self.relay_lost(listener_id, refusal);
                 self.own_addresses();
                 if at_relay {
                     return;
@@ -214,7 +215,8 @@ impl Driver {
             return;
         }
         if let DialError::Transport(failures) = error {
-            for (address, _) in failures {
+            for (address, error) in failures {
+                self.circuit_failed(address, &innermost(error));
                 self.book.tried(peer, address, false);
             }
         }

@@ -20,6 +20,7 @@ use peerglass_stack::{Command, Tag};
 use peerglass_trace::Cause;
 
 use super::Driver;
+use crate::interfaces::internal_addresses;
 use crate::reach::Evidence;
 use crate::way::Way;
 
@@ -73,6 +74,7 @@ impl Driver {
         self.reaching.evidence.listens(&listened);
         self.tell_router();
         self.help();
+        self.book.set_internal(internal_addresses());
         self.book.set_own(&self.told_addresses());
         self.adapt();
     }

@@ -14,6 +14,7 @@
 //! direct one ([`HOLD`]). Most routers let that happen within a second, and the relay never sees a
 //! block. When a direct connection is there, the relayed one is closed.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -27,8 +28,10 @@ use tokio::sync::oneshot;
 use super::Driver;
 use super::attempts::Role;
 use super::inputs::Input;
+use crate::nat::{RelayFault, RelayUse};
 use crate::node::PeerInfo;
 use crate::profile::Network;
+use crate::reach::Reach;
 use crate::scope::{ip_of, is_global};
 use crate::swarm::RouterEvent;
 use crate::way::{Way, is_relayed, relay_of};
@@ -43,7 +46,8 @@ const HOLD: Duration = Duration::from_secs(3);
 const GRACE: Duration = Duration::from_secs(1);
 /// The first pause before a relay is asked again. It doubles so many times.
 const AGAIN: (Duration, u32) = (Duration::from_secs(1), 8);
-/// Addresses at which others came in, as they say, that are believed.
+/// Addresses at which others came in, as they say, that are believed: of public and of private
+/// ones each, so that peers on the LAN leave room for the public address.
 const DOORS: usize = 4;
 
 /// Something that is to be done in a while.
@@ -153,6 +157,7 @@ impl Driver {
         for info in std::mem::take(&mut self.relays.named) {
             if let Some(peer) = self.introduce(&info, Role::Relay) {
                 self.may_relay(peer, true);
+                self.relay_failed(peer, RelayUse::Reservation, RelayFault::NoAnswerYet);
                 self.guard.carries(peer);
                 self.want(peer);
             }
@@ -185,6 +190,15 @@ impl Driver {
             relay.state = State::There { offers };
         }
         self.reserve();
+        let named = self.relays.known.get(&peer).filter(|relay| relay.named);
+        match named.map(|relay| relay.state) {
+            Some(State::There { offers: false }) => {
+                self.relay_failed(peer, RelayUse::Reservation, RelayFault::NotOffered);
+            }
+            // It is not needed while enough others serve.
+            Some(State::There { offers: true }) => self.relay_works(peer),
+            _ => {}
+        }
         self.relay_ready(peer);
     }
 
@@ -194,9 +208,15 @@ impl Driver {
         if let Some(relay) = self.relays.known.get_mut(&peer)
             && matches!(relay.state, State::Awaited | State::There { .. })
         {
+            // An idle connection to a relay that has answered ends by itself.
+            let is_silent = relay.state == State::Awaited;
             relay.state = State::Failed;
             if relay.named {
                 self.reserve_later(peer);
+                if is_silent {
+                    let fault = RelayFault::Unreachable(why.to_owned());
+                    self.relay_failed(peer, RelayUse::Reservation, fault);
+                }
             }
         }
         self.relay_gone(peer, why);
@@ -231,20 +251,24 @@ impl Driver {
 
     /// A listener has an address. Whether it is at a relay.
     pub(super) fn relay_serves(&mut self, listener: ListenerId) -> bool {
-        let Some((_, relay)) = self.relays.of(listener) else {
+        let Some((peer, relay)) = self.relays.of(listener) else {
             return false;
         };
         relay.state = State::Serves(listener);
         relay.failures = 0;
+        self.relay_works(peer);
         true
     }
 
-    /// A listener is closed. Whether it was at a relay.
-    pub(super) fn relay_lost(&mut self, listener: ListenerId) -> bool {
+    /// A listener is closed, perhaps with an error. Whether it was at a relay.
+    pub(super) fn relay_lost(&mut self, listener: ListenerId, error: Option<String>) -> bool {
         let Some((peer, relay)) = self.relays.of(listener) else {
             return false;
         };
         relay.state = State::Failed;
+        if let Some(why) = error.filter(|_| relay.named) {
+            self.relay_failed(peer, RelayUse::Reservation, RelayFault::Refused(why));
+        }
         self.reserve_later(peer);
         true
     }
@@ -314,6 +338,9 @@ impl Driver {
 
     /// A connection to `peer` is up, this way: what follows from it and the others.
     pub(super) fn compare_ways(&mut self, peer: Peer, way: Way) {
+        if self.patience_with(peer).is_zero() {
+            self.relays_bypassed(peer);
+        }
         if !self.connections.superfluous(peer).is_empty() {
             self.later(GRACE, Later::Retire(peer));
         } else if way == Way::Relayed {
@@ -322,6 +349,9 @@ impl Driver {
     }
 
     pub(super) fn on_routers(&mut self, event: RouterEvent) {
+        while let Some(event) = self.swarm.behaviour_mut().relay_events.pop_front() {
+            self.on_relay_client(&event);
+        }
         let RouterEvent::Punched { peer, result } = event else {
             return;
         };
@@ -345,17 +375,22 @@ impl Driver {
         let Some(link) = links.iter().find(|link| link.id == connection) else {
             return;
         };
-        let Some(ip) = ip_of(observed).filter(|ip| is_global(*ip)) else {
+        let Some(ip) = ip_of(observed).filter(|ip| !ip.is_loopback()) else {
             return;
         };
         let alone = links.iter().all(|link| link.way == Way::Direct);
         if !link.dialled {
-            let doors = self.swarm.external_addresses().count();
-            // It came in there, so others can: a machine in a data centre, or a forwarded port.
+            let alike = |address: &&Multiaddr| Reach::of(address) == Reach::of(observed);
+            let doors = self.swarm.external_addresses().filter(alike).count();
+            // It came in there, so others can: a machine in a data centre, a forwarded port, or a
+            // relay inside a company network or VPN.
             if alone && self.network == Network::Private && doors < DOORS {
                 self.swarm.add_external_address(observed.clone());
                 self.own_addresses();
             }
+            return;
+        }
+        if !is_global(ip) {
             return;
         }
         // Where to punch: over QUIC the port that the router gave us, which identify does not tell.
@@ -420,8 +455,14 @@ impl Driver {
                 relays.entry(relay).or_default().push(address);
             }
         }
+        // The address at which we reached the relay is the only one that is known to work.
+        let external = self.swarm.external_addresses();
+        let proven: Vec<Multiaddr> = external.map(|address| without_id(address, me)).collect();
         for mut ways in relays.into_values() {
-            ways.sort_by_key(|way| way.iter().any(|part| matches!(part, Protocol::Tcp(_))));
+            ways.sort_by_key(|way| {
+                let is_tcp = way.iter().any(|part| matches!(part, Protocol::Tcp(_)));
+                (!proven.contains(way), Reverse(Reach::of(way)), is_tcp)
+            });
             told.extend(ways.into_iter().take(OF_ONE));
         }
         told

@@ -18,6 +18,7 @@ use peerglass_core::Peer;
 
 use super::Driver;
 use super::network::dial_error;
+use crate::nat::{RelayFault, RelayUse};
 use crate::way::{is_relayed, relay_of};
 
 /// Peers that are dialled.
@@ -168,6 +169,8 @@ impl Driver {
     /// `relay` cannot be connected: there is one way less to those behind it.
     pub(super) fn relay_gone(&mut self, relay: Peer, why: &str) {
         for peer in self.tries.take_waiting(relay) {
+            let fault = RelayFault::Unreachable(why.to_owned());
+            self.relay_failed(relay, RelayUse::Circuit, fault);
             if let Some(one) = self.tries.0.get_mut(&peer) {
                 one.failures
                     .push(format!("its relay does not answer: {why}"));

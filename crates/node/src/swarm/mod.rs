@@ -28,14 +28,17 @@
 //! | [`muxer`], `frames` | Yamux with bounded windows, and with frames of any length |
 //! | `security`, `door` | TLS or Noise; how connections come in and go out |
 //! | [`routers`] | relays, hole punching, and who can be reached |
+//! | `metered`, `driven` | the bytes relayed for others; the limits that other relays state |
 //! | [`transport`] | TCP and QUIC, DNS, and the composed behaviour |
 
 mod activity;
 pub mod behaviour;
 mod crowd;
 mod door;
+mod driven;
 mod frames;
 pub mod handler;
+mod metered;
 pub mod muxer;
 mod ping;
 pub mod routers;
@@ -48,6 +51,7 @@ pub mod upgrade;
 mod tests;
 
 pub use behaviour::{StreamEvent, Streams, Token};
+pub(crate) use driven::Driven;
 pub use handler::{OpenError, Refusal};
 pub use routers::RouterEvent;
 pub use security::Clock;

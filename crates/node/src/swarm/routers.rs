@@ -13,7 +13,7 @@ use std::collections::HashSet;
 use std::convert::Infallible;
 use std::num::NonZeroU32;
 use std::task::{Context, Poll};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use libp2p::core::Endpoint;
 use libp2p::core::transport::PortUse;
@@ -26,6 +26,7 @@ use libp2p::swarm::{
 use libp2p::{Multiaddr, PeerId, autonat, dcutr, relay};
 use thiserror::Error;
 
+use crate::nat::RelayBudget;
 use crate::scope::{ip_of, is_global};
 
 /// Peers that we pass connections on to at most.
@@ -34,7 +35,7 @@ const RESERVATIONS: usize = 128;
 const CIRCUITS: usize = 64;
 /// The same of one peer.
 const CIRCUITS_OF_ONE: usize = 8;
-/// How long one may last. Their bytes are not counted: these are friends.
+/// How long one may last. Bytes are limited for all circuits together, by the [`RelayBudget`].
 const CIRCUIT_LASTS: Duration = Duration::from_secs(24 * 3600);
 /// How many connections a peer may have passed on in a row, and after which time one more.
 const IN_A_ROW: NonZeroU32 = NonZeroU32::new(60).expect("it is not 0");
@@ -98,8 +99,13 @@ of_no_interest!(
 
 impl Routers {
     /// Behaviours of `me`. On networks of one's `own` peers help each other.
-    pub(super) fn new(me: PeerId, client: relay::client::Behaviour, own: bool) -> Self {
-        let helps = || own.then(|| relay::Behaviour::new(me, terms()));
+    pub(super) fn new(
+        me: PeerId,
+        client: relay::client::Behaviour,
+        own: bool,
+        budget: &RelayBudget,
+    ) -> Self {
+        let helps = || own.then(|| relay::Behaviour::new(me, terms(budget.clone())));
         let mut relay: Toggle<_> = helps().into();
         if let Some(relay) = relay.as_mut() {
             // By itself it would offer itself for an address through another relay, too.
@@ -126,14 +132,15 @@ impl Routers {
 }
 
 /// For whom connections are passed on, and how many.
-fn terms() -> relay::Config {
+fn terms(budget: RelayBudget) -> relay::Config {
+    let has_budget = move |_: PeerId, _: &Multiaddr, _: Instant| !budget.is_exhausted();
     let terms = relay::Config {
         max_reservations: RESERVATIONS,
         max_circuits: CIRCUITS,
         max_circuits_per_peer: CIRCUITS_OF_ONE,
         max_circuit_duration: CIRCUIT_LASTS,
         max_circuit_bytes: 0,
-        circuit_src_rate_limiters: Vec::new(),
+        circuit_src_rate_limiters: vec![Box::new(has_budget)],
         ..relay::Config::default()
     };
     terms.circuit_src_per_peer(IN_A_ROW, ONE_MORE)

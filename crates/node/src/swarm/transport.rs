@@ -27,9 +27,11 @@ use super::behaviour::{StreamEvent, Streams};
 use super::door::Door;
 use super::frames::PIECE;
 use super::handler::Limits;
+use super::metered::Metered;
 use super::muxer::Yamux;
 use super::routers::{RouterEvent, Routers};
 use super::security::{Clock, Security};
+use crate::nat::RelayBudget;
 
 /// Streams that a QUIC peer may have open.
 const QUIC_STREAMS: u32 = 128;
@@ -152,10 +154,19 @@ pub enum BuildError {
 
 /// A swarm that listens nowhere yet.
 pub fn build(key: Keypair, composition: &Composition) -> Result<Swarm<Base>, BuildError> {
+    build_with(key, composition, &RelayBudget::default())
+}
+
+/// Builds a swarm around [`Base`] that charges what it relays to `budget`.
+pub(crate) fn build_with<B: NetworkBehaviour + From<Base>>(
+    key: Keypair,
+    composition: &Composition,
+    budget: &RelayBudget,
+) -> Result<Swarm<B>, BuildError> {
     let (relayed, client) = relay::client::new(key.public().to_peer_id());
-    let base = compose(&key, client, composition)?;
+    let base = B::from(compose(&key, client, composition, budget)?);
     let idle = composition.idle;
-    let door = door(&key, relayed, composition.clock)?;
+    let door = door(&key, relayed, composition.clock, budget)?;
     let Ok(builder) = SwarmBuilder::with_existing_identity(key)
         .with_tokio()
         .with_other_transport(|_| door);
@@ -184,7 +195,9 @@ fn door(
     key: &Keypair,
     relayed: relay::client::Transport,
     clock: Clock,
+    budget: &RelayBudget,
 ) -> Result<Door, BuildError> {
+    let (of_tcp, of_quic) = (budget.clone(), budget.clone());
     let security = Security::new(key, clock)?;
     let relayed = relayed
         .upgrade(Version::V1Lazy)
@@ -197,10 +210,10 @@ fn door(
         .upgrade(Version::V1Lazy)
         .authenticate(security)
         .multiplex(Yamux::default())
-        .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)));
+        .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(Metered::new(muxer, of_tcp))));
     let quic = quic::tokio::Transport::new(quic_windows(quic::Config::new(key)))
         .map_err(quic_error)
-        .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)));
+        .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(Metered::new(muxer, of_quic))));
     let direct = quic.or_transport(tcp).map(|ready, _| ready.into_inner());
     let either = relayed.or_transport(direct);
     Ok(Door::new(either.map(|ready, _| ready.into_inner()).boxed()))
@@ -231,6 +244,7 @@ fn compose(
     key: &Keypair,
     client: relay::client::Behaviour,
     composition: &Composition,
+    budget: &RelayBudget,
 ) -> Result<Base, BuildError> {
     let id = key.public().to_peer_id();
     let streams = Streams::new(composition.served.clone(), composition.streams)
@@ -248,6 +262,6 @@ fn compose(
         streams,
         identify: identify::Behaviour::new(identify),
         mdns: mdns.into(),
-        routers: Routers::new(id, client, composition.helps),
+        routers: Routers::new(id, client, composition.helps, budget),
     })
 }
