@@ -13,6 +13,7 @@ mod ferry;
 mod harbour;
 pub(crate) mod ports;
 
+use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -46,6 +47,8 @@ const QUEUE: usize = 1_024;
 #[derive(Debug)]
 pub struct Libp2p {
     id: String,
+    /// Wrapped, so that this released type keeps its auto traits.
+    node: AssertUnwindSafe<Node>,
     frames: mpsc::Sender<(Address, Vec<u8>)>,
     signals: mpsc::Receiver<Signal>,
 }
@@ -100,10 +103,11 @@ impl Libp2p {
         let (frames, out) = mpsc::channel(QUEUE);
         let (tell, signals) = mpsc::channel(QUEUE);
         let id = node.id().to_string();
-        let harbour = Harbour::new(node, running, tell, folder);
+        let harbour = Harbour::new(node.clone(), running, tell, folder);
         tokio::spawn(harbour.run(out));
         Ok(Self {
             id,
+            node: AssertUnwindSafe(node),
             frames,
             signals,
         })
@@ -113,6 +117,10 @@ impl Libp2p {
     #[must_use]
     pub fn id(&self) -> &str {
         &self.id
+    }
+
+    pub(crate) fn node(&self) -> &Node {
+        &self.node
     }
 }
 

@@ -50,6 +50,10 @@ impl Far {
         self.carrier.id()
     }
 
+    pub(crate) fn node(&self) -> &peerglass_node::Node {
+        self.carrier.node()
+    }
+
     pub(crate) fn friends(&self) -> &[Address] {
         &self.friends
     }

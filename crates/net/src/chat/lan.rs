@@ -224,6 +224,13 @@ impl Lan {
         self.far.is_some()
     }
 
+    /// Returns the node that [`Lan::go_beyond`] has started, which knows of its relays and its
+    /// router.
+    #[must_use]
+    pub fn node(&self) -> Option<&peerglass_node::Node> {
+        self.far.as_ref().map(Far::node)
+    }
+
     /// Adds a friend who is not on this LAN ([`Lan::go_beyond`]). They are remembered. False: the
     /// invitation is this peer's own.
     ///
@@ -245,8 +252,10 @@ impl Lan {
 
     /// Ends the peer, when its last words have left.
     pub async fn close(self) {
-        if self.far.is_some() {
+        if let Some(far) = &self.far {
             tokio::time::sleep(LAST_WORDS).await;
+            // This removes its UPnP mappings. It has no records that could fail to be written.
+            let _ = far.node().shutdown().await;
         }
     }
 
