@@ -76,6 +76,11 @@ impl Failure {
         self.code == Code::Interrupted
     }
 
+    /// Whether what was asked for does not exist.
+    pub(crate) fn is_not_found(&self) -> bool {
+        self.code == Code::NotFound
+    }
+
     /// Whether it is told to the user.
     pub(crate) fn is_told(&self) -> bool {
         self.code != Code::Unheard

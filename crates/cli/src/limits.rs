@@ -38,7 +38,7 @@ impl FromStr for Quota {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, &'static str> {
-        let wrong = "a quota is a number of bytes, like 500M or 10G, or `none` for no limit";
+        let wrong = "give a number of bytes, like 500M or 10G, or `none` for no limit";
         match text {
             "none" => Ok(Self { bytes: None }),
             amount => match amount.parse() {
@@ -114,9 +114,10 @@ pub(crate) fn run(args: &ChangeArgs, output: Output) -> Result<(), Failure> {
         }
     }
     let home = Home::at(args.data.data_dir.as_deref())?;
-    let answer = status::ask(&home, &Request::Limit(limits), "change the limits")?;
-    let limits = answer.first().unwrap_or(&Value::Null);
-    output.result(limits, in_words(limits))
+    let request = Request::Limit(limits);
+    let (limits, _, outcome) = status::ask_all(&home, &request, "change the limits")?;
+    output.result(&limits, in_words(&limits))?;
+    outcome
 }
 
 /// Has the node in the background keep to limits that were named together with something else.

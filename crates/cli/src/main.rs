@@ -9,6 +9,7 @@ mod commands;
 mod destination;
 mod failure;
 mod followed;
+mod hint;
 mod left_out;
 mod limits;
 mod live;
@@ -23,6 +24,7 @@ mod recording;
 mod released;
 mod routers;
 mod running;
+mod scratch;
 mod wanted;
 
 use std::process::ExitCode;
@@ -49,7 +51,7 @@ fn main() -> ExitCode {
         Ok(code) => code,
         Err(failure) => {
             if failure.is_told() {
-                eprintln!("error: {failure}");
+                eprintln!("error: {}", hint::complete(&failure));
             }
             failure.code()
         }

@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use crate::args::NodeArgs;
 use crate::failure::{Code, Failure, While};
+use crate::hint::Hint;
 use crate::output::{Output, count};
 
 /// What was asked for of it, as long as this is kept.
@@ -42,8 +43,9 @@ impl Observing {
                 output.result(&shown, "")?;
             }
             output.say(format_args!(
-                "control port at http://{}/; look at it with: peerglass inspect --live {}",
-                shown.control, shown.control
+                "control port at http://{}/; look at it with: {}",
+                shown.control,
+                Hint::new("inspect").flag("--live", &shown.control)
             ));
             if !started.is_local() {
                 output.warn(

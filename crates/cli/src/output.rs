@@ -4,6 +4,8 @@
 //! [`plain`](peerglass_core::plain) here, so that no terminal obeys it; whoever puts a name into a
 //! text of several lines shows it with [`name`] or [`one_line`], so that it cannot begin a line.
 //!
+//! Commands that a message names get the flags that they need ([`crate::hint`]).
+//!
 //! Results that cannot be written are a failure of every command, but for a reader that has gone
 //! away (`| head`): then the command ends quietly.
 
@@ -16,6 +18,7 @@ use peerglass_core::plain::{is_obeyed, lines, one_line};
 use serde::Serialize;
 
 use crate::failure::{Code, Failure};
+use crate::hint::complete;
 
 /// How results are printed.
 #[derive(Clone, Copy, Debug)]
@@ -48,7 +51,7 @@ impl Output {
                 .map_err(io::Error::from)
                 .and_then(|json| writeln!(out, "{}", escaped(json)))
         } else {
-            writeln!(out, "{}", lines(text))
+            writeln!(out, "{}", lines(complete(text)))
         };
         heard(written.and_then(|()| out.flush()))
     }
@@ -74,7 +77,7 @@ impl Output {
     /// Says something to the person who watches; scripts do not hear it.
     pub(crate) fn say(self, text: impl Display) {
         if !self.json {
-            let _ = writeln!(io::stderr(), "{}", lines(text));
+            let _ = writeln!(io::stderr(), "{}", lines(complete(text)));
         }
     }
 
@@ -138,7 +141,7 @@ pub(crate) fn count(number: u64, what: &str) -> String {
 /// Says that something is wrong, to people and scripts alike.
 pub(crate) fn warn(text: impl Display) {
     // There is nowhere else to say it.
-    let _ = writeln!(io::stderr(), "warning: {}", lines(text));
+    let _ = writeln!(io::stderr(), "warning: {}", lines(complete(text)));
 }
 
 /// A name of a file in a text for people.

@@ -69,11 +69,12 @@ pub(crate) enum Command {
     List(ListArgs),
     /// Share something no longer; the files stay
     Unshare(UnshareArgs),
-    /// Tell how the node in the background stands
+    /// Show the state of the node in the background and of every running `share`
     Status(DataArgs),
     /// Make an invitation to a closed group: a file for all who are to be in it
     Invite(InviteArgs),
-    /// Change how fast the node in the background sends and takes files, or show it
+    /// Change how fast the node in the background and every running `share` transfer files, or show
+    /// it
     Limit(ChangeArgs),
     /// End the node in the background; what it shares stays noted
     Stop(DataArgs),

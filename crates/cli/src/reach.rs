@@ -45,6 +45,11 @@ fn who(ticket: &Ticket) -> String {
         Reach::Machine => {
             format!("it can be fetched on this machine only: it listens on {at} and nowhere else")
         }
+        Reach::Network if !routers::relays(ticket).is_empty() => format!(
+            "it can be fetched from the networks that this machine is on, and from those that \
+             reach the relay at {}: that is a private address",
+            routers::relays(ticket).join(" or ")
+        ),
         Reach::Network => format!(
             "it can be fetched from the networks that this machine is on (as {at}), not from \
              beyond their router: for that, have the router let others in with --upnp, or name a peer \
@@ -161,10 +166,22 @@ pub(crate) async fn failure(node: &Node, what: String, error: GetError) -> Failu
             .to_owned();
     }
     let silent = connected == 0 && matches!(error, GetError::Fetch(FetchError::TimedOut { .. }));
-    if silent {
+    let mut relays = node.relay_problems().borrow().clone();
+    relays.retain(|problem| !problem.is_inbound());
+    if !relays.is_empty() {
+        text =
+            "there is no direct connection to the sender, and its relay did not carry the data; \
+                the same command resumes"
+                .to_owned();
+    } else if silent {
         text = "nobody who has it could be reached: try again when they are online, it resumes"
             .to_owned();
     }
+    text.extend(
+        relays
+            .iter()
+            .map(|relay| format!("\n  {}", one_line(relay))),
+    );
     for attempt in &attempts {
         text.push_str(&line(attempt));
     }
@@ -252,6 +269,10 @@ mod tests {
             (
                 &[RELAYED, lan],
                 "from everywhere: 8.8.8.8 passes connections on",
+            ),
+            (
+                &[&*RELAYED.replace("8.8.8.8", "10.0.0.9"), lan],
+                "from those that reach the relay at 10.0.0.9",
             ),
             (
                 &["/dns4/home.example.org/tcp/1", lan],

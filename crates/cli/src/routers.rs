@@ -4,11 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use indicatif::HumanBytes;
 use peerglass_core::plain::one_line;
 use peerglass_node::way::relay_of;
-use peerglass_node::{Forwarding, Invitation, Node, Options, Ticket, Way};
+use peerglass_node::{Forwarding, Invitation, Node, Options, RelayProblem, Ticket, Way};
 
 use crate::failure::{Failure, While};
+use crate::hint::word;
+use crate::limits::Quota;
 use crate::output::{Output, name};
 
 /// What every command that runs a node takes for that.
@@ -27,6 +30,10 @@ pub(crate) struct RouterArgs {
     /// this machine
     #[arg(long)]
     pub(crate) no_relaying: bool,
+    /// Relay at most this many bytes a day for others: 500M, 50G, or none for no limit. Default:
+    /// 10G
+    #[arg(long, value_name = "SIZE")]
+    pub(crate) relay_budget: Option<Quota>,
     /// Talk only to those who have the same invitation (`peerglass invite`)
     #[arg(long, value_name = "FILE")]
     pub(crate) invited: Option<PathBuf>,
@@ -50,9 +57,17 @@ impl RouterArgs {
             relay,
             upnp,
             no_relaying,
+            relay_budget,
             invited,
         } = self;
-        relay.is_empty() && !upnp && !no_relaying && invited.is_none()
+        relay.is_empty() && !upnp && !no_relaying && relay_budget.is_none() && invited.is_none()
+    }
+
+    /// Applies `--relay-budget`.
+    pub(crate) fn set_budget(&self, node: &Node) {
+        if let Some(Quota { bytes }) = self.relay_budget {
+            node.relay_budget().set_limit(bytes);
+        }
     }
 
     /// What tells the closed group from others that the node is to be in.
@@ -91,38 +106,101 @@ pub(crate) fn invite(file: &Path, output: Output) -> Result<(), Failure> {
     output.result(
         &serde_json::json!({ "path": file.display().to_string() }),
         format_args!(
-            "{0}: give this file to those who are to be in the group, and to nobody else. Then all \
-             of you add --invited {0} to share, get and node",
-            name(file)
+            "{}: give this file to those who are to be in the group, and to nobody else. Then all \
+             of you add --invited {} to share, get and node",
+            name(file),
+            word(file)
         ),
     )
 }
 
-/// Tells what comes of asking the router at home to let others in, as long as the node runs.
+/// Reports on the router, the relays and the relay budget. Never ends by itself.
 pub(crate) async fn report(node: &Node, output: Output) {
+    tokio::join!(
+        report_router(node, output),
+        report_relays(node, output),
+        report_budget(node, output)
+    );
+}
+
+async fn report_router(node: &Node, output: Output) {
     let mut news = node.forwarding();
     loop {
         let known = news.borrow_and_update().clone();
-        let text = forwarding_in_words(&known);
+        let text = forwarding_in_words(node);
         match known {
-            Forwarding::Closed(_) => output.warn(text),
-            Forwarding::Open(_) => output.say(text),
+            Forwarding::Open(_) if !node.has_permanent_mapping() => output.say(text),
+            Forwarding::Open(_) | Forwarding::Closed(_) => output.warn(text),
             Forwarding::Unasked | Forwarding::Asked => {}
         }
         if news.changed().await.is_err() {
-            return std::future::pending().await;
+            return;
         }
     }
 }
 
+/// Warns once of each problem with a relay that is to make this node reachable.
+async fn report_relays(node: &Node, output: Output) {
+    let (mut news, mut told) = (node.relay_problems(), Vec::<RelayProblem>::new());
+    if node.settled().await.is_err() {
+        return;
+    }
+    loop {
+        let mut problems = news.borrow_and_update().clone();
+        problems.retain(RelayProblem::is_inbound);
+        let is_solved = |old: &RelayProblem| problems.iter().all(|new| new.relay() != old.relay());
+        let solved = told.extract_if(.., |old| is_solved(old));
+        for address in solved
+            .map(|old| old.address().clone())
+            .collect::<BTreeSet<_>>()
+        {
+            output.say(format_args!(
+                "the relay at {address} is available; earlier tickets may lack its address"
+            ));
+        }
+        for problem in problems {
+            if !told.contains(&problem) {
+                output.warn(one_line(&problem));
+                told.push(problem);
+            }
+        }
+        if news.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+async fn report_budget(node: &Node, output: Output) {
+    let budget = node.relay_budget();
+    loop {
+        budget.runs_out().await;
+        output.warn(format_args!(
+            "the relay budget of {} a day is used up, so nothing is relayed for up to 24 hours: \
+             start with a larger --relay-budget to allow more",
+            HumanBytes(budget.limit().unwrap_or_default())
+        ));
+    }
+}
+
 /// Whether the router at home lets others in; empty if nobody asked it to.
-pub(crate) fn forwarding_in_words(forwarding: &Forwarding) -> String {
+pub(crate) fn forwarding_in_words(node: &Node) -> String {
+    let forwarding = node.forwarding().borrow().clone();
     match forwarding {
         Forwarding::Unasked => String::new(),
         Forwarding::Asked => "the router is being asked to let others in".to_owned(),
         Forwarding::Open(addresses) => {
             let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
-            format!("the router lets others in, at {}", addresses.join(" and "))
+            let lease = match node.has_permanent_mapping() {
+                true => {
+                    "; it accepts only permanent mappings, so if this process is killed, the port \
+                     stays open until the next start with --upnp"
+                }
+                false => "",
+            };
+            format!(
+                "the router lets others in, at {}{lease}",
+                addresses.join(" and ")
+            )
         }
         Forwarding::Closed(why) => {
             format!("the router does not let others in: {}", one_line(why))

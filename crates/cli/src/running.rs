@@ -19,10 +19,12 @@ use tokio::sync::broadcast::error::RecvError;
 use crate::args::{self, NodeArgs};
 #[cfg(unix)]
 use crate::background::Listening;
+use crate::commands::nearby::Offered;
 use crate::commands::piped;
 use crate::failure::{Code, Failure, While};
 use crate::observing::Observing;
 use crate::output::Output;
+use crate::scratch::Scratch;
 use crate::wanted::Wanted;
 use crate::{reach, recording, routers};
 
@@ -30,6 +32,8 @@ use crate::{reach, recording, routers};
 const SEARCH_AGAIN: Duration = Duration::from_secs(5);
 /// How long the ports of a node may stay in use after it has ended: QUIC still says goodbye.
 const GOODBYE: Duration = Duration::from_secs(5);
+/// The folder of a data directory with the stores of other commands that share.
+const SHARING: &str = "share";
 /// Whether a node has run in this process and ended.
 static HAD_ANOTHER: AtomicBool = AtomicBool::new(false);
 
@@ -81,9 +85,24 @@ impl Home {
     /// A directory for this process alone, below the platform's: see `DiskStore`.
     pub(crate) fn passing(&self) -> Self {
         Self {
-            path: self.path.join("share").join(std::process::id().to_string()),
+            path: self.path.join(SHARING).join(std::process::id().to_string()),
             passing: true,
         }
+    }
+
+    /// Where the stores of `share -` lie. They are one level below those of [`Home::passing`], so
+    /// that the data directory never takes over their content.
+    pub(crate) fn piped(&self) -> PathBuf {
+        self.path.join(SHARING).join(piped::NAME)
+    }
+
+    /// Returns the directories of other commands that share, or have shared, below this one.
+    pub(crate) fn beside(&self) -> Vec<PathBuf> {
+        let parents = [self.path.join(SHARING), self.piped()].map(fs::read_dir);
+        let entries = parents.into_iter().flatten().flatten().flatten();
+        let mut all: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
+        all.sort();
+        all
     }
 
     /// As named, if nobody uses that; or one for this content, so that fetches run side by side, and
@@ -153,9 +172,15 @@ pub(crate) async fn blocking<T: Send + 'static>(
 pub(crate) struct Running {
     node: Node,
     observing: Observing,
+    offered: Offered,
 }
 
 impl Running {
+    /// What it lists for everybody on the network (`--listed`).
+    pub(crate) fn offered(&self) -> &Offered {
+        &self.offered
+    }
+
     /// Where it can be looked at (`--control`).
     #[cfg_attr(not(unix), allow(dead_code, reason = "nobody can ask for it there"))]
     pub(crate) fn control(&self) -> Option<SocketAddr> {
@@ -207,29 +232,35 @@ async fn start_with(
     home: &Home,
     output: Output,
 ) -> Result<Running, Failure> {
-    if options.earlier_shares && home.path().is_dir() {
-        let home = home.path().to_owned();
-        // What is wrong with the directory is told by the node that starts in it.
-        let forget = move || {
-            if let Ok(store) = DiskStore::open(&home) {
-                piped::forget_leftovers(&store)
-                    .while_doing(|| "look at earlier shares".to_owned())?;
-            }
-            Ok(())
-        };
-        blocking(forget).await?;
-    }
+    forget_piped(home).await?;
     let node = Node::start(options)
         .await
         .while_doing(|| "start the node".to_owned())?;
     observed(node, args, output).await
 }
 
+/// Removes what killed commands have left of their piped input, so that no node serves it.
+async fn forget_piped(home: &Home) -> Result<(), Failure> {
+    piped::remove_leftovers(home);
+    let home = home.path().to_owned();
+    // What is wrong with the directory is told by the node that starts in it.
+    blocking(
+        move || match home.is_dir().then(|| DiskStore::open(&home)) {
+            Some(Ok(store)) => {
+                piped::forget_leftovers(&store).while_doing(|| "look at earlier shares".to_owned())
+            }
+            _ => Ok(()),
+        },
+    )
+    .await
+}
+
 /// The same for sharing: what was shared before is not served with it. When another peerglass uses
 /// the platform's directory, this one goes on from one of its own below that. Whoever uses the
-/// platform's directory next takes over what is noted there.
+/// platform's directory next takes over what is noted there. With `scratch`, the store lies there.
 pub(crate) async fn start_sharing(
     args: &NodeArgs,
+    scratch: Option<&Scratch>,
     output: Output,
 ) -> Result<(Running, Home), Failure> {
     let options = |args, home: &Home| {
@@ -239,6 +270,10 @@ pub(crate) async fn start_sharing(
         })
     };
     let mut home = Home::of(args)?;
+    forget_piped(&home).await?;
+    if let Some(scratch) = scratch {
+        (home.path, home.passing) = (scratch.path().to_owned(), true);
+    }
     let mut started = Node::start(options(args, &home)?).await;
     if args.data_dir.is_none() && matches!(started, Err(StartError::Store(OpenError::InUse(_)))) {
         home = home.passing();
@@ -319,6 +354,7 @@ async fn observed(node: Node, args: &NodeArgs, output: Output) -> Result<Running
              /ip4/0.0.0.0/tcp/4001",
         );
     }
+    args.routers.set_budget(&node);
     let observing = match Observing::start(&node, args, output).await {
         Ok(observing) => observing,
         Err(failure) => {
@@ -327,7 +363,12 @@ async fn observed(node: Node, args: &NodeArgs, output: Output) -> Result<Running
             return Err(failure);
         }
     };
-    Ok(Running { node, observing })
+    let offered = Offered::default();
+    Ok(Running {
+        node,
+        observing,
+        offered,
+    })
 }
 
 pub(crate) fn interrupted() -> Failure {
@@ -387,13 +428,11 @@ async fn listen(
     output: Output,
 ) {
     #[cfg(unix)]
-    if !home.is_passing() {
-        match Listening::start(running, home.path(), network, stays) {
-            Ok(listening) => return listening.told_to_stop().await,
-            Err(why) => output.warn(format_args!(
-                "other commands cannot ask about what is shared here: {why}"
-            )),
-        }
+    match Listening::start(running, home.path(), network, stays) {
+        Ok(listening) => return listening.told_to_stop().await,
+        Err(why) => output.warn(format_args!(
+            "other commands cannot ask about what is shared here: {why}"
+        )),
     }
     #[cfg(not(unix))]
     let _ = (running, home, network, stays, output);

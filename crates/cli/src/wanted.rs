@@ -83,6 +83,15 @@ impl Wanted {
     }
 }
 
+/// Joins a ticket that the shell has split at its line breaks, as in `get $(cat ticket.txt)`.
+/// Returns the first argument, and those after it.
+pub(crate) fn rejoin<'a>(first: &str, rest: &'a [String]) -> (String, &'a [String]) {
+    let joined = (0..=rest.len()).map(|n| (first.to_owned() + &rest[..n].concat(), &rest[n..]));
+    let mut tickets = joined.filter(|(text, _)| ticket::is_meant(text));
+    let whole = tickets.find(|(text, _)| Wanted::parse(text).is_ok());
+    whole.unwrap_or_else(|| (first.to_owned(), rest))
+}
+
 /// Without quotes that were pasted along. One that closes none belongs to the last name of a path.
 fn unquoted(text: &str) -> &str {
     const QUOTES: [char; 3] = ['"', '\'', '`'];

@@ -6,6 +6,10 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
+#[path = "background/hints.rs"]
+mod hints;
+#[path = "background/side_by_side.rs"]
+mod side_by_side;
 mod support;
 
 use support::{ALONE, Ended, Home, Running, field};

@@ -109,7 +109,9 @@ fn a_bootstrap_peer_that_does_not_answer_is_named() {
     sharer.err(&address);
     let ended = sharer.interrupt().fine();
     assert!(ended.err.contains(words[2]), "{ended:?}");
-    assert_eq!(ended.err.matches(NOBODY).count(), 1, "said once: {ended:?}");
+    // The command that serves it again repeats the flag.
+    let (warned, _) = ended.err.split_once("`peerglass node").unwrap();
+    assert_eq!(warned.matches(NOBODY).count(), 1, "said once: {ended:?}");
     home.run(&get(&[NOWHERE, "--bootstrap", "127.0.0.1:4001"]))
         .fails(2, &["127.0.0.1:4001", "/ip4/192.0.2.1/tcp/4001"]);
 }

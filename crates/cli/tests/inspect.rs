@@ -619,7 +619,7 @@ fn what_is_no_run_is_told_apart() {
         .fails(2, &["colour", "pair"]);
     let home = recorded();
     home.run(&["trace", "run", "p7:kad#999999"])
-        .fails(3, &["peerglass trace RUN"]);
+        .fails(3, &["`peerglass trace run`"]);
     home.run(&["trace", "run", "seven"])
         .fails(2, &["p12:kad#7"]);
 }

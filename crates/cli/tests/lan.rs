@@ -57,6 +57,32 @@ fn a_router_that_is_asked_to_lets_others_in_until_the_sharer_ends() {
 }
 
 #[test]
+fn a_relay_at_a_private_address_works_and_is_named_while_it_is_down() {
+    in_a_namespace("lan/relays.sh", &["private"]);
+}
+
+#[test]
+fn a_relay_carries_no_more_than_its_budget() {
+    in_a_namespace("lan/relays.sh", &["budget"]);
+}
+
+#[test]
+fn a_peer_that_does_not_relay_is_named() {
+    in_a_namespace("lan/relays.sh", &["refuses"]);
+}
+
+#[test]
+fn the_limit_of_a_kubo_relay_is_named() {
+    let target = concat!(env!("CARGO_TARGET_TMPDIR"), "/..");
+    in_a_namespace("lan/relays.sh", &["limited", target]);
+}
+
+#[test]
+fn container_bridges_leave_room_in_a_ticket_for_the_real_interface() {
+    in_a_namespace("lan/relays.sh", &["bridges"]);
+}
+
+#[test]
 fn two_kubo_nodes_and_helia_fetch_give_and_help_to_mend() {
     in_a_namespace(
         "ipfs/others.sh",

@@ -7,6 +7,10 @@ use std::time::{Duration, Instant};
 use peerglass_store::{DiskStore, OpenError, make_directory};
 use serde_json::Value;
 
+#[cfg(unix)]
+use super::connection::exchange;
+#[cfg(unix)]
+pub(crate) use super::connection::is_there;
 use super::{Reply, Request, flags};
 use crate::failure::{Code, Failure, While};
 use crate::output::name;
@@ -19,13 +23,13 @@ const LOG: &str = "node.log";
 /// The parts of the answer. `None` if nobody in `home` can be asked.
 pub(crate) fn ask(home: &Path, request: &Request) -> Result<Option<Vec<Value>>, Failure> {
     let doing = || format!("ask the peerglass that uses {}", name(home));
-    let Some(lines) = connect(home, request).while_doing(doing)? else {
+    let request = serde_json::to_vec(request).while_doing(doing)?;
+    let Some(answer) = exchange(home, &request).while_doing(doing)? else {
         return Ok(None);
     };
     let mut items = Vec::new();
-    for line in lines {
-        let line = line.while_doing(doing)?;
-        match serde_json::from_str(&line).while_doing(doing)? {
+    for line in answer.lines() {
+        match serde_json::from_str(line).while_doing(doing)? {
             Reply::Item(item) => items.push(item),
             Reply::Failed(code, doing, why) => {
                 return Err(Failure::of_parts(code, doing, why));
@@ -37,38 +41,26 @@ pub(crate) fn ask(home: &Path, request: &Request) -> Result<Option<Vec<Value>>, 
     Err(Failure::new(Code::Failed, doing(), why))
 }
 
-/// Whether somebody in `home` can be asked.
-pub(crate) fn is_there(home: &Path) -> bool {
-    matches!(ask(home, &Request::Status), Ok(Some(_)))
-}
-
-#[cfg(unix)]
-fn connect(
-    home: &Path,
-    request: &Request,
-) -> std::io::Result<Option<std::io::Lines<impl std::io::BufRead>>> {
-    use std::io::{BufRead, BufReader, Write};
-    use std::os::unix::net::UnixStream;
-    // Nobody listens there, or somebody did who was killed.
-    let connected = super::short(home).and_then(|(path, _directory)| UnixStream::connect(path));
-    let Ok(mut stream) = connected else {
-        return Ok(None);
-    };
-    let mut line = serde_json::to_vec(request)?;
-    line.push(b'\n');
-    stream.write_all(&line)?;
-    Ok(Some(BufReader::new(stream).lines()))
+#[cfg(not(unix))]
+fn exchange(_: &Path, _: &[u8]) -> std::io::Result<Option<String>> {
+    Ok(None)
 }
 
 #[cfg(not(unix))]
-fn connect(_: &Path, _: &Request) -> std::io::Result<Option<std::io::Lines<std::io::Empty>>> {
-    Ok(None)
+pub(crate) fn is_there(_: &Path) -> bool {
+    false
 }
 
 /// Starts a node in the background, as this command line says and `more`, and waits until it can be
 /// asked. It goes on when the terminal is closed.
 pub(crate) fn start_node(home: &Path, more: &[&str]) -> Result<(), Failure> {
     let doing = || "start a node in the background".to_owned();
+    if !cfg!(unix) {
+        let why = "other commands could not reach or stop it on this system: leave out --keep and \
+                   --background, and keep the terminal open";
+        return Err(Failure::new(Code::Usage, doing(), why));
+    }
+    let home = &std::path::absolute(home).while_doing(doing)?;
     make_directory(home).while_doing(doing)?;
     let log = home.join(LOG);
     let out = std::fs::File::create(&log).while_doing(doing)?;
@@ -76,7 +68,9 @@ pub(crate) fn start_node(home: &Path, more: &[&str]) -> Result<(), Failure> {
     let mut command = Command::new(program);
     command.args(["node", "--detached", "--data-dir"]).arg(home);
     command.args(flags::of_this_command()).args(more);
+    // Its working directory would keep a removable disk busy.
     command
+        .current_dir("/")
         .stdin(Stdio::null())
         .stdout(out.try_clone().while_doing(doing)?)
         .stderr(out);

@@ -1,5 +1,5 @@
 //! What this command line says of a node, for another program that is to run that node: the one in
-//! the background, or the system's.
+//! the background, the system's, or a command that a message suggests.
 //!
 //! It is read off the definition of the command line. So whatever `peerglass node` takes is passed
 //! on, and there is no list of flags that one could be missing from.
@@ -15,37 +15,92 @@ use crate::program::Cli;
 /// What says how a node is started and where it lives, and not how it is.
 const HOW: [&str; 4] = ["background", "detached", "service", "data_dir"];
 
+/// What selects the data directory and the peers. Every suggested command that takes it needs it.
+const WHERE: [&str; 6] = [
+    "data_dir",
+    "network",
+    "bootstrap",
+    "relay",
+    "upnp",
+    "invited",
+];
+/// What a node needs besides, to serve as the one before did.
+const SERVING: [&str; 6] = [
+    "listen",
+    "announce",
+    "no_relaying",
+    "relay_budget",
+    "up",
+    "down",
+];
+
+/// A flag with its dashes, and its value if it takes one.
+type Flag = (String, Option<OsString>);
+
 /// The flags of this command line that `peerglass node` takes too, with paths that hold in every
 /// directory.
 pub(crate) fn of_this_command() -> Vec<OsString> {
+    given().as_ref().map(passed_on).unwrap_or_default()
+}
+
+/// Returns the flags of this command line without which the command `name` would act on another
+/// data directory or network.
+pub(crate) fn needed_again(name: &str) -> Vec<Flag> {
+    let Some(given) = given() else {
+        return Vec::new();
+    };
+    let serves = |name| matches!(name, "node" | "share");
+    match given.subcommand_name() {
+        // It prints what people write, and has a node of its own.
+        Some("chat") | None => Vec::new(),
+        Some(this) => common(&given, name, |id| {
+            WHERE.contains(&id) || serves(this) && serves(name) && SERVING.contains(&id)
+        }),
+    }
+}
+
+fn given() -> Option<ArgMatches> {
     // It was understood once, or this program would have ended.
-    let given: Option<ArgMatches> = Cli::command().try_get_matches().ok();
-    given.as_ref().map(passed_on).unwrap_or_default()
+    Cli::command().try_get_matches().ok()
 }
 
 fn passed_on(given: &ArgMatches) -> Vec<OsString> {
+    let joined = |(flag, value): Flag| {
+        let mut word = OsString::from(flag);
+        if let Some(value) = value {
+            word.push("=");
+            word.push(value);
+        }
+        word
+    };
+    let flags = common(given, "node", |id| !HOW.contains(&id));
+    flags.into_iter().map(joined).collect()
+}
+
+/// Returns the `wanted` flags that were `given` and that the command `name` takes too.
+fn common(given: &ArgMatches, name: &str, wanted: impl Fn(&str) -> bool) -> Vec<Flag> {
     let program = Cli::command();
-    let (Some(node), Some((_, given))) = (program.find_subcommand("node"), given.subcommand())
+    let (Some(other), Some((_, given))) = (program.find_subcommand(name), given.subcommand())
     else {
         return Vec::new();
     };
     let typed = |id: &str| {
         given.ids().any(|known| known == id)
-            && given.value_source(id) == Some(ValueSource::CommandLine)
+            && given.value_source(id) != Some(ValueSource::DefaultValue)
     };
-    let meant = node.get_arguments().filter(|argument| {
+    let meant = other.get_arguments().filter(|argument| {
         let id = argument.get_id().as_str();
-        typed(id) && !HOW.contains(&id)
+        typed(id) && wanted(id)
     });
-    meant.flat_map(|argument| words(argument, given)).collect()
+    meant.flat_map(|argument| flags(argument, given)).collect()
 }
 
 /// The flag, once for each of its values.
-fn words(argument: &Arg, given: &ArgMatches) -> Vec<OsString> {
+fn flags(argument: &Arg, given: &ArgMatches) -> Vec<Flag> {
     let id = argument.get_id().as_str();
-    let flag = OsString::from(format!("--{}", argument.get_long().unwrap_or(id)));
+    let flag = format!("--{}", argument.get_long().unwrap_or(id));
     if !argument.get_action().takes_values() {
-        return vec![flag];
+        return vec![(flag, None)];
     }
     let paths = given.try_get_many::<PathBuf>(id).ok().flatten();
     let values: Vec<OsString> = match paths {
@@ -60,12 +115,7 @@ fn words(argument: &Arg, given: &ArgMatches) -> Vec<OsString> {
             .map(OsString::from)
             .collect(),
     };
-    let both = |value: OsString| {
-        let mut word = flag.clone();
-        word.push("=");
-        word.push(value);
-        word
-    };
+    let both = |value| (flag.clone(), Some(value));
     values.into_iter().map(both).collect()
 }
 

@@ -10,9 +10,13 @@
 //!                                                      ◀──replies──
 //! ```
 //!
+//! A `share` with a store of its own below the data directory has a socket there.
+//!
 //! One request a connection, one JSON value a line.
 
 mod client;
+#[cfg(unix)]
+mod connection;
 pub(crate) mod flags;
 #[cfg(unix)]
 mod server;

@@ -84,7 +84,7 @@ impl Listening {
             node: Node::clone(node),
             control: node.control(),
             codes: Counter::default(),
-            offered: Offered::default(),
+            offered: node.offered().clone(),
             network,
             stays,
             stop: Arc::clone(&stop),
@@ -289,6 +289,12 @@ impl Office {
     async fn status(&self) -> Result<Value, Failure> {
         let status = self.node.status().await;
         let status = status.map_err(|why| Failure::new(Code::Failed, "look at the node", why))?;
+        let node = self.node.clone();
+        // `stop` begins with this request, and has to work when the index cannot be read.
+        let served = blocking(move || shares::served_paths(&node)).await.ok();
+        let problems = self.node.relay_problems().borrow().clone();
+        let problems = problems.iter().filter(|problem| problem.is_inbound());
+        let budget = self.node.relay_budget();
         Ok(json!({
             "peer": status.id.to_string(),
             "process": std::process::id(),
@@ -299,7 +305,10 @@ impl Office {
             "control": self.control.map(|address| address.to_string()),
             "addresses": status.reachable_at.iter().map(ToString::to_string).collect::<Vec<_>>(),
             "connected": status.peers.len(),
-            "router": forwarding_in_words(&self.node.forwarding().borrow()),
+            "router": forwarding_in_words(&self.node),
+            "relay_problems": problems.map(ToString::to_string).collect::<Vec<_>>(),
+            "relayed": { "bytes": budget.used(), "budget": budget.limit() },
+            "shares": served,
             "ways": count_ways(&status.ways, |_| true),
             "accounts": Account::all(&status),
             "limits": limits::as_json(self.node.rates()),

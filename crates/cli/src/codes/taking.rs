@@ -23,6 +23,7 @@ use crate::commands::get;
 use crate::failure::{Code, Failure, While};
 use crate::output::{Output, Units, count, name};
 use crate::running::{self, Home};
+use crate::wanted::rejoin;
 
 /// What `peerglass get` is asked for.
 #[derive(Debug, PartialEq, Eq)]
@@ -39,7 +40,7 @@ impl Asked {
         let is_number = !what.is_empty() && what.bytes().all(|byte| byte.is_ascii_digit());
         let (what, rest) = match is_number {
             true => ([&[what.to_owned()], rest].concat().join(" "), &[][..]),
-            false => (what.to_owned(), rest),
+            false => rejoin(what, rest),
         };
         let path = match rest {
             [] => "",

@@ -16,6 +16,7 @@ use serde::Serialize;
 use crate::commands::hunt::{on_interrupt, write_new};
 use crate::commands::sim::load;
 use crate::failure::{Code, Failure, While};
+use crate::hint::Hint;
 use crate::output::{Output, Units, count, name};
 
 #[derive(Debug, Args)]
@@ -112,7 +113,7 @@ fn keep(
     }
     let replay = match found.law {
         Some(law) => Replay::of(&file, seed, law).to_string(),
-        None => format!("peerglass sim {}", one_line(file.display())),
+        None => Hint::new("sim").arg(&file).to_string(),
     };
     Ok(Case {
         file: file.display().to_string(),

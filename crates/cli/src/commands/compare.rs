@@ -14,6 +14,7 @@ use crate::args::CompareArgs;
 use crate::commands::hunt::on_interrupt;
 use crate::destination::is_in;
 use crate::failure::{Code, Failure, While};
+use crate::hint::{Hint, word};
 use crate::output::{self, Output, Units, count, name};
 
 /// Runs the command.
@@ -172,18 +173,11 @@ fn write_page(mut file: WholeFile, page: &str) -> std::io::Result<()> {
 
 /// The commands that give the numbers.
 fn origin(args: &CompareArgs, experiment: &Experiment, scenarios: &[PathBuf]) -> Origin {
-    let quoted = |path: &Path| {
-        let path = path.display().to_string();
-        let is_plain = |c: char| c.is_alphanumeric() || "/._-+=:".contains(c);
-        if path.chars().all(is_plain) {
-            path
-        } else {
-            format!("'{}'", path.replace('\'', "'\\''"))
-        }
-    };
-    let (file, runs) = (quoted(&args.scenario), experiment.runs);
+    let compare = Hint::new("compare").arg(&args.scenario);
     Origin {
-        command: format!("peerglass compare {file} --runs {runs}"),
-        scenarios: scenarios.iter().map(|file| quoted(file)).collect(),
+        command: compare
+            .flag("--runs", experiment.runs.to_string())
+            .to_string(),
+        scenarios: scenarios.iter().map(word).collect(),
     }
 }

@@ -20,6 +20,7 @@ use crate::commands::piped::{self, Piped};
 use crate::commands::shares::{Opened, asked, meant, only_one, open, open_patiently};
 use crate::commands::verify::chosen;
 use crate::failure::{Code, Failure, While};
+use crate::hint::Hint;
 use crate::left_out::{are_all_taken, failures};
 use crate::limits::{Kept, Quota};
 use crate::output::{Output, count, name};
@@ -137,11 +138,12 @@ fn store_one(
             0 => String::new(),
             bytes => format!(", and {} of parity", HumanBytes(bytes)),
         };
-        let (path, cid) = (one_line(&stored.path), &stored.cid);
+        let path = one_line(&stored.path);
+        let retrieve = Hint::new("retrieve").arg(&stored.cid).here();
         let bytes = HumanBytes(stored.bytes);
         output.result(
             &stored,
-            format_args!("{path}: {bytes}{parity}\n  peerglass retrieve {cid}"),
+            format_args!("{path}: {bytes}{parity}\n  {retrieve}"),
         )?;
         are_all_taken(stored.failed, &format!("store all of {path}"), "stored")?;
     }
@@ -218,7 +220,7 @@ pub(crate) fn done<T: for<'a> Deserialize<'a>>(
         }
         Opened::Nothing => {
             let why = format!(
-                "there is no store in {}: `peerglass store` makes one",
+                "there is no store in {}: `peerglass store PATH` makes one",
                 name(home.path())
             );
             return Err(Failure::new(Code::NotFound, "look into the store", why));

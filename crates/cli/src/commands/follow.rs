@@ -64,8 +64,11 @@ pub(crate) async fn follow(args: &FollowArgs, output: Output) -> Result<(), Fail
         Some(new) => {
             let is_other = |one: &Followed| one.name == new.name && one.peer != new.peer;
             if known.iter().any(is_other) {
-                let why =
-                    "you call somebody else so: give them another name, or `peerglass unfollow`";
+                // A name has only letters, digits, `_` and `-`, and may begin with a dash.
+                let why = format!(
+                    "you call somebody else so: give another name, or `peerglass unfollow -- {}`",
+                    new.name
+                );
                 return Err(Failure::new(
                     Code::Usage,
                     format!("follow {}", new.name),
@@ -87,7 +90,7 @@ pub(crate) async fn follow(args: &FollowArgs, output: Output) -> Result<(), Fail
         for (one, asked) in ask(&node, all, patience).await {
             if new.is_some() && !asked {
                 let why = "nobody who could be asked knows what they publish. They have to run \
-                           `peerglass share --publish`, and you both have to be on one network";
+                           `share --publish`, and you both have to be on one network";
                 let doing = format!("follow {}", one.name);
                 return Err(Failure::new(Code::NotFound, doing, why));
             }

@@ -83,13 +83,11 @@ async fn print(args: &GetArgs, what: &Wanted, output: Output) -> Result<(), Fail
     fs::create_dir_all(&kept).while_doing(doing)?;
     let kept = kept.join(format!("{}.out", what.id()));
     let shown = fetch(args, what, To::Output(&kept), output).await?;
-    let copy = |path: &Path| {
-        let mut out = io::stdout().lock();
-        io::copy(&mut fs::File::open(path)?, &mut out)?;
-        out.flush()
-    };
-    let written = copy(&kept);
+    let mut file = fs::File::open(&kept).while_doing(doing)?;
+    // Removed first, so that nothing stays if the pipe is killed.
     fs::remove_file(&kept).while_doing(doing)?;
+    let mut out = io::stdout().lock();
+    let written = io::copy(&mut file, &mut out).and_then(|_| out.flush());
     // Unlike a list that somebody has read enough of, this is wanted whole.
     written.while_doing(doing)?;
     shown.is_whole(args, output)

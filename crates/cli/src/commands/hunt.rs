@@ -1,7 +1,7 @@
 //! `peerglass hunt`: search many runs of a scenario for one in which a law is broken.
 
 use std::ffi::OsString;
-use std::fmt::{self, Write as _};
+use std::fmt;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -12,7 +12,6 @@ use std::thread::available_parallelism;
 use peerglass_archive::WholeFile;
 use peerglass_core::plain::one_line;
 use peerglass_lab::hunt::{Case, Drawing, Found, Hunt, HuntError, Outcome, Shrunk, Tally, Watcher};
-use peerglass_lab::laws::Replay;
 use peerglass_lab::memory;
 use peerglass_runs::Broken;
 use serde::Serialize;
@@ -20,6 +19,7 @@ use serde::Serialize;
 use crate::args::HuntArgs;
 use crate::commands::sim::{in_words, load};
 use crate::failure::{Code, Failure, While};
+use crate::hint::Hint;
 use crate::output::{Bar, Output, Units, count, name};
 use crate::running::when_interrupted;
 
@@ -207,22 +207,18 @@ fn report(
 
 /// How to see a finding before it was shrunk: the hunt for its seed alone.
 fn original(args: &HuntArgs, found: &Found) -> String {
-    let Replay { scenario, seed, .. } =
-        Replay::of(&args.scenario, found.violation.seed, found.violation.law);
-    let end = seed.saturating_add(1);
-    let mut command = format!(
-        "peerglass hunt {} --seeds {seed}..{end} --faults {}",
-        scenario.display(),
-        args.faults
-    );
+    let seed = found.violation.seed;
+    let mut hunt = Hint::new("hunt")
+        .arg(&args.scenario)
+        .flag("--seeds", format!("{seed}..{}", seed.saturating_add(1)))
+        .flag("--faults", args.faults.to_string());
     if args.byzantine {
-        command.push_str(" --byzantine");
+        hunt = hunt.switch("--byzantine");
     }
     if let Some(peers) = args.peers {
-        let _ = write!(command, " --peers {peers}");
+        hunt = hunt.flag("--peers", peers.to_string());
     }
-    let _ = write!(command, " --check {}", found.violation.law);
-    command
+    hunt.flag("--check", found.violation.law).to_string()
 }
 
 fn name_of_case(scenario: &Path, seed: u64) -> PathBuf {

@@ -17,10 +17,12 @@ use crate::program::Cli;
 use crate::running::Home;
 
 #[derive(Debug, Args)]
-#[command(after_help = "Save them where your shell looks:\n  \
+#[command(
+    after_help = "Save them where your shell looks, after creating the folder with mkdir -p:\n  \
     bash  peerglass completions bash >~/.local/share/bash-completion/completions/peerglass\n  \
     fish  peerglass completions fish >~/.config/fish/completions/peerglass.fish\n  \
-    zsh   peerglass completions zsh >DIR/_peerglass, with a DIR out of $fpath")]
+    zsh   peerglass completions zsh >DIR/_peerglass, with a DIR out of $fpath"
+)]
 pub(crate) struct CompletionsArgs {
     /// For which shell. Default: yours
     #[arg(value_name = "SHELL")]

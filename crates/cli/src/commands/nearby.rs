@@ -13,8 +13,8 @@ use tokio::sync::OnceCell;
 
 use crate::args::ListArgs;
 use crate::codes::{Thing, parcel};
-use crate::commands::share;
 use crate::failure::{Failure, While};
+use crate::hint::Hint;
 use crate::output::{Output, count};
 use crate::running::{self, Home};
 
@@ -37,12 +37,9 @@ impl Shown {
 
     fn text(&self) -> String {
         let line = |thing: &Thing| {
-            let (name, ticket) = (one_line(&thing.name), one_line(&thing.ticket));
-            format!(
-                "\n  {name}  {}\n    peerglass get {ticket} -o {}",
-                HumanBytes(thing.bytes),
-                share::quoted(thing.name.as_ref())
-            )
+            let get = Hint::get(&thing.ticket, thing.name.as_ref()).here();
+            let (name, size) = (one_line(&thing.name), HumanBytes(thing.bytes));
+            format!("\n  {name}  {size}\n    {get}")
         };
         let lines: String = self.offers.iter().map(line).collect();
         format!("{}{lines}", one_line(&self.host))
@@ -70,7 +67,7 @@ pub(crate) async fn run(args: &ListArgs, output: Output) -> Result<(), Failure> 
             let asked = count(asked.into(), "machine");
             output.say(format_args!(
                 "nobody around offers anything openly ({asked} with such offers met): `peerglass \
-                 share --listed` does"
+                 share --listed PATH` does"
             ));
         }
         Ok(())

@@ -14,6 +14,7 @@ use crate::background::{self, Request, flags};
 use crate::checking::Checking;
 use crate::commands::{install, share, status};
 use crate::failure::{Code, Failure, While};
+use crate::hint::Hint;
 use crate::output::Output;
 use crate::running::{self, Home};
 
@@ -48,8 +49,9 @@ async fn tell_problems(store: DiskStore, shares: Vec<Root>, output: Output) {
             if let Some(problem) = store.problem(&root.cid) {
                 output.warn(format_args!(
                     "{} cannot be fetched whole: {problem}. Put back what was there, or end the \
-                     share with `peerglass unshare`",
-                    one_line(root.path.display())
+                     share with `{}`",
+                    one_line(root.path.display()),
+                    Hint::new("unshare").arg(&root.path)
                 ));
             }
         }

@@ -2,34 +2,56 @@
 //!
 //! A share is named by all of its content, and an output is given only what was verified. So it lies in
 //! a file of its own in between, in the system's place for such files (`TMPDIR`).
+//!
+//! Piped input is often a secret, and must not outlive the command. A store copies small files into
+//! its index, so `share -` gets a temporary store too.
 
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use peerglass_store::disk::Root;
-use peerglass_store::{DiskStore, StorageError};
-use tempfile::TempDir;
+use peerglass_store::{DiskStore, StorageError, make_directory};
 
 use crate::failure::{Code, Failure, While};
-use crate::running::when_interrupted;
+use crate::running::{Home, when_interrupted};
+use crate::scratch::{self, Scratch, is_scratch};
 
 /// What it is called, as others see it too.
 pub(crate) const NAME: &str = "piped";
 
-/// What its directory is called, so that one that was left is known.
-const PREFIX: &str = "peerglass-piped-";
+/// What released versions called its directory. They did not lock it, so only a store can tell that
+/// it is a leftover.
+const RELEASED_PREFIX: &str = "peerglass-piped-";
 
-/// Forgets what was piped to a `share` that was killed: it was to be shared no longer than that ran. For
-/// who has the data directory for itself.
+/// Creates the directory for the store of a `share` that shares only piped input.
+pub(crate) fn temporary_store(home: &Home) -> Result<Scratch, Failure> {
+    let parent = home.piped();
+    let made = make_directory(&parent).and_then(|()| Scratch::new(&parent));
+    made.while_doing(|| "make a store for what is piped".to_owned())
+}
+
+/// Removes the piped input and the temporary stores of commands that have died.
+pub(crate) fn remove_leftovers(home: &Home) {
+    scratch::sweep(&std::env::temp_dir());
+    scratch::sweep(&home.piped());
+}
+
+/// Forgets what was piped to a `share` with this store: it was to be shared no longer than that
+/// ran.
 pub(crate) fn forget_leftovers(store: &DiskStore) -> Result<(), StorageError> {
     let is_left = |root: &Root| {
-        let directory = root.path.parent().and_then(Path::file_name);
-        directory.is_some_and(|name| name.as_encoded_bytes().starts_with(PREFIX.as_bytes()))
+        let directory = root.path.parent().unwrap_or(Path::new(""));
+        let name = directory.file_name().unwrap_or_default().to_string_lossy();
+        root.path.ends_with(NAME) && (is_scratch(directory) || name.starts_with(RELEASED_PREFIX))
     };
-    for root in store.unshare_if(is_left)? {
+    let left = store.unshare_if(is_left)?;
+    for root in &left {
         // It may be gone already, or on a disk that is.
         let _ = root.path.parent().map(std::fs::remove_dir_all);
+    }
+    if !left.is_empty() {
+        store.collect()?;
     }
     Ok(())
 }
@@ -42,19 +64,14 @@ pub(crate) fn is_meant(path: &Path) -> bool {
 /// A file that is gone when this is.
 #[derive(Debug)]
 pub(crate) struct Piped {
-    directory: TempDir,
+    directory: Scratch,
     path: PathBuf,
 }
 
 impl Piped {
     /// A name that is not taken.
     pub(crate) fn new() -> Result<Self, Failure> {
-        let mut builder = tempfile::Builder::new();
-        builder.prefix(PREFIX);
-        // Others have accounts on this machine.
-        #[cfg(unix)]
-        builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
-        let directory = builder.tempdir();
+        let directory = Scratch::new(&std::env::temp_dir());
         let directory = directory.while_doing(|| "make a place for what is piped".to_owned())?;
         let path = directory.path().join(NAME);
         Ok(Self { directory, path })

@@ -1,6 +1,5 @@
 //! `peerglass search`: files by their names, with the people whom one follows, around, and everywhere.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
@@ -12,9 +11,9 @@ use serde::Serialize;
 use crate::args::NodeArgs;
 use crate::codes::Thing;
 use crate::commands::follow::ask;
-use crate::commands::share::quoted;
 use crate::failure::{Code, Failure, While};
 use crate::followed::{self, Followed};
+use crate::hint::Hint;
 use crate::output::{Output, count};
 use crate::running::{self, Home};
 
@@ -105,12 +104,11 @@ pub(crate) async fn run(args: &SearchArgs, output: Output) -> Result<(), Failure
         }
         for one in found {
             let text = format!(
-                "{}  {}  ({})\n  peerglass get {} -o {}",
+                "{}  {}  ({})\n  {}",
                 one_line(&one.path),
                 HumanBytes(one.bytes),
                 one_line(&one.who),
-                one_line(&one.ticket),
-                quoted(&PathBuf::from(&one.path))
+                Hint::get(&one.ticket, one.path.as_ref()).here()
             );
             output.item(&one, text)?;
         }

@@ -3,10 +3,10 @@
 mod keep;
 
 use std::borrow::Cow;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::path::Path;
 
-use peerglass_core::plain::{is_obeyed, one_line};
+use peerglass_core::plain::one_line;
 use peerglass_node::{Network, Node, Shared};
 use peerglass_store::disk::RootKind;
 use peerglass_store::import::measure;
@@ -19,10 +19,10 @@ use crate::background::{Name, Wish};
 use crate::checking::Last;
 use crate::codes::Thing;
 use crate::codes::giving::{Given, Terms, name_of};
-use crate::commands::nearby::Offered;
 use crate::commands::parity;
 use crate::commands::piped::{self, Piped};
 use crate::failure::{Code, Failure, While};
+use crate::hint::{Hint, local_name};
 use crate::left_out::{are_all_taken, failures};
 use crate::output::{Output, Units, count, name, warn};
 use crate::reach;
@@ -59,29 +59,32 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
         output.say("the node in the background serves it: `peerglass status` tells how it stands");
         return Ok(());
     }
-    let (node, home) = running::start_sharing(&args.node, output).await?;
+    let scratch = match piped.is_some() && paths.len() == 1 {
+        true => Some(piped::temporary_store(&Home::of(&args.node)?)?),
+        false => None,
+    };
+    let (node, home) = running::start_sharing(&args.node, scratch.as_ref(), output).await?;
     if publishes(args)
         && let Err(why) = may_publish(&home, piped.is_some())
     {
         return running::stop(&node, Err(why), output).await;
     }
     let given = Given::new(&node, terms(args), sizes.iter().sum(), output).await?;
-    let offered = Offered::default();
-    let (shared, protected, failed) = (Cell::new(0), Cell::new(0), Cell::new(0));
+    let (shared, protected, failed) = (RefCell::new(Vec::new()), Cell::new(0), Cell::new(0));
     let read = async {
         let (mut all, mut things) = (Vec::new(), Vec::new());
         for ((path, called), bytes) in paths.iter().zip(&called).zip(sizes) {
-            let is_first = shared.get() == 0;
+            let is_first = all.is_empty();
             let options = options(&wish(args, path), network);
             let item = (*path, *called, bytes, &given);
             let (one, thing) = share(&node, item, options, (&args.node, is_first), output).await?;
             failed.set(failed.get() + failures(&one.imported));
+            shared.borrow_mut().push((one.imported.root, *path));
             all.push(one);
             things.push(thing);
-            shared.set(shared.get() + 1);
         }
         if args.listed {
-            offered.add(&node, things.clone()).await?;
+            node.offered().add(&node, things.clone()).await?;
         }
         given.fill(things).await?;
         Ok::<_, Failure>(all)
@@ -103,9 +106,9 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
             }
         }
         if publishes(args) {
-            publish_all(&node, (&all, &called), args.findable, output).await?;
+            publish_all(&node, (&all, &called), args, output).await?;
         }
-        if home.is_passing() {
+        if home.is_passing() && scratch.is_none() {
             output.say(
                 "another peerglass is using the data directory: `peerglass node` will know of \
                  these shares when it is started again",
@@ -117,16 +120,27 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
     if served.is_ok() && args.parity.is_some() && protected.get() < paths.len() {
         output.warn("the parity was not finished: the same command makes it");
     }
-    if let Some(piped) = &piped {
-        // It is gone with this command. Should it stay noted, `list` says what is the matter.
-        let _ = node.store().unshare_path(piped.path());
+    if piped.is_some() {
+        // If this fails, the next command that opens the store does it.
+        let _ = piped::forget_leftovers(node.store());
     }
-    if served.is_ok() && shared.get() > usize::from(piped.is_some()) {
-        output.say(
-            "no longer shared; `peerglass node` serves it again, `peerglass unshare` forgets it",
-        );
+    if served.is_ok() {
+        tell_what_stays(&node, &shared.take(), output);
     }
     served.and_then(|()| are_all_taken(failed.get(), "share all of it", "shared"))
+}
+
+/// Says how to serve again, or forget, those of the `shared` paths that are still noted.
+fn tell_what_stays(node: &Node, shared: &[(Cid, &Path)], output: Output) {
+    let roots = node.store().roots().unwrap_or_default();
+    let is_noted = |cid: &Cid| roots.iter().any(|root| root.cid == *cid);
+    let mut noted = shared.iter().filter(|(cid, _)| is_noted(cid)).peekable();
+    if noted.peek().is_some() {
+        let unshare = noted.fold(Hint::new("unshare"), |hint, (_, path)| hint.arg(path));
+        output.say(format_args!(
+            "no longer shared; `peerglass node` serves it again, `{unshare}` forgets it"
+        ));
+    }
 }
 
 /// Who shares again what the disk has damaged should know that it is not what it was.
@@ -166,16 +180,16 @@ fn may_publish(home: &Home, is_piped: bool) -> Result<(), Failure> {
 async fn publish_all(
     node: &Node,
     (all, called): (&[Shared], &[&Path]),
-    are_findable: bool,
+    args: &ShareArgs,
     output: Output,
 ) -> Result<(), Failure> {
     let shares = all.iter().zip(called).map(|(shared, called)| {
         let imported = &shared.imported;
         (name_of(called), imported.root.to_string(), imported.bytes)
     });
-    publish(node, shares.collect(), are_findable).await?;
+    publish(node, shares.collect(), args.findable).await?;
     if let Some(shared) = all.first() {
-        tell_of_following(&shared.ticket.to_string(), output);
+        tell_of_following(&shared.ticket.to_string(), &args.node, output);
     }
     Ok(())
 }
@@ -215,9 +229,10 @@ pub(crate) fn publish_again(node: &Node) {
     });
 }
 
-fn tell_of_following(ticket: &str, output: Output) {
+fn tell_of_following(ticket: &str, args: &NodeArgs, output: Output) {
+    let follow = among(Hint::new("follow").arg(ticket), args);
     output.say(format_args!(
-        "everybody whom you tell can follow what you publish:\n  peerglass follow {ticket}"
+        "everybody whom you tell can follow what you publish:\n  {follow}"
     ));
 }
 
@@ -396,9 +411,11 @@ impl Shown {
         let by_code = match &self.code {
             Some(code) if is_found => {
                 // The ticket names them, and a code has no room.
-                let relays = args.routers.relay.iter();
-                let relays: String = relays.map(|relay| format!(" --relay {relay}")).collect();
-                format!("peerglass get {code}{relays}{}\n  or\n    ", among(args))
+                let relays = args.routers.relay.iter().map(|relay| ("--relay", relay));
+                let peers = relays.chain(args.bootstrap.iter().map(|peer| ("--bootstrap", peer)));
+                let get = Hint::new("get").arg(code);
+                let get = peers.fold(get, |get, (flag, address)| get.flag(flag, address));
+                format!("{}\n  or\n    ", among(get, args))
             }
             _ => String::new(),
         };
@@ -500,45 +517,17 @@ async fn announce(
 
 /// What the other side types.
 fn command(ticket: &str, path: &Path, args: &NodeArgs) -> String {
-    format!("peerglass get {ticket} -o {}{}", quoted(path), among(args))
+    among(Hint::get(ticket, path), args).to_string()
 }
 
-/// What the other side has to say of the peers that it is among: nothing if those are there anyway.
-fn among(args: &NodeArgs) -> String {
-    let network = match args.network {
-        args::Network::Lan => String::new(),
-        other => format!(" --network {}", other.resolve()),
-    };
-    // Wherever it lies there.
-    let invited = args.routers.invited.as_deref();
-    let invited = invited.map(|file| format!(" --invited {}", quoted(file)));
-    network + &invited.unwrap_or_default()
-}
-
-/// The file's name as one word of a shell.
-pub(crate) fn quoted(path: &Path) -> String {
-    let name = path
-        .file_name()
-        .map_or_else(|| "shared".into(), |name| name.to_string_lossy())
-        .replace(is_obeyed, "_");
-    let plain = |c: char| c.is_alphanumeric() || matches!(c, '.' | '_' | '-');
-    if !name.is_empty() && !name.starts_with('-') && name.chars().all(plain) {
-        name
-    } else {
-        format!("'./{}'", name.replace('\'', r"'\''"))
+/// Adds the flags with which the other side joins the same peers.
+fn among(mut hint: Hint, args: &NodeArgs) -> Hint {
+    if args.network != args::Network::Lan {
+        hint = hint.flag("--network", args.network.resolve().to_string());
     }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_are_one_word_in_a_shell_whatever_they_hold() {
-        assert_eq!(quoted("a/holiday.mp4".as_ref()), "holiday.mp4");
-        assert_eq!(quoted("it's $HOME".as_ref()), r"'./it'\''s $HOME'");
-        assert_eq!(quoted("-rf".as_ref()), "'./-rf'");
-        assert_eq!(quoted("/".as_ref()), "shared");
-        assert_eq!(quoted("a\nb\x1b[2J".as_ref()), "'./a_b_[2J'");
+    match &args.routers.invited {
+        // The other side has the file elsewhere.
+        Some(file) => hint.flag("--invited", local_name(file)),
+        None => hint,
     }
 }

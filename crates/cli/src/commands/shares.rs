@@ -2,6 +2,8 @@
 //!
 //! Where another peerglass uses the data directory, that one is asked ([`crate::background`]).
 
+mod everywhere;
+
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -14,13 +16,16 @@ use peerglass_store::{Cid, DiskStore, OpenError, StorageError, export, parse_cid
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::args::UnshareArgs;
 use crate::background::{self, Name, Request};
 use crate::checking::Last;
 use crate::commands::nearby::Offered;
+use crate::commands::piped;
 use crate::failure::{Code, Failure, While};
+use crate::hint::Hint;
 use crate::output::{Output, name, warn};
 use crate::running::Home;
+use everywhere::Stores;
+pub(crate) use everywhere::forget;
 
 /// What is known of a share.
 #[derive(Deserialize, Serialize)]
@@ -111,8 +116,8 @@ const NOBODY: &str = "nobody";
 
 /// Runs `peerglass list`.
 pub(crate) fn list(data_dir: Option<&Path>, output: Output) -> Result<(), Failure> {
-    let shares = noted(data_dir)?;
-    if shares.is_empty() {
+    let (shares, outcome) = Stores::open(data_dir, Kept::Shares)?.list();
+    if shares.is_empty() && outcome.is_ok() {
         output.say("nothing is shared");
     }
     let is_any_served = shares.iter().any(|shown| shown.served);
@@ -143,10 +148,21 @@ pub(crate) fn list(data_dir: Option<&Path>, output: Output) -> Result<(), Failur
         }
         output.item(shown, text)?;
     }
-    if !is_any_served && shares.iter().any(Shown::waits) {
+    if !is_any_served && shares.iter().any(Shown::waits) && outcome.is_ok() {
         output.say("nobody gets any of this now: `peerglass node` serves it again");
     }
-    Ok(())
+    outcome
+}
+
+/// Returns the paths of the shares that `node` serves.
+#[cfg(unix)]
+pub(crate) fn served_paths(node: &Node) -> Result<Vec<String>, Failure> {
+    let roots = node.store().roots().while_doing(|| LOOKING.to_owned())?;
+    let is_served = |root: &&Root| {
+        matches!(root.kind, RootKind::Shared | RootKind::Downloaded) && node.gives(&root.cid)
+    };
+    let served = roots.iter().filter(is_served);
+    Ok(served.map(|root| root.path.display().to_string()).collect())
 }
 
 /// Refuses to share for a closed group what a node that runs gives to others: it would go on doing so.
@@ -162,8 +178,8 @@ pub(crate) fn refuse_what_others_get(home: &Path, paths: &[PathBuf]) -> Result<(
         };
         if shown.served && paths.iter().any(is_it) {
             let path = one_line(&shown.path);
-            let why =
-                format!("the node that runs gives it to others: `peerglass unshare {path}` first");
+            let unshare = Hint::new("unshare").arg(&shown.path);
+            let why = format!("the node that runs gives it to others: `{unshare}` first");
             let doing = format!("share {path} with a group alone");
             return Err(Failure::new(Code::Usage, doing, why));
         }
@@ -184,20 +200,11 @@ pub(crate) fn tell_what_waits(home: &Path, output: Output) -> Result<(), Failure
     Ok(())
 }
 
-/// All that is noted, here or by the one who uses the data directory.
-fn noted(data_dir: Option<&Path>) -> Result<Vec<Shown>, Failure> {
-    match open(data_dir)? {
-        Opened::Nothing => Ok(Vec::new()),
-        Opened::Store(store) => all(&store),
-        Opened::Used(home) => asked(&home, &Request::List),
-    }
-}
-
 /// The CIDs of all copies that are kept.
 pub(crate) fn copies(data_dir: Option<&Path>) -> Result<Vec<Name>, Failure> {
-    let copies = noted(data_dir)?
-        .into_iter()
-        .filter(|shown| shown.kind == COPIED);
+    let (kept, outcome) = Stores::open(data_dir, Kept::Copies)?.list();
+    outcome?;
+    let copies = kept.into_iter().filter(|shown| shown.kind == COPIED);
     Ok(copies
         .map(|shown| Name::of(Path::new(&shown.cid)))
         .collect())
@@ -242,29 +249,6 @@ pub(crate) fn all(store: &DiskStore) -> Result<Vec<Shown>, Failure> {
         }
     };
     Ok(roots.iter().map(shown).collect())
-}
-
-/// Runs `peerglass unshare` and `discard`.
-pub(crate) fn forget(args: &UnshareArgs, kept: Kept, output: Output) -> Result<(), Failure> {
-    let opened = open(args.data.data_dir.as_deref())?;
-    let forgotten = args.what.iter().try_for_each(|what| {
-        let gone = match &opened {
-            Opened::Nothing => kept.forget(None, what)?,
-            Opened::Store(store) => kept.forget(Some(store), what)?,
-            Opened::Used(home) => asked::<Shown>(home, &kept.request(meant(what)))?,
-        };
-        gone.iter().try_for_each(|shown| {
-            let (what, path) = (shown.what_ended(), one_line(&shown.path));
-            output.result(shown, format_args!("{what}: {}  {path}", shown.cid))
-        })
-    });
-    // Also of those before one that is not shared.
-    if let Opened::Store(store) = opened {
-        store
-            .collect()
-            .while_doing(|| "remove what was noted of it".to_owned())?;
-    }
-    forgotten
 }
 
 /// A path as seen from here, or a CID.
@@ -316,12 +300,17 @@ impl Kept {
             }
         };
         if gone.is_empty() {
-            let why = match (self, copies.is_empty()) {
-                (Kept::Shares, false) => {
-                    "it is not shared. There is a copy of that name: `peerglass discard` lets it go"
+            let why = match (self, copies.first()) {
+                (Kept::Shares, Some(copy)) => {
+                    let discard = Hint::new("discard").arg(copy.cid.to_string());
+                    format!(
+                        "it is not shared. There is a copy of that name: `{discard}` lets it go"
+                    )
                 }
-                (Kept::Shares, true) => "it is not shared: `peerglass list` shows what is",
-                (Kept::Copies, _) => "there is no such copy: `peerglass list` shows what is kept",
+                (Kept::Shares, None) => "it is not shared: `peerglass list` shows what is".into(),
+                (Kept::Copies, _) => {
+                    "there is no such copy: `peerglass list` shows what is kept".into()
+                }
             };
             return Err(Failure::new(Code::NotFound, doing(), why));
         }
@@ -402,6 +391,7 @@ pub(crate) enum Opened {
 
 pub(crate) fn open(data_dir: Option<&Path>) -> Result<Opened, Failure> {
     let home = Home::at(data_dir)?;
+    piped::remove_leftovers(&home);
     if !home.path().is_dir() {
         return Ok(Opened::Nothing);
     }
@@ -425,10 +415,17 @@ pub(crate) fn open_patiently(home: &Path) -> Result<DiskStore, OpenError> {
             && began.elapsed() < PATIENCE
             && !background::is_there(home);
         if !is_waited_for {
-            return store.inspect(tell_what_is_lost);
+            let store = store?;
+            tell_what_is_lost(&store);
+            // On a full disk this fails, and the command may be the one that makes room.
+            let _ = piped::forget_leftovers(&store);
+            return Ok(store);
         }
         if began.elapsed() > SOON && !is_told {
-            warn("waiting for another peerglass that uses the data directory");
+            warn(
+                "waiting for another peerglass that uses the data directory: if it is suspended, \
+                 resume it with `fg` in its terminal",
+            );
             is_told = true;
         }
         std::thread::sleep(Duration::from_millis(50));

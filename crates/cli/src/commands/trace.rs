@@ -8,6 +8,7 @@ use serde::Serialize;
 use crate::args::{OperationName, TraceArgs};
 use crate::destination::Destination;
 use crate::failure::{Code, Failure};
+use crate::hint::Hint;
 use crate::output::{Output, count, name};
 use crate::recording::{self, filter};
 
@@ -38,8 +39,11 @@ pub(crate) fn run(args: &TraceArgs, output: Output) -> Result<(), Failure> {
     let found = wanted.among(&recorded)?;
     match &found[..] {
         [] => {
-            let why = "no step of it was recorded: `peerglass trace RUN` lists those there are; \
-                       runs recorded with --capture summary have none";
+            let why = format!(
+                "no step of it was recorded: `{}` lists those there are; runs recorded with \
+                 --capture summary have none",
+                Hint::new("trace").arg(&args.run)
+            );
             return Err(Failure::new(
                 Code::NotFound,
                 format!("trace the operation in {}", name(&args.run)),

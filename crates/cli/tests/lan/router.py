@@ -75,6 +75,8 @@ class Control(BaseHTTPRequestHandler):
         if outside == "none":
             print(action, "refused", flush=True)
             return self.refuse(606, "Action not authorized")
+        if action == "GetGenericPortMappingEntry":
+            return self.refuse(401, "Invalid Action")
         told = ""
         if action == "GetExternalIPAddress":
             told = f"<NewExternalIPAddress>{outside}</NewExternalIPAddress>"

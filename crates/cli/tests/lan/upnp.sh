@@ -72,6 +72,13 @@ grep -q '"ways":{"direct":1}' got || wrong "the connection is not direct"
 end
 [ "$(tail -n 1 asked)" = "DeletePortMapping []" ] || wrong "the router still forwards"
 
+mkfifo keyboard; exec 3<>keyboard
+nsenter --net="/proc/$sharer/ns/net" "$program" chat --data-dir . --name alice --upnp --invite <&3 >shared 2>said & sharing=$!
+running="$running $sharing"
+until grep -q "the router lets others in" said; do sleep 0.1; kill -0 $sharing || wrong "the chat has ended"; done
+end
+[ "$(tail -n 1 asked)" = "DeletePortMapping []" ] || wrong "the router still forwards to the chat"
+
 kill $box; wait $box 2>/dev/null
 answers none
 share --upnp

@@ -84,8 +84,19 @@ impl Home {
         (ended.status.code().unwrap_or(-1), errors)
     }
 
+    /// Starts `line` in a shell that has the program on its path.
+    pub(crate) fn shell(&self, line: &str) -> Running {
+        let folder = Path::new(env!("CARGO_BIN_EXE_peerglass")).parent().unwrap();
+        let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
+        Running::start(self.program("bash").env("PATH", path).args(["-c", line]))
+    }
+
     fn command(&self) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_peerglass"));
+        self.program(env!("CARGO_BIN_EXE_peerglass"))
+    }
+
+    fn program(&self, program: &str) -> Command {
+        let mut command = Command::new(program);
         command
             .current_dir(self.0.path())
             .env("HOME", self.0.path())
@@ -153,6 +164,11 @@ impl Running {
         });
     }
 
+    /// Returns standard error, as far as it has been waited for.
+    pub(crate) fn said(&self) -> &str {
+        self.err.heard()
+    }
+
     /// Waits for the next line of standard output, which is JSON.
     #[track_caller]
     pub(crate) fn json(&mut self) -> Value {
@@ -173,7 +189,7 @@ impl Running {
         self.child.wait().unwrap();
     }
 
-    fn signal(&self, name: &str) {
+    pub(crate) fn signal(&self, name: &str) {
         let sent = Command::new("kill")
             .args([&format!("-{name}"), &self.child.id().to_string()])
             .status()

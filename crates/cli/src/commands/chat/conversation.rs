@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_chat::{Command, Config, Event, Picture, What};
-use peerglass_net::chat::{Invitation, Lan, Notice};
+use peerglass_net::chat::{Invitation, Lan, NetError, Notice};
 use peerglass_node::{Multiaddr, Options};
 use tokio::time::{Instant, sleep_until};
 
@@ -20,6 +20,7 @@ use super::typed::{self, Typed, With};
 use super::{LOOK, show};
 use crate::failure::{Code, Failure, While};
 use crate::output::count;
+use crate::routers;
 
 /// So long what was said last may take to arrive when the input has ended.
 const LAST_WORDS: Duration = Duration::from_secs(10);
@@ -86,12 +87,23 @@ impl Conversation {
         ended.and(goodbye)
     }
 
+    /// Starts the node for remote friends unless it runs, and reports on its relays and its router.
+    async fn go_beyond(&mut self) -> Result<(), NetError> {
+        let is_new = !self.lan.is_beyond();
+        self.lan.go_beyond(|| self.beyond.options()).await?;
+        if let Some(node) = self.lan.node().filter(|_| is_new).cloned() {
+            let output = self.screen.output;
+            tokio::spawn(async move { routers::report(&node, output).await });
+        }
+        Ok(())
+    }
+
     /// Reaches friends beyond the LAN if that was wanted before. Without them the rest goes on.
     pub(super) async fn go_beyond_again(&mut self) -> Result<(), Failure> {
         if !self.beyond.folder.exists() {
             return Ok(());
         }
-        match self.lan.go_beyond(|| self.beyond.options()).await {
+        match self.go_beyond().await {
             Ok(()) => Ok(()),
             Err(why) => {
                 let warning = Event::Warning(why.to_string());
@@ -103,14 +115,14 @@ impl Conversation {
     /// Shows a word by which friends beyond the LAN can meet this person, as soon as there is one.
     pub(super) async fn invite(&mut self) -> Result<(), Failure> {
         self.invites = true;
-        let gone = self.lan.go_beyond(|| self.beyond.options()).await;
+        let gone = self.go_beyond().await;
         gone.while_doing(|| "invite friends beyond this LAN".to_owned())
     }
 
     /// Meets a friend beyond the LAN.
     pub(super) async fn meet(&mut self, friend: &Invitation) -> Result<(), Failure> {
         let doing = || "meet a friend beyond this LAN".to_owned();
-        let gone = self.lan.go_beyond(|| self.beyond.options()).await;
+        let gone = self.go_beyond().await;
         gone.while_doing(doing)?;
         if !self.lan.meet(friend).while_doing(doing)? {
             return self.refuse("this is your own invitation: your friend types it");

@@ -18,6 +18,7 @@ use crate::args::DemoArgs;
 use crate::commands::sim;
 use crate::destination::is_in;
 use crate::failure::{Code, Failure, While};
+use crate::hint::Hint;
 use crate::output::{Output, name};
 use crate::running::{self, Interruption};
 
@@ -163,11 +164,12 @@ fn left(out: &Path) -> String {
     format!(
         "Left in {}: summary.txt and summary.json; real/node-N.jsonl and .csv, all that each real \
          node did, with contents and causes;\n\
-         simulated/, every message of every simulated peer: look at it with `peerglass inspect`. \
+         simulated/, every message of every simulated peer: look at it with `{}`. \
          With contents and steps, another seed, or other faults:\n\
-         peerglass sim {} --seed 2 --peers 200 --out run/",
+         {} --seed 2 --peers 200 --out run/",
         name(out),
-        name(&out.join("simulated/scenario.toml"))
+        Hint::new("inspect").arg(out.join("simulated")),
+        Hint::new("sim").arg(out.join("simulated/scenario.toml"))
     )
 }
 

@@ -2,12 +2,14 @@
 
 use std::path::Path;
 
+use peerglass_core::plain::one_line;
 use serde_json::Value;
 
 use super::{Shown, command, publishes, tell_of_following, terms};
 use crate::args::{NodeArgs, ShareArgs};
 use crate::background::{self, Request, Wish};
 use crate::codes::giving::tell_early;
+use crate::commands::status::texts;
 use crate::commands::{parity, shares};
 use crate::failure::{Code, Failure, While};
 use crate::left_out::are_all_taken;
@@ -42,37 +44,10 @@ pub(super) fn hand_over(
     bytes: u64,
     output: Output,
 ) -> Result<bool, Failure> {
-    if !args.keep && !args.node.takes_any() {
-        return Ok(false);
-    }
     let home = Home::of(&args.node)?;
-    let status = background::ask(home.path(), &Request::Status)?;
-    let status = status.and_then(|mut status| status.pop());
-    let is_new = status.is_none();
-    let there = |key: &str| status.as_ref().map(|status| status[key].clone());
-    let network = there("network") == Some(args.node.network.resolve().to_string().into());
-    let group = there("group") == Some(args.node.routers.group()?.into());
-    match there("background") {
-        // One that ends with what it shares, or has other peers: this share goes its own way.
-        Some(stays) if !(args.keep || network && group && stays == true) => {
-            if !group && args.node.routers.invited.is_some() {
-                shares::refuse_what_others_get(home.path(), &args.paths)?;
-            }
-            return Ok(false);
-        }
-        Some(stays) if !(network && group && stays == true) => {
-            let why = why_not_there(stays == true, network);
-            return Err(Failure::new(Code::Usage, "keep the share", why));
-        }
-        None if !args.keep => return Ok(false),
-        None => background::start_node(home.path(), &["--new-only"])?,
-        Some(_) if !apart_from_its_group(&args.node).takes_any() && !was_started_so(&status) => {
-            let why = "a node runs already, and goes on as it was started: leave out what you say of \
-                       addresses, relays and records, or end that node with `peerglass stop` first";
-            return Err(Failure::new(Code::Usage, "keep the share", why));
-        }
-        Some(_) => {}
-    }
+    let Some(Daemon { is_new }) = daemon(args, &home, output)? else {
+        return Ok(false);
+    };
     limits::hand_over(args.node.limits, &home, output)?;
     // It can be typed while the files are still read.
     let code = background::ask(home.path(), &Request::Code(terms(args)))?;
@@ -107,6 +82,7 @@ pub(super) fn hand_over(
             shown.tell(&args.node, output)?;
         }
     }
+    tell_of_nat(home.path(), output)?;
     if is_new {
         shares::tell_what_waits(home.path(), output)?;
     }
@@ -123,13 +99,76 @@ pub(super) fn hand_over(
         )?;
         things
             .first()
-            .inspect(|thing| tell_of_following(&thing.ticket, output));
+            .inspect(|thing| tell_of_following(&thing.ticket, &args.node, output));
     }
     if let Some(code) = code {
         background::ask(home.path(), &Request::Fill(code, things))?;
     }
     protect_there(args, home.path(), protected, output)?;
     are_all_taken(failed, "share all of it", "shared").map(|()| true)
+}
+
+/// A node in the background that takes the share.
+struct Daemon {
+    /// Whether it was started for this command.
+    is_new: bool,
+}
+
+/// Finds or starts the node in the background. Returns `None` if this command serves the share
+/// itself.
+fn daemon(args: &ShareArgs, home: &Home, output: Output) -> Result<Option<Daemon>, Failure> {
+    if !args.keep && !args.node.takes_any() {
+        return Ok(None);
+    }
+    let status = match background::ask(home.path(), &Request::Status) {
+        // A process that does not answer must not keep this one from sharing.
+        Err(silence) if !args.keep => {
+            output.warn(silence);
+            return Ok(None);
+        }
+        status => status?,
+    };
+    let status = status.and_then(|mut status| status.pop());
+    let is_new = status.is_none();
+    let there = |key: &str| status.as_ref().map(|status| status[key].clone());
+    let network = there("network") == Some(args.node.network.resolve().to_string().into());
+    let group = there("group") == Some(args.node.routers.group()?.into());
+    match there("background") {
+        // One that ends with what it shares, or has other peers: this share goes its own way.
+        Some(stays) if !(args.keep || network && group && stays == true) => {
+            if !group && args.node.routers.invited.is_some() {
+                shares::refuse_what_others_get(home.path(), &args.paths)?;
+            }
+            return Ok(None);
+        }
+        Some(stays) if !(network && group && stays == true) => {
+            let why = why_not_there(stays == true, network);
+            return Err(Failure::new(Code::Usage, "keep the share", why));
+        }
+        None if !args.keep => return Ok(None),
+        None => background::start_node(home.path(), &["--new-only"])?,
+        Some(_) if !apart_from_its_group(&args.node).takes_any() && !was_started_so(&status) => {
+            let why = "a node runs already, and goes on as it was started: leave out what you say \
+                       of addresses, relays and records, or end that node with `peerglass stop` \
+                       first";
+            return Err(Failure::new(Code::Usage, "keep the share", why));
+        }
+        Some(_) => {}
+    }
+    Ok(Some(Daemon { is_new }))
+}
+
+/// Repeats what the node in the background knows of its router and relays: its log is not seen.
+fn tell_of_nat(home: &Path, output: Output) -> Result<(), Failure> {
+    for status in background::ask(home, &Request::Status)?.unwrap_or_default() {
+        if let Some(router) = status["router"].as_str().filter(|text| !text.is_empty()) {
+            output.say(one_line(router));
+        }
+        for problem in texts(&status["relay_problems"]) {
+            output.warn(problem);
+        }
+    }
+    Ok(())
 }
 
 /// Has the node in the background make parity for what it shares: CIDs, paths and bytes.

@@ -1,0 +1,170 @@
+//! Several commands on one data directory, and commands that are suspended or killed.
+
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::support::{ALONE, Ended, Home, field, tree, until};
+
+fn get(there: &Home, shared: &Value, patience: &str) -> Ended {
+    let ticket = field(shared, "ticket");
+    let get = ["get", ticket, "-o", "-", "--patience", patience];
+    there.run(&[&get, &ALONE[..]].concat())
+}
+
+/// Returns each listed share's file name, and whether it is served.
+fn listed(home: &Home) -> Vec<(String, bool)> {
+    let entry = |line: &str| {
+        let shown: Value = serde_json::from_str(line).unwrap();
+        let name = Path::new(field(&shown, "path")).file_name().unwrap();
+        (name.to_str().unwrap().to_owned(), shown["served"] == true)
+    };
+    let list = home.run(&["list", "--json"]).fine().out;
+    let mut all: Vec<_> = list.lines().map(entry).collect();
+    all.sort();
+    all
+}
+
+#[test]
+fn list_status_and_unshare_cover_a_second_share() {
+    let (here, there) = (Home::new(), Home::new());
+    here.file("first", 10);
+    here.file("second", 10);
+    // The data directory's own store knows it too, but does not serve it.
+    here.share(&["second"]).0.interrupt().fine();
+    let (first, _) = here.share(&["first"]);
+    let (_second, shared) = here.share(&["second"]);
+    let served = |name: &str| (name.to_owned(), true);
+    assert_eq!(listed(&here), [served("first"), served("second")]);
+    let status = here.run(&["status", "--json"]).fine().json();
+    assert!(status["shares"][0].as_str().unwrap().ends_with("first"));
+    let other = status["others"][0]["shares"][0].as_str().unwrap();
+    assert!(other.ends_with("second"), "{status}");
+
+    first.interrupt().fine();
+    assert!(here.run(&["status"]).fine().out.contains("/second\n"));
+    here.run(&["stop"]).fails(3, &["Ctrl-C"]);
+    get(&there, &shared, "60").fine();
+    let unshared = here.run(&["unshare", "second"]).fine();
+    assert_eq!(unshared.out.lines().count(), 1, "{unshared:#?}");
+    get(&there, &shared, "2").fails(3, &[]);
+    assert_eq!(listed(&here), [("first".to_owned(), false)]);
+}
+
+#[test]
+fn a_second_share_that_has_ended_can_be_forgotten_while_the_first_runs() {
+    let here = Home::new();
+    here.file("first", 10);
+    here.file("second", 10);
+    let (first, _) = here.share(&["first"]);
+    here.share(&["second"]).0.interrupt().fine();
+    assert_eq!(listed(&here)[1], ("second".to_owned(), false));
+    here.run(&["unshare", "second"]).fine();
+    first.interrupt().fine();
+    assert_eq!(listed(&here), [("first".to_owned(), false)]);
+}
+
+#[test]
+fn list_tells_that_a_share_in_a_terminal_is_listed() {
+    let here = Home::new();
+    here.file("file", 10);
+    let _sharer = here.share(&["--listed", "file"]);
+    let shown_to = || here.run(&["list", "--json"]).fine().json()["shown_to"].clone();
+    until("it is listed", || shown_to()[0] == "network");
+}
+
+#[test]
+fn unshare_says_when_another_share_has_the_same_file() {
+    let here = Home::new();
+    std::fs::create_dir(here.path("my folder")).unwrap();
+    here.file("my folder/file", 10);
+    let (mut sharer, _) = here.share(&["my folder", "my folder/file"]);
+    sharer.json();
+    let unshare = ["unshare", "my folder/file"];
+    let said = here.run(&unshare).fine().err;
+    assert!(said.contains("still available"), "{said}");
+    let said = here.run(&unshare).fails(3, &["my folder has it"]).err;
+    here.shell(crate::hints::suggested(&said, "unshare"))
+        .end()
+        .fine();
+    assert_eq!(listed(&here), []);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_suspended_share_is_named_and_keeps_no_other_from_working() {
+    let (here, there) = (Home::new(), Home::new());
+    here.file("first", 10);
+    here.file("second", 10);
+    let (first, _) = here.share(&["first"]);
+    first.signal("STOP");
+    let mut said = String::new();
+    let commands: [&[&str]; 5] = [
+        &["status"],
+        &["stop"],
+        &["store", "second"],
+        &["unshare", "first"],
+        &["list"],
+    ];
+    for command in commands {
+        said = here.run(command).fails(1, &["is suspended"]).err;
+    }
+    let mut second = here.start(&["share", "--json", "--network", "private", "second"]);
+    get(&there, &second.json(), "60").fine();
+    let list = here.run(&["list"]).fails(1, &["is suspended"]);
+    assert!(list.out.contains("second"), "{list:#?}");
+
+    here.shell(said.split('`').nth(1).unwrap()).end().fine();
+    // The commands that failed are not carried out afterwards.
+    let served = |name: &str| (name.to_owned(), true);
+    assert_eq!(listed(&here), [served("first"), served("second")]);
+}
+
+#[test]
+fn a_killed_pipe_leaves_no_byte_of_its_input() {
+    const SECRET: &[u8] = b"correct horse battery staple";
+    let here = Home::new();
+    std::fs::create_dir_all(here.path("left/tmp")).unwrap();
+    std::fs::write(here.path("secret"), SECRET).unwrap();
+    let environment = "TMPDIR=$PWD/left/tmp XDG_DATA_HOME=$PWD/left";
+    let share = format!("share --json {} - <secret", ALONE.join(" "));
+    let mut sharer = here.shell(&format!("{environment} exec peerglass {share}"));
+    sharer.json();
+    let list = here.shell(&format!("{environment} peerglass list")).end();
+    assert!(list.fine().out.contains("/piped"));
+    sharer.kill();
+    let is_empty = |folder| here.path(folder).read_dir().unwrap().next().is_none();
+    until("it is removed", || {
+        is_empty("left/tmp") && is_empty("left/peerglass/share/piped")
+    });
+    for (path, bytes) in tree(&here.path("left")) {
+        let has_it = bytes.windows(SECRET.len()).any(|bytes| bytes == SECRET);
+        assert!(!has_it, "{}", path.display());
+    }
+}
+
+#[test]
+fn input_that_was_piped_beside_a_file_is_not_noted_after_a_kill() {
+    let here = Home::new();
+    here.file("file", 10);
+    here.file("input", 10);
+    let share = [&["share", "--json", "-", "file"], &ALONE[..]].concat();
+    let mut sharer = here.start_with("input", &share);
+    let _both = (sharer.json(), sharer.json());
+    sharer.kill();
+    assert_eq!(listed(&here), [("file".to_owned(), false)]);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn the_node_in_the_background_leaves_the_folder_in_which_it_was_started() {
+    let here = Home::new();
+    here.file("file", 10);
+    let data = ["--data-dir", "relative"];
+    here.run(&[&["share", "--keep", "file"], &data[..], &ALONE[..]].concat())
+        .fine();
+    let status = here.run(&[&["status", "--json"], &data[..]].concat());
+    let folder = std::fs::read_link(format!("/proc/{}/cwd", status.json()["process"]));
+    here.run(&[&["stop"], &data[..]].concat()).fine();
+    assert_eq!(folder.unwrap(), Path::new("/"));
+}
