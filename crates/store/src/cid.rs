@@ -34,7 +34,7 @@ pub const MAX_DIGEST: usize = 64;
 pub enum CidError {
     /// Nothing was given.
     #[error(
-        "the CID is empty: give the text that `peerglass share` printed, for example \
+        "the CID is empty: give the text that `share` printed, for example \
          bafkr4ig4ljhnxasawambeqcsymycobuw7ftxdjr3iusquxax2maa5artku"
     )]
     Empty,
@@ -45,8 +45,8 @@ pub enum CidError {
     HasPath(String),
     /// A peer id in place of a CID.
     #[error(
-        "\"{0}\" is a peer id, not a CID: it says who, not what. Give the CID that `peerglass \
-         share` printed"
+        "\"{0}\" is a peer id, not a CID: it says who, not what. Give the CID that `share` \
+         printed"
     )]
     PeerId(String),
     /// A link to something that changes.

@@ -78,7 +78,7 @@ pub enum ReadError {
     },
     /// A shared file is not there any more.
     #[error("{path} was shared and is gone, and with it the block {cid}: put it back, or end the \
-             share with `peerglass unshare`", path = path.display())]
+             share with `peerglass unshare PATH`", path = path.display())]
     SourceGone {
         /// The file.
         path: PathBuf,

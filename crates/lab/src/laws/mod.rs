@@ -305,7 +305,10 @@ impl fmt::Display for Replay {
 /// As a shell takes it for one word.
 fn quoted(word: &str) -> String {
     let plain = |c: char| c.is_alphanumeric() || "/._-+=:,@%".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
+    if word.starts_with('-') {
+        // The argument parser would take it for a flag.
+        quoted(&format!("./{word}"))
+    } else if !word.is_empty() && word.chars().all(plain) {
         word.to_owned()
     } else {
         format!("'{}'", word.replace('\'', "'\\''"))

@@ -306,6 +306,8 @@ fn a_replay_is_a_command_that_a_shell_understands() {
         plain.to_string(),
         "peerglass sim labs/bad-day.toml --seed 7 --check values"
     );
+    let dashed = Replay::of("-x.toml".as_ref(), 7, "values").to_string();
+    assert_eq!(dashed, "peerglass sim ./-x.toml --seed 7 --check values");
     let odd = Replay {
         peers: Some(9),
         full: true,

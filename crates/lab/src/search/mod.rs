@@ -61,7 +61,7 @@ pub enum SearchError {
     /// The protocol does not take part.
     #[error(
         "the states of `{0}` cannot be compared, so nobody can say whether all were seen: `peerglass \
-         hunt` looks for broken laws there"
+         hunt FILE` looks for broken laws there"
     )]
     NotComparable(&'static str),
     /// The plan cannot be made.

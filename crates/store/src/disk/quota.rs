@@ -16,7 +16,7 @@ pub enum QuotaError {
     /// It would be too much.
     #[error(
         "it takes {}, and of the {} that may be kept here {} are left: let something go with \
-         `peerglass discard`, or allow more with `peerglass limit --quota`",
+         `peerglass discard NAME`, or allow more with `peerglass limit --quota SIZE`",
         size(*needed), size(*quota), size(quota.saturating_sub(*used))
     )]
     Exceeded {

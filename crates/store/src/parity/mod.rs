@@ -53,7 +53,7 @@ pub enum ParityError {
     /// There is none.
     #[error(
         "there is no parity for it: it has to come from somebody who has it. `peerglass share \
-         --parity` makes some for the next time"
+         --parity PATH` makes some for the next time"
     )]
     None,
     /// More is lost than it stands in for.
@@ -72,7 +72,7 @@ pub enum ParityError {
         spare: usize,
     },
     /// The parity itself is not what it should be.
-    #[error("the parity cannot be used: {0}. `peerglass share --parity` makes new one")]
+    #[error("the parity cannot be used: {0}. `peerglass share --parity PATH` makes new one")]
     Malformed(&'static str),
     /// The caller asked to stop.
     #[error("it was cancelled")]
