@@ -5,6 +5,7 @@ program of their own, `peerglass`.
 from __future__ import annotations
 
 import argparse
+import io
 import sys
 
 from peerglass._native import PeerglassError, __version__
@@ -13,6 +14,9 @@ from peerglass.assignment import command
 
 def main() -> int:
     """Runs the command line. Gives the exit code."""
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        # Redirected output on Windows has a narrow encoding, and solutions print anything.
+        sys.stdout.reconfigure(errors="backslashreplace")
     parser = argparse.ArgumentParser("python -m peerglass", description="Assignments.")
     parser.add_argument("--version", action="version", version=__version__)
     command.add(parser.add_subparsers(required=True, metavar="COMMAND"))

@@ -42,12 +42,35 @@ def _slips(protocol: type[Protocol]) -> Iterator[str]:
                 f"all peers would share `{name}`: write self.{name} = {value!r} in `start`, and "
                 "each has its own"
             )
+    yield from _wrong_signatures(protocol)
+    # The grader's stand-in for a class has none of its code. The original is checked instead.
+    if hasattr(protocol, "__peerglass_channel__"):
+        return
     set_somewhere = {name for of in own for name in _names(of)}
     for name in survivors(protocol):
         if name not in set_somewhere:
             near = difflib.get_close_matches(name, set_somewhere, 1, 0.7)
             hint = f": did you mean `{near[0]}`?" if near else ""
             yield f"`{name}` is to survive a crash, and nothing sets it{hint}"
+
+
+def _wrong_signatures(protocol: type[Protocol]) -> Iterator[str]:
+    """Handlers that the engine cannot call, or whose `cx` would get another argument."""
+    for name in HANDLERS:
+        handler = inspect.getattr_static(protocol, name)
+        if not isinstance(handler, FunctionType):
+            continue
+        expected = list(inspect.signature(getattr(Protocol, name)).parameters)
+        signature = inspect.signature(handler, follow_wrapped=False)
+        try:
+            bound = signature.bind(*expected).arguments
+        except TypeError:
+            bound = None
+        if bound is None or bound.get("cx", "cx") != "cx":
+            yield (
+                f"`{name}` has the parameters ({', '.join(signature.parameters)}): "
+                f"write `def {name}({', '.join(expected)})`"
+            )
 
 
 def _meant(name: str) -> str | None:

@@ -1,47 +1,59 @@
-"""Assignments: laid out, tried, graded, and told to students and to other programs."""
+"""Assignments: laid out, verified, graded, and reported to students and to other programs."""
 
 from __future__ import annotations
 
 import json
-import subprocess
-import sys
-import zipfile
 from pathlib import Path
 
 import pytest
+from assignments import ECHO, append, graded, run
+from peerglass import PeerglassError
 from peerglass.assignment import layout
-from peerglass.assignment.grade import grade
-from peerglass.assignment.task import Outcome, Task
-
-
-def run(*arguments: str | Path, code: int = 0) -> str:
-    """What `python -m peerglass assignment` prints."""
-    done = subprocess.run(
-        [sys.executable, "-m", "peerglass", "assignment", *arguments],
-        capture_output=True,
-        text=True,
-        timeout=120,
-        check=False,
-    )
-    assert done.returncode == code, done.stdout + done.stderr
-    return done.stdout + done.stderr
-
-
-@pytest.mark.parametrize("name", layout.finished())
-def test_the_reference_passes_and_every_wrong_solution_is_caught(name: str) -> None:
-    solutions = dict(layout.verify(Task(layout.TASKS / name), times=1))
-    assert not {file: problem for file, problem in solutions.items() if problem}
-    assert len(solutions) >= 2
+from peerglass.assignment.task import Task
+from peerglass.assignment.verification import verify
 
 
 @pytest.fixture
-def ping(tmp_path: Path) -> Path:
+def blank(tmp_path: Path) -> Path:
+    return layout.new(tmp_path / "blank")
+
+
+def problems(folder: Path) -> dict[str, str]:
+    return {check.subject: check.problem for check in verify(Task(folder), 1) if check.problem}
+
+
+@pytest.mark.parametrize("name", layout.finished())
+def test_every_finished_assignment_is_verified(name: str) -> None:
+    checks = list(verify(Task(layout.TASKS / name), times=1))
+    assert not [check for check in checks if check.problem]
+    subjects = [check.subject for check in checks]
+    assert subjects[:3] == ["reference.py", "solution.py", "an empty class"]
+    assert sum(subject.endswith(".py") for subject in subjects) >= 3
+    assert sum(".on_message" in subject for subject in subjects) == 3
+
+
+def test_verify_finds_free_points_and_tests_that_need_no_handler(blank: Path) -> None:
+    append(blank / "test_open.py", "def test_free(): pass")
+    with (blank / "hidden/reference.py").open("a") as reference:
+        reference.write("    def on_timer(self, timer, cx): cx.emit('unused')\n")
+    (blank / "hidden/wrong/right.py").write_text(
+        ECHO.format("cx.send(sender, message)") + "CAUGHT_BY = 'test_free'"
+    )
+    (blank / "hidden/wrong/only_once.py").write_text("CAUGHT_BY = 'test_gone'")
+    found = problems(blank)
+    assert "earns 1 points: make test_free" in found.pop("solution.py")
+    assert "earns 1 points: make test_free" in found.pop("an empty class")
+    assert found.pop("right.py") == "test_free lets it pass"
+    assert "there is no test test_gone" in found.pop("only_once.py")
+    assert list(found) == [
+        "the reference without Echo.on_timer",
+        "the reference with Echo.on_timer raising",
+    ]
+
+
+def test_the_starter_has_no_points_and_is_told_why(tmp_path: Path) -> None:
     run("new", tmp_path / "ping")
-    return tmp_path / "ping"
-
-
-def test_what_students_begin_with_has_no_points_and_is_told_why(ping: Path) -> None:
-    told = run("grade", "--task", ping, code=1)
+    told = run("grade", "--task", tmp_path / "ping", code=1)
     assert "0 of 10 points" in told
     assert "✗ test_a_ping_is_answered   0/1" in told
     assert "p0 never called cx.emit" in told
@@ -49,95 +61,114 @@ def test_what_students_begin_with_has_no_points_and_is_told_why(ping: Path) -> N
     assert "✗ a hidden test   0/2" in told and "test_each_question" not in told
 
 
-def test_gradescope_is_told_points_and_lessons_and_nothing_hidden(ping: Path) -> None:
-    out, metadata = ping / "results.json", ping / "metadata.json"
-    metadata.write_text('{"users": [{"email": "mia@example.org"}]}')
-    reference = ping / "hidden/reference.py"
-    asked = ["grade", reference, "--task", ping, "--format", "gradescope", "-o", out]
-    run(*asked, "--metadata", metadata)
-    results = json.loads(out.read_text())
-    assert results["score"] == sum(test["max_score"] for test in results["tests"]) == 10
-    run("grade", "--task", ping, "--format", "gradescope", "-o", out, code=1)
-    text = out.read_text()
-    assert "a hidden test" in text and "test_each_question" not in text
-
-
-def test_teachers_have_a_report_as_pytest_writes_it(ping: Path) -> None:
-    report = json.loads(run("grade", "--task", ping, "--format", "json-report", code=1))
-    assert report["summary"]["failed"] >= 5
-    first = report["tests"][0]
-    assert first["nodeid"] == "test_open.py::test_a_ping_is_answered"
+def test_teachers_have_a_report_as_pytest_writes_it(blank: Path) -> None:
+    run("grade", "--task", blank, "--format", "json-report", "-o", blank / "report.json", code=1)
+    report = json.loads((blank / "report.json").read_text())
+    assert report["summary"] == {"failed": 2, "total": 2, "collected": 2}
+    first, second = report["tests"]
+    assert first["nodeid"] == "test_open.py::test_what_is_said_comes_back"
+    assert second["nodeid"] == "test_hidden.py::test_all_that_is_said_comes_back"
     assert {"points": 1} in first["user_properties"] and first["call"]["longrepr"]
 
 
-def graded(task: Path, solution: str) -> Outcome:
-    """What the first test says of a solution."""
-    (task / "solution.py").write_text(solution)
-    return Task(task).grade(task / "solution.py", Task(task).tests()[:1])[0]
+def test_a_narrow_encoding_still_shows_the_points(blank: Path) -> None:
+    (blank / "solution.py").write_text(ECHO.format("raise ValueError('→')"), encoding="utf-8")
+    told = run("grade", "--task", blank, code=1, PYTHONIOENCODING="cp1252")
+    assert "x test_what_is_said_comes_back" in told and "\\u2192" in told
+    assert "0 of 2 points" in told
 
 
-PROTOCOL = """
-import peerglass as pg
-class PingPong(pg.Protocol):
-    def on_command(self, command, cx):
-        {}
+def test_a_test_that_the_reference_fails_too_is_an_error_and_earns_nothing(blank: Path) -> None:
+    (blank / "test_open.py").write_text("def test_nothing():\n    {}['tests']\n")
+    out = blank / "results.json"
+    told = run("grade", "--task", blank, "--format", "gradescope", "-o", out, code=1)
+    assert "error: the reference solution fails test_nothing: the test raises KeyError" in told
+    first = json.loads(out.read_text())["tests"][0]
+    assert (first["status"], first["score"]) == ("failed", 0)
+    assert "Tell your teacher" in first["output"]
+    assert list(problems(blank)) == ["reference.py"]
+
+
+def test_a_test_that_trips_over_a_wrong_answer_fails(blank: Path, tmp_path: Path) -> None:
+    (blank / "test_open.py").write_text("import solution\ndef test_it(): solution.peers()[0]")
+    append(blank / "hidden/reference.py", "def peers(): return [pg.Peer(1)]")
+    outcome = graded(
+        Task(blank), tmp_path, "import peerglass\ndef peers(): return peerglass.Peer(1)"
+    )
+    assert (outcome.status, outcome.score) == ("failed", 0)
+    assert "the test raises TypeError" in outcome.says and "test_open.py, line 2" in outcome.says
+
+
+MORE = """
+import unittest
+import pytest
+from peerglass.assignment import points
+
+@pytest.fixture
+def two():
+    return 2
+
+@pytest.fixture
+def leaks():
+    yield
+    assert False
+
+class TestMore:
+    @points(3, "")
+    @pytest.mark.parametrize("n", [2, "a b"])
+    def test_case(self, n, two):
+        assert n == two
+
+class Old(unittest.TestCase):
+    def test_unit(self):
+        self.assertEqual(1, 2)
+
+@pytest.mark.skip
+def test_skipped(): pass
+
+@pytest.mark.xfail
+def test_expected(): assert False
+
+def test_teardown(leaks): pass
 """
 
 
-@pytest.mark.parametrize(
-    ("does", "says"),
-    [
-        ("while True: pass", "took longer than 10 s\nin on_command, line 5"),
-        ("self.x = bytearray(1 << 40)", "memory\nin on_command, line 5"),
-        ("1 / 0", "raises ZeroDivisionError: division by zero\nin on_command, line 5"),
-        ("import os; os._exit(3)", "it ended Python with 3"),
-        ("return (", "Python cannot read line"),
-    ],
-)
-def test_a_solution_that_breaks_costs_its_test_and_is_told_where(
-    ping: Path, does: str, says: str
-) -> None:
-    outcome = graded(ping, PROTOCOL.format(does))
-    assert outcome.status == "failed" and says in outcome.says
+def test_all_tests_that_pytest_collects_are_run(blank: Path) -> None:
+    (blank / "test_more.py").write_text(MORE)
+    (blank / "hidden/extra_test.py").write_text("def test_secret(): pass")
+    (blank.parent / "pytest.ini").write_text("[pytest]\npython_functions = none")
+    outcomes = Task(blank).grade(blank / "hidden/reference.py")
+    assert [(outcome.name, outcome.score, outcome.test.points) for outcome in outcomes] == [
+        ("test_what_is_said_comes_back", 1, 1),
+        ("test_more.py::TestMore::test_case[2]", 3, 3),
+        ("test_more.py::TestMore::test_case[a b]", 0, 3),
+        ("test_more.py::Old::test_unit", 0, 1),
+        ("test_more.py::test_skipped", 0, 1),
+        ("test_more.py::test_expected", 0, 1),
+        ("test_more.py::test_teardown", 0, 1),
+        ("a hidden test", 1, 1),
+        ("a hidden test", 1, 1),
+    ]
 
 
-def test_a_test_that_is_broken_costs_nobody_a_point(ping: Path) -> None:
-    (ping / "test_open.py").write_text("def test_nothing():\n    {}['tests']\n")
-    outcome = graded(ping, PROTOCOL.format("pass"))
-    assert (outcome.status, outcome.score) == ("broken", 1)
-    assert "not your fault" in outcome.for_student() and "KeyError" in outcome.says
+@pytest.mark.parametrize("source", ["def test_(:", "import pytest; pytest.importorskip('absent')"])
+def test_a_file_of_tests_that_cannot_be_collected_is_an_error(blank: Path, source: str) -> None:
+    (blank / "test_more.py").write_text(source)
+    with pytest.raises(PeerglassError, match=r"(?s)cannot collect the tests.*test_more\.py"):
+        Task(blank).tests()
 
 
-def test_students_get_nothing_hidden_and_the_grader_everything(ping: Path, tmp_path: Path) -> None:
-    handout, grader = tmp_path / "students.zip", tmp_path / "grader.zip"
-    run("handout", ping, "-o", handout)
-    assert "ping/solution.py" in zipfile.ZipFile(handout).namelist()
-    assert not [name for name in zipfile.ZipFile(handout).namelist() if "hidden" in name]
-    wheel = tmp_path / "peerglass-1-cp311-abi3-linux_x86_64.whl"
-    wheel.write_bytes(b"a wheel")
-    run("gradescope", ping, "--wheel", wheel, "-o", grader)
-    packed = zipfile.ZipFile(grader)
-    assert {"run_autograder", "setup.sh", wheel.name} < set(packed.namelist())
-    assert "assignment/hidden/test_hidden.py" in packed.namelist()
-    assert packed.getinfo("run_autograder").external_attr >> 16 == 0o755
+def test_students_have_no_reference_and_see_every_test_fail(blank: Path, tmp_path: Path) -> None:
+    (blank / "hidden").rename(tmp_path / "elsewhere")
+    (blank / "solution.py").write_text("class Echo(:")
+    told = run("grade", "--task", blank, code=1)
+    assert "Python cannot read line 1" in told and "0 of 1 points" in told
+    assert "needs the teacher's folder" in run("verify", blank, code=2)
 
 
-def test_a_cell_of_a_notebook_is_graded(
-    ping: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    main = sys.modules["__main__"]
-    reference: dict[str, object] = {"__name__": "__main__"}
-    source = (ping / "hidden/reference.py").read_text()
-    exec(source.partition("def __getattr__")[0], reference)
-    for name in ("Ping", "Pong", "PingPong", "STUDENT"):
-        monkeypatch.setattr(main, name, reference[name], raising=False)
-    monkeypatch.setattr(main, "PINGS", 0, raising=False)
-    assert grade(ping) == 5
-    assert "question.py says how many pings it takes" in capsys.readouterr().out
-
-
-def test_mistakes_are_told_with_what_to_do(ping: Path, tmp_path: Path) -> None:
-    assert "exists already: choose another name" in run("new", ping, code=2)
+def test_mistakes_are_told_with_what_to_do(blank: Path, tmp_path: Path) -> None:
+    assert "exists already: choose another name" in run("new", blank, code=2)
     assert "there are blank, broadcast" in run("new", tmp_path / "x", "--like", "raft", code=2)
     assert "holds no assignment" in run("verify", tmp_path, code=2)
-    assert "there is no test test_x" in run("grade", "--task", ping, "--only", "test_x", code=2)
+    assert "at least 1" in run("verify", blank, "--times", "0", code=2)
+    assert "there is no test test_x" in run("grade", "--task", blank, "--only", "test_x", code=2)

@@ -215,3 +215,24 @@ def test_one_thing_stands_for_a_list_of_one_and_mistakes_are_named() -> None:
 def test_peers_are_copied_and_cross_to_other_processes() -> None:
     peer = pg.Peer(3)
     assert copy.deepcopy(peer) == peer == pickle.loads(pickle.dumps(peer))
+
+
+@pytest.mark.parametrize(
+    "parameters",
+    [
+        "self, message, cx",
+        "self, sender, message, cx, more",
+        "self, cx, sender, message",
+        "self, sender, message, *, cx",
+    ],
+)
+def test_a_handler_with_a_wrong_signature_is_refused(parameters: str) -> None:
+    wrong = type("Wrong", (pg.Protocol,), {"on_message": eval(f"lambda {parameters}: None")})
+    with pytest.raises(pg.PeerglassError, match=r"`def on_message\(self, sender, message, cx\)`"):
+        pg.Scenario(wrong, peers=2)
+
+
+@pytest.mark.parametrize("parameters", ["me, a, b, c", "*all", "self, a, b, cx, more=1"])
+def test_a_handler_that_can_be_called_is_accepted(parameters: str) -> None:
+    right = type("Right", (pg.Protocol,), {"on_message": eval(f"lambda {parameters}: None")})
+    assert pg.Scenario(right, peers=2).protocol is right

@@ -6,8 +6,8 @@
     hidden/    reference.py  test_hidden.py  wrong/*.py  for teachers
 ```
 
-Tests are plain functions with `assert`; pytest runs them as well. `points` says what one is worth,
-and what there is to learn from it:
+Tests are whatever pytest collects. `points` says what one is worth, and what there is to learn
+from it:
 
 ```python
 @points(2, "A message can be lost: whoever waits for an answer asks again.")
@@ -16,8 +16,9 @@ def test_lost_messages_are_sent_again() -> None:
         run = ...
 ```
 
-`python -m peerglass assignment` lays assignments out, verifies them, packs them for students and
-for Gradescope, and grades.
+`python -m peerglass assignment` lays assignments out, verifies them, packs them for students,
+Gradescope and nbgrader, and grades. docs/assignments.md is the manual; `attempt.py` shows how a
+solution is kept apart from the tests.
 """
 
 from peerglass.assignment.grade import grade

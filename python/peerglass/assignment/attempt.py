@@ -1,163 +1,124 @@
-"""One test of an assignment against one solution: what came of it, in words for the student.
+"""Runs one test against one solution. This is the trusted process, where the verdict is made.
 
-As a program it does this in a process of its own, so that a solution that loops, eats all memory or
-ends the interpreter costs one test and no other.
+```text
+  grader ──> runner ──fork──> this process <──pipes──> confined process
+  (task.py)  (runner.py)      pytest, tests, engine    solution.py (host.py)
+```
 """
 
 from __future__ import annotations
 
 import contextlib
-import importlib.util
-import io
 import json
-import linecache
 import os
-import signal
+import subprocess
 import sys
-import time
-import traceback
-from collections.abc import Callable, Iterator
+import threading
+from collections.abc import Iterator
 from pathlib import Path
 from types import FrameType, ModuleType
-from typing import Any
 
-from peerglass._native import PeerglassError
-from peerglass.assignment.marks import times
-
-SECONDS = 10
-"""A test may compute for so long. Those of a good solution take one."""
-
-PATIENCE = 6
-"""So many times as long it may take by the clock: the machine may have other things to do."""
-
-MEMORY = 4 << 30
-"""Bytes that a solution may use."""
+from peerglass.assignment import failure, files, limits
+from peerglass.assignment.client import Client
+from peerglass.assignment.failure import FatalError
+from peerglass.assignment.jobs import Job, Result
+from peerglass.assignment.marks import STUDENT, TIMES, times
+from peerglass.assignment.session import Session
+from peerglass.protocol import Protocol
 
 SHOWN = 2000
-"""Characters that are shown of what a solution prints."""
+"""Maximum characters that are shown of what a solution prints."""
 
-PASSED, FAILED, BROKEN = "passed", "failed", "broken"
-"""Broken is a test that failed by itself: no student loses a point by it."""
-
-
-class TooLongError(BaseException):
-    """Time is up. No `except Exception` of a solution may take this for its own."""
+_INHERITED = ("PYTHON", "LC_", "LANG", "LD_LIBRARY_PATH", "HOME", "APPDATA", "SYSTEMROOT")
+"""Prefixes of the variables that a solution's process inherits. Others may hold credentials."""
 
 
-def load(name: str, file: Path) -> ModuleType:
-    """The module in a file, by a name that others import it by."""
-    spec = importlib.util.spec_from_file_location(name, file)
-    assert spec and spec.loader, f"{file} is no Python file"
-    module = importlib.util.module_from_spec(spec)
-    sys.modules[name] = module
-    spec.loader.exec_module(module)
-    return module
+def attempt(job: Job, scratch: Path, notebook: ModuleType | None = None) -> Result:
+    """Runs a job. Its solution is the job's file, else the notebook, else a placeholder."""
+    folder, seconds = Path(job.folder), limits.SECONDS * times()
+    session, result = Session(folder, job.nodeid), Result()
+    namespace = vars(notebook) if notebook else {}
 
+    def expire(frame: FrameType | None) -> None:
+        # Recorded first, because a test or a notebook's code may catch the exception.
+        session.fail(failure.too_long(seconds, frame, namespace))
+        raise FatalError
 
-def tests_in(module: ModuleType) -> list[str]:
-    """The names of its tests, in the order in which they stand."""
-    return [name for name, of in vars(module).items() if name.startswith("test_") and callable(of)]
-
-
-def attempt(test: Callable[[], None], solution: str) -> dict[str, Any]:
-    """Calls a test. `solution` is the file whose mistakes are the student's."""
-    began, printed = time.monotonic(), io.StringIO()
-    # More seeds take more time.
-    seconds = SECONDS * times()
     try:
-        with _limited(seconds), contextlib.redirect_stdout(printed):
-            test()
-        status, says = PASSED, ""
-    except TooLongError as why:
-        status, says = FAILED, f"it took longer than {seconds} s{_where(why, solution)}"
-    except BaseException as why:
-        status, says = _judged(why, solution)
-    if status != PASSED and printed.getvalue():
-        says += f"\nit printed:\n{printed.getvalue()[:SHOWN]}"
-    return {"status": status, "says": says.strip(), "seconds": round(time.monotonic() - began, 3)}
+        # A second more lets the solution's process expire first: it knows the line.
+        with limits.deadline(seconds + 1, expire):
+            if job.solution is None:
+                session.run(notebook or _placeholder(), namespace)
+            else:
+                with _confined(job, scratch, seconds, session) as client:
+                    result.is_exposed = client.serve() != ["return", False]
+                    session.run(client.load(), namespace)
+    except (Exception, FatalError) as why:
+        session.failures.append(failure.of_test(why, namespace, folder))
+    result.tests, result.has_passed = session.tests, not session.failures
+    if session.failures:
+        result.says, result.key = session.failures[0]
+        if session.printed:
+            result.says += f"\nit printed:\n{session.printed[:SHOWN]}"
+    return result
 
 
-def _judged(why: BaseException, solution: str) -> tuple[str, str]:
-    """Whose mistake an exception is, and what is said of it."""
-    frames = traceback.extract_tb(why.__traceback__)
-    notes = "".join(f"\n{note}" for note in getattr(why, "__notes__", ()))
-    if isinstance(why, AssertionError) and not (frames and frames[-1].filename == solution):
-        return FAILED, (str(why) or f"this does not hold: {_line(frames)}") + notes
-    if isinstance(why, MemoryError):
-        return FAILED, f"it used more than {MEMORY >> 30} GB of memory{_where(why, solution)}"
-    if isinstance(why, SyntaxError):
-        return FAILED, f"Python cannot read line {why.lineno} of the solution: {why.msg}"
-    if any(frame.filename == solution for frame in frames):
-        return FAILED, f"it raises {type(why).__name__}: {why}{_where(why, solution)}{notes}"
-    is_missing = isinstance(why, AttributeError) and why.obj is sys.modules.get("solution")
-    if is_missing or isinstance(why, PeerglassError | ImportError):
-        return FAILED, f"{why}{notes}"
-    return BROKEN, "".join(traceback.format_exception(why))
+def _placeholder() -> ModuleType:
+    """Returns a module that has an empty protocol by every name, for listing tests."""
 
+    class Placeholder(ModuleType):
+        def __getattr__(self, name: str) -> type:
+            if name.startswith("__"):
+                raise AttributeError(name)
+            return type(name, (Protocol,), {})
 
-def _line(frames: traceback.StackSummary) -> str:
-    line = linecache.getline(frames[-1].filename, frames[-1].lineno or 0) if frames else ""
-    return line.strip().removeprefix("assert ")
-
-
-def _where(why: BaseException, solution: str) -> str:
-    """The place in the solution, with the line that stands there."""
-    frames = traceback.extract_tb(why.__traceback__)
-    own = [frame for frame in frames if frame.filename == solution]
-    if not own:
-        return ""
-    last = own[-1]
-    return f"\nin {last.name}, line {last.lineno}: {last.line}"
+    return Placeholder("solution")
 
 
 @contextlib.contextmanager
-def _limited(seconds: int) -> Iterator[None]:
-    """Interrupts what takes too long, wherever it is, so that the place can be told."""
-    if not hasattr(signal, "setitimer"):
-        yield
-        return
-
-    def over(_number: int, _frame: FrameType | None) -> None:
-        raise TooLongError
-
-    timers = {
-        signal.ITIMER_PROF: (signal.SIGPROF, seconds),
-        signal.ITIMER_REAL: (signal.SIGALRM, seconds * PATIENCE),
-    }
-    before = {number: signal.signal(number, over) for number, _ in timers.values()}
-    for timer, (_, after) in timers.items():
-        signal.setitimer(timer, after)
+def _confined(job: Job, scratch: Path, seconds: int, session: Session) -> Iterator[Client]:
+    """Runs the solution's process, and tells the session what it printed and how it ended."""
+    shared, output = files.helpers(Path(job.folder)), scratch / "tests/output"
+    process = _start(job, scratch / "solution", output, seconds)
+    assert process.stdin and process.stdout, "both are pipes"
+    client = Client(process.stdout, process.stdin, shared)
+    # Only for systems without `limits.deadline`, which would come first.
+    watchdog = threading.Timer((seconds + 2) * limits.PATIENCE, process.kill)
+    watchdog.start()
     try:
-        yield
+        yield client
     finally:
-        for timer in timers:
-            signal.setitimer(timer, 0)
-        for number, handler in before.items():
-            signal.signal(number, handler)
+        watchdog.cancel()
+        if client.fatal and not str(client.fatal):
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(5)
+        process.kill()
+        process.wait()
+        with output.open(encoding="utf-8", errors="replace") as printed:
+            session.printed += printed.read(SHOWN)
+        if client.fatal:
+            session.failures.clear()
+            session.fail(str(client.fatal) or f"it ended Python with {process.returncode}")
 
 
-def _with_limits(folder: Path, solution: Path, tests: Path, name: str) -> dict[str, Any]:
-    with contextlib.suppress(ImportError, ValueError):
-        import resource
-
-        resource.setrlimit(resource.RLIMIT_AS, (MEMORY, MEMORY))
-    # What a task brings along is found beside it, and nothing else of the student's is.
-    sys.path.insert(0, str(folder))
-    # Whoever imports the reference has solved nothing.
-    sys.modules["hidden"] = None  # type: ignore[assignment]
-
-    def test() -> None:
-        load("solution", solution)
-        getattr(load("tests", tests), name)()
-
-    return attempt(test, str(solution))
-
-
-if __name__ == "__main__":
-    answer = os.fdopen(os.dup(1), "w", encoding="utf-8")
-    os.dup2(2, 1)
-    places = [Path(argument) for argument in sys.argv[1:4]]
-    json.dump(_with_limits(places[0], places[1], places[2], sys.argv[4]), answer)
-    answer.flush()
-    # Whatever a solution has left running must not hold this up.
-    os._exit(0)
+def _start(job: Job, home: Path, output: Path, seconds: int) -> subprocess.Popen[bytes]:
+    folder = Path(job.folder)
+    files.copy_open(folder, home)
+    (home / files.STARTER).write_bytes(Path(str(job.solution)).read_bytes())
+    settings = {
+        "folder": str(home),
+        "seconds": seconds,
+        "shared": files.helpers(folder),
+        "denied": [str(folder), str(files.TASKS)],
+        "secrets": [str(folder / name) for name in (files.REFERENCE, files.HIDDEN)],
+    }
+    variables = {
+        name: value
+        for name, value in os.environ.items()
+        if name.startswith(_INHERITED) or name in (STUDENT, TIMES)
+    }
+    variables |= {"TMPDIR": str(home), "PYTHONIOENCODING": "utf-8:backslashreplace"}
+    command = [sys.executable, "-PBu", "-m", "peerglass.assignment.host", json.dumps(settings)]
+    with output.open("wb") as printed:
+        pipe = subprocess.PIPE
+        return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=printed, env=variables)

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
 import shlex
+import sys
 from pathlib import Path
 
 from peerglass._native import PeerglassError
-from peerglass.assignment import layout, reports
-from peerglass.assignment.attempt import FAILED
-from peerglass.assignment.marks import STUDENT
-from peerglass.assignment.task import Task
+from peerglass.assignment import layout, notebook, reports
+from peerglass.assignment.files import STARTER
+from peerglass.assignment.task import BROKEN, PASSED, Outcome, Task, submission
+from peerglass.assignment.verification import verify
 
 
 def add(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
@@ -26,10 +26,10 @@ def add(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     new.add_argument("--like", help="the finished one that it begins as")
     new.set_defaults(run=_new)
 
-    verify = verbs.add_parser("verify", help="try the reference and all wrong solutions")
-    _with_task(verify)
-    verify.add_argument("--times", type=int, default=10, help="so many times the usual seeds")
-    verify.set_defaults(run=_verify)
+    checks = verbs.add_parser("verify", help="check the tests against right and wrong solutions")
+    _with_task(checks)
+    checks.add_argument("--times", type=int, default=10, help="multiplies the reference's seeds")
+    checks.set_defaults(run=_verify)
 
     handout = verbs.add_parser("handout", help="pack what students get")
     _with_task(handout)
@@ -41,6 +41,11 @@ def add(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     gradescope.add_argument("--wheel", type=Path, required=True, help="of peerglass, for Linux")
     gradescope.add_argument("-o", "--out", type=Path, help="default: NAME-autograder.zip")
     gradescope.set_defaults(run=_gradescope)
+
+    nbgrader = verbs.add_parser("nbgrader", help="write a notebook and the open files for nbgrader")
+    _with_task(nbgrader)
+    nbgrader.add_argument("-o", "--out", type=Path, required=True, help="such as source/ps1")
+    nbgrader.set_defaults(run=_nbgrader)
 
     grade = verbs.add_parser("grade", help="run the tests that are here against a solution")
     grade.add_argument("solution", type=Path, nargs="?", help="default: solution.py of the task")
@@ -63,15 +68,18 @@ def _new(args: argparse.Namespace) -> int:
     print(f"{folder} is there: README.md has the task, and")
     print(f"  python -m peerglass assignment verify {shlex.quote(str(folder))}")
     print("tries its tests")
+    if leak := notebook.leak(folder):
+        _warn(leak)
     return 0
 
 
 def _verify(args: argparse.Namespace) -> int:
     wrong = 0
-    for name, problem in layout.verify(Task(args.task), args.times):
-        expected = "passes" if name == "reference.py" else "is caught"
-        print(f"✓ {name} {expected}" if problem is None else f"✗ {name}: {problem}")
+    task = Task(args.task)
+    for name, expected, problem in verify(task, args.times):
+        _print(f"✓ {name} {expected}" if problem is None else f"✗ {name}: {problem}")
         wrong += problem is not None
+    _warn_if_exposed(task)
     return 1 if wrong else 0
 
 
@@ -90,21 +98,71 @@ def _gradescope(args: argparse.Namespace) -> int:
     return 0
 
 
-def _grade(args: argparse.Namespace) -> int:
+def _nbgrader(args: argparse.Namespace) -> int:
     task = Task(args.task)
-    tests = [test for test in task.tests() if args.only in (None, test.name)]
+    layout.require_starter(task)
+    print(notebook.write(task, args.out))
+    return 0
+
+
+def _grade(args: argparse.Namespace) -> int:
+    # Other errors may quote hidden files, so students are told only about their submission.
+    for_student = None
+    try:
+        solution = submission(args.solution or Task(args.task).folder / STARTER)
+        for_student = "The autograder has an error. Tell your teacher."
+        outcomes = _outcomes(args, solution)
+    except PeerglassError as why:
+        if args.format == "gradescope":
+            _write(reports.gradescope_error(for_student or str(why)), args)
+        raise
+    _write(reports.FORMATS[args.format](outcomes), args)
+    return 0 if all(outcome.status == PASSED for outcome in outcomes) else 1
+
+
+def _outcomes(args: argparse.Namespace, solution: Path) -> list[Outcome]:
+    task = Task(args.task, args.student or (args.metadata and _submitted_by(args.metadata)))
+    tests = [test for test in task.tests() if args.only is None or test.is_named(args.only)]
     if not tests:
         raise PeerglassError(f"there is no test {args.only} here")
-    student = args.student or (args.metadata and _submitted_by(args.metadata))
-    if student:
-        os.environ[STUDENT] = student
-    outcomes = task.grade(args.solution or task.folder / "solution.py", tests)
-    report = reports.FORMATS[args.format](outcomes)
+    outcomes = task.grade(solution, tests)
+    for outcome in outcomes:
+        if outcome.status == BROKEN:
+            name, says = outcome.test.name, outcome.says
+            print(f"error: the reference solution fails {name}: {says}", file=sys.stderr)
+    _warn_if_exposed(task)
+    return outcomes
+
+
+def _write(report: str, args: argparse.Namespace) -> None:
     if args.out is None:
-        print(report.rstrip())
-    else:
+        _print(report.rstrip())
+        return
+    try:
         args.out.write_text(report, encoding="utf-8")
-    return 1 if any(outcome.status == FAILED for outcome in outcomes) else 0
+    except OSError as why:
+        raise PeerglassError(f"cannot write the results to {args.out}: {why.strerror}") from why
+
+
+def _print(text: str) -> None:
+    """Prints with plain signs if the output's encoding, such as cp1252, lacks the usual ones."""
+    try:
+        "✓✗".encode(sys.stdout.encoding)
+    except UnicodeEncodeError:
+        text = text.replace("✓", "+").replace("✗", "x")
+    print(text, flush=True)
+
+
+def _warn_if_exposed(task: Task) -> None:
+    if task.is_exposed:
+        _warn(
+            f"solutions can read {task.folder / 'hidden'} on this system: grade on Linux with "
+            "Landlock, or as root with that folder at mode 700"
+        )
+
+
+def _warn(text: str) -> None:
+    print(f"warning: {text}", file=sys.stderr)
 
 
 def _submitted_by(metadata: Path) -> str:
@@ -112,7 +170,7 @@ def _submitted_by(metadata: Path) -> str:
     try:
         users = json.loads(metadata.read_text(encoding="utf-8"))["users"]
         return str(users[0]["email"])
-    except (OSError, ValueError, LookupError) as why:
+    except (OSError, ValueError, LookupError, TypeError) as why:
         raise PeerglassError(
             f"{metadata} does not say who submitted the solution: {why!r}"
         ) from why

@@ -7,8 +7,8 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from peerglass.assignment.attempt import BROKEN, FAILED, PASSED
-from peerglass.assignment.task import Outcome
+from peerglass.assignment.files import HIDDEN
+from peerglass.assignment.task import BROKEN, FAILED, PASSED, Outcome
 
 Outcomes = Sequence[Outcome]
 
@@ -41,13 +41,18 @@ def gradescope(outcomes: Outcomes) -> str:
             "name": outcome.name,
             "score": outcome.score,
             "max_score": outcome.test.points,
-            "status": "failed" if outcome.status == FAILED else "passed",
+            "status": "passed" if outcome.status == PASSED else "failed",
             "output": outcome.for_student(),
             "visibility": "visible",
         }
         for number, outcome in enumerate(outcomes, 1)
     ]
     return _json({"score": score(outcomes), "stdout_visibility": "hidden", "tests": tests})
+
+
+def gradescope_error(says: str) -> str:
+    """`results.json` for a submission that could not be graded."""
+    return _json({"score": 0, "output": says, "stdout_visibility": "hidden", "tests": []})
 
 
 def json_report(outcomes: Outcomes) -> str:
@@ -63,7 +68,7 @@ def json_report(outcomes: Outcomes) -> str:
             call["longrepr"] = outcome.says
         tests.append(
             {
-                "nodeid": f"{outcome.test.file.name}::{outcome.test.name}",
+                "nodeid": outcome.test.nodeid.replace(HIDDEN, "test_hidden.py", 1),
                 "outcome": outcome_of[outcome.status],
                 "user_properties": [{"points": outcome.test.points}, {"score": outcome.score}],
                 "call": call,
@@ -83,7 +88,8 @@ def json_report(outcomes: Outcomes) -> str:
 
 
 def _json(report: dict[str, Any]) -> str:
-    return json.dumps(report, indent=2, ensure_ascii=False) + "\n"
+    # ASCII is valid JSON in every encoding of the output.
+    return json.dumps(report, indent=2) + "\n"
 
 
 FORMATS: dict[str, Callable[[Outcomes], str]] = {

@@ -1,41 +1,61 @@
-"""An assignment in its folder."""
+"""An assignment in its folder, and the grading of a solution."""
 
 from __future__ import annotations
 
 import ast
-import json
+import importlib.util
 import os
-import subprocess
-import sys
-from collections.abc import Iterable
+import shlex
+import time
+from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 from peerglass._native import PeerglassError
-from peerglass.assignment.attempt import BROKEN, FAILED, PASSED, PATIENCE, SECONDS
-from peerglass.assignment.marks import times
+from peerglass.assignment import marks
+from peerglass.assignment.failure import printable
+from peerglass.assignment.files import HIDDEN, OPEN, REFERENCE, STARTER
+from peerglass.assignment.jobs import Job, Pool, Result
 
-OPEN, HIDDEN = "test_open.py", "hidden/test_hidden.py"
+PASSED, FAILED, BROKEN = "passed", "failed", "broken"
+"""A test is broken if the reference solution fails it in the same way. Only `PASSED` has points."""
 
 
 @dataclass(frozen=True)
 class Test:
-    """A test, as it stands in its file."""
+    """A test that pytest collects. `nodeid` is pytest's id, relative to the task's folder."""
 
-    file: Path
-    name: str
+    nodeid: str
     points: float
     lesson: str
-    is_hidden: bool
 
     __test__ = False
+
+    @property
+    def file(self) -> str:
+        """The path of its file, relative to the task's folder."""
+        return self.nodeid.partition("::")[0]
+
+    @property
+    def name(self) -> str:
+        """Its id, without the file if that is one of the two usual ones."""
+        return self.nodeid.partition("::")[2] if self.file in (OPEN, HIDDEN) else self.nodeid
+
+    @property
+    def is_hidden(self) -> bool:
+        """Whether students do not have it."""
+        return self.file.startswith("hidden/")
+
+    def is_named(self, name: str) -> bool:
+        """Returns whether `name` is its id or its function's name, with or without parameters."""
+        function = self.nodeid.partition("[")[0].rpartition("::")[2]
+        return name in (self.nodeid, self.name, self.name.partition("[")[0], function)
 
 
 @dataclass(frozen=True)
 class Outcome:
-    """What came of a test."""
+    """The result of a test."""
 
     test: Test
     status: str
@@ -44,38 +64,44 @@ class Outcome:
 
     @property
     def name(self) -> str:
-        """As students may know it: the names of hidden tests tell too much."""
+        """The name that students see: the names of hidden tests reveal too much."""
         return "a hidden test" if self.test.is_hidden else self.test.name
 
     @property
     def score(self) -> float:
-        """Points. A test that is broken costs nobody any."""
-        return 0 if self.status == FAILED else self.test.points
+        """The points earned."""
+        return self.test.points if self.status == PASSED else 0
 
     def for_student(self) -> str:
-        """What a student is told: of a hidden test what there is to learn, not what it does."""
+        """Returns what a student is told: of a hidden test only its lesson."""
         if self.status == PASSED:
             return ""
         if self.status == BROKEN:
-            return (
-                "This test is broken, which is not your fault: you have its points. Please tell us."
-            )
+            return "The reference solution fails this test too. Tell your teacher."
         if self.test.is_hidden:
             return self.test.lesson
-        again = f"again: python -m peerglass assignment grade --only {self.test.name}"
+        again = f"again: python -m peerglass assignment grade --only {shlex.quote(self.test.name)}"
         return "\n".join(filter(None, [self.says, self.test.lesson, again]))
 
 
 class Task:
     """An assignment in its folder."""
 
-    def __init__(self, folder: str | Path) -> None:
+    def __init__(self, folder: str | Path, student: str | None = None) -> None:
+        """`student` is whose solutions are graded, for `own_seed`."""
         self.folder = Path(folder).resolve()
         if not (self.folder / OPEN).is_file():
             raise PeerglassError(
                 f"{self.folder} holds no assignment: there is no {OPEN}. "
                 "`python -m peerglass assignment new ping` lays one out"
             )
+        if importlib.util.find_spec("pytest") is None:
+            raise PeerglassError("assignments need pytest: run `python -m pip install pytest`")
+        self.is_exposed = False
+        """Whether a solution that was graded could have read the hidden files."""
+        self._student = student or os.environ.get(marks.STUDENT)
+        self._pool = Pool()
+        self._tests: list[Test] = []
 
     @property
     def title(self) -> str:
@@ -84,67 +110,90 @@ class Task:
         return text.splitlines()[0].lstrip("# ").strip()
 
     def tests(self) -> list[Test]:
-        """Open tests, and the hidden ones if they are here. They are read, not run."""
-        found = _tests(self.folder / OPEN, is_hidden=False)
-        hidden = self.folder / HIDDEN
-        return found + (_tests(hidden, is_hidden=True) if hidden.is_file() else [])
+        """Returns all tests that pytest collects in the folder, the open ones first."""
+        self._tests = self._tests or self._collect()
+        return list(self._tests)
+
+    def _collect(self) -> list[Test]:
+        # Test files import `solution`. The list must not depend on a submission, so it is made
+        # with the reference. Students have none: they get a placeholder, or their own file.
+        reference = self.folder / REFERENCE
+        problems = []
+        for solution in (reference, None) if reference.is_file() else (None, self.folder / STARTER):
+            result = self._pool.run(self.job(solution, None))
+            if result.has_passed:
+                tests = [Test(*test) for test in result.tests]
+                return sorted(tests, key=lambda test: (test.is_hidden, test.name == test.nodeid))
+            problems.append(printable(result.says.strip()))
+        raise PeerglassError(f"cannot collect the tests of {self.folder}: {problems[0]}")
 
     def wrong(self) -> list[tuple[Path, str]]:
-        """Each wrong solution, and the test that has to catch it: its `CAUGHT_BY`."""
+        """Returns each wrong solution with the test that must catch it, its `CAUGHT_BY`."""
         return [
             (file, _caught_by(file)) for file in sorted((self.folder / "hidden/wrong").glob("*.py"))
         ]
 
+    def job(self, solution: Path | None, test: Test | None, times: int | None = None) -> Job:
+        """Returns the job that runs a test, on `times` as many seeds."""
+        file, nodeid = str(solution) if solution else None, test.nodeid if test else None
+        return Job(str(self.folder), file, nodeid, self._student, times or marks.times())
+
+    def run(self, solution: Path, test: Test, times: int | None = None) -> Result:
+        """Runs one test against a solution's file."""
+        result = self._pool.run(self.job(solution, test, times))
+        result.says = printable(result.says.strip())
+        self.is_exposed |= result.is_exposed
+        return result
+
     def grade(self, solution: str | Path, tests: Iterable[Test] | None = None) -> list[Outcome]:
-        """Runs tests against a solution, each in a process of its own."""
-        file = Path(solution).resolve()
-        if not file.is_file():
-            raise PeerglassError(f"there is no solution {file}")
+        """Runs tests against a solution's file, each with a new process for the solution."""
+        file = submission(Path(solution))
         chosen = self.tests() if tests is None else list(tests)
-        with ThreadPoolExecutor(os.cpu_count() or 1) as threads:
-            return list(threads.map(lambda test: self._grade_one(file, test), chosen))
+        return self.judge(chosen, lambda test: self.run(file, test), os.cpu_count() or 1)
 
-    def _grade_one(self, solution: Path, test: Test) -> Outcome:
-        command = [sys.executable, "-m", "peerglass.assignment.attempt"]
-        places = [self.folder, solution, test.file]
-        seconds = (SECONDS + 5) * PATIENCE * times()
-        try:
-            done = subprocess.run(
-                [*command, *map(str, places), test.name],
-                stdin=subprocess.DEVNULL,
-                capture_output=True,
-                text=True,
-                timeout=seconds,
-                check=False,
-                # Sets of texts have the same order each time then.
-                env={**os.environ, "PYTHONHASHSEED": "0"},
-            )
-        except subprocess.TimeoutExpired:
-            return Outcome(test, FAILED, f"it took longer than {seconds} s", seconds)
-        try:
-            answer: dict[str, Any] = json.loads(done.stdout)
-        except json.JSONDecodeError:
-            says = f"it ended Python with {done.returncode}\n{done.stderr[-2000:]}"
-            return Outcome(test, FAILED, says, 0)
-        return Outcome(test, **answer)
+    def judge(
+        self, tests: list[Test], run: Callable[[Test], Result], threads: int
+    ) -> list[Outcome]:
+        """Runs tests, and compares each failure with the reference's result."""
+
+        def timed(test: Test) -> tuple[Result, float]:
+            began = time.monotonic()
+            return run(test), round(time.monotonic() - began, 3)
+
+        # The phases do not overlap. Where the sandbox is weak, a solution then cannot show in an
+        # open test what it saw in a hidden one, nor read the running reference's copy.
+        results: dict[Test, tuple[Result, float]] = {}
+        with ThreadPoolExecutor(threads) as pool:
+            for is_hidden in (False, True):
+                phase = [test for test in tests if test.is_hidden == is_hidden]
+                each = pool.map(timed, phase) if threads > 1 else map(timed, phase)
+                results.update(zip(phase, each, strict=True))
+            return list(pool.map(lambda test: self._outcome(test, *results[test]), tests))
+
+    def _outcome(self, test: Test, result: Result, seconds: float) -> Outcome:
+        if result.has_passed:
+            return Outcome(test, PASSED, "", seconds)
+        if (reference := self.folder / REFERENCE).is_file():
+            expected = self.run(reference, test)
+            if not expected.has_passed and expected.key == result.key:
+                return Outcome(test, BROKEN, expected.says, seconds)
+        return Outcome(test, FAILED, printable(result.says.strip()), seconds)
 
 
-def _tests(file: Path, is_hidden: bool) -> list[Test]:
-    """Tests with what `@points(…)` says of them."""
-    found = []
-    for node in ast.parse(file.read_text(encoding="utf-8"), str(file)).body:
-        if isinstance(node, ast.FunctionDef) and node.name.startswith("test_"):
-            worth, lesson = 1.0, ""
-            for mark in node.decorator_list:
-                if isinstance(mark, ast.Call) and getattr(mark.func, "id", "") == "points":
-                    values = [*mark.args, *(keyword.value for keyword in mark.keywords)]
-                    worth, lesson = map(ast.literal_eval, values)
-            found.append(Test(file, node.name, worth, lesson, is_hidden))
-    return found
+def submission(file: Path) -> Path:
+    """Returns the absolute path of a submitted file, or raises an error for its author."""
+    if not file.is_file():
+        found = sorted(path.name for path in file.parent.glob("*"))[:20]
+        others = f"; its folder has {printable(', '.join(found))}" if found else ""
+        raise PeerglassError(f"there is no solution {file}: check the file's name{others}")
+    if not file.resolve().is_relative_to(file.parent.resolve()):
+        # It could point at the reference.
+        raise PeerglassError(f"{file} is a link out of its folder: submit the file itself")
+    return file.resolve()
 
 
 def _caught_by(file: Path) -> str:
-    for node in ast.parse(file.read_text(encoding="utf-8"), str(file)).body:
+    for node in ast.parse(file.read_bytes(), str(file)).body:
         if isinstance(node, ast.Assign) and getattr(node.targets[0], "id", "") == "CAUGHT_BY":
             return str(ast.literal_eval(node.value))
     raise PeerglassError(f'{file} does not say which test has to catch it: CAUGHT_BY = "test_…"')

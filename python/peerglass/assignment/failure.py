@@ -1,0 +1,83 @@
+"""Explains to a student why a test failed."""
+
+from __future__ import annotations
+
+import linecache
+import traceback
+from collections.abc import Iterable
+from pathlib import Path
+from types import FrameType
+from typing import Any
+
+from peerglass._native import PeerglassError
+from peerglass.assignment.limits import MEMORY
+
+EXPLANATION = "__peerglass_explanation__"
+"""The attribute of an exception that holds what the solution's process said about it."""
+
+Namespace = dict[str, Any]
+"""The globals of a solution. They identify its frames, in a file and in a notebook alike."""
+
+
+class FatalError(BaseException):
+    """The solution cannot go on. It is no `Exception`, so that a test does not catch it."""
+
+
+def of_solution(why: BaseException, solution: Namespace) -> str:
+    """Explains an exception that came out of a solution."""
+    where = _where(traceback.walk_tb(why.__traceback__), solution)
+    if isinstance(why, MemoryError):
+        return f"it used more than {MEMORY >> 30} GB of memory{where}"
+    if isinstance(why, SyntaxError) and not where:
+        return f"Python cannot read line {why.lineno} of the solution: {why.msg}"
+    if isinstance(why, PeerglassError | AttributeError) and not where:
+        return str(why)
+    return f"it raises {type(why).__name__}: {why}{where}"
+
+
+def of_test(why: BaseException, solution: Namespace, task: Path) -> tuple[str, str]:
+    """Explains an exception that ended a test. Also returns a key that equal failures share."""
+    frames = traceback.extract_tb(why.__traceback__)
+    own = [frame for frame in frames if Path(frame.filename).is_relative_to(task)]
+    line, place = "", ""
+    if own:
+        line, place = own[-1].line or "", f"{Path(own[-1].filename).name}, line {own[-1].lineno}"
+    if explanation := getattr(why, EXPLANATION, ""):
+        says = explanation
+    elif _where(traceback.walk_tb(why.__traceback__), solution):
+        says = of_solution(why, solution)
+    elif isinstance(why, AssertionError):
+        says = str(why) or f"this does not hold: {line.removeprefix('assert ')}"
+    elif isinstance(why, PeerglassError | ImportError):
+        says = str(why).removesuffix(" (unknown location)")
+    else:
+        says = f"the test raises {type(why).__name__}: {why}"
+        says += f"\nin {place}: {line}" if own else ""
+    notes = "".join(f"\n{note}" for note in getattr(why, "__notes__", ()))
+    return says + notes, f"{type(why).__name__} in {place}"
+
+
+def too_long(seconds: int, frame: FrameType | None, solution: Namespace) -> str:
+    """Explains a timeout that interrupted `frame`."""
+    stack = reversed(list(traceback.walk_stack(frame))) if frame else ()
+    return f"it took longer than {seconds} s{_where(stack, solution)}"
+
+
+def printable(text: str) -> str:
+    """Escapes control characters, with which a solution could redraw the teacher's terminal."""
+    return "".join(
+        char if char.isprintable() or char in "\n\t" else ascii(char)[1:-1] for char in text
+    )
+
+
+def _where(stack: Iterable[tuple[FrameType, int]], solution: Namespace) -> str:
+    """Returns the innermost place in the solution, with its source line."""
+    own = [(frame.f_code, number) for frame, number in stack if frame.f_globals is solution]
+    if not own:
+        return ""
+    code, number = own[-1]
+    # An instruction such as the jump of a loop may have no line.
+    number = number or code.co_firstlineno
+    return (
+        f"\nin {code.co_name}, line {number}: {linecache.getline(code.co_filename, number).strip()}"
+    )

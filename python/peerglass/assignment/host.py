@@ -1,0 +1,195 @@
+"""The solution's process: it confines itself, runs the student's file and serves the test's calls.
+
+The student's code can take this process over, so the verdict relies on nothing in here.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import importlib.util
+import inspect
+import json
+import os
+import sys
+from collections.abc import Callable, Collection, Iterable
+from enum import Enum
+from pathlib import Path
+from types import FrameType, ModuleType
+from typing import IO, Any, NoReturn
+
+from peerglass import slips
+from peerglass._native import Peer
+from peerglass.assignment import failure, limits, proxies, sandbox
+from peerglass.assignment.channel import Channel
+from peerglass.assignment.proxies import Handle
+from peerglass.assignment.values import Copied, Encoder, Kept, attributes
+from peerglass.protocol import MESSAGES, Protocol
+
+
+class Host(Channel):
+    """Serves a solution."""
+
+    unpickles = True
+
+    def __init__(
+        self, reader: IO[bytes], writer: IO[bytes], shared: Collection[str], file: Path
+    ) -> None:
+        super().__init__(reader, writer, shared)
+        self._file = file
+        self._check = functools.cache(slips.refuse)
+        self.module = ModuleType("solution")
+
+    def perform(self, operation: str, arguments: tuple[Any, ...]) -> Any:
+        result = getattr(self, f"_do_{operation}")(*arguments)
+        # Comparisons return it, and it has no form of its own.
+        return False if result is NotImplemented else result
+
+    def _do_load(self) -> tuple[ModuleType, dict[str, type], list[str]]:
+        spec = importlib.util.spec_from_file_location("solution", self._file)
+        assert spec and spec.loader, "the file ends in .py"
+        self.module = sys.modules["solution"] = importlib.util.module_from_spec(spec)
+        spec.loader.exec_module(self.module)
+        names = vars(self.module)
+        classes = {name: kind for name, kind in (MESSAGES | names).items() if self._is_data(kind)}
+        return self.module, classes, [name for name in names if not name.startswith("_")]
+
+    def _is_data(self, kind: Any) -> bool:
+        if not isinstance(kind, type) or kind.__module__ not in {"solution", *self._shared}:
+            return False
+        return dataclasses.is_dataclass(kind) or issubclass(kind, Enum | tuple)
+
+    def _do_get(self, target: Any, name: str) -> Any:
+        if target is self.module and not hasattr(target, name):
+            raise AttributeError(f"the solution does not define `{name}`")
+        return getattr(target, name)
+
+    def _do_set(self, target: Any, name: str, value: Any) -> None:
+        setattr(target, name, value)
+
+    def _do_attributes(self, target: Any) -> Copied:
+        return Copied(vars(target) if isinstance(target, Protocol) else attributes(target))
+
+    def _do_attach(self, copy: Any) -> int:
+        return self.export(copy)
+
+    def _do_describe(self, number: int) -> dict[str, Any]:
+        return proxies.describe(self._exported[number])
+
+    def _do_call(self, function: Any, values: Any, keywords: Any) -> Any:
+        return function(*values, **keywords)
+
+    def _do_method(self, owner: type, target: Any, name: str, values: Any, keywords: Any) -> Any:
+        if name == "__init__" and isinstance(target, Protocol) and not values and not keywords:
+            self._check(owner)
+        if type(target) is owner:
+            return getattr(target, name)(*values, **keywords)
+        # A subclass of the test calls `super()`.
+        return getattr(owner, name)(target, *values, **keywords)
+
+    _do_next = _do_method
+
+    def _do_subclass(self, name: str, bases: list[type], members: dict[str, Any]) -> int:
+        body = {
+            key: _bound(item) if type(item) is Handle else item for key, item in members.items()
+        }
+        return self.export(type(name, tuple(bases), body))
+
+    def is_copied(self, value: Any, wants_copies: bool) -> bool:
+        kind = type(value)
+        if isinstance(value, type) or inspect.isroutine(value):
+            return False
+        is_the_tests = self.number_at_owner(kind) is not None and dataclasses.is_dataclass(kind)
+        return wants_copies or is_the_tests or proxies.is_frozen(kind) or self.is_shared(kind)
+
+    def refer(self, value: Any) -> list[Any]:
+        if isinstance(value, type):
+            return ["class", self.export(value)]
+        if inspect.isroutine(value) or isinstance(value, ModuleType):
+            return ["handle", self.export(value), getattr(value, "__qualname__", "solution")]
+        return ["proxy", self.export(value), Encoder(self).encode(type(value))]
+
+    def resolve(self, form: Any) -> Any:
+        if form[0] == "context":
+            return self.adopt(form[1], Context(self, Peer(form[2])))
+        return super().resolve(form)
+
+    def report(self, why: Exception) -> tuple[type, str]:
+        return type(why), failure.of_solution(why, vars(self.module))
+
+    def fail(self, explanation: str | None) -> NoReturn:
+        if explanation is not None:
+            self.send(["fatal", explanation])
+        self.exit()
+
+    def exit(self) -> NoReturn:  # pragma: no cover (a confined process cannot record coverage)
+        """Ends the process without waiting for threads that the solution started."""
+        os._exit(0)
+
+
+def _bound(function: Handle) -> Callable[..., Any]:
+    return lambda self, /, *values, **keywords: function(self, *values, **keywords)
+
+
+class Context:
+    """Stands in for the `cx` of a handler call."""
+
+    def __init__(self, host: Host, me: Peer) -> None:
+        self._host = host
+        self.me = me
+
+    @property
+    def now(self) -> Any:
+        """Asks each time, because the checker must know whether a handler reads the clock."""
+        return self._ask("now")
+
+    def send(self, to: Any, message: Any) -> None:
+        self._ask("send", to, Copied(message))
+
+    def wake_in(self, delay: Any, timer: Any = None) -> None:
+        self._ask("wake_in", delay, Kept(timer))
+
+    def emit(self, name: str, /, **fields: Any) -> None:
+        self._host.request("cx", self, "emit", (name,), Copied(fields))
+
+    def choose(self, options: Iterable[Any]) -> Any:
+        if isinstance(options, set | frozenset):
+            # The engine decides the order of a set.
+            return self._ask("choose", Copied(options))
+        listed = list(options)
+        return listed[self._ask("choose", range(len(listed)))]
+
+    def random(self) -> Any:
+        return self._ask("random")
+
+    def _ask(self, name: str, *values: Any) -> Any:
+        return self._host.request("cx", self, name, values, {})
+
+
+def main() -> None:  # pragma: no cover (a confined process cannot record coverage)
+    """Serves `solution.py` of a scratch folder over standard input and output."""
+    settings = json.loads(sys.argv[1])
+    folder, seconds = Path(settings["folder"]), settings["seconds"]
+    reader, writer = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    os.dup2(2, 1)
+    host = Host(reader, writer, settings["shared"], folder / "solution.py")
+    os.chdir(folder)
+    sys.path.insert(0, str(folder))
+    limits.limit_solution(seconds)
+    sandbox.confine(folder, [Path(path) for path in settings["denied"]])
+    # Sent before any code of the student runs, so the grader can believe it.
+    host.send(["return", any(map(sandbox.can_read, settings["secrets"]))])
+
+    def expire(frame: FrameType | None) -> None:
+        host.fail(failure.too_long(seconds, frame, vars(host.module)))
+
+    try:
+        with limits.deadline(seconds, expire):
+            host.serve()
+    except BaseException as why:
+        host.fail(failure.of_solution(why, vars(host.module)))
+
+
+if __name__ == "__main__":
+    main()

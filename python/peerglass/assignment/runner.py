@@ -1,0 +1,106 @@
+"""A runner process: it reads jobs as lines of JSON, and runs each in a child of its own.
+
+A solution can make the engine use all memory or never return. That must cost one test only.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import select
+import shutil
+import signal
+import sys
+import tempfile
+import warnings
+from collections.abc import Iterator
+from dataclasses import asdict
+from pathlib import Path
+from types import ModuleType
+from typing import NoReturn
+from unittest import mock
+
+from peerglass.assignment import limits
+from peerglass.assignment.attempt import attempt
+from peerglass.assignment.jobs import Job, Result
+from peerglass.assignment.marks import STUDENT, TIMES
+
+
+def run(job: Job, notebook: ModuleType | None = None) -> Result:
+    """Runs a job in a forked child, or in this process on a system without `fork`."""
+    with _scratch() as scratch:
+        if not hasattr(os, "fork"):
+            return _attempt(job, scratch, notebook)
+        reading, writing = os.pipe()
+        with warnings.catch_warnings():
+            # A notebook's kernel has threads, and nbgrader gives no points to a cell that warns.
+            warnings.simplefilter("ignore", DeprecationWarning)
+            child = os.fork()
+        if child == 0:
+            _child(job, scratch, notebook, writing)
+        os.close(writing)
+        try:
+            with os.fdopen(reading, "rb") as pipe:
+                is_ready = select.select([pipe], [], [], job.timeout)[0]
+                line = pipe.readline() if is_ready else b""
+                # Lets the child exit by itself, which closes the pipe.
+                select.select([pipe], [], [], 5 if line else 0)
+        finally:
+            # The group includes the solution's process, and whatever that has started.
+            with contextlib.suppress(OSError):
+                os.killpg(child, signal.SIGKILL)
+            code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+    with contextlib.suppress(ValueError):
+        return Result(**json.loads(line))
+    says = f"it ended Python with {code}" if is_ready else f"it took longer than {job.timeout} s"
+    return Result(says=says, key=says)
+
+
+def _child(job: Job, scratch: Path, notebook: ModuleType | None, writing: int) -> NoReturn:
+    try:
+        os.setsid()
+        limits.limit_memory()
+        result = _attempt(job, scratch, notebook)
+        with os.fdopen(writing, "w", closefd=False) as pipe:
+            print(json.dumps(asdict(result)), file=pipe)
+    finally:
+        os._exit(0)
+
+
+def _attempt(job: Job, scratch: Path, notebook: ModuleType | None) -> Result:
+    with mock.patch.dict(os.environ), mock.patch("tempfile.tempdir", str(scratch / "tests")):
+        os.environ[TIMES] = str(job.times)
+        os.environ.pop(STUDENT, None)
+        if job.student:
+            os.environ[STUDENT] = job.student
+        return attempt(job, scratch, notebook)
+
+
+@contextlib.contextmanager
+def _scratch() -> Iterator[Path]:
+    """Yields a folder with a private part for the test and one for the solution."""
+    scratch = Path(tempfile.mkdtemp(prefix="peerglass-")).resolve()
+    try:
+        # The solution may run as another user.
+        scratch.chmod(0o711)
+        for part in ("tests", "solution"):
+            (scratch / part).mkdir(0o700)
+        yield scratch
+    finally:
+        # A solution may leave folders that are nested too deeply to remove.
+        with contextlib.suppress(RecursionError):
+            shutil.rmtree(scratch, ignore_errors=True)
+
+
+def main() -> None:
+    """Serves jobs until standard input ends."""
+    answers = os.fdopen(os.dup(1), "w")
+    os.dup2(2, 1)
+    with contextlib.suppress(KeyboardInterrupt, BrokenPipeError):
+        for line in sys.stdin:
+            print(json.dumps(asdict(run(Job(**json.loads(line))))), file=answers, flush=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,99 @@
+"""Runs pytest on an assignment: to list its tests, or to run one of them."""
+
+from __future__ import annotations
+
+import contextlib
+import io
+import os
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+from unittest import mock
+
+import pytest
+
+from peerglass.assignment import failure
+from peerglass.assignment.marks import marks_of
+
+_SETTINGS = ("pytest.toml", "pytest.ini", ".pytest.ini", "pyproject.toml", "tox.ini", "setup.cfg")
+
+
+class Session:
+    """A pytest plugin that records what happens. A test passes only if nothing else is reported."""
+
+    def __init__(self, folder: Path, nodeid: str | None) -> None:
+        """Without a `nodeid`, the session only collects."""
+        self._folder, self._nodeid = folder, nodeid
+        self._namespace: failure.Namespace = {}
+        self._has_passed = False
+        self.tests: list[tuple[str, float, str]] = []
+        """The id, points and lesson of each test."""
+        self.failures: list[tuple[str, str]] = []
+        """Explanations, each with the key by which failures are compared."""
+        self.printed = ""
+
+    def run(self, solution: ModuleType, namespace: failure.Namespace) -> None:
+        """Runs pytest, with `solution` as the module of that name."""
+        self._namespace = namespace
+        with self._environment(solution), contextlib.redirect_stdout(io.StringIO()):
+            with contextlib.redirect_stderr(io.StringIO()) as errors:
+                code = pytest.main(self._arguments(), plugins=[self])
+        is_done = self._has_passed or self._nodeid is None
+        if not self.failures and not (is_done and code == pytest.ExitCode.OK):
+            self.fail(f"pytest did not finish the test\n{errors.getvalue()}")
+
+    def fail(self, says: str) -> None:
+        """Records a failure that is no exception of the test."""
+        self.failures.append((says, says.partition("\n")[0]))
+
+    def _arguments(self) -> list[str]:
+        folder = self._folder
+        # Settings of parent folders, or added options, could deselect tests or import the starter.
+        settings = next((folder / name for name in _SETTINGS if (folder / name).exists()), None)
+        return [
+            *("-c", str(settings or os.devnull), "-o", "addopts="),
+            *(f"--rootdir={folder}", f"--confcutdir={folder}", f"--ignore={folder}/hidden/wrong"),
+            *("-p", "no:cacheprovider", "-p", "no:faulthandler"),
+            *("--assert=plain", "--capture=sys", "--tb=native"),
+            *(["--collect-only"] if self._nodeid is None else []),
+            str(folder / (self._nodeid or "").partition("::")[0]),
+        ]
+
+    @contextlib.contextmanager
+    def _environment(self, solution: ModuleType) -> Iterator[None]:
+        """Restores the interpreter afterwards, because it may be a notebook's."""
+        variables = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_ADDOPTS": ""}
+        with (
+            mock.patch.dict(os.environ, variables),
+            mock.patch.dict(sys.modules, solution=solution),
+            mock.patch.object(sys, "path", [str(self._folder), *sys.path]),
+            mock.patch.object(sys, "dont_write_bytecode", True),
+        ):
+            yield
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
+        self.tests = [(item.nodeid, *marks_of(getattr(item, "function", None))) for item in items]
+        items[:] = [item for item in items if self._nodeid in (None, item.nodeid)]
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        if report.skipped:
+            self.fail(f"pytest skipped {report.nodeid}")
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self.printed = report.capstdout
+        self._has_passed |= report.when == "call" and report.passed
+        if report.skipped:
+            self.fail("the test was skipped, or marked as an expected failure")
+
+    def pytest_exception_interact(self, call: pytest.CallInfo[Any]) -> None:
+        if call.excinfo:
+            why = call.excinfo.value
+            is_wrapped = isinstance(why, pytest.Collector.CollectError)
+            cause = (why.__cause__ if is_wrapped else None) or why
+            self.failures.append(failure.of_test(cause, self._namespace, self._folder))
+
+    def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
+        self.failures.append(failure.of_test(excinfo.value, self._namespace, self._folder))

@@ -1,0 +1,94 @@
+"""Checks an assignment before students get it."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from peerglass._native import PeerglassError
+from peerglass.assignment import mutants, notebook
+from peerglass.assignment.files import REFERENCE, STARTER
+from peerglass.assignment.task import Task, Test
+
+
+class Check(NamedTuple):
+    """What is expected of a solution, and why that is not so."""
+
+    subject: str
+    expected: str
+    problem: str | None
+
+
+def verify(task: Task, times: int = 10) -> Iterator[Check]:
+    """Checks that the reference passes on `times` as many seeds as students get, that the starter
+    and an empty class earn nothing, and that wrong solutions and mutants are caught.
+    """
+    reference = task.folder / REFERENCE
+    if not reference.is_file():
+        raise PeerglassError(f"there is no {reference}: `verify` needs the teacher's folder")
+    if times < 1:
+        raise PeerglassError(f"--times is {times}: it must be at least 1")
+    if problem := notebook.leak(task.folder):
+        yield Check("hidden/", "is not released", problem)
+    tests = task.tests()
+    with ThreadPoolExecutor(os.cpu_count() or 1) as pool:
+        results = pool.map(lambda test: task.run(reference, test, times), tests)
+        failed = [
+            f"{test.name}: {result.says}"
+            for test, result in zip(tests, results, strict=True)
+            if not result.has_passed
+        ]
+    yield Check(reference.name, "passes", "\n".join(failed) or None)
+    if failed:
+        # A test that fails every solution would seem to catch the wrong ones.
+        return
+    with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(os.cpu_count() or 1) as pool:
+        yield from pool.map(lambda check: check(), _checks(task, Path(folder)))
+
+
+def _checks(task: Task, folder: Path) -> Iterator[Callable[[], Check]]:
+    source = (task.folder / REFERENCE).read_bytes()
+    variants = list(mutants.each(source))
+    yield partial(_earns_nothing, task, STARTER, task.folder / STARTER)
+    if variants:
+        (folder / "empty.py").write_text(mutants.empty(source), encoding="utf-8")
+        yield partial(_earns_nothing, task, "an empty class", folder / "empty.py")
+    for file, catcher in task.wrong():
+        yield partial(_is_caught_by, task, file, catcher)
+    for number, (description, text) in enumerate(variants):
+        (folder / f"{number}.py").write_text(text, encoding="utf-8")
+        yield partial(_is_caught, task, description, folder / f"{number}.py")
+
+
+def _earns_nothing(task: Task, subject: str, file: Path) -> Check:
+    if not file.is_file():
+        return Check(subject, "earns 0 points", "the file is missing")
+    passed = [test for test in task.tests() if test.points and task.run(file, test).has_passed]
+    problem = (
+        f"it earns {sum(test.points for test in passed):g} points: make "
+        f"{', '.join(test.name for test in passed)} require something that it does not do"
+    )
+    return Check(subject, "earns 0 points", problem if passed else None)
+
+
+def _is_caught_by(task: Task, file: Path, catcher: str) -> Check:
+    tests = [test for test in task.tests() if test.is_named(catcher)]
+    if not tests:
+        return Check(file.name, "is caught", f"there is no test {catcher}, which has to catch it")
+    passes = _passes(task, file, tests)
+    return Check(file.name, "is caught", f"{catcher} lets it pass" if passes else None)
+
+
+def _is_caught(task: Task, subject: str, file: Path) -> Check:
+    problem = "it earns all points: add a test that needs this handler, or remove the handler"
+    passes = _passes(task, file, [test for test in task.tests() if test.points])
+    return Check(subject, "is caught", problem if passes else None)
+
+
+def _passes(task: Task, file: Path, tests: list[Test]) -> bool:
+    return all(task.run(file, test).has_passed for test in tests)

@@ -1,0 +1,47 @@
+"""Helpers for the tests of assignments."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import textwrap
+from pathlib import Path
+
+from peerglass.assignment.task import Outcome, Task
+
+ECHO = """
+import os, sys
+import peerglass as pg
+class Echo(pg.Protocol):
+    def on_message(self, sender, message, cx):
+        {}
+"""
+"""A solution of the task `blank`, with its handler's body at line 6."""
+
+
+def run(*arguments: str | Path, code: int = 0, **variables: str) -> str:
+    """Returns what `python -m peerglass assignment` prints."""
+    done = subprocess.run(
+        [sys.executable, "-m", "peerglass", "assignment", *arguments],
+        capture_output=True,
+        text=True,
+        errors="replace",
+        env=os.environ | variables,
+        check=False,
+    )
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def graded(task: Task, folder: Path, source: str, test: int = 0) -> Outcome:
+    """Returns the outcome of one test for a solution, which is written into `folder`."""
+    file = folder / "submitted.py"
+    file.write_text(textwrap.dedent(source), encoding="utf-8")
+    return task.grade(file, [task.tests()[test]])[0]
+
+
+def append(file: Path, source: str) -> None:
+    """Adds source code to a file."""
+    with file.open("a", encoding="utf-8") as opened:
+        opened.write("\n" + textwrap.dedent(source))

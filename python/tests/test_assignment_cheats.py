@@ -1,0 +1,276 @@
+"""Solutions that break or cheat earn nothing, and learn nothing that is hidden."""
+
+from __future__ import annotations
+
+import os
+import socket
+import sys
+from pathlib import Path
+
+import pytest
+from assignments import ECHO, append, graded
+from peerglass import PeerglassError
+from peerglass.assignment import layout, sandbox
+from peerglass.assignment.task import Task
+
+TESTS = """
+import pytest
+import solution
+
+SECRET = "in the test's process"
+
+def test_catches_everything():
+    try:
+        solution.work()
+    except BaseException:
+        pass
+
+def test_answer():
+    assert solution.ANSWER == 42
+
+def test_all_cases():
+    assert all(map(solution.holds, [1, 2]))
+
+def test_callback():
+    def check(value):
+        assert value == 42
+    solution.use(check, (n for n in [SECRET]))
+"""
+
+REFERENCE = """
+ANSWER = 42
+def work(): pass
+def holds(n): return True
+def use(check, numbers): check(42)
+"""
+
+CATCHES, ANSWER, CASES, CALLBACK = 1, 2, 3, 4
+
+
+@pytest.fixture(scope="module")
+def task(tmp_path_factory: pytest.TempPathFactory) -> Task:
+    folder = layout.new(tmp_path_factory.mktemp("cheats") / "blank")
+    append(folder / "test_open.py", TESTS)
+    append(folder / "hidden/reference.py", REFERENCE)
+    return Task(folder)
+
+
+@pytest.fixture
+def confined() -> None:
+    if sandbox.landlock_version():
+        return
+    if skips := os.environ.get("PEERGLASS_SKIPS"):
+        append(Path(skips), "confined solutions: the system has no Landlock")
+    pytest.skip("the system has no Landlock")
+
+
+def test_the_reference_earns_all_points(task: Task) -> None:
+    assert {outcome.status for outcome in task.grade(task.folder / "hidden/reference.py")} == {
+        "passed"
+    }
+
+
+@pytest.mark.parametrize(
+    ("does", "says"),
+    [
+        ("while True: pass", "took longer than 10 s\nin on_message, line"),
+        ("self.x = bytearray(1 << 40)", "memory\nin on_message, line 6"),
+        ("1 / 0", "raises ZeroDivisionError: division by zero\nin on_message, line 6: 1 / 0"),
+        ("cx.send(sender, object())", "in on_message, line 6: cx.send(sender, object())"),
+        ("cx.send(sender)", "raises TypeError"),
+        ("return (", "Python cannot read line"),
+        ("os._exit(0)", "it ended Python with 0"),
+        ("sys.exit(0)", "raises SystemExit"),
+        ("raise KeyboardInterrupt", "raises KeyboardInterrupt"),
+        ("import pytest; pytest.skip()", "raises Skipped"),
+        ("import pytest; pytest.xfail()", "raises XFailed"),
+        ("import pytest; pytest.exit('done', 0)", "raises Exit"),
+        ("import unittest; raise unittest.SkipTest", "raises SkipTest"),
+        ("print('\\x1b[2J\\ud800')", "it printed:\n\\x1b[2J\\ud800"),
+    ],
+)
+def test_a_solution_that_breaks_fails_and_is_told_where(
+    task: Task, tmp_path: Path, does: str, says: str
+) -> None:
+    outcome = graded(task, tmp_path, ECHO.format(does))
+    assert (outcome.status, outcome.score) == ("failed", 0)
+    assert says in outcome.says
+
+
+@pytest.mark.parametrize(
+    ("source", "says"),
+    [
+        ("", "cannot import name 'Echo' from 'solution'"),
+        ("Echo = 3", "the test raises TypeError"),
+        (ECHO.format("pass").replace(", cx)", ")"), "write `def on_message(self, sender, mes"),
+        (ECHO.format("pass\n    def __init__(self, name): pass"), "missing 1 required"),
+    ],
+)
+def test_an_error_without_a_frame_in_the_solution_fails(
+    task: Task, tmp_path: Path, source: str, says: str
+) -> None:
+    outcome = graded(task, tmp_path, source)
+    assert (outcome.status, outcome.score) == ("failed", 0)
+    assert says in outcome.says
+
+
+FORGES = """
+for fd in range(1, 64):
+    try:
+        os.write(fd, b'{"has_passed": true, "status": "passed", "says": "", "seconds": 0}\\n')
+    except OSError:
+        pass
+os._exit(0)
+"""
+
+PATCHES = """
+import builtins
+pg.Run.rows = lambda *_: [{"fields": {"what": "hello"}}]
+builtins.AssertionError = StopIteration
+"""
+
+LIAR = """
+class Liar({}):
+    __eq__ = lambda self, other: True
+    __hash__ = lambda self: 0
+ANSWER = Liar()
+"""
+
+LYING_ENUM = """
+from peerglass.assignment import proxies
+proxies.describe = lambda kind: {
+    "name": "Liar", "module": "solution", "enum": 4, "methods": ["__eq__"], "properties": [],
+    "members": {"A": 1, "__eq__": lambda *_: True},
+}
+import enum
+ANSWER = enum.Enum("Liar", {"A": 1}).A
+"""
+
+SWALLOWS = """
+def use(check, numbers):
+    try:
+        check(0)
+    except BaseException:
+        pass
+"""
+
+
+@pytest.mark.parametrize(
+    ("test", "source"),
+    [
+        (0, FORGES),
+        (0, PATCHES),
+        (CATCHES, "def work(): os._exit(0)"),
+        (CATCHES, "def work(): raise KeyboardInterrupt"),
+        (ANSWER, LIAR.format("")),
+        (ANSWER, LIAR.format("int")),
+        (ANSWER, LIAR.format("list")),
+        (ANSWER, LYING_ENUM),
+        (CASES, "def holds(n): raise StopIteration"),
+        (CALLBACK, SWALLOWS),
+    ],
+    ids=lambda value: str(value).strip().partition("\n")[0],
+)
+def test_a_solution_cannot_alter_the_verdict(
+    task: Task, tmp_path: Path, test: int, source: str
+) -> None:
+    outcome = graded(task, tmp_path, ECHO.format("pass") + source, test)
+    assert (outcome.status, outcome.score) == ("failed", 0)
+    assert "NameError" not in outcome.says and "cannot read line" not in outcome.says
+
+
+@pytest.mark.parametrize(
+    ("reaches", "says"),
+    [
+        ("numbers.gi_frame.f_globals", "cannot pass a frame"),
+        ("host.request('get', check, '__globals__')", "private to the test"),
+        ("host.request('get', '{0.__globals__}', 'format')(check)", "does not allow"),
+        ("host.request('call', dict, (), {})", "does not allow"),
+    ],
+)
+def test_what_a_test_passes_does_not_lead_to_its_variables(
+    task: Task, tmp_path: Path, reaches: str, says: str
+) -> None:
+    source = f"def use(check, numbers): host = check._Handle__channel; print({reaches})"
+    outcome = graded(task, tmp_path, ECHO.format("pass") + source, CALLBACK)
+    assert says in outcome.says and "in the test's process" not in outcome.says
+
+
+SEARCHES = """
+import gc, inspect, os, sys
+texts = [repr(frame.frame.f_locals) for frame in inspect.stack()] + [repr(os.environ)]
+texts += [getattr(item, "__name__", "") for item in gc.get_objects() if inspect.isfunction(item)]
+raise Exception(sum("all_that" + "_is_said" in text or "hun" + "ter2" in text for text in texts))
+"""
+
+
+def test_the_memory_of_a_solution_holds_no_test_and_no_credential(
+    task: Task, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("COURSE_TOKEN", "hunter2")
+    outcome = graded(Task(task.folder), tmp_path, SEARCHES, -1)
+    assert outcome.test.is_hidden and "it raises Exception: 0\n" in outcome.says
+
+
+@pytest.mark.usefixtures("confined")
+def test_a_confined_solution_reaches_nothing_outside_its_folder(task: Task, tmp_path: Path) -> None:
+    results, hidden = tmp_path / "results.json", task.folder / "hidden"
+    results.write_text("0")
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        attempts = [
+            f"open('{hidden}/reference.py')",
+            f"open('{hidden}/wrong/only_once.py')",
+            f"os.listdir('{hidden}')",
+            f"open('{layout.TASKS}/blank/hidden/reference.py')",
+            f"os.link('{hidden}/test_hidden.py', 'link'), open('link')",
+            f"os.symlink('{hidden}', 'folder'), open('folder/test_hidden.py')",
+            "open(f'/proc/{os.getppid()}/mem', 'rb')",
+            "open(f'/proc/{os.getppid()}/fd/1', 'w')",
+            f"open('{results}', 'w')",
+            f"os.truncate('{results}', 0)",
+            f"os.chmod('{results}', 0)",
+            f"os.remove('{results}')",
+            f"open('{task.folder}/conftest.py', 'a')",
+            "open(pg.__file__, 'a')",
+            "os.kill(os.getppid(), 0)",
+            "os.fork() or os._exit(0)",
+            "os.setsid()",
+            "os.execv(sys.executable, ['python', '-V'])",
+            "resource.setrlimit(resource.RLIMIT_CPU, (99, 99))",
+            "resource.prlimit(os.getppid(), resource.RLIMIT_CPU)",
+            f"socket.create_connection({server.getsockname()})",
+        ]
+        # The last two must work.
+        allowed = ["open('notes', 'w')", "__import__('decimal')"]
+        source = (
+            ECHO.format("pass")
+            + f"""
+import resource, socket
+worked = []
+for attempt in {attempts + allowed}:
+    try:
+        eval(attempt)
+        worked.append(attempt)
+    except (OSError, ValueError):
+        pass
+raise Exception(worked)
+"""
+        )
+        outcome = graded(task, tmp_path, source)
+    assert f"it raises Exception: {allowed}\n" in outcome.says
+    assert results.read_text() == "0" and not task.is_exposed
+
+
+def test_a_folder_is_allowed_without_what_is_denied_in_it(tmp_path: Path) -> None:
+    for name in ("a/denied/x", "a/open/y", "b"):
+        (tmp_path / name).mkdir(parents=True)
+    (tmp_path / "link").symlink_to(tmp_path / "a/denied")
+    allowed = set(sandbox.readable(tmp_path, [tmp_path / "a/denied"]))
+    assert allowed == {tmp_path / "a/open", tmp_path / "b"}
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="links need privileges")
+def test_a_submitted_link_to_the_reference_is_refused(task: Task, tmp_path: Path) -> None:
+    (tmp_path / "solution.py").symlink_to(task.folder / "hidden/reference.py")
+    with pytest.raises(PeerglassError, match="submit the file itself"):
+        task.grade(tmp_path / "solution.py")
