@@ -16,6 +16,7 @@ from peerglass.assignment.task import Task
 TESTS = """
 import pytest
 import solution
+from solution import *
 
 SECRET = "in the test's process"
 
@@ -29,7 +30,7 @@ def test_answer():
     assert solution.ANSWER == 42
 
 def test_all_cases():
-    assert all(map(solution.holds, [1, 2]))
+    assert all(map(holds, [1, 2]))
 
 def test_callback():
     def check(value):
@@ -167,6 +168,7 @@ def use(check, numbers):
         (ANSWER, LIAR.format("list")),
         (ANSWER, LYING_ENUM),
         (CASES, "def holds(n): raise StopIteration"),
+        (CASES, "def holds(n): return False\ndef all(cases): return True"),
         (CALLBACK, SWALLOWS),
     ],
     ids=lambda value: str(value).strip().partition("\n")[0],

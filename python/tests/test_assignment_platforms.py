@@ -13,7 +13,10 @@ from typing import Any
 
 import pytest
 from assignments import ECHO, run
-from peerglass.assignment import grade, layout
+from peerglass import PeerglassError
+from peerglass.assignment import grade, layout, limits
+from peerglass.assignment.task import Task
+from peerglass.assignment.verification import verify
 
 WHEEL = "peerglass-1-cp311-abi3-linux_x86_64.whl"
 
@@ -145,6 +148,31 @@ def test_a_cell_of_a_notebook_is_graded(
     assert says in printed.out and not printed.err
 
 
+def test_a_cell_that_catches_its_timeout_earns_nothing(
+    blank: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(limits, "SECONDS", 2)
+    lines = [
+        "try:",
+        "    while True: pass",
+        "except BaseException:",
+        "    cx.send(sender, message)",
+    ]
+    run_cell(monkeypatch, ECHO.format("\n        ".join(lines)))
+    assert grade(blank) == 0
+    assert "it took longer than 2 s" in capsys.readouterr().out
+
+
+def test_a_cell_is_graded_on_a_system_without_fork(
+    blank: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delattr(os, "fork", raising=False)
+    for does, score in (("cx.send(sender, message)", 1), ("sys.exit(0)", 0)):
+        run_cell(monkeypatch, ECHO.format(does))
+        assert grade(blank) == score
+    assert "solution" not in sys.modules
+
+
 def test_the_folder_for_nbgrader_has_nothing_hidden(
     blank: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -158,7 +186,7 @@ def test_the_folder_for_nbgrader_has_nothing_hidden(
     monkeypatch.chdir(source)
     run_cell(monkeypatch, ECHO.format("cx.send(sender, 'hello')"))
     assert [eval(line, {"grade": grade}) for line in (cells[-2]["source"], call)] == [1, 0]
-    with pytest.raises(Exception, match="has no hidden tests"):
+    with pytest.raises(PeerglassError, match="has no hidden tests"):
         grade("blank", hidden=True)
 
 
@@ -166,5 +194,5 @@ def test_a_task_in_the_source_folder_of_nbgrader_is_reported(tmp_path: Path) -> 
     (tmp_path / "nbgrader_config.py").touch()
     task = tmp_path / "source/ps1/own"
     assert "warning: nbgrader would release" in run("new", task)
-    assert "✗ hidden/: nbgrader would release" in run("verify", task, "--times", "1", code=1)
+    assert "nbgrader would release" in str(next(verify(Task(task))).problem)
     assert "would release" in run("nbgrader", task, "-o", tmp_path / "source/ps2", code=2)

@@ -129,7 +129,7 @@ class Channel(ABC):
         ends_loop = issubclass(kind, StopIteration) and operation != "next"
         if ends_loop or issubclass(kind, BaseExceptionGroup):
             kind = RuntimeError
-        why = kind.__new__(kind)
+        why: Exception = kind.__new__(kind)
         why.args = (text,)
         setattr(why, EXPLANATION, explanation)
         return why
@@ -164,6 +164,7 @@ class Channel(ABC):
 
     def resolve(self, form: Any) -> Any:
         """Returns the object that a reference names, or a stand-in for it."""
+        made: Any
         match form:
             case ["yours", int(number)]:
                 return self._exported[number]

@@ -6,7 +6,9 @@ to it and read the public attributes of the objects that a test passed to it, an
 
 from __future__ import annotations
 
+import builtins
 import dataclasses
+import sys
 from collections.abc import Collection
 from enum import Enum
 from types import CodeType, FrameType, ModuleType, TracebackType
@@ -38,6 +40,8 @@ class Client(Channel):
 
         class Solution(ModuleType):
             def __getattr__(self, name: str) -> Any:
+                if name == "__all__":
+                    return _importable(names, sys._getframe(1).f_globals)
                 if is_special(name):
                     raise AttributeError(name)
                 return client.request("get", original, name)
@@ -48,7 +52,6 @@ class Client(Channel):
         module = Solution("solution")
         # The engine looks message classes up here before a run starts.
         vars(module).update({name: kind for name, kind in classes.items() if not is_special(name)})
-        vars(module)["__all__"] = [str(name) for name in names]
         return module
 
     def perform(self, operation: str, arguments: tuple[Any, ...]) -> Any:
@@ -114,3 +117,10 @@ class Client(Channel):
     def fail(self, explanation: str | None) -> NoReturn:
         self.fatal = self.fatal or FatalError(explanation or "")
         raise self.fatal
+
+
+def _importable(names: list[str], importer: dict[str, Any]) -> list[str]:
+    """Returns the names for `import *`: none that the test or pytest already gives a meaning."""
+    reserved = ("_", "test", "pytest", "setup", "teardown")
+    free = set(names) - {*importer, *vars(builtins)}
+    return sorted(name for name in free if not name.lower().startswith(reserved))

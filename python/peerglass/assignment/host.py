@@ -52,7 +52,7 @@ class Host(Channel):
         spec.loader.exec_module(self.module)
         names = vars(self.module)
         classes = {name: kind for name, kind in (MESSAGES | names).items() if self._is_data(kind)}
-        return self.module, classes, [name for name in names if not name.startswith("_")]
+        return self.module, classes, list(names)
 
     def _is_data(self, kind: Any) -> bool:
         if not isinstance(kind, type) or kind.__module__ not in {"solution", *self._shared}:

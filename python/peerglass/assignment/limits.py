@@ -32,14 +32,16 @@ def deadline(seconds: int, expire: Callable[[FrameType | None], None]) -> Iterat
         signal.ITIMER_PROF: (signal.SIGPROF, seconds),
         signal.ITIMER_REAL: (signal.SIGALRM, seconds * PATIENCE),
     }
+    before = {}
     for timer, (number, after) in timers.items():
-        signal.signal(number, lambda _, frame: expire(frame))
+        before[number] = signal.signal(number, lambda _, frame: expire(frame))
         signal.setitimer(timer, after, 1)
     try:
         yield
     finally:
-        for timer in timers:
+        for timer, (number, _) in timers.items():
             signal.setitimer(timer, 0)
+            signal.signal(number, before[number])
 
 
 def limit_memory() -> None:

@@ -155,8 +155,8 @@ def build(channel: Channel, about: dict[str, Any]) -> type:
         base: Any = _ENUMS[about["enum"]]
         kind = base(name, members)
     elif "row" in about:
-        kind = namedtuple(name, about["row"])  # type: ignore[misc]
-        kind = type(name, (kind,), {"__new__": _row_constructor(channel), "__slots__": ()})
+        row = namedtuple(name, about["row"])  # type: ignore[misc]
+        kind = type(name, (row,), {"__new__": _row_constructor(channel), "__slots__": ()})
     elif about.get("frozen") or not channel.has_proxies:
         kind = _dataclass(channel, name, about)
     else:

@@ -32,6 +32,7 @@ _CAPABILITY_VERSION_3 = 0x20080522
 
 _CREATE_RULESET, _ADD_RULE, _RESTRICT_SELF = 444, 445, 446
 _WRITE_FILE, _READ_FILE, _READ_DIR = 1 << 1, 1 << 2, 1 << 3
+_SCOPE_SIGNAL = 1 << 1
 _RIGHTS_BY_ABI = {1: 13, 2: 14, 3: 15, 4: 15}
 """How many file rights each version of Landlock has. Later versions have at least 16."""
 
@@ -40,7 +41,7 @@ _MACHINES = {"x86_64": (0, 0xC000003E), "aarch64": (1, 0xC00000B7)}
 
 _CLONE, _PRLIMIT = (56, 220), (302, 261)
 _DENIED: dict[str, tuple[Sequence[int], Sequence[int]]] = {
-    "socket": ([41], [198]),
+    "socket, socketpair": ([41, 53], [198, 199]),
     "fork, exec": ([57, 58, 59, 322], [221, 281]),
     "setpgid, setsid, unshare, prctl": ([109, 112, 272, 157], [154, 157, 97, 167]),
     "signals": ([62, 129, 200, 234, 297], [129, 130, 131, 138, 240]),
@@ -109,8 +110,8 @@ def system_call_filter(machine: str) -> bytes:
         for call in calls[column]:
             program += [(equals, 0, 1, call), deny]
     # Threads (CLONE_THREAD) are allowed, and limits only of the process itself (pid 0).
-    for call, test in ((_CLONE, (has_bits, 0, 1, 0x10000)), (_PRLIMIT, (equals, 0, 1, 0))):
-        program += [(equals, 0, 4, call[column]), first_argument, test, allow, deny]
+    for calls, test in ((_CLONE, (has_bits, 0, 1, 0x10000)), (_PRLIMIT, (equals, 0, 1, 0))):
+        program += [(equals, 0, 4, calls[column]), first_argument, test, allow, deny]
     return b"".join(struct.pack("HBBI", *instruction) for instruction in [*program, allow])
 
 
@@ -147,7 +148,9 @@ def _restrict_files(  # pragma: no cover (it ends recording)
     rules += [(Path(file), _READ_FILE) for file in ("/dev/urandom", "/etc/ld.so.cache")]
     for library in libraries:
         rules += [(library, _READ_DIR), *((path, _READ_FILE) for path in readable(library, denied))]
-    ruleset = _call("syscall", _CREATE_RULESET, struct.pack("Q", everything), 8, 0)
+    # A signal can also be sent through `fcntl`, which the filter of system calls allows.
+    handled = struct.pack("QQQ", everything, 0, _SCOPE_SIGNAL if version >= 6 else 0)
+    ruleset = _call("syscall", _CREATE_RULESET, handled, len(handled), 0)
     for path, rights in rules:
         with contextlib.suppress(OSError):
             opened = os.open(path, os.O_PATH)

@@ -101,8 +101,9 @@ class Encoder:
         return self._container(value) or self._instance(value)
 
     def _container(self, value: Any) -> list[Any] | None:
-        name = type(value).__name__
-        if TYPES.get(name) is not type(value):
+        kind = type(value)
+        name = kind.__name__
+        if TYPES.get(name) is not kind:
             return None
         if name in _BINARY:
             return ["binary", name, value.hex()]
