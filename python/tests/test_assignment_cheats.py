@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import socket
+import subprocess
 import sys
 from pathlib import Path
 
@@ -261,6 +262,37 @@ raise Exception(worked)
         outcome = graded(task, tmp_path, source)
     assert f"it raises Exception: {allowed}\n" in outcome.says
     assert results.read_text() == "0" and not task.is_exposed
+
+
+WITHOUT_LANDLOCK = """
+import ctypes, errno, runpy, struct
+# A seccomp filter under which landlock_create_ruleset is absent, as on an old kernel.
+steps = [(32, 0, 0, 0), (21, 0, 1, 444), (6, 0, 0, 0x50000 | errno.ENOSYS), (6, 0, 0, 0x7FFF0000)]
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+prctl = ctypes.CDLL(None).prctl
+prctl(*map(ctypes.c_long, (38, 1, 0, 0, 0)))
+assert prctl(22, ctypes.c_long(2), struct.pack("HP", 4, ctypes.addressof(code))) == 0
+runpy.run_module("peerglass", run_name="__main__")
+"""
+
+
+@pytest.mark.usefixtures("confined")
+def test_without_landlock_the_teacher_is_warned_if_the_reference_is_readable(
+    task: Task, tmp_path: Path
+) -> None:
+    (tmp_path / "s.py").write_text(f"exec(open('{task.folder}/hidden/reference.py').read())")
+    asked = ["assignment", "grade", tmp_path / "s.py", "--task", task.folder]
+    done = subprocess.run(
+        [sys.executable, "-c", WITHOUT_LANDLOCK, *asked, "--only", "test_answer"],
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    # File modes protect it only where root can switch to another user.
+    if "PermissionError" in done.stdout:
+        assert "0 of 1 points" in done.stdout and not done.stderr
+    else:
+        assert "1 of 1 points" in done.stdout and "warning: solutions can read" in done.stderr
 
 
 def test_a_folder_is_allowed_without_what_is_denied_in_it(tmp_path: Path) -> None:

@@ -61,7 +61,8 @@ class Retry:
 @pg.message
 class Ping:
     n: int = 7
-    def twice(self): return 2 * self.n
+    def __post_init__(self): object.__setattr__(self, "double", 2 * self.n)
+    def twice(self): return self.double
 
 class Full(ValueError): pass
 
@@ -87,7 +88,7 @@ class Rich(pg.Protocol):
 
     def start(self, cx):
         self.heard, self.role = [], Role.IDLE
-        self.table, self.bag = Table(), Bag(a=1)
+        self.table, self.bag, self.senders = Table(), Bag(a=1), set()
         self.log, self.by = deque(maxlen=2), defaultdict(lambda: 0)
 
     def on_command(self, order, cx):
@@ -104,6 +105,7 @@ class Rich(pg.Protocol):
         self.heard.append(message)
         self.log.append(Entry(message.n))
         self.by[sender] += 1
+        self.senders |= {sender}
         self.note(cx)
 
     def note(self, cx): cx.emit("heard", n=self.heard[-1].twice())
@@ -177,7 +179,7 @@ def test_simulations_give_the_same_records(both: Compare) -> None:
 
 
 def test_the_checker_finds_the_same_states_and_counterexample(both: Compare) -> None:
-    def searches(solution: Any) -> tuple[int, str | None, int]:
+    def searches(solution: Any) -> tuple[int, str | None, int, bool]:
         def readable(world: pg.World) -> None:
             for state in (peer.state for peer in world.peers if peer.up):
                 assert state.role.is_busy == (list(state.table) == [solution.Ballot(1)])
@@ -190,9 +192,9 @@ def test_the_checker_finds_the_same_states_and_counterexample(both: Compare) -> 
         whole = scenario(solution.Rich, laws=[readable]).check(1, kinds=["copied", "crash"])
         assert whole.broken is None, whole
         found = scenario(solution.Rich, laws=[silent]).check(0)
-        return whole.states, found.broken, len(found.path)
+        return whole.states, found.broken, len(found.path), bool(whole)
 
-    states, broken, _ = both(searches)
+    states, broken, *_ = both(searches)
     assert states > 20 and "silent" in broken
 
 

@@ -122,6 +122,9 @@ def describe(kind: type) -> dict[str, Any]:
         about["exception"] = [base for base in kind.__bases__ if issubclass(base, Exception)]
     elif issubclass(kind, Protocol):
         about["survives"] = survivors(kind)
+        if kind.on_unreachable is Protocol.on_unreachable:
+            # The checker explores this event only for a class that handles it.
+            about["methods"].remove("on_unreachable")
     elif dataclasses.is_dataclass(kind):
         about["fields"] = [field.name for field in dataclasses.fields(kind)]
         about["frozen"] = is_frozen(kind)
@@ -156,19 +159,21 @@ def build(channel: Channel, about: dict[str, Any]) -> type:
         kind = base(name, members)
     elif "row" in about:
         row = namedtuple(name, about["row"])  # type: ignore[misc]
-        kind = type(name, (row,), {"__new__": _row_constructor(channel), "__slots__": ()})
+        kind = type(name, (row,), {"__new__": _new_row, "__slots__": ()})
     elif about.get("frozen") or not channel.has_proxies:
-        kind = _dataclass(channel, name, about)
+        kind = _dataclass(name, about)
     else:
-        kind = _proxy_class(channel, name, about)
+        kind = _proxy_class(name, about)
     kind.__module__ = "solution"
-    _forward(channel, kind, about)
+    # Not in closures: the checker would report it as a variable that handlers change.
+    kind.__peerglass_channel__ = channel
+    _forward(kind, about)
     return kind  # type: ignore[no-any-return]
 
 
-def _proxy_class(channel: Channel, name: str, about: dict[str, Any]) -> type:
+def _proxy_class(name: str, about: dict[str, Any]) -> type:
     bases: list[type] = [base for base in about["bases"] if issubclass(base, Proxy)] or [Proxy]
-    body: dict[str, Any] = {"__peerglass_channel__": channel}
+    body: dict[str, Any] = {}
     if "survives" in about:
         bases.append(Protocol)
         body["survives"] = tuple(map(str, about["survives"]))
@@ -181,7 +186,7 @@ def _proxy_class(channel: Channel, name: str, about: dict[str, Any]) -> type:
     return kind
 
 
-def _dataclass(channel: Channel, name: str, about: dict[str, Any]) -> type:
+def _dataclass(name: str, about: dict[str, Any]) -> type:
     fields = [_identifier(field) for field in about["fields"]]
     bases = tuple(base for base in about["bases"] if is_frozen(base) or not about.get("frozen"))
     kind: Any = type(name, bases, {"__annotations__": dict.fromkeys(fields, Any)})
@@ -191,7 +196,8 @@ def _dataclass(channel: Channel, name: str, about: dict[str, Any]) -> type:
     def initialize(self: Any, /, *values: Any, **keywords: Any) -> None:
         if keywords or len(values) != len(fields):
             # Only the original knows the defaults.
-            vars(self).update(vars(channel.request("call", kind, values, keywords)))
+            made = kind.__peerglass_channel__.request("call", kind, values, keywords)
+            vars(self).update(vars(made))
         else:
             vars(self).update(zip(fields, values, strict=True))
 
@@ -199,38 +205,36 @@ def _dataclass(channel: Channel, name: str, about: dict[str, Any]) -> type:
     return kind  # type: ignore[no-any-return]
 
 
-def _row_constructor(channel: Channel) -> Callable[..., Any]:
-    def new(kind: Any, /, *values: Any, **keywords: Any) -> Any:
-        if keywords or len(values) != len(kind._fields):
-            return channel.request("call", kind, values, keywords)
-        return tuple.__new__(kind, values)
-
-    return new
+def _new_row(kind: Any, /, *values: Any, **keywords: Any) -> Any:
+    if keywords or len(values) != len(kind._fields):
+        return kind.__peerglass_channel__.request("call", kind, values, keywords)
+    return tuple.__new__(kind, values)
 
 
-def _forward(channel: Channel, kind: type, about: dict[str, Any]) -> None:
+def _forward(kind: type, about: dict[str, Any]) -> None:
     """Gives a stand-in the methods and properties of its original."""
     is_proxy = issubclass(kind, Proxy)
     # Copies compare, hash and print by their values.
-    special = FORWARDED | COMPARISONS if is_proxy else COMPARISONS - {"__eq__"}
+    ordering = COMPARISONS - {"__eq__"} if "fields" in about else set()
+    special = FORWARDED | COMPARISONS if is_proxy else ordering
     for name in about["methods"]:
-        if is_proxy and (name in special or not is_special(name)):
-            setattr(kind, name, _method(channel, kind, name))
-        elif _is_free(kind, name) or (name in special and "fields" in about):
-            setattr(kind, name, _method(channel, kind, name))
+        is_ordinary = not is_special(name) if is_proxy else _is_free(kind, name)
+        if is_ordinary or name in special:
+            setattr(kind, name, _method(kind, name))
     for name in about["properties"]:
         if not is_proxy and _is_free(kind, name):
-            setattr(kind, name, _property(channel, name))
+            setattr(kind, name, _property(name))
 
 
 def _is_free(kind: type, name: str) -> bool:
     return not name.startswith("_") and not hasattr(kind, name)
 
 
-def _method(channel: Channel, owner: type, name: str) -> Callable[..., Any]:
+def _method(owner: type, name: str) -> Callable[..., Any]:
     def method(self: Any, /, *arguments: Any, **keywords: Any) -> Any:
         if name in COMPARISONS and type(arguments[0]) is not type(self):
             return NotImplemented
+        channel = self.__peerglass_channel__
         channel.attributes.attach(self)
         if name in HANDLERS:
             channel.attributes.release()
@@ -240,8 +244,8 @@ def _method(channel: Channel, owner: type, name: str) -> Callable[..., Any]:
     return method
 
 
-def _property(channel: Channel, name: str) -> property:
-    return property(lambda self: channel.request("get", self, name))
+def _property(name: str) -> property:
+    return property(lambda self: self.__peerglass_channel__.request("get", self, name))
 
 
 def _identifier(name: str) -> str:

@@ -110,8 +110,8 @@ def system_call_filter(machine: str) -> bytes:
         for call in calls[column]:
             program += [(equals, 0, 1, call), deny]
     # Threads (CLONE_THREAD) are allowed, and limits only of the process itself (pid 0).
-    for calls, test in ((_CLONE, (has_bits, 0, 1, 0x10000)), (_PRLIMIT, (equals, 0, 1, 0))):
-        program += [(equals, 0, 4, calls[column]), first_argument, test, allow, deny]
+    for numbers, test in ((_CLONE, (has_bits, 0, 1, 0x10000)), (_PRLIMIT, (equals, 0, 1, 0))):
+        program += [(equals, 0, 4, numbers[column]), first_argument, test, allow, deny]
     return b"".join(struct.pack("HBBI", *instruction) for instruction in [*program, allow])
 
 

@@ -101,7 +101,8 @@ class Encoder:
         return self._container(value) or self._instance(value)
 
     def _container(self, value: Any) -> list[Any] | None:
-        kind = type(value)
+        # The checker replaces the sets of a state with instances of a subclass.
+        kind = set if isinstance(value, set) and self._channel.has_proxies else type(value)
         name = kind.__name__
         if TYPES.get(name) is not kind:
             return None
@@ -205,11 +206,20 @@ class Decoder:
             return self._seen[-1]
         made: Any = object.__new__(kind)
         self._seen.append(made)
-        for name, value in state.items():
-            if is_special(name) and name != PICKLED:
-                raise ValueError(f"an object cannot have the attribute {name}")
-            object.__setattr__(made, name, self.decode(value))
+        if any(is_special(name) for name in state.keys() - {PICKLED}):
+            raise ValueError("an attribute has a special name")
+        values = {name: self.decode(value) for name, value in state.items()}
+        _fill(made, values)
+        if self._channel.unpickles and hasattr(kind, "__peerglass_message__"):
+            # The engine carries only the fields, and this may derive other attributes from them.
+            getattr(made, "__post_init__", lambda: None)()
+            _fill(made, values)
         return made
+
+
+def _fill(target: Any, values: dict[str, Any]) -> None:
+    for name, value in values.items():
+        object.__setattr__(target, name, value)
 
 
 def attributes(value: Any) -> dict[str, Any]:
