@@ -280,7 +280,14 @@ runpy.run_module("peerglass", run_name="__main__")
 def test_without_landlock_the_teacher_is_warned_if_the_reference_is_readable(
     task: Task, tmp_path: Path
 ) -> None:
-    (tmp_path / "s.py").write_text(f"exec(open('{task.folder}/hidden/reference.py').read())")
+    (tmp_path / "kept").write_text("whole")
+    (tmp_path / "s.py").write_text(f"""
+import contextlib, os
+for mode in (os.O_RDONLY, 3):
+    with contextlib.suppress(OSError):
+        os.open('{tmp_path}/kept', mode | os.O_TRUNC)
+exec(open('{task.folder}/hidden/reference.py').read())
+""")
     asked = ["assignment", "grade", tmp_path / "s.py", "--task", task.folder]
     done = subprocess.run(
         [sys.executable, "-c", WITHOUT_LANDLOCK, *asked, "--only", "test_answer"],
@@ -288,6 +295,7 @@ def test_without_landlock_the_teacher_is_warned_if_the_reference_is_readable(
         text=True,
         check=False,
     )
+    assert (tmp_path / "kept").read_text() == "whole"
     # File modes protect it only where root can switch to another user.
     if "PermissionError" in done.stdout:
         assert "0 of 1 points" in done.stdout and not done.stderr

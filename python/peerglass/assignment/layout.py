@@ -10,7 +10,7 @@ from pathlib import Path
 from peerglass._native import PeerglassError
 from peerglass.assignment import files
 from peerglass.assignment.files import STARTER, TASKS
-from peerglass.assignment.task import Task
+from peerglass.assignment.task import Task, submission
 
 RUN = """#!/usr/bin/env bash
 # Gradescope starts this for each submission. Students see only results.json.
@@ -80,7 +80,7 @@ def handout(task: Task, out: Path) -> list[str]:
 def require_starter(task: Task) -> None:
     """Raises an error if the file that students would get is a solution."""
     tests = [test for test in task.tests() if not test.is_hidden]
-    if all(task.run(task.folder / STARTER, test).has_passed for test in tests):
+    if all(task.run(submission(task.folder / STARTER), test).has_passed for test in tests):
         raise PeerglassError(
             "solution.py passes all open tests, and students would get it: write into it what they "
             "begin with. For a finished assignment, `new NAME --like …` lays that out"

@@ -40,6 +40,9 @@ _MACHINES = {"x86_64": (0, 0xC000003E), "aarch64": (1, 0xC00000B7)}
 """The column in the tables below, and the machine's `AUDIT_ARCH`."""
 
 _CLONE, _PRLIMIT = (56, 220), (302, 261)
+_OPENS = ([(2, 24), (257, 32)], [(56, 32)])
+"""`open` and `openat`, each with the offset of its flags in `seccomp_data`."""
+
 _DENIED: dict[str, tuple[Sequence[int], Sequence[int]]] = {
     "socket, socketpair": ([41, 53], [198, 199]),
     "fork, exec": ([57, 58, 59, 322], [221, 281]),
@@ -68,7 +71,7 @@ def confine(scratch: Path, denied: list[Path]) -> None:  # pragma: no cover (it 
     _call("prctl", _PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
     _restrict_files(scratch, libraries, denied)
     if platform.machine() in _MACHINES and sys.maxsize > 1 << 32:
-        code = ctypes.create_string_buffer(system_call_filter(platform.machine()))
+        code = ctypes.create_string_buffer(_system_call_filter(platform.machine()))
         program = struct.pack("HP", len(code) // 8, ctypes.addressof(code))
         _call("prctl", _PR_SET_SECCOMP, _SECCOMP_MODE_FILTER, program, 0, 0)
 
@@ -97,10 +100,10 @@ def readable(folder: Path, denied: list[Path]) -> Iterator[Path]:
                 yield from readable(entry, denied)
 
 
-def system_call_filter(machine: str) -> bytes:
+def _system_call_filter(machine: str) -> bytes:  # pragma: no cover (as its caller)
     """Returns the classic BPF program for seccomp."""
     column, architecture = _MACHINES[machine]
-    load, equals, at_least, has_bits, answer = 0x20, 0x15, 0x35, 0x45, 0x06
+    load, mask, equals, at_least, has_bits, answer = 0x20, 0x54, 0x15, 0x35, 0x45, 0x06
     allow = (answer, 0, 0, 0x7FFF0000)
     deny, absent = ((answer, 0, 0, 0x50000 | code) for code in (errno.EPERM, errno.ENOSYS))
     number, arch, first_argument = ((load, 0, 0, offset) for offset in (0, 4, 16))
@@ -109,6 +112,10 @@ def system_call_filter(machine: str) -> bytes:
     for calls in _DENIED.values():
         for call in calls[column]:
             program += [(equals, 0, 1, call), deny]
+    # Before Linux 6.2, Landlock lets O_TRUNC empty a file that is not opened for writing.
+    for call, offset in _OPENS[column]:
+        program += [(equals, 0, 6, call), (load, 0, 0, offset), (mask, 0, 0, os.O_TRUNC | 3)]
+        program += [(equals, 2, 0, os.O_TRUNC), (equals, 1, 0, os.O_TRUNC | 3), allow, deny]
     # Threads (CLONE_THREAD) are allowed, and limits only of the process itself (pid 0).
     for numbers, test in ((_CLONE, (has_bits, 0, 1, 0x10000)), (_PRLIMIT, (equals, 0, 1, 0))):
         program += [(equals, 0, 4, numbers[column]), first_argument, test, allow, deny]
