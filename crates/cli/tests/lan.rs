@@ -23,6 +23,11 @@ fn a_code_is_enough_on_a_lan_without_the_internet_and_a_wrong_one_gets_nothing()
     in_a_namespace("lan/codes.sh", &[]);
 }
 
+#[test]
+fn a_bystander_on_the_lan_learns_a_cid_only_from_a_get_by_bare_cid() {
+    in_a_namespace("lan/bystander.sh", &[]);
+}
+
 /// See `lan/routers.sh`.
 const ROUTERS: [&str; 6] = ["home", "moved", "address", "open", "forwarded", "symmetric"];
 

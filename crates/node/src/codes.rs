@@ -39,9 +39,9 @@ pub use peerglass_offers::handover::Event;
 pub use peerglass_offers::{Code, Item, Parcel};
 
 use crate::desk::Desk;
-use crate::driver::requests::Request;
+use crate::driver::requests::{Ask, Request};
 use crate::error::{CodeError, RunError, Stopped};
-use crate::node::{Inner, Node, PeerInfo};
+use crate::node::{Found, Inner, Node, PeerInfo};
 
 /// Wrong tries that a code bears, with two words and with more: each word makes guessing two thousand
 /// times as hard.
@@ -208,8 +208,10 @@ impl Codes {
         loop {
             let now = hour();
             for hour in [now, now - 1] {
-                let found = self.node.find_providers(place(number, hour), 0).await;
-                for peer in found.into_iter().flat_map(|found| found.peers) {
+                let (search, mut found) = (Ask::FindPlace(place(number, hour)), Found::default());
+                // A search that fails is repeated like one that finds no peer.
+                let _ = self.node.add_providers(search, &mut found).await;
+                for peer in found.peers {
                     if let Ok(Some(peer)) = self.node.meet(peer).await {
                         // If nobody takes orders any more, the search is over.
                         let _ = self.desk.order(Command::Met { peer }).await;
@@ -248,16 +250,16 @@ async fn announce(node: Weak<Inner>, open: Weak<Mutex<Vec<u32>>>, number: u32) {
     let is_open = || open.upgrade().is_some_and(|open| Open(open).has(number));
     while is_open() {
         let Some(inner) = node.upgrade() else { return };
-        let (root, node_now) = (place(number, hour()), Node { inner });
+        let (root, node_now) = (place(number, hour()), Node { inner, share: None });
         node_now.joined().await;
         // That nobody is there to be told is normal on a LAN: those around ask by themselves.
-        let _ = node_now.announce(root).await;
+        let _ = node_now.provide(Ask::JoinPlace(root)).await;
         drop(node_now);
         let left = HOUR - seconds() % HOUR;
         tokio::time::sleep(Duration::from_secs(left)).await;
         if let Some(inner) = node.upgrade() {
             // If the driver is gone, nothing is announced any more.
-            let _ = inner.requests.send(Request::Unshare { root }).await;
+            let _ = inner.requests.send(Request::LeavePlace(root)).await;
         }
     }
 }

@@ -15,7 +15,7 @@ use peerglass_store::{
 use peerglass_transfer::FetchSummary;
 
 use crate::disk::Running;
-use crate::driver::requests::{Answer, Ask, Request};
+use crate::driver::requests::{Answer, Ask, Request, Wanted};
 use crate::error::{GetError, ShareError, Stopped};
 use crate::node::{Node, PeerInfo};
 use crate::ticket::Ticket;
@@ -38,6 +38,9 @@ pub struct Get {
     /// The root of the content.
     pub root: Cid,
     /// Peers said to have it. If there are none, or none of them can be reached, the DHT is asked.
+    ///
+    /// Without sources, every connected peer is asked and learns the CID. With sources, the fetch
+    /// is as private as one through [`Node::within`].
     pub sources: Vec<PeerInfo>,
     /// Where it goes. What is there already is this content, or a part of it, or the fetch fails.
     pub out: PathBuf,
@@ -46,7 +49,7 @@ pub struct Get {
 }
 
 impl Get {
-    /// Content by its name alone.
+    /// Content by its name alone. The fetch discloses `root` to other peers.
     #[must_use]
     pub fn new(root: Cid, out: impl Into<PathBuf>) -> Self {
         Self {
@@ -57,7 +60,7 @@ impl Get {
         }
     }
 
-    /// Content by a ticket, from the peer that made it or whoever else has it.
+    /// Content by a ticket, from the peer that made it or from peers that prove they know it.
     #[must_use]
     pub fn by_ticket(ticket: &Ticket, out: impl Into<PathBuf>) -> Self {
         let source = PeerInfo {
@@ -155,6 +158,28 @@ impl Node {
         made.map_err(|_| ParityError::Cancelled)?
     }
 
+    /// Returns a handle to this node whose fetches are for `share` or parts of it, and keep their
+    /// CIDs from bystanders.
+    ///
+    /// Such a fetch sends wants only to the sources that it is given, and to connected peers and
+    /// providers that prove they know `share` or the fetched part. On the network `ipfs`, where
+    /// peers cannot prove that, it asks any peer.
+    #[must_use]
+    pub fn within(&self, share: Cid) -> Node {
+        Node {
+            inner: Arc::clone(&self.inner),
+            share: Some(Arc::new(share)),
+        }
+    }
+
+    /// Returns the handle for fetching `root`: one [within](Node::within) it if sources are named.
+    pub(crate) fn for_fetching(&self, root: Cid, sources: &[PeerInfo]) -> Node {
+        match self.share.is_some() || sources.is_empty() {
+            true => self.clone(),
+            false => self.within(root),
+        }
+    }
+
     /// Fetches content into a file or directory; goes on where an earlier fetch to the same place
     /// was interrupted.
     ///
@@ -178,9 +203,9 @@ impl Node {
             .map_err(|_| Stopped)??;
         let running = self.inner.disk.begin(download);
         let (mut arrived, mut summary) = (0, FetchSummary::default());
-        let mut rounds = 0..ROUNDS;
+        let (node, mut rounds) = (self.for_fetching(root, &sources), 0..ROUNDS);
         let finished = loop {
-            let part = self.fetch(root, &sources, &running, &mut arrived, &mut progress);
+            let part = node.fetch(root, &sources, &running, &mut arrived, &mut progress);
             summary = together(summary, part.await?);
             let (active, disk) = (Arc::clone(running.active()), Arc::clone(&self.inner.disk));
             let finish = move || {
@@ -215,8 +240,7 @@ impl Node {
         arrived: &mut u64,
         progress: &mut impl FnMut(Progress),
     ) -> Result<FetchSummary, GetError> {
-        let sources = sources.to_vec();
-        let mut operation = self.ask(Ask::Fetch { root, sources }).await?;
+        let mut operation = self.ask(Ask::Fetch(self.wanted(root, sources))).await?;
         loop {
             let answer = tokio::select! {
                 biased;
@@ -238,6 +262,15 @@ impl Node {
                 Answer::Rejected { why } => return Err(why.into()),
                 _ => return Err(Stopped.into()),
             }
+        }
+    }
+
+    /// Describes a fetch through this handle to the driver.
+    pub(crate) fn wanted(&self, cid: Cid, sources: &[PeerInfo]) -> Wanted {
+        Wanted {
+            cid,
+            sources: sources.to_vec(),
+            share: self.share.as_deref().copied(),
         }
     }
 
@@ -276,9 +309,14 @@ impl Node {
     }
 
     /// Tells the network that `root` can be had here, and goes on telling it. Returns how many
-    /// peers were told first.
+    /// peers were told first. Only on the network `ipfs` do they learn `root` from it.
     pub async fn announce(&self, root: Cid) -> Result<usize, ShareError> {
-        let mut operation = self.ask(Ask::Share { root }).await?;
+        self.provide(Ask::Share { root }).await
+    }
+
+    /// Runs an announcement, and returns how many peers were told first.
+    pub(crate) async fn provide(&self, announcement: Ask) -> Result<usize, ShareError> {
+        let mut operation = self.ask(announcement).await?;
         match operation.next().await? {
             Answer::Shared { replicas } => Ok(replicas),
             Answer::Rejected { why } => Err(why.into()),

@@ -17,7 +17,7 @@ use peerglass_store::unixfs::Entry;
 use peerglass_store::{Cid, HashKind, cid_of};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use crate::driver::requests::Request;
+use crate::driver::requests::{Ask, Request};
 use crate::error::AskError;
 use crate::node::{Found, Node, PeerInfo};
 
@@ -75,7 +75,8 @@ impl Node {
             let looking = places.iter().map(async |place| {
                 let mut there = Found::default();
                 // Whoever was found by then counts.
-                let search = timeout_at(ends, self.add_providers(*place, 0, &mut there)).await;
+                let search =
+                    timeout_at(ends, self.add_providers(Ask::FindPlace(*place), &mut there)).await;
                 search.unwrap_or(Ok(())).map(|()| there.peers)
             });
             for peer in try_join_all(looking).await?.into_iter().flatten() {
@@ -98,12 +99,19 @@ impl Node {
     /// nothing can.
     pub(crate) async fn announce_words(&self, before: &BTreeSet<String>, now: &BTreeSet<String>) {
         for word in before.difference(now) {
-            let root = place(word);
             // If the driver is gone, nothing is announced any more.
-            let _ = self.inner.requests.send(Request::Unshare { root }).await;
+            let _ = self
+                .inner
+                .requests
+                .send(Request::LeavePlace(place(word)))
+                .await;
         }
         // That nobody is there to be told is normal for the first peer of a network.
-        join_all(now.iter().map(|word| self.announce(place(word)))).await;
+        join_all(
+            now.iter()
+                .map(|word| self.provide(Ask::JoinPlace(place(word)))),
+        )
+        .await;
     }
 }
 

@@ -20,6 +20,7 @@
 //! | [`reach`], [`way`] | who can reach a node; how peers are connected |
 //! | [`forwarding`] | a router at home that is asked to let others in |
 //! | `within` | what stands at a path below a CID |
+//! | `proof` | how a peer shows that it knows a CID without disclosing it |
 //! | [`rate`] | how fast blocks are sent and taken |
 //! | [`run`] | running any other protocol on a node |
 //! | [`identity`], [`ticket`] | who it is; how to hand content on as one word |
@@ -56,6 +57,7 @@ mod offer;
 pub mod options;
 pub mod otlp;
 pub mod profile;
+mod proof;
 pub mod published;
 pub mod rate;
 pub mod reach;

@@ -140,6 +140,8 @@ pub struct Found {
 #[derive(Clone)]
 pub struct Node {
     pub(crate) inner: Arc<Inner>,
+    /// The share that fetches through this handle belong to: see [`Node::within`].
+    pub(crate) share: Option<Arc<Cid>>,
 }
 
 pub(crate) struct Inner {
@@ -239,20 +241,23 @@ impl Node {
 
     /// Finds peers that provide `cid`: as many as are `wanted`, or all that can be found if that is
     /// 0.
+    ///
+    /// On the networks `lan` and `private` the search does not disclose `cid`. Any peer can claim to
+    /// be a provider, so naming the result as sources of a fetch does: use [`Node::within`] instead.
     pub async fn find_providers(&self, cid: Cid, wanted: usize) -> Result<Found, AskError> {
         let mut found = Found::default();
-        self.add_providers(cid, wanted, &mut found).await?;
+        let search = Ask::FindProviders { cid, wanted };
+        self.add_providers(search, &mut found).await?;
         Ok(found)
     }
 
-    /// The same, for whoever gives up before the search is over: `found` has who was found by then.
+    /// Runs a search for providers. If the caller gives up early, `found` has those found by then.
     pub(crate) async fn add_providers(
         &self,
-        cid: Cid,
-        wanted: usize,
+        search: Ask,
         found: &mut Found,
     ) -> Result<(), AskError> {
-        let mut operation = self.ask(Ask::FindProviders { cid, wanted }).await?;
+        let mut operation = self.ask(search).await?;
         loop {
             match operation.next().await? {
                 Answer::Peers {

@@ -48,6 +48,13 @@ impl Offer {
         root.kind != RootKind::Downloading && root.audience.admits(self.group)
     }
 
+    /// Returns the roots that peers may have. Blocks.
+    pub(crate) fn roots(&self, store: &DiskStore) -> Result<Vec<Cid>, StorageError> {
+        let roots = store.roots()?.into_iter();
+        let given = roots.filter(|root| self.admits(root) && self.has(&root.cid));
+        Ok(given.map(|root| root.cid).collect())
+    }
+
     /// Looks again at what is kept for whom: after the start, and whenever that has changed.
     /// Blocks.
     pub(crate) fn look(&self, store: &DiskStore) -> Result<(), StorageError> {

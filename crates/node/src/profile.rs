@@ -11,12 +11,14 @@
 //! | first peers | mDNS | `--bootstrap` | Amino's list |
 //! | addresses | private, link-local, loopback | all that can be dialled | public, DNS |
 //! | mode at first | server | server | client |
+//! | key of provider records | one-way | one-way | the multihash |
 
 use std::fmt;
 use std::str::FromStr;
 
 use libp2p::{Multiaddr, StreamProtocol};
 use peerglass_kad as kad;
+use peerglass_stack::Privacy;
 use thiserror::Error;
 
 use crate::scope::Scope;
@@ -94,6 +96,15 @@ impl Network {
         match self {
             Network::Lan | Network::Private => kad::Mode::Server,
             Network::Ipfs => kad::Mode::Client,
+        }
+    }
+
+    /// Returns what provider records disclose. Other IPFS programs find only those that name the
+    /// multihash.
+    pub(crate) const fn privacy(self) -> Privacy {
+        match self {
+            Network::Lan | Network::Private => Privacy::ONE_WAY_KEYS,
+            Network::Ipfs => Privacy::PUBLIC,
         }
     }
 

@@ -27,7 +27,8 @@ use crate::within::Listing;
 
 /// What a record begins with that names a folder.
 const FOLDER: &str = "/ipfs/";
-/// How long a record holds: whoever follows may come long after the node has left.
+/// How long the signature of a record is valid. DHT peers drop a record after two days
+/// ([`peerglass_kad::Config::value_lifetime`]), so it is found for that long after the node has left.
 const HOLDS: Duration = Duration::from_secs(7 * 86_400);
 
 /// How long to wait before somebody is asked again.
@@ -65,8 +66,11 @@ pub enum PublishError {
 
 impl Node {
     /// Publishes these shares too, and leaves out what is shared no more. If they `are_findable`,
-    /// strangers find them by the words of their names. Returns the folder. A record holds for a week:
-    /// call this again once a day.
+    /// strangers find them by the words of their names. Returns the folder. DHT peers keep the record for
+    /// two days: call this again once a day.
+    ///
+    /// The record discloses the folder's CID, and with it every published share, to the peers that
+    /// keep it and to any peer that knows this node's id.
     pub async fn publish(
         &self,
         shares: Vec<Entry>,

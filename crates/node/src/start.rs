@@ -34,6 +34,7 @@ use crate::options::Options;
 use crate::profile::{BITSWAP, Network};
 use crate::reach::unfit_to_announce;
 use crate::scope::ip_of;
+use crate::streams::proof;
 use crate::swarm::security::knows_the_day;
 use crate::swarm::transport::AGENT;
 use crate::swarm::{Base, BaseEvent, Composition, build};
@@ -123,6 +124,7 @@ impl Node {
         };
         let node = Node {
             inner: Arc::new(inner),
+            share: None,
         };
         node.announce_again(roots);
         node.join_again(bootstrap);
@@ -301,7 +303,7 @@ fn adapts(options: &Options) -> bool {
 }
 
 fn compose(key: &Keypair, options: &Options) -> Result<Swarm<Base>, StartError> {
-    let mut served = vec![BITSWAP];
+    let mut served = vec![BITSWAP, proof::PROTOCOL];
     if mode(options) == peerglass_kad::Mode::Server {
         served.push(options.network.kad_protocol());
     }

@@ -54,14 +54,15 @@ impl Node {
             cid: root,
             bytes: 0,
         };
-        let (mut listing, mut open) = (Listing::default(), self.entries(&top, sources).await?.1);
+        let node = &self.for_fetching(root, sources);
+        let (mut listing, mut open) = (Listing::default(), node.entries(&top, sources).await?.1);
         let mut running = FuturesUnordered::new();
         loop {
             while running.len() < AT_ONCE
                 && let Some(next) = open.pop()
             {
                 running.push(async move {
-                    let entries = self.entries(&next, sources).await;
+                    let entries = node.entries(&next, sources).await;
                     (next, entries)
                 });
             }
@@ -113,7 +114,8 @@ impl Node {
     }
 
     /// Finds the file or directory at `path`, names separated by slashes, below `root`. `sources`
-    /// are peers said to have it; the DHT is asked as well.
+    /// are peers said to have it; the DHT is asked as well. Without sources, other peers learn
+    /// the CIDs on the path, as with [`Get::sources`](crate::Get::sources).
     pub async fn resolve(
         &self,
         root: Cid,
@@ -122,13 +124,15 @@ impl Node {
     ) -> Result<Cid, GetError> {
         let names = path.to_owned();
         let resolve = move |store: &DiskStore| export::resolve(store, &root, &names);
-        self.read(resolve, path, sources).await
+        let node = self.for_fetching(root, sources);
+        node.read(resolve, path, sources).await
     }
 
     /// Looks whether a file, a directory or a link stands at `cid`, without fetching it.
     pub async fn look(&self, cid: Cid, sources: &[PeerInfo]) -> Result<Found, GetError> {
         let look = move |store: &DiskStore| export::look(store, &cid);
-        self.read(look, "", sources).await
+        let node = self.for_fetching(cid, sources);
+        node.read(look, "", sources).await
     }
 
     /// Reads something, and fetches the blocks that are missing for it.
@@ -160,8 +164,7 @@ impl Node {
 
     /// Fetches one block into the store.
     async fn fetch_block(&self, cid: Cid, sources: &[PeerInfo]) -> Result<(), GetError> {
-        let sources = sources.to_vec();
-        let mut operation = self.ask(Ask::FetchBlock { cid, sources }).await?;
+        let mut operation = self.ask(Ask::FetchBlock(self.wanted(cid, sources))).await?;
         loop {
             match operation.next().await? {
                 Answer::Arrived { .. } => {}

@@ -6,6 +6,7 @@
 )]
 
 mod common;
+mod privacy;
 
 use common::*;
 use peerglass_node::{Get, GetError, Network, Node, Notice, Ticket};

@@ -160,6 +160,13 @@ async fn mixed(listen: &str) -> (Vec<Home>, Vec<Peer>) {
     (ours, stock)
 }
 
+/// Computes the key of provider records on the network `private`, as `docs/privacy.md` defines it.
+fn provider_key(cid: &peerglass_store::Cid) -> RecordKey {
+    let input = [b"peerglass/provider/1/".as_slice(), &cid.hash().to_bytes()].concat();
+    let digest = peerglass_core::Key::of(&input).to_bytes();
+    RecordKey::new(&[[0x12, 0x20].as_slice(), &digest].concat())
+}
+
 fn providers(results: &[QueryResult]) -> HashSet<PeerId> {
     let found = results.iter().filter_map(|result| match result {
         QueryResult::GetProviders(Ok(kad::GetProvidersOk::FoundProviders {
@@ -197,7 +204,7 @@ async fn providers_are_found_both_ways() {
                 .unwrap()
                 > 0
         );
-        let key = RecordKey::new(&shared.imported.root.hash().to_bytes());
+        let key = provider_key(&shared.imported.root);
         let found = providers(&stock[1].query(move |kad| kad.get_providers(key)).await);
         assert_eq!(
             found,
@@ -206,7 +213,7 @@ async fn providers_are_found_both_ways() {
         );
 
         let cid = peerglass_store::cid_of(0x55, peerglass_store::HashKind::Sha256, b"theirs");
-        let key = RecordKey::new(&cid.hash().to_bytes());
+        let key = provider_key(&cid);
         let results = stock[0]
             .query(move |kad| kad.start_providing(key).unwrap())
             .await;

@@ -1,9 +1,13 @@
 //! Who knows the words of a code, proved without telling them.
 //!
 //! SPAKE2 (Michel Abdalla and David Pointcheval: *Simple Password-Based Encrypted Key Exchange
-//! Protocols*, 2005; RFC 9382) turns a short secret that both sides know into a key that nobody else
-//! has. Whoever does not know the secret gets another key, learns nothing from what is said, and
-//! has to ask again for every guess.
+//! Protocols*, 2005) turns a short secret that both sides know into a key that nobody else has.
+//! Whoever does not know the secret gets another key, learns nothing from what is said, and has to
+//! ask again for every guess.
+//!
+//! The variant is that of the `spake2` crate, which follows python-spake2 over Ed25519. It predates
+//! RFC 9382 and does not interoperate with it. By its own documentation, the crate has not been
+//! audited and is probably not constant-time.
 //!
 //! ```text
 //!   taker                                  giver

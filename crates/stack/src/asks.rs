@@ -6,7 +6,7 @@
 
 use peerglass_core::Operation;
 
-use crate::Tag;
+use crate::{Privacy, Tag};
 
 /// What an operation of a child protocol is for.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -26,7 +26,7 @@ pub(crate) enum Purpose {
     /// Finding a value.
     Get { tag: Tag },
     /// Fetching a DAG.
-    Fetch { tag: Tag },
+    Fetch { tag: Tag, privacy: Privacy },
 }
 
 impl Purpose {
@@ -38,7 +38,7 @@ impl Purpose {
             | Purpose::FindProviders { tag }
             | Purpose::Put { tag }
             | Purpose::Get { tag }
-            | Purpose::Fetch { tag } => Some(*tag),
+            | Purpose::Fetch { tag, .. } => Some(*tag),
             Purpose::Join | Purpose::Sources { .. } => None,
         }
     }
@@ -79,7 +79,7 @@ impl Asks {
             .collect()
     }
 
-    /// The search for sources that runs for this fetch.
+    /// A search for sources that runs for this fetch.
     pub(crate) fn sources_of(&self, fetch: Operation) -> Option<Operation> {
         self.0
             .iter()

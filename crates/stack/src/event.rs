@@ -73,7 +73,7 @@ pub enum Event {
         /// How many requests it took.
         requests: u32,
     },
-    /// Providers found.
+    /// Providers found, for a search or for a [confined](crate::Privacy::is_confined) fetch.
     Providers {
         /// Of the command.
         tag: Tag,

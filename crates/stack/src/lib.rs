@@ -27,6 +27,7 @@ mod asks;
 mod command;
 mod event;
 mod message;
+mod privacy;
 mod released;
 mod stack;
 #[cfg(test)]
@@ -36,6 +37,7 @@ mod wire;
 pub use command::{Command, Tag};
 pub use event::{Event, Rejection};
 pub use message::{Message, Timer};
+pub use privacy::Privacy;
 #[allow(deprecated)]
 pub use released::{wire_format, wire_len};
 pub use stack::{Config, Stack};
@@ -46,7 +48,7 @@ use peerglass_store::Cid;
 
 /// The name under which providers of `cid` are recorded: its multihash, so that the same content
 /// under another codec is found too (libp2p kad-dht specification, "content provider
-/// advertisement").
+/// advertisement"). This name discloses the CID; see [`Privacy`] for the alternative.
 #[must_use]
 pub fn provider_name(cid: &Cid) -> Option<Name> {
     Name::new(&cid.hash().to_bytes())

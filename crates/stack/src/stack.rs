@@ -7,7 +7,7 @@ use peerglass_store::Cid;
 use peerglass_transfer::{self as transfer, Transfer};
 
 use crate::asks::{Asks, Purpose};
-use crate::{Command, Event, Message, Rejection, Tag, Timer, provider_name};
+use crate::{Command, Event, Message, Privacy, Rejection, Tag, Timer};
 
 /// The parameters of all parts. Shared by many peers.
 #[derive(Debug, Default)]
@@ -91,6 +91,108 @@ impl Stack {
             self.on_transfer(event, cx);
         }
         result
+    }
+
+    /// Carries out a command, and discloses no more of its CID than `privacy` allows.
+    /// [`Protocol::on_command`] does the same with [`Privacy::PUBLIC`].
+    pub fn on_command_with(&mut self, command: Command, privacy: Privacy, cx: &mut Cx<'_, Self>) {
+        match command {
+            Command::Join { contacts } => {
+                self.ask_kad(Purpose::Join, cx, |kad, cx| kad.join(&contacts, cx))
+            }
+            Command::Contact { peer, server } => {
+                self.with_kad(cx, |kad, cx| kad.contact(peer, server, cx))
+            }
+            Command::SetMode { mode } => self.with_kad(cx, |kad, cx| kad.set_mode(mode, cx)),
+            Command::Share { tag, root } => {
+                if self
+                    .transfer
+                    .as_ref()
+                    .is_some_and(|transfer| transfer.client_wants() > 0)
+                {
+                    self.with_transfer(cx, |transfer, cx| transfer.look_again(cx));
+                }
+                match privacy.name(&root) {
+                    Some(name) => {
+                        self.ask_kad(Purpose::Share { tag }, cx, |kad, cx| kad.provide(name, cx))
+                    }
+                    None => cx.emit(Event::Rejected {
+                        tag,
+                        why: Rejection::Key,
+                    }),
+                }
+            }
+            Command::Unshare { root } => {
+                if let Some(name) = privacy.name(&root) {
+                    self.kad.stop_providing(&name);
+                }
+            }
+            Command::Fetch { tag, root, sources } => {
+                self.fetch(tag, privacy, cx, |transfer, cx| {
+                    transfer.fetch(root, &sources, cx)
+                })
+            }
+            Command::FetchBlock { tag, cid, sources } => {
+                self.fetch(tag, privacy, cx, |transfer, cx| {
+                    transfer.fetch_block(cid, &sources, cx)
+                })
+            }
+            Command::RarestFirst { tag } => {
+                if let Some(transfer) = &mut self.transfer {
+                    let fetches = self.asks.of_tag(tag).into_iter();
+                    fetches.for_each(|fetch| transfer.rarest_first(fetch));
+                }
+            }
+            // Without a fetch there is nothing to ask or to search for.
+            Command::Neighbours { peers } if self.is_fetching() => {
+                self.with_transfer(cx, |transfer, cx| transfer.neighbours(&peers, cx))
+            }
+            Command::SearchAgain if self.is_fetching() => {
+                self.with_transfer(cx, |transfer, cx| transfer.search_again(cx))
+            }
+            Command::Neighbours { .. } | Command::SearchAgain => {}
+            Command::Cancel { tag } => self.cancel(tag, cx),
+            Command::FindNode { tag, target } => {
+                self.ask_kad(Purpose::FindNode { tag }, cx, |kad, cx| {
+                    kad.find_node(target, cx)
+                })
+            }
+            Command::FindProviders { tag, cid, wanted } => match privacy.name(&cid) {
+                Some(name) => self.ask_kad(Purpose::FindProviders { tag }, cx, |kad, cx| {
+                    kad.find_providers(name, wanted, cx)
+                }),
+                None => cx.emit(Event::Rejected {
+                    tag,
+                    why: Rejection::Key,
+                }),
+            },
+            Command::PutValue { tag, key, value } => self.put(tag, &key, &value, cx),
+            Command::GetValue { tag, key } => match Name::new(&key) {
+                Some(name) => {
+                    self.ask_kad(Purpose::Get { tag }, cx, |kad, cx| kad.get_value(name, cx))
+                }
+                None => cx.emit(Event::Rejected {
+                    tag,
+                    why: Rejection::Key,
+                }),
+            },
+            Command::Local { cid, found } => {
+                self.with_transfer(cx, |transfer, cx| transfer.local(cid, found, cx))
+            }
+            Command::Written { peer, bytes } => {
+                self.with_transfer(cx, |transfer, cx| transfer.written(peer, bytes, cx))
+            }
+        }
+    }
+
+    /// Lets the [confined](Privacy::is_confined) fetch with this tag ask `peer` for blocks. The
+    /// caller has checked that `peer` knows the content already.
+    pub fn admit(&mut self, tag: Tag, peer: Peer, cx: &mut Cx<'_, Self>) {
+        for operation in self.asks.of_tag(tag) {
+            if let Some(Purpose::Fetch { .. }) = self.asks.get(operation) {
+                self.with_transfer(cx, |transfer, cx| transfer.admit(operation, peer, cx));
+            }
+        }
     }
 
     /// What was asked of `peer` for fetches is lost, though it can be reached.
@@ -199,24 +301,29 @@ impl Stack {
         ended: Option<u32>,
         cx: &mut Cx<'_, Self>,
     ) {
-        match purpose {
-            Some(Purpose::FindProviders { tag }) => {
-                cx.emit(Event::Providers {
-                    tag,
-                    providers,
-                    done: ended.is_some(),
-                    hops: ended.unwrap_or(0),
-                });
-            }
-            Some(Purpose::Sources { fetch }) => {
-                let me = cx.me();
-                let peers: Vec<Peer> = providers.into_iter().filter(|peer| *peer != me).collect();
-                self.with_transfer(cx, |transfer, cx| {
-                    transfer.sources(fetch, &peers, ended.is_some(), cx)
-                });
-            }
-            _ => {}
-        }
+        let done = ended.is_some();
+        let tag = match purpose {
+            Some(Purpose::FindProviders { tag }) => tag,
+            Some(Purpose::Sources { fetch }) => match self.asks.get(fetch) {
+                // A provider record does not prove that its peer knows the CID.
+                Some(Purpose::Fetch { tag, privacy }) if privacy.is_confined() => tag,
+                _ => {
+                    let me = cx.me();
+                    let peers: Vec<Peer> =
+                        providers.into_iter().filter(|peer| *peer != me).collect();
+                    return self.with_transfer(cx, |transfer, cx| {
+                        transfer.sources(fetch, &peers, done, cx)
+                    });
+                }
+            },
+            _ => return,
+        };
+        cx.emit(Event::Providers {
+            tag,
+            providers,
+            done,
+            hops: ended.unwrap_or(0),
+        });
     }
 
     fn on_transfer(&mut self, event: transfer::Event, cx: &mut Cx<'_, Self>) {
@@ -231,7 +338,7 @@ impl Stack {
                 size,
                 from,
             } => {
-                if let Some(Purpose::Fetch { tag }) = self.asks.get(operation) {
+                if let Some(Purpose::Fetch { tag, .. }) = self.asks.get(operation) {
                     cx.emit(Event::Arrived {
                         tag,
                         cid,
@@ -258,17 +365,19 @@ impl Stack {
         if self.asks.sources_of(fetch).is_some() {
             return;
         }
-        match provider_name(root) {
-            Some(name) => self.ask_kad(Purpose::Sources { fetch }, cx, |kad, cx| {
+        let Some(Purpose::Fetch { privacy, .. }) = self.asks.get(fetch) else {
+            return;
+        };
+        for name in privacy.searched_names(root) {
+            self.ask_kad(Purpose::Sources { fetch }, cx, |kad, cx| {
                 kad.find_providers(name, 0, cx)
-            }),
-            None => self.with_transfer(cx, |transfer, cx| transfer.sources(fetch, &[], true, cx)),
+            });
         }
     }
 
-    /// The fetch is over: its search for sources is too.
+    /// The fetch is over: its searches for sources are too.
     fn end_fetch(&mut self, fetch: Operation, cx: &mut Cx<'_, Self>) -> Option<Tag> {
-        if let Some(search) = self.asks.sources_of(fetch) {
+        while let Some(search) = self.asks.sources_of(fetch) {
             self.asks.end(search);
             self.with_kad(cx, |kad, cx| kad.cancel(search, cx));
         }
@@ -278,13 +387,17 @@ impl Stack {
     fn fetch(
         &mut self,
         tag: Tag,
+        privacy: Privacy,
         cx: &mut Cx<'_, Self>,
         start: impl FnOnce(&mut Transfer, &mut Cx<'_, Transfer>) -> Operation,
     ) {
         let mut events = Vec::new();
         let transfer = made(&mut self.transfer, &cx.config().transfer);
         let operation = cx.child(&mut events, |cx| start(transfer, cx));
-        self.asks.add(operation, Purpose::Fetch { tag });
+        if privacy.is_confined() {
+            transfer.confine(operation);
+        }
+        self.asks.add(operation, Purpose::Fetch { tag, privacy });
         for event in events {
             self.on_transfer(event, cx);
         }
@@ -369,89 +482,7 @@ impl Protocol for Stack {
     }
 
     fn on_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
-        match command {
-            Command::Join { contacts } => {
-                self.ask_kad(Purpose::Join, cx, |kad, cx| kad.join(&contacts, cx))
-            }
-            Command::Contact { peer, server } => {
-                self.with_kad(cx, |kad, cx| kad.contact(peer, server, cx))
-            }
-            Command::SetMode { mode } => self.with_kad(cx, |kad, cx| kad.set_mode(mode, cx)),
-            Command::Share { tag, root } => {
-                if self
-                    .transfer
-                    .as_ref()
-                    .is_some_and(|transfer| transfer.client_wants() > 0)
-                {
-                    self.with_transfer(cx, |transfer, cx| transfer.look_again(cx));
-                }
-                match provider_name(&root) {
-                    Some(name) => {
-                        self.ask_kad(Purpose::Share { tag }, cx, |kad, cx| kad.provide(name, cx))
-                    }
-                    None => cx.emit(Event::Rejected {
-                        tag,
-                        why: Rejection::Key,
-                    }),
-                }
-            }
-            Command::Unshare { root } => {
-                if let Some(name) = provider_name(&root) {
-                    self.kad.stop_providing(&name);
-                }
-            }
-            Command::Fetch { tag, root, sources } => {
-                self.fetch(tag, cx, |transfer, cx| transfer.fetch(root, &sources, cx))
-            }
-            Command::FetchBlock { tag, cid, sources } => self.fetch(tag, cx, |transfer, cx| {
-                transfer.fetch_block(cid, &sources, cx)
-            }),
-            Command::RarestFirst { tag } => {
-                if let Some(transfer) = &mut self.transfer {
-                    let fetches = self.asks.of_tag(tag).into_iter();
-                    fetches.for_each(|fetch| transfer.rarest_first(fetch));
-                }
-            }
-            // Without a fetch there is nothing to ask or to search for.
-            Command::Neighbours { peers } if self.is_fetching() => {
-                self.with_transfer(cx, |transfer, cx| transfer.neighbours(&peers, cx))
-            }
-            Command::SearchAgain if self.is_fetching() => {
-                self.with_transfer(cx, |transfer, cx| transfer.search_again(cx))
-            }
-            Command::Neighbours { .. } | Command::SearchAgain => {}
-            Command::Cancel { tag } => self.cancel(tag, cx),
-            Command::FindNode { tag, target } => {
-                self.ask_kad(Purpose::FindNode { tag }, cx, |kad, cx| {
-                    kad.find_node(target, cx)
-                })
-            }
-            Command::FindProviders { tag, cid, wanted } => match provider_name(&cid) {
-                Some(name) => self.ask_kad(Purpose::FindProviders { tag }, cx, |kad, cx| {
-                    kad.find_providers(name, wanted, cx)
-                }),
-                None => cx.emit(Event::Rejected {
-                    tag,
-                    why: Rejection::Key,
-                }),
-            },
-            Command::PutValue { tag, key, value } => self.put(tag, &key, &value, cx),
-            Command::GetValue { tag, key } => match Name::new(&key) {
-                Some(name) => {
-                    self.ask_kad(Purpose::Get { tag }, cx, |kad, cx| kad.get_value(name, cx))
-                }
-                None => cx.emit(Event::Rejected {
-                    tag,
-                    why: Rejection::Key,
-                }),
-            },
-            Command::Local { cid, found } => {
-                self.with_transfer(cx, |transfer, cx| transfer.local(cid, found, cx))
-            }
-            Command::Written { peer, bytes } => {
-                self.with_transfer(cx, |transfer, cx| transfer.written(peer, bytes, cx))
-            }
-        }
+        self.on_command_with(command, Privacy::PUBLIC, cx);
     }
 
     fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {

@@ -6,7 +6,7 @@ use peerglass_kad as kad;
 use peerglass_store::{Cid, HashKind, Local, cid_of};
 use peerglass_transfer as transfer;
 
-use crate::{Command, Config, Event, Message, Rejection, Stack, Wire};
+use crate::{Command, Config, Event, Message, Privacy, Rejection, Stack, Wire};
 
 struct Bench {
     stack: Stack,
@@ -174,6 +174,44 @@ fn without_sources_kademlia_is_asked_for_providers_of_the_root() {
         .iter()
         .any(|effect| matches!(effect, Effect::Send { to: Peer(5), message: Message::Kad(message) } if message.name() == "GET_PROVIDERS"));
     assert!(asked, "{effects:?}");
+}
+
+#[test]
+fn only_a_fetch_that_may_disclose_its_cid_searches_under_the_multihash() {
+    let share = cid_of(0x70, HashKind::Blake3, b"share");
+    for (privacy, plain, one_way) in [
+        (Privacy::PUBLIC, 1, 0),
+        (Privacy::PUBLIC.within(share), 2, 0),
+        (Privacy::ONE_WAY_KEYS, 1, 1),
+        (Privacy::ONE_WAY_KEYS.within(root()), 0, 1),
+        (Privacy::ONE_WAY_KEYS.within(share), 0, 2),
+    ] {
+        let mut bench = Bench::new();
+        bench.admit(Peer(5));
+        let (tag, sources) = (7, Vec::new());
+        let fetch = Command::Fetch {
+            tag,
+            root: root(),
+            sources,
+        };
+        let effects = bench.run(|stack, cx| stack.on_command_with(fetch, privacy, cx));
+        let multihashes = [root(), share].map(|cid| cid.hash().to_bytes());
+        let keys = effects.iter().filter_map(|effect| match effect {
+            Effect::Send {
+                message:
+                    Message::Kad(kad::Message::Request {
+                        request: kad::Request::GetProviders { key },
+                        ..
+                    }),
+                ..
+            } => Some(key.bytes().to_vec()),
+            _ => None,
+        });
+        let (open, hidden): (Vec<_>, Vec<_>) = keys.partition(|key| multihashes.contains(key));
+        assert_eq!((open.len(), hidden.len()), (plain, one_way), "{privacy:?}");
+        bench.command(Command::Cancel { tag });
+        assert!(bench.stack.is_idle(), "{privacy:?}");
+    }
 }
 
 #[test]

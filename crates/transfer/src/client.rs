@@ -102,8 +102,30 @@ impl Client {
         }
     }
 
-    /// All fetches may ask these peers too, which are connected.
+    /// Keeps a fetch from asking neighbours that were not admitted to it.
+    pub(crate) fn confine(&mut self, number: u32) {
+        if let Some(session) = self.sessions.get_mut(&number) {
+            session.confined = true;
+        }
+    }
+
+    /// Lets one fetch ask `peer`, as a neighbour.
+    pub(crate) fn admit(&mut self, number: u32, peer: Peer, env: &mut Env<'_, '_>) {
+        self.add_neighbours(&[peer], |session, _| session.number == number, env);
+    }
+
+    /// Lets fetches ask these connected peers too. A confined fetch only retries those it knows.
     pub(crate) fn neighbours(&mut self, peers: &[Peer], env: &mut Env<'_, '_>) {
+        let may_ask = |session: &Session, peer| !session.confined || session.knows(peer);
+        self.add_neighbours(peers, may_ask, env);
+    }
+
+    fn add_neighbours(
+        &mut self,
+        peers: &[Peer],
+        may_ask: impl Fn(&Session, Peer) -> bool,
+        env: &mut Env<'_, '_>,
+    ) {
         let (me, now, config) = (env.cx.me(), env.cx.now(), env.config());
         let mut added = Vec::new();
         for session in self.sessions.values_mut() {
@@ -111,7 +133,7 @@ impl Client {
                 .iter()
                 .filter(|peer| **peer != me && !self.banned.contains(peer))
             {
-                if session.add_neighbour(*peer, config) {
+                if may_ask(session, *peer) && session.add_neighbour(*peer, config) {
                     self.links
                         .entry(*peer)
                         .or_insert_with(|| Link::new(now, config));

@@ -19,7 +19,8 @@
 //!
 //! A *neighbour* is a peer that is connected and of which nobody said that it has anything. It
 //! begins partial, and counts as a source once it says HAVE: until then it neither keeps a fetch
-//! going nor takes the place of a source.
+//! going nor takes the place of a source. A *confined* fetch takes only the neighbours that are
+//! admitted to it, because each want discloses a CID.
 
 use core::time::Duration;
 
@@ -130,6 +131,8 @@ pub(crate) struct Session {
     pub(crate) shallow: bool,
     /// Whether those blocks are asked for first that the fewest have.
     pub(crate) rarest_first: bool,
+    /// Whether neighbours have to be admitted one by one.
+    pub(crate) confined: bool,
     pub(crate) walk: Walk,
     pub(crate) sources: Vec<Source>,
     /// How many of its blocks are in flight, and how many of those are looked up.
@@ -159,6 +162,7 @@ impl Session {
             root,
             shallow: false,
             rarest_first: false,
+            confined: false,
             walk: Walk::new(root),
             sources: Vec::new(),
             open: 0,

@@ -53,8 +53,19 @@ impl Transfer {
         self.client.rarest_first(operation.number);
     }
 
+    /// Keeps a fetch from disclosing its CIDs to [neighbours](Self::neighbours): it asks only its
+    /// sources and the peers that are [admitted](Self::admit). Call this when the fetch begins.
+    pub fn confine(&mut self, operation: Operation) {
+        self.client.confine(operation.number);
+    }
+
+    /// Makes `peer` a neighbour of one fetch, even if the fetch is confined.
+    pub fn admit(&mut self, operation: Operation, peer: Peer, cx: &mut Cx<'_, Self>) {
+        self.run(cx, |client, env| client.admit(operation.number, peer, env));
+    }
+
     /// Tells that these peers are connected. Nobody said that they have anything, so the fetches
-    /// that run ask them whether they do, with want-have.
+    /// that run ask them whether they do, with want-have, unless they are [confined](Self::confine).
     pub fn neighbours(&mut self, peers: &[Peer], cx: &mut Cx<'_, Self>) {
         self.run(cx, |client, env| client.neighbours(peers, env));
     }

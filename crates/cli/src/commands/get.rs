@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use peerglass_core::plain::one_line;
-use peerglass_node::{Fetched, Get};
+use peerglass_node::{Fetched, Get, Node};
 use peerglass_store::disk::RootKind;
 use peerglass_store::export::Found;
 use peerglass_store::import::{import_path, measure};
@@ -163,6 +163,11 @@ async fn fetch(
         };
         let doing = || format!("get {}", short(&args.what));
         let sources = what.sources();
+        // Only a bare CID may be disclosed to other peers.
+        let node = match &what.ticket {
+            Some(ticket) => node.within(ticket.cid),
+            None => Node::clone(&node),
+        };
         let find = async {
             let root = node.resolve(what.root, &what.path, &sources).await?;
             let found = match to.depends() || !what.path.is_empty() {

@@ -327,13 +327,9 @@ async fn fetch(
     root: &Cid,
     damaged: &Damaged,
 ) -> Result<(), String> {
-    // They are known by the whole share.
-    let found = node.find_providers(*root, 0).await.unwrap_or_default();
-    let others = found.peers.into_iter().filter(|peer| peer.id != node.id());
-    let get = Get {
-        sources: others.collect(),
-        ..Get::new(damaged.cid, damaged.copy_path())
-    };
+    // Peers are found by the whole share, and asked only if they know it already.
+    let node = node.within(*root);
+    let get = Get::new(damaged.cid, damaged.copy_path());
     // A node in the background has a patience of its own. One that was started for this says more
     // of why it gives up, and has a second for that.
     let (came, mut is_whole) = watch::channel(false);

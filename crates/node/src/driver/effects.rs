@@ -88,6 +88,12 @@ impl Driver {
                 tag,
                 providers,
                 done,
+                ..
+            } if self.proofs.is_fetch(tag) => self.on_candidates(&providers, done),
+            Event::Providers {
+                tag,
+                providers,
+                done,
                 hops,
             } => {
                 let answer = Answer::Peers {
@@ -107,7 +113,7 @@ impl Driver {
 
     /// The protocols that peers may open streams of, as the mode wants it.
     pub(super) fn serve(&mut self) {
-        let mut protocols = vec![crate::profile::BITSWAP];
+        let mut protocols = vec![crate::profile::BITSWAP, crate::streams::proof::PROTOCOL];
         if self.stack.kad().mode() == peerglass_kad::Mode::Server {
             protocols.push(self.network.kad_protocol());
         }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use libp2p::StreamProtocol;
+use libp2p::{PeerId, StreamProtocol};
 use peerglass_core::Peer;
 use peerglass_kad as kad;
 use peerglass_kad::wire::WireMessage;
@@ -51,6 +51,10 @@ pub(crate) enum Input {
     Receiving { peer: Peer },
     /// Messages to this peer, or from it, were lost.
     TransferLost { peer: Peer, why: OpenError },
+    /// A peer has proved that it knows a CID.
+    Proved { id: PeerId, cid: Cid },
+    /// A request for a proof has ended, with or without one.
+    ProofEnded { peer: Peer, unreachable: bool },
     /// A frame for a guest.
     Guest {
         of: &'static str,

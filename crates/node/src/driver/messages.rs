@@ -55,6 +55,7 @@ impl Driver {
                 message,
                 arrived,
             } => {
+                self.note_wants(peer, &message.wants);
                 let message = Message::Transfer(Box::new(message));
                 let cause =
                     self.log
@@ -65,6 +66,8 @@ impl Driver {
                 self.feed(Cause::NONE, |stack, cx| stack.on_receiving(peer, cx));
             }
             Input::TransferLost { peer, why } => self.on_transfer_lost(peer, &why),
+            Input::Proved { id, cid } => self.on_proved(id, cid),
+            Input::ProofEnded { peer, unreachable } => self.on_proof_ended(peer, unreachable),
             Input::Guest { of, peer, frame } => self.befall(of, Occasion::Frame(peer, frame)),
             Input::GuestLost { of, peer, why } => {
                 let detail = format!("{of} cannot reach {peer}: {why}");

@@ -22,6 +22,7 @@
 //! | `guests` | protocols that run beside the stack |
 //! | `requests` | what the API asks, and who waits for which answer |
 //! | `reaching` | who can reach us, whom fetches ask, where lost peers are |
+//! | `proofs` | which peers may learn the CIDs of a fetch |
 //! | `guard` | who may talk to us, in a closed group |
 //! | `relays`, `tries` | routers, ours and theirs; the ways to a peer |
 //! | `gateway` | our router, asked to let others in |
@@ -39,6 +40,7 @@ pub(crate) mod guests;
 pub(crate) mod inputs;
 mod messages;
 mod network;
+mod proofs;
 mod reaching;
 pub(crate) mod record;
 pub(crate) mod relays;
@@ -56,7 +58,7 @@ use libp2p::{Multiaddr, Swarm};
 use peerglass_core::{
     Acquaintances, Cx, Describe, Effect, Fields, Peer, Protocol, Rng, Sink, Time,
 };
-use peerglass_stack::{Command, Stack};
+use peerglass_stack::{Command, Privacy, Stack};
 use peerglass_trace::{Cause, What};
 use peerglass_wired::Timers;
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
@@ -83,6 +85,7 @@ use gateway::Gateway;
 use guard::Guard;
 use guests::Guests;
 use inputs::{Input, Reply};
+use proofs::Proofs;
 use reaching::Reaching;
 use record::Log;
 use relays::Relays;
@@ -144,6 +147,7 @@ pub(crate) struct Driver {
     guests: Guests,
     connections: Connections,
     reaching: Reaching,
+    proofs: Proofs,
     relays: Relays,
     gateway: Gateway,
     guard: Guard,
@@ -221,6 +225,7 @@ impl Driver {
             guests: Guests::default(),
             connections: Connections::default(),
             reaching: Reaching::new(adapts),
+            proofs: Proofs::default(),
             relays: Relays::new(relays),
             gateway: Gateway::new(told, asks, network, &inputs.0),
             guard: Guard::new(invitation),
@@ -312,10 +317,17 @@ impl Driver {
 
     /// The local application asks.
     fn command(&mut self, command: Command, cause: Cause) {
+        self.command_with(command, self.network.privacy(), cause);
+    }
+
+    /// The same with another privacy than the network's.
+    fn command_with(&mut self, command: Command, privacy: Privacy, cause: Cause) {
         let cause = self.log.note(self.clock.now(), cause, |words| {
             What::Command(words.describe(&command))
         });
-        self.feed(cause, |stack, cx| stack.on_command(command, cx));
+        self.feed(cause, |stack, cx| {
+            stack.on_command_with(command, privacy, cx)
+        });
     }
 
     /// The stack hears that a peer cannot be reached, or was lost.
@@ -374,6 +386,7 @@ impl Driver {
     fn tidy(&mut self) {
         self.log.tidy();
         self.tell_settled();
+        self.proofs.retain(|tag| self.waiters.waits_for(tag));
         if let Some(why) = self.log.news() {
             self.tell(Notice::RecordingEnded { why });
         }
@@ -390,6 +403,7 @@ impl Driver {
                 guests.visit(visit);
                 connections.visit(visit);
                 reaching.visit(visit);
+                self.proofs.visit(visit);
                 attempts.visit(visit);
                 relays.visit(visit);
                 tries.visit(visit);

@@ -20,7 +20,7 @@ use super::tries::Over;
 use crate::book::{Source, is_loopback};
 use crate::notice::Notice;
 use crate::profile::BITSWAP;
-use crate::streams::{bitswap_in, guest, kad_in};
+use crate::streams::{bitswap_in, guest, kad_in, proof};
 use crate::swarm::{BaseEvent, OpenError, StreamEvent, Substream, Token};
 use crate::way::Way;
 
@@ -405,6 +405,8 @@ impl Driver {
                 link,
                 std::sync::Arc::clone(&self.disk),
             ));
+        } else if *stream.protocol() == proof::PROTOCOL {
+            self.serve_proof(peer, id, stream);
         } else if let Some(name) = self.guests.of(stream.protocol()) {
             self.tasks.spawn(guest::receive(stream, link, name));
         } else {

@@ -5,7 +5,8 @@
 //!
 //! - *Do others come through to us?* Then we serve Kademlia; else we would only fill their routing
 //!   tables with somebody who never answers ([`crate::reach`]).
-//! - *Who is connected?* A fetch asks them all, be they in the DHT or not.
+//! - *Who is connected?* A fetch asks them all, be they in the DHT or not; a confined one asks
+//!   them for a proof first (`proofs`).
 //! - *Where is that provider?* Provider records hold addresses for a short time, or none. Then the
 //!   peer itself is looked up in the DHT, and asked again if it turned up elsewhere.
 
@@ -108,19 +109,23 @@ impl Driver {
 
     /// A fetch has begun: everybody connected may have what it wants.
     pub(super) fn ask_neighbours(&mut self) {
-        let peers: Vec<Peer> = self
-            .connections
-            .connected_peers()
-            .map(|(peer, _)| peer)
-            .collect();
+        let peers = self.neighbours();
+        peers.iter().for_each(|peer| self.request_proofs(*peer));
         if !peers.is_empty() {
             self.command(Command::Neighbours { peers }, Cause::NONE);
         }
     }
 
+    /// Returns the connected peers.
+    pub(super) fn neighbours(&self) -> Vec<Peer> {
+        let connected = self.connections.connected_peers();
+        connected.map(|(peer, _)| peer).collect()
+    }
+
     /// `peer` turned out to exchange blocks.
     pub(super) fn neighbour(&mut self, peer: Peer) {
         if self.stack.is_fetching() {
+            self.request_proofs(peer);
             self.command(Command::Neighbours { peers: vec![peer] }, Cause::NONE);
         }
     }
@@ -153,6 +158,7 @@ impl Driver {
         };
         let addresses = self.book.addresses_of(peer);
         if addresses.iter().any(|address| !known.contains(address)) {
+            self.request_proofs(peer);
             let peers = vec![peer];
             self.later.push_back((Command::Neighbours { peers }, cause));
         }

@@ -8,7 +8,7 @@ use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, PeerId};
 use peerglass_core::Peer;
 use peerglass_kad::Target;
-use peerglass_stack::{Command, Rejection, Tag};
+use peerglass_stack::{Command, Privacy, Rejection, Tag};
 use peerglass_store::Cid;
 use peerglass_trace::{Capture, Cause, Totals};
 use peerglass_transfer::{FetchError, FetchSummary, Ledger, Transfer};
@@ -18,10 +18,12 @@ use tokio::sync::{mpsc, oneshot};
 use super::Driver;
 use super::attempts::{Attempt, Role};
 use super::guests::{Guest, Occasion};
+use super::proofs::Fetch;
 use super::watchers::Watched;
 use crate::book::Source;
 use crate::error::{Ended, RunError};
 use crate::node::{ConnectionInfo, ContactInfo, JoinReport, PeerInfo, Status};
+use crate::profile::Network;
 
 /// Something that the API asks.
 #[derive(Debug)]
@@ -36,6 +38,8 @@ pub(crate) enum Request {
     Cancel { tag: Tag },
     /// Announce no longer.
     Unshare { root: Cid },
+    /// Undoes [`Ask::JoinPlace`].
+    LeavePlace(Cid),
     /// Join the network through these addresses.
     Join {
         addresses: Vec<Multiaddr>,
@@ -100,15 +104,14 @@ pub(crate) enum Ask {
     Share {
         root: Cid,
     },
-    Fetch {
-        root: Cid,
-        sources: Vec<PeerInfo>,
-    },
+    Fetch(Wanted),
     /// One block, whatever it links to.
-    FetchBlock {
-        cid: Cid,
-        sources: Vec<PeerInfo>,
-    },
+    FetchBlock(Wanted),
+    /// Announces this node at a place: a DHT key where peers meet, such as the hash of a code's
+    /// number. It names no content, so it is used as it is on every network.
+    JoinPlace(Cid),
+    /// Finds the peers at such a place.
+    FindPlace(Cid),
     FindPeer {
         id: PeerId,
     },
@@ -123,6 +126,30 @@ pub(crate) enum Ask {
     GetValue {
         key: Vec<u8>,
     },
+}
+
+impl Ask {
+    /// Returns what the operation may disclose on `network`.
+    fn privacy(&self, network: Network) -> Privacy {
+        let usual = network.privacy();
+        match self {
+            Ask::Fetch(wanted) | Ask::FetchBlock(wanted) => {
+                wanted.share.map_or(usual, |share| usual.within(share))
+            }
+            Ask::JoinPlace(_) | Ask::FindPlace(_) => Privacy::PUBLIC,
+            _ => usual,
+        }
+    }
+}
+
+/// What a fetch is for.
+#[derive(Debug)]
+pub(crate) struct Wanted {
+    pub(crate) cid: Cid,
+    /// Peers that the user named.
+    pub(crate) sources: Vec<PeerInfo>,
+    /// The share that `cid` is or belongs to. Without one, any peer may learn `cid`.
+    pub(crate) share: Option<Cid>,
 }
 
 /// What comes back. The channel is not bounded, but what goes through it is: a progress per block
@@ -195,6 +222,11 @@ impl Waiters {
             // Whoever waited may have gone; its cancellation is on the way.
             let _ = waiter.answers.send(answer);
         }
+    }
+
+    /// Returns whether the operation is still running.
+    pub(super) fn waits_for(&self, tag: Tag) -> bool {
+        self.tags.contains_key(&tag)
     }
 
     /// The last answer.
@@ -289,7 +321,13 @@ impl Driver {
                     self.give_up_on(tag);
                 }
             }
-            Request::Unshare { root } => self.command(Command::Unshare { root }, Cause::NONE),
+            Request::Unshare { root } => {
+                self.proofs.withdrawn(&root);
+                self.command(Command::Unshare { root }, Cause::NONE);
+            }
+            Request::LeavePlace(root) => {
+                self.command_with(Command::Unshare { root }, Privacy::PUBLIC, Cause::NONE);
+            }
             Request::Join { addresses, reply } => self.join(addresses, reply),
             Request::Status { reply } => {
                 let _ = reply.send(self.status());
@@ -324,17 +362,32 @@ impl Driver {
     }
 
     fn ask(&mut self, tag: Tag, ask: Ask, answers: mpsc::UnboundedSender<Answer>) {
-        let is_fetch = matches!(ask, Ask::Fetch { .. } | Ask::FetchBlock { .. });
+        let is_fetch = matches!(ask, Ask::Fetch(_) | Ask::FetchBlock(_));
+        let privacy = ask.privacy(self.network);
         let (command, peers) = match ask {
-            Ask::Share { root } => (Command::Share { tag, root }, Vec::new()),
-            Ask::Fetch { root, sources } => {
-                let peers = self.introduce_all(&sources);
-                let sources = peers.clone();
+            Ask::Share { root } => {
+                self.proofs.announced(root);
+                (Command::Share { tag, root }, Vec::new())
+            }
+            Ask::JoinPlace(root) => (Command::Share { tag, root }, Vec::new()),
+            Ask::FindPlace(cid) => (
+                Command::FindProviders {
+                    tag,
+                    cid,
+                    wanted: 0,
+                },
+                Vec::new(),
+            ),
+            Ask::Fetch(wanted) => {
+                self.proofs.begin(tag, Fetch::of_dag(&wanted, privacy));
+                let peers = self.introduce_all(&wanted.sources);
+                let (root, sources) = (wanted.cid, peers.clone());
                 (Command::Fetch { tag, root, sources }, peers)
             }
-            Ask::FetchBlock { cid, sources } => {
-                let peers = self.introduce_all(&sources);
-                let sources = peers.clone();
+            Ask::FetchBlock(wanted) => {
+                self.proofs.begin(tag, Fetch::of_block(&wanted, privacy));
+                let peers = self.introduce_all(&wanted.sources);
+                let (cid, sources) = (wanted.cid, peers.clone());
                 (Command::FetchBlock { tag, cid, sources }, peers)
             }
             Ask::FindPeer { id } => match self.book.peer(id) {
@@ -365,7 +418,7 @@ impl Driver {
                 peers,
             },
         );
-        self.command(command, Cause::NONE);
+        self.command_with(command, privacy, Cause::NONE);
         if is_fetch {
             self.ask_neighbours();
         }

@@ -28,6 +28,7 @@ pub(crate) mod guest;
 pub(crate) mod kad_in;
 pub(crate) mod kad_out;
 pub(crate) mod link;
+pub(crate) mod proof;
 mod unanswered;
 
 /// Small blocks go to and from the disk together, until they are so many bytes.

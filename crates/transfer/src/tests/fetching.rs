@@ -468,6 +468,20 @@ fn a_neighbour_is_asked_whether_it_has_the_root_and_for_the_block_only_then() {
 }
 
 #[test]
+fn a_confined_fetch_asks_only_the_neighbours_that_are_admitted_to_it() {
+    let mut bench = Bench::new();
+    let confined = bench.fetch(node(0), &[]);
+    bench.act(|transfer, _| transfer.confine(confined));
+    let open = bench.fetch(node(1), &[]);
+    bench.act(|transfer, cx| transfer.neighbours(&[A], cx));
+    assert_eq!(bench.wants(), [(A, 'H', node(1))]);
+    bench.act(|transfer, cx| transfer.admit(open, B, cx));
+    assert_eq!(bench.wants(), [(B, 'H', node(1))]);
+    bench.act(|transfer, cx| transfer.admit(confined, B, cx));
+    assert_eq!(bench.wants(), [(B, 'H', node(0))]);
+}
+
+#[test]
 fn neighbours_without_it_are_no_sources_and_make_room_for_those() {
     let mut bench = Bench::new();
     bench.config.sources = 2;

@@ -1,0 +1,301 @@
+//! The invariant of `docs/privacy.md`: no byte that a bystander or a relay receives names a block
+//! of a share, unless the user fetches by a bare CID.
+
+mod bystander;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::{AsyncReadExt, AsyncWriteExt};
+use libp2p::PeerId;
+use libp2p::relay::STOP_PROTOCOL_NAME;
+use peerglass_node::profile::BITSWAP;
+use peerglass_node::way::is_relayed;
+use peerglass_node::{Get, Network, Node, Options, Ticket};
+use peerglass_store::{BlockSource, Cid, DiskStore, ImportOptions, Local, ReadError};
+use peerglass_transfer::wire::{Version, encode};
+use peerglass_transfer::{Message, Want, WantKind};
+
+use crate::common::*;
+use bystander::{Bystander, PROOF, Received};
+
+/// The size of each file in a share.
+const FILE: usize = 20_000;
+
+/// A network whose only DHT server is a bystander.
+struct World {
+    network: Network,
+    bystander: Bystander,
+}
+
+/// A shared folder.
+struct Share {
+    ticket: Ticket,
+    blocks: Vec<Cid>,
+}
+
+impl World {
+    async fn new(network: Network) -> Self {
+        let bystander = Bystander::start(network).await;
+        Self { network, bystander }
+    }
+
+    async fn node(&self) -> Home {
+        self.node_with(|_| {}).await
+    }
+
+    async fn node_with(&self, change: impl FnOnce(&mut Options)) -> Home {
+        let directory = tempfile::tempdir().unwrap();
+        let bootstrap = std::slice::from_ref(&self.bystander.address);
+        let mut options = options(directory.path(), TCP, bootstrap);
+        (options.network, options.mdns, options.server) = (self.network, Some(false), Some(false));
+        change(&mut options);
+        let node = Node::start(options).await.unwrap();
+        assert_eq!(soon(node.joined()).await.contacts, 1);
+        Home { node, directory }
+    }
+
+    /// Waits until the bystander has answered `home`'s search for providers and several of its
+    /// requests for a proof: a fetch that believed either would have sent its wants by then.
+    async fn has_misled(&self, home: &Home) {
+        let is_request = |one: &Received| one.from == home.node.id() && one.protocol == PROOF;
+        self.bystander.receives(3, is_request).await;
+    }
+
+    fn assert_unknown(&self, share: &Share) {
+        for one in self.bystander.received.borrow().iter() {
+            let named: Vec<_> = share.blocks.iter().filter(|cid| one.names(cid)).collect();
+            assert!(named.is_empty(), "{} disclosed {named:?}", one.protocol);
+        }
+    }
+}
+
+/// Shares and announces a folder of four files, two of them in a subfolder.
+async fn share(home: &Home) -> Share {
+    std::fs::create_dir_all(home.path("tax/old")).unwrap();
+    for (seed, name) in (0..).zip(["tax/a", "tax/b", "tax/old/c", "tax/old/d"]) {
+        home.file(name, FILE, seed);
+    }
+    let path = home.path("tax");
+    let shared = home.node.share(&path, ImportOptions::default(), |_| {});
+    let ticket = soon(shared).await.unwrap().ticket;
+    assert_eq!(soon(home.node.announce(ticket.cid)).await.unwrap(), 1);
+    let mut blocks = Vec::new();
+    home.node
+        .store()
+        .blocks_of(&ticket.cid, |cid| blocks.push(*cid));
+    assert_eq!(blocks.len(), 6);
+    Share { ticket, blocks }
+}
+
+async fn get(home: &Home, ticket: &Ticket) {
+    let get = Get::by_ticket(ticket, home.path("copy"));
+    soon(home.node.get(get, |_| {})).await.unwrap();
+    assert!(std::fs::read(home.path("copy/old/d")).unwrap() == content(FILE, 3));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bare_cid_is_disclosed_and_the_bystander_sees_it() {
+    let world = World::new(Network::Lan).await;
+    let (sharer, receiver) = (world.node().await, world.node().await);
+    let root = share(&sharer).await.ticket.cid;
+    let get = Get::new(root, receiver.path("copy"));
+    soon(receiver.node.get(get, |_| {})).await.unwrap();
+    for protocol in [BITSWAP, world.network.kad_protocol()] {
+        let discloses = |one: &Received| one.protocol == protocol && one.names(&root);
+        world.bystander.receives(1, discloses).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sharing_and_every_use_of_a_ticket_disclose_no_block() {
+    for network in [Network::Lan, Network::Private] {
+        let world = World::new(network).await;
+        let sharer = world.node().await;
+        let share = share(&sharer).await;
+        let (root, sources) = (share.ticket.cid, Get::by_ticket(&share.ticket, "").sources);
+
+        let browser = world.node().await.node;
+        let file = soon(browser.resolve(root, "old/c", &sources))
+            .await
+            .unwrap();
+        soon(browser.look(file, &sources)).await.unwrap();
+        let listing = soon(browser.list(root, &sources, 100)).await.unwrap();
+        assert_eq!(listing.files.len(), 4);
+        let first = world.node().await;
+        get(&first, &share.ticket).await;
+
+        // With the sharer gone, the bystander is the only provider until the first receiver is one.
+        soon(sharer.node.shutdown()).await.unwrap();
+        let second = world.node().await;
+        tokio::join!(get(&second, &share.ticket), async {
+            world.has_misled(&second).await;
+            soon(first.node.announce(root)).await.unwrap();
+        });
+
+        // A repair names no source, and wants only a part.
+        let repairer = world.node().await;
+        let (node, part) = (repairer.node.within(root), repairer.path("c"));
+        soon(node.get(Get::new(file, &part), |_| {})).await.unwrap();
+        assert!(std::fs::read(part).unwrap() == content(FILE, 2));
+        world.assert_unknown(&share);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_relay_that_carries_the_whole_share_learns_no_block() {
+    let world = World::new(Network::Private).await;
+    // The relay sees TCP ports on which these nodes do not listen, so hole punching fails.
+    let behind_nat = |options: &mut Options| {
+        options.listen = vec![QUIC.parse().unwrap()];
+        options.relays = vec![world.bystander.address.clone()];
+    };
+    let sharer = world.node_with(behind_nat).await;
+    let mut share = share(&sharer).await;
+    share.ticket.addresses.retain(is_relayed);
+    // Without a DHT, the receiver cannot learn the sharer's other addresses.
+    let receiver = start(QUIC, &[]).await;
+    get(&receiver, &share.ticket).await;
+    let carried = |one: &Received| one.protocol == STOP_PROTOCOL_NAME && one.bytes.len() > 4 * FILE;
+    world.bystander.receives(1, carried).await;
+    world.assert_unknown(&share);
+}
+
+/// Serves a store's blocks but one.
+struct Without(DiskStore, Cid);
+
+impl BlockSource for Without {
+    fn local(&self, cid: &Cid) -> Option<Local> {
+        self.0.local(cid).filter(|_| *cid != self.1)
+    }
+
+    fn read(&self, cid: &Cid) -> Result<Bytes, ReadError> {
+        self.0.read(cid)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_receivers_complete_each_other_when_neither_source_has_everything() {
+    let world = World::new(Network::Lan).await;
+    let sharer = world.node().await;
+    let share = share(&sharer).await;
+    soon(sharer.node.shutdown()).await.unwrap();
+    let mut sides = Vec::new();
+    for file in share
+        .blocks
+        .iter()
+        .filter(|cid| cid.codec() == 0x55)
+        .take(2)
+    {
+        let blocks = Arc::new(Without(sharer.node.store().clone(), *file));
+        let source = world
+            .node_with(|options| options.source = Some(blocks))
+            .await;
+        let ticket = soon(source.node.ticket(share.ticket.cid)).await.unwrap();
+        sides.push((world.node().await, ticket, source));
+    }
+    let [(one, first, _), (other, second, _)] = &sides[..] else {
+        panic!("the share has fewer than two files");
+    };
+    soon(one.node.join(vec![other.address().await]))
+        .await
+        .unwrap();
+    tokio::join!(get(one, first), get(other, second));
+    world.assert_unknown(&share);
+}
+
+/// Computes a proof as `docs/privacy.md` defines it.
+fn proof(cid: &Cid, prover: PeerId, verifier: PeerId) -> Vec<u8> {
+    let key = blake3::derive_key("peerglass proof 1: knows a CID", &cid.hash().to_bytes());
+    let ids = [prover.to_bytes(), verifier.to_bytes()].concat();
+    blake3::keyed_hash(&key, &ids).as_bytes().to_vec()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_proof_is_answered_only_from_its_prover_and_only_for_what_is_shared() {
+    let world = World::new(Network::Private).await;
+    let (sharer, receiver) = (world.node().await, world.node().await);
+    let share = share(&sharer).await;
+    get(&receiver, &share.ticket).await;
+    let (root, bystander) = (share.ticket.cid, &world.bystander);
+    let (sharer_id, receiver_id) = (sharer.node.id(), receiver.node.id());
+    let overheard = proof(&root, receiver_id, bystander.id);
+    bystander.receives(1, |one| one.bytes == overheard).await;
+    let answer = async |to, proof: &[u8]| {
+        let (mut stream, mut answer) = (bystander.open(to, PROOF).await, Vec::new());
+        stream.write_all(proof).await.unwrap();
+        stream.flush().await.unwrap();
+        soon(stream.read_to_end(&mut answer)).await.unwrap();
+        answer
+    };
+    for to in [sharer_id, receiver_id] {
+        assert_eq!(answer(to, &overheard).await, [0u8; 0]);
+    }
+    let of_another = proof(&root, receiver_id, sharer_id);
+    assert_eq!(answer(sharer_id, &of_another).await, [0u8; 0]);
+
+    let own = proof(&root, bystander.id, sharer_id);
+    assert_eq!(
+        answer(sharer_id, &own).await,
+        proof(&root, sharer_id, bystander.id)
+    );
+    soon(sharer.node.unshare(root)).await.unwrap();
+    assert_eq!(answer(sharer_id, &own).await, [0u8; 0]);
+}
+
+/// Other IPFS programs send no proofs. A want for a block is no evidence of knowing its siblings.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_that_has_wanted_the_root_is_asked_in_a_repair_and_one_that_wanted_a_file_is_not() {
+    let world = World::new(Network::Private).await;
+    let sharer = world.node().await;
+    let share = share(&sharer).await;
+    let (root, bystander) = (share.ticket.cid, &world.bystander);
+    let mut stream = bystander.open(sharer.node.id(), BITSWAP).await;
+    let mut want = async |cid| {
+        let (kind, priority, cancel, send_dont_have) = (WantKind::Have, 1, false, true);
+        let wants = vec![Want {
+            cid,
+            priority,
+            kind,
+            cancel,
+            send_dont_have,
+        }];
+        let frame = encode(
+            &Message {
+                wants,
+                ..Message::default()
+            },
+            Version::V1_2,
+            &[],
+        );
+        stream.write_all(&frame).await.unwrap();
+        stream.flush().await.unwrap();
+    };
+    let file = *share.blocks.iter().find(|cid| cid.codec() == 0x55).unwrap();
+    let lost = peerglass_store::cid_of(0x55, peerglass_store::HashKind::Blake3, b"lost");
+    let node = sharer.node.within(root);
+    let repair = async |until: &mut (dyn Future<Output = ()> + Unpin)| {
+        tokio::select! {
+            ended = node.look(lost, &[]) => panic!("{ended:?}"),
+            () = until => {}
+        }
+    };
+
+    want(file).await;
+    bystander.receives(1, |one| one.names(&file)).await;
+    repair(&mut Box::pin(world.has_misled(&sharer))).await;
+    assert!(
+        !bystander
+            .received
+            .borrow()
+            .iter()
+            .any(|one| one.names(&lost))
+    );
+
+    want(root).await;
+    // The root block, which is small enough to be the answer, links to the subfolder.
+    bystander
+        .receives(1, |one| one.contains(b"old") && one.protocol == BITSWAP)
+        .await;
+    repair(&mut Box::pin(bystander.receives(1, |one| one.names(&lost)))).await;
+}
