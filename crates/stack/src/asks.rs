@@ -4,12 +4,14 @@
 //! number and what to do with its answer. A line goes when its operation ends, so there are never
 //! more lines than the children's own bounds on operations.
 
+use std::sync::Arc;
+
 use peerglass_core::Operation;
 
 use crate::{Privacy, Tag};
 
 /// What an operation of a child protocol is for.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Purpose {
     /// Joining the network.
     Join,
@@ -25,8 +27,8 @@ pub(crate) enum Purpose {
     Put { tag: Tag },
     /// Finding a value.
     Get { tag: Tag },
-    /// Fetching a DAG.
-    Fetch { tag: Tag, privacy: Privacy },
+    /// Fetching a DAG. The privacy holds a CID, which would triple the size of every line.
+    Fetch { tag: Tag, privacy: Arc<Privacy> },
 }
 
 impl Purpose {
@@ -58,7 +60,7 @@ impl Asks {
         self.0
             .iter()
             .find(|(asked, _)| *asked == operation)
-            .map(|(_, purpose)| *purpose)
+            .map(|(_, purpose)| purpose.clone())
     }
 
     pub(crate) fn end(&mut self, operation: Operation) -> Option<Purpose> {

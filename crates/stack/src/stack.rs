@@ -1,6 +1,8 @@
 //! [`Stack`]: the composed peer. Inputs go to the child they are for; children's events are turned
 //! into commands for the other child or into events for the application.
 
+use std::sync::Arc;
+
 use peerglass_core::{Ahead, Compose, Cx, Operation, Peer, Protocol};
 use peerglass_kad::{self as kad, Kad, Name};
 use peerglass_store::Cid;
@@ -397,6 +399,7 @@ impl Stack {
         if privacy.is_confined() {
             transfer.confine(operation);
         }
+        let privacy = Arc::new(privacy);
         self.asks.add(operation, Purpose::Fetch { tag, privacy });
         for event in events {
             self.on_transfer(event, cx);

@@ -12,7 +12,9 @@ use libp2p::relay::STOP_PROTOCOL_NAME;
 use peerglass_node::profile::BITSWAP;
 use peerglass_node::way::is_relayed;
 use peerglass_node::{Get, Network, Node, Options, Ticket};
-use peerglass_store::{BlockSource, Cid, DiskStore, ImportOptions, Local, ReadError};
+use peerglass_store::{
+    BlockSource, Cid, DiskStore, HashKind, ImportOptions, Local, ReadError, cid_of,
+};
 use peerglass_transfer::wire::{Version, encode};
 use peerglass_transfer::{Message, Want, WantKind};
 
@@ -21,6 +23,8 @@ use bystander::{Bystander, PROOF, Received};
 
 /// The size of each file in a share.
 const FILE: usize = 20_000;
+/// The codec of such a file's only block.
+const RAW: u64 = 0x55;
 
 /// A network whose only DHT server is a bystander.
 struct World {
@@ -32,6 +36,12 @@ struct World {
 struct Share {
     ticket: Ticket,
     blocks: Vec<Cid>,
+}
+
+impl Share {
+    fn files(&self) -> impl Iterator<Item = Cid> {
+        self.blocks.iter().copied().filter(|cid| cid.codec() == RAW)
+    }
 }
 
 impl World {
@@ -181,13 +191,8 @@ async fn two_receivers_complete_each_other_when_neither_source_has_everything() 
     let share = share(&sharer).await;
     soon(sharer.node.shutdown()).await.unwrap();
     let mut sides = Vec::new();
-    for file in share
-        .blocks
-        .iter()
-        .filter(|cid| cid.codec() == 0x55)
-        .take(2)
-    {
-        let blocks = Arc::new(Without(sharer.node.store().clone(), *file));
+    for file in share.files().take(2) {
+        let blocks = Arc::new(Without(sharer.node.store().clone(), file));
         let source = world
             .node_with(|options| options.source = Some(blocks))
             .await;
@@ -243,59 +248,53 @@ async fn a_proof_is_answered_only_from_its_prover_and_only_for_what_is_shared() 
     assert_eq!(answer(sharer_id, &own).await, [0u8; 0]);
 }
 
-/// Other IPFS programs send no proofs. A want for a block is no evidence of knowing its siblings.
+/// Asks whether `home` has `cid`, as another IPFS program would, and waits for the answer.
+async fn want(bystander: &Bystander, home: &Home, cid: Cid) {
+    let want = Want {
+        cid,
+        priority: 1,
+        kind: WantKind::Have,
+        cancel: false,
+        send_dont_have: true,
+    };
+    let message = Message {
+        wants: vec![want],
+        ..Message::default()
+    };
+    let mut stream = bystander.open(home.node.id(), BITSWAP).await;
+    stream
+        .write_all(&encode(&message, Version::V1_2, &[]))
+        .await
+        .unwrap();
+    stream.close().await.unwrap();
+    // A small block is sent in place of the HAVE that would name it.
+    let block = home.node.store().read(&cid).unwrap();
+    bystander
+        .receives(1, |one| one.names(&cid) || one.contains(&block))
+        .await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_peer_that_has_wanted_the_root_is_asked_in_a_repair_and_one_that_wanted_a_file_is_not() {
+async fn a_repair_asks_a_peer_that_has_wanted_the_root_but_not_one_that_wanted_a_file() {
     let world = World::new(Network::Private).await;
     let sharer = world.node().await;
     let share = share(&sharer).await;
     let (root, bystander) = (share.ticket.cid, &world.bystander);
-    let mut stream = bystander.open(sharer.node.id(), BITSWAP).await;
-    let mut want = async |cid| {
-        let (kind, priority, cancel, send_dont_have) = (WantKind::Have, 1, false, true);
-        let wants = vec![Want {
-            cid,
-            priority,
-            kind,
-            cancel,
-            send_dont_have,
-        }];
-        let frame = encode(
-            &Message {
-                wants,
-                ..Message::default()
-            },
-            Version::V1_2,
-            &[],
-        );
-        stream.write_all(&frame).await.unwrap();
-        stream.flush().await.unwrap();
-    };
-    let file = *share.blocks.iter().find(|cid| cid.codec() == 0x55).unwrap();
-    let lost = peerglass_store::cid_of(0x55, peerglass_store::HashKind::Blake3, b"lost");
+    let lost = cid_of(RAW, HashKind::Blake3, b"lost");
     let node = sharer.node.within(root);
-    let repair = async |until: &mut (dyn Future<Output = ()> + Unpin)| {
-        tokio::select! {
-            ended = node.look(lost, &[]) => panic!("{ended:?}"),
-            () = until => {}
-        }
-    };
+    let repair = || node.get(Get::new(lost, sharer.path("lost")), |_| {});
+    let is_asked = |one: &Received| one.names(&lost);
 
-    want(file).await;
-    bystander.receives(1, |one| one.names(&file)).await;
-    repair(&mut Box::pin(world.has_misled(&sharer))).await;
-    assert!(
-        !bystander
-            .received
-            .borrow()
-            .iter()
-            .any(|one| one.names(&lost))
-    );
+    want(bystander, &sharer, share.files().next().unwrap()).await;
+    tokio::select! {
+        ended = repair() => panic!("{ended:?}"),
+        () = world.has_misled(&sharer) => {}
+    }
+    assert!(!bystander.received.borrow().iter().any(is_asked));
 
-    want(root).await;
-    // The root block, which is small enough to be the answer, links to the subfolder.
-    bystander
-        .receives(1, |one| one.contains(b"old") && one.protocol == BITSWAP)
-        .await;
-    repair(&mut Box::pin(bystander.receives(1, |one| one.names(&lost)))).await;
+    want(bystander, &sharer, root).await;
+    tokio::select! {
+        ended = repair() => panic!("{ended:?}"),
+        () = bystander.receives(1, is_asked) => {}
+    }
 }
