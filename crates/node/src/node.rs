@@ -242,8 +242,8 @@ impl Node {
     /// Finds peers that provide `cid`: as many as are `wanted`, or all that can be found if that is
     /// 0.
     ///
-    /// On the networks `lan` and `private` the search does not disclose `cid`. Any peer can claim to
-    /// be a provider, so naming the result as sources of a fetch does: use [`Node::within`] instead.
+    /// On the networks `lan` and `private` the search does not disclose `cid`. Any peer can claim
+    /// to be a provider, so a fetch that names the result as its sources may: use [`Node::within`].
     pub async fn find_providers(&self, cid: Cid, wanted: usize) -> Result<Found, AskError> {
         let mut found = Found::default();
         let search = Ask::FindProviders { cid, wanted };

@@ -28,7 +28,7 @@ use crate::within::Listing;
 /// What a record begins with that names a folder.
 const FOLDER: &str = "/ipfs/";
 /// How long the signature of a record is valid. DHT peers drop a record after two days
-/// ([`peerglass_kad::Config::value_lifetime`]), so it is found for that long after the node has left.
+/// ([`peerglass_kad::Config::value_lifetime`]), so new followers find it for no longer than that.
 const HOLDS: Duration = Duration::from_secs(7 * 86_400);
 
 /// How long to wait before somebody is asked again.
@@ -66,8 +66,8 @@ pub enum PublishError {
 
 impl Node {
     /// Publishes these shares too, and leaves out what is shared no more. If they `are_findable`,
-    /// strangers find them by the words of their names. Returns the folder. DHT peers keep the record for
-    /// two days: call this again once a day.
+    /// strangers find them by the words of their names. Returns the folder. DHT peers keep the
+    /// record for two days: call this again once a day.
     ///
     /// The record discloses the folder's CID, and with it every published share, to the peers that
     /// keep it and to any peer that knows this node's id.

@@ -65,7 +65,7 @@ impl Transfer {
     }
 
     /// Tells that these peers are connected. Nobody said that they have anything, so the fetches
-    /// that run ask them whether they do, with want-have, unless they are [confined](Self::confine).
+    /// that run ask them whether they do, with want-have, unless [confined](Self::confine).
     pub fn neighbours(&mut self, peers: &[Peer], cx: &mut Cx<'_, Self>) {
         self.run(cx, |client, env| client.neighbours(peers, env));
     }

@@ -163,7 +163,7 @@ impl Driver {
         }
     }
 
-    /// Answers a request for a proof. Fetches count, so that receivers of one share find each other.
+    /// Answers a request for a proof. Fetches count, so that receivers help each other.
     pub(super) fn serve_proof(&mut self, peer: Peer, id: PeerId, stream: Substream) {
         let fetches = self.proofs.fetches.values();
         let fetching = fetches.flat_map(|fetch| &fetch.roots).copied().collect();

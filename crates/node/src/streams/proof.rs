@@ -1,10 +1,11 @@
 //! Exchanges [proofs](crate::proof) that both peers know a CID, on one stream.
 //!
 //! ```text
-//!   fetching peer ── its proof, 32 bytes ──▶ other peer    tries each CID that it serves or fetches
-//!                 ◀── its proof, 32 bytes ──               or closes the stream if none matches
+//!   fetching peer ── its proof, 32 bytes ──▶ other peer
+//!                 ◀── its proof, 32 bytes ──
 //! ```
 //!
+//! The other peer tries each CID that it serves or fetches, and closes the stream if none matches.
 //! The fetching peer proves first, so only a peer that knows a CID learns who else does.
 
 use std::sync::Arc;

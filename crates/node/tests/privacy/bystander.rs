@@ -155,7 +155,7 @@ impl Bystander {
         }
     }
 
-    /// Answers a DHT request. It names no closer peers, so nodes meet only through provider records.
+    /// Answers a DHT request. It names no closer peers, so nodes meet only as providers.
     fn answer(&self, mut message: WireMessage) -> Option<WireMessage> {
         let mut providers = self.providers.lock().unwrap();
         let known = providers.entry(message.key.clone()).or_default();
