@@ -35,6 +35,7 @@ use crate::options::Options;
 use crate::profile::{BITSWAP, Network};
 use crate::reach::unfit_to_announce;
 use crate::scope::ip_of;
+use crate::streams::proof;
 use crate::swarm::security::knows_the_day;
 use crate::swarm::transport::{AGENT, build_with};
 use crate::swarm::{BaseEvent, Composition, Driven};
@@ -127,6 +128,7 @@ impl Node {
         };
         let node = Node {
             inner: Arc::new(inner),
+            share: None,
         };
         node.announce_again(roots);
         node.join_again(bootstrap);
@@ -305,7 +307,7 @@ fn adapts(options: &Options) -> bool {
 }
 
 fn compose(key: &Keypair, options: &Options, nat: &Nat) -> Result<Swarm<Driven>, StartError> {
-    let mut served = vec![BITSWAP];
+    let mut served = vec![BITSWAP, proof::PROTOCOL];
     if mode(options) == peerglass_kad::Mode::Server {
         served.push(options.network.kad_protocol());
     }

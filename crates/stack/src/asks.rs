@@ -4,12 +4,14 @@
 //! number and what to do with its answer. A line goes when its operation ends, so there are never
 //! more lines than the children's own bounds on operations.
 
+use std::sync::Arc;
+
 use peerglass_core::Operation;
 
-use crate::Tag;
+use crate::{Privacy, Tag};
 
 /// What an operation of a child protocol is for.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Purpose {
     /// Joining the network.
     Join,
@@ -25,8 +27,8 @@ pub(crate) enum Purpose {
     Put { tag: Tag },
     /// Finding a value.
     Get { tag: Tag },
-    /// Fetching a DAG.
-    Fetch { tag: Tag },
+    /// Fetching a DAG. The privacy holds a CID, which would triple the size of every line.
+    Fetch { tag: Tag, privacy: Arc<Privacy> },
 }
 
 impl Purpose {
@@ -38,7 +40,7 @@ impl Purpose {
             | Purpose::FindProviders { tag }
             | Purpose::Put { tag }
             | Purpose::Get { tag }
-            | Purpose::Fetch { tag } => Some(*tag),
+            | Purpose::Fetch { tag, .. } => Some(*tag),
             Purpose::Join | Purpose::Sources { .. } => None,
         }
     }
@@ -58,7 +60,7 @@ impl Asks {
         self.0
             .iter()
             .find(|(asked, _)| *asked == operation)
-            .map(|(_, purpose)| *purpose)
+            .map(|(_, purpose)| purpose.clone())
     }
 
     pub(crate) fn end(&mut self, operation: Operation) -> Option<Purpose> {
@@ -79,7 +81,7 @@ impl Asks {
             .collect()
     }
 
-    /// The search for sources that runs for this fetch.
+    /// A search for sources that runs for this fetch.
     pub(crate) fn sources_of(&self, fetch: Operation) -> Option<Operation> {
         self.0
             .iter()
