@@ -13,8 +13,10 @@ use crate::keys::{Proof, Secret, prove};
 use crate::lines::{Lines, Style};
 use crate::message::{Kind, Message};
 use crate::outbox::Outbox;
-use crate::people::{People, Person, Unclear, Who};
+use crate::people::{Details, People, Person, Unclear, Who};
 use crate::pictures;
+use crate::posts::Posts;
+use crate::relay::RELAY_TO;
 use crate::talk::{Command, Config, Contact, Event, Picture, Timer};
 use crate::user;
 
@@ -27,6 +29,7 @@ pub struct Chat {
     pub(crate) secret: Secret,
     pub(crate) profile: Profile,
     pub(crate) picture: Option<Picture>,
+    pub(crate) posts: Posts,
     pub(crate) people: People,
     pub(crate) history: History,
     pub(crate) outbox: Outbox,
@@ -75,6 +78,7 @@ impl Chat {
             secret,
             profile,
             picture: None,
+            posts: Posts::default(),
             people: People::default(),
             history: History::default(),
             outbox: Outbox::default(),
@@ -89,6 +93,37 @@ impl Chat {
             started: Time::ZERO,
             watch: None,
         }
+    }
+
+    /// Returns the details of a contact from one of this peer's events.
+    #[must_use]
+    pub fn details(&self, contact: &Contact) -> Details {
+        let mut people = self.people.iter();
+        let found = people.find(|(who, person)| {
+            person.user == contact.user && self.people.label(who) == contact.label
+        });
+        found.map_or_else(Details::default, |(who, person)| Details {
+            fingerprint: match who {
+                Who::Key(key) => Some(key.fingerprint()),
+                Who::User(_) => None,
+            },
+            is_blocked: person.is_blocked,
+        })
+    }
+
+    /// Returns the [fingerprint](crate::keys::Public::fingerprint) of this peer's own key.
+    #[must_use]
+    pub fn fingerprint(&self) -> String {
+        self.secret.public().fingerprint()
+    }
+
+    /// Returns the [label](Contact::label) of every known peer.
+    pub fn labels(&self) -> impl Iterator<Item = String> {
+        self.people.iter().map(|(who, _)| self.people.label(who))
+    }
+
+    pub(crate) fn me(&self) -> Who {
+        Who::Key(self.secret.public())
     }
 
     /// This peer's user id, as `peer` sees it.
@@ -106,7 +141,13 @@ impl Chat {
     /// Sends what is for one person: sealed, if they have a key.
     pub(crate) fn send_to(&self, who: &Who, at: Peer, message: Message, cx: &mut Cx<'_, Self>) {
         match who {
-            Who::Key(key) => self.send(at, self.secret.wrap(&message, *key), cx),
+            Who::Key(key) => {
+                let mut sealed = self.secret.wrap(&message, *key);
+                if self.relay_at(who, at, cx).is_some() {
+                    sealed.lines.set(RELAY_TO, key);
+                }
+                self.send(at, sealed, cx);
+            }
             Who::User(_) => self.send(at, message, cx),
         }
     }
@@ -154,8 +195,19 @@ impl Chat {
         }
     }
 
-    /// Whom the person at this peer means; they are told if that is not clear.
+    /// Resolves the name of a receiver, and refuses one that is blocked.
     pub(crate) fn mean(&self, text: &str, cx: &mut Cx<'_, Self>) -> Option<Who> {
+        let who = self.resolve(text, cx)?;
+        if self.is_blocked(&who) {
+            let label = self.people.label(&who);
+            Self::refuse(format!("{label} is blocked: UNBLOCK {label} ends that"), cx);
+            return None;
+        }
+        Some(who)
+    }
+
+    /// Resolves a name, and tells the user if it is unknown or ambiguous.
+    pub(crate) fn resolve(&self, text: &str, cx: &mut Cx<'_, Self>) -> Option<Who> {
         match self.people.find(text) {
             Ok(who) => Some(who),
             Err(Unclear::Nobody) => {
@@ -272,6 +324,7 @@ impl Protocol for Chat {
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         cx.save("secret", self.secret.seed());
         self.save_profile(cx);
+        self.posts.save(cx);
         self.begin(cx);
     }
 
@@ -286,6 +339,7 @@ impl Protocol for Chat {
         };
         let mut chat = Self::with(Secret::new(&seed), profile);
         chat.picture = pictures::restore(saved);
+        chat.posts = Posts::restore(saved);
         chat.people = People::restore(saved.row("person").map(|(_, value)| value));
         chat.history = History::restore(saved);
         chat.outbox = Outbox::restore(saved);
@@ -325,6 +379,7 @@ impl Protocol for Chat {
                 cx.wake_in(next.unwrap_or(cx.config().announce), Timer::Announce);
                 self.announced += 1;
                 self.announce(Kind::Ping, cx);
+                self.answer_the_unanswered(cx);
             }
             Timer::Silence => self.look_for_silence(cx),
             Timer::Late { attempt } => self.late(attempt, cx),
@@ -388,6 +443,7 @@ impl Protocol for Chat {
 impl Chat {
     fn begin(&mut self, cx: &mut Cx<'_, Self>) {
         self.started = cx.now();
+        self.probe(cx);
         self.announce(Kind::Profile, cx);
         self.discover(cx);
         cx.wake_in(EARLY[0], Timer::Announce);

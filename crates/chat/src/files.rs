@@ -14,6 +14,11 @@
 //!
 //! Some programs acknowledge no pieces. They are sent all of them at a pace that a LAN bears, and
 //! nothing is claimed but what they say themselves.
+//!
+//! The RFC has no message that accepts an offer, so programs invented their own: `FILE_ACCEPTED`,
+//! `FILE_ACCEPT`, an `ACK` of the offer with the status `ACCEPTED`, and an `ACK` of the file's id.
+//! All four are understood and sent. Other programs send the pieces without waiting for the user;
+//! those of a small file are held in memory until the user decides.
 
 mod receive;
 mod send;
@@ -105,6 +110,27 @@ impl Chat {
             is_mine,
             progress,
         }));
+    }
+
+    /// Ends the offers and transfers within the conversation with `who`.
+    pub(crate) fn end_transfers_with(&mut self, who: &Who, why: &str, cx: &mut Cx<'_, Self>) {
+        let sending = self
+            .files
+            .sending
+            .iter()
+            .filter(|(_, file)| file.to == *who);
+        let receiving = self
+            .files
+            .receiving
+            .iter()
+            .filter(|(_, file)| file.awaits(who));
+        let numbers = sending
+            .map(|(number, _)| *number)
+            .chain(receiving.map(|(number, _)| *number));
+        for number in numbers.collect::<Vec<_>>() {
+            self.fail_sending(number, why, cx);
+            self.fail_receiving(number, why, cx);
+        }
     }
 
     /// Looks at a file that moves: what is overdue, and whether anybody is still there.

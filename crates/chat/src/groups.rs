@@ -2,7 +2,8 @@
 //!
 //! Nobody keeps a group but its members, each a copy of who is in it. Only who made it changes that.
 //! On the wire members are user ids, which change with the network; a second list has the keys of
-//! those who sign (`MEMBER_KEYS`), so that they stay members wherever they are.
+//! those who sign (`MEMBER_KEYS`), so that they stay members wherever they are. Members who
+//! cannot reach each other talk through the creator (`relay.rs`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,9 +21,9 @@ use crate::user::split;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Group {
     /// Who made it.
-    creator: Who,
+    pub(crate) creator: Who,
     /// Everybody in it but this peer.
-    members: BTreeSet<Who>,
+    pub(crate) members: BTreeSet<Who>,
 }
 
 /// All groups this peer is in, by id.
@@ -40,6 +41,10 @@ fn join(members: &BTreeSet<Who>) -> String {
 }
 
 impl Group {
+    pub(crate) fn has(&self, who: &Who) -> bool {
+        self.members.contains(who)
+    }
+
     fn save(&self, id: &str) -> Vec<u8> {
         let lines = Lines::new()
             .with("ID", id)
@@ -73,8 +78,9 @@ fn is_id(id: &str) -> bool {
 
 /// What members can do.
 impl Chat {
-    fn me(&self) -> Who {
-        Who::Key(self.secret.public())
+    /// Returns the ids of the groups that this peer is in.
+    pub fn group_ids(&self) -> impl Iterator<Item = &str> {
+        self.groups.keys().map(String::as_str)
     }
 
     /// Makes a group of these people, or adds them to it.
@@ -135,11 +141,13 @@ impl Chat {
         let Some(group) = self.groups.get(id).cloned() else {
             return Self::refuse(format!("you are in no group {id}"), cx);
         };
-        let all: Vec<Who> = group.members.iter().cloned().collect();
+        // The creator forwards nothing for a member who has left, and tells the others itself.
+        let is_told = |who: &&Who| name.is_some() || !self.is_relayed(who);
+        let all: Vec<Who> = group.members.iter().filter(is_told).cloned().collect();
         let (gone, deed) = match name {
             None => (self.me(), "leave".to_owned()),
-            Some(name) => match self.mean(name, cx) {
-                Some(who) if group.members.contains(&who) && group.creator == self.me() => {
+            Some(name) => match self.resolve(name, cx) {
+                Some(who) if group.has(&who) && group.creator == self.me() => {
                     let deed = format!("take out {}", self.people.label(&who));
                     (who, deed)
                 }
@@ -198,13 +206,18 @@ impl Chat {
             if !group.members.remove(old) {
                 continue;
             }
-            let others: Vec<Who> = group.members.iter().cloned().collect();
-            if group.creator == self.me() && !others.is_empty() {
-                let update = self.removal(&id, &group, old);
-                let deed = format!("take out {}", self.people.label(old));
-                self.post_letter(stamped(update, cx), What::Deed, &deed, &others, cx);
-            }
+            self.report_removal(&id, &group, old, cx);
             self.set_group(&id, Some((group.creator, group.members)), cx);
+        }
+    }
+
+    /// Tells the remaining members that `gone` is out, if this peer created the group.
+    fn report_removal(&mut self, id: &str, group: &Group, gone: &Who, cx: &mut Cx<'_, Self>) {
+        let others: Vec<Who> = group.members.iter().cloned().collect();
+        if group.creator == self.me() && !others.is_empty() {
+            let update = self.removal(id, group, gone);
+            let deed = format!("take out {}", self.people.label(gone));
+            self.post_letter(stamped(update, cx), What::Deed, &deed, &others, cx);
         }
     }
 
@@ -282,6 +295,9 @@ impl Chat {
             Ok(()) => self.acknowledge(sender, message, cx),
             Err(_) => self.decline(sender, message, cx),
         }
+        if taken.is_ok() && message.kind != Kind::GroupMessage {
+            self.announce_through(&sender.who, Kind::Profile, cx);
+        }
         taken
     }
 
@@ -346,6 +362,13 @@ impl Chat {
         if group.members.len() > cx.config().members {
             return Err("its group has too many members");
         }
+        if !has_me && self.groups.get(id) == Some(&group) {
+            // A member's leaving is reported by that member and by the creator.
+            return Ok(());
+        }
+        if leaves {
+            self.report_removal(id, &group, &sender.who, cx);
+        }
         let deed = if has_me {
             self.set_group(id, None, cx);
             format!("took you out of the group {id}")
@@ -370,7 +393,7 @@ impl Chat {
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), &'static str> {
         let group = self.groups.get(id).ok_or("it is for a group of others")?;
-        if !group.members.contains(&sender.who) {
+        if !group.has(&sender.who) {
             return Err("it is from somebody who is not in the group");
         }
         let text = message.get("CONTENT").ok_or("it says nothing")?.to_owned();

@@ -15,7 +15,7 @@ use crate::people::Who;
 pub enum What {
     /// Said to one person.
     Dm,
-    /// Said to all followers.
+    /// Said to all peers that are here, or to all followers.
     Post,
     /// Said in a group.
     Group,
@@ -45,7 +45,7 @@ pub enum Delivery {
     Waiting,
     /// It has left. Whether it arrived is not known yet.
     Sent,
-    /// It has left, and their program never says whether something arrived.
+    /// It has left, and their program has not said whether it arrived.
     Unconfirmed,
     /// Nobody answered, and it is not sent again.
     Failed,
@@ -84,7 +84,8 @@ impl Delivery {
 pub struct Entry {
     /// Its place, counted from 1 and never used again.
     pub number: u64,
-    /// When, in Unix seconds by this peer's clock.
+    /// When it was written or done, in Unix seconds by this peer's clock. A message that waited for
+    /// this peer is older than the entries before it.
     pub at: u64,
     /// What it is about.
     pub what: What,

@@ -14,10 +14,11 @@ use peerglass_core::{Cx, Key, Peer, Saved, Time};
 
 use crate::Chat;
 use crate::history::{Entry, What};
-use crate::keys::Proof;
+use crate::keys::{Proof, Public};
 use crate::message::{Kind, Message};
 use crate::outbox::REFUSED;
 use crate::people::Who;
+use crate::relay::RELAY_TO;
 use crate::user::{Scope, Token, seconds, split};
 
 /// What clocks may differ by.
@@ -31,6 +32,8 @@ pub(crate) struct Sender {
     pub(crate) who: Who,
     pub(crate) user: String,
     pub(crate) from: Peer,
+    /// The group creator at `from` that forwarded the message, if any.
+    pub(crate) relay: Option<Who>,
 }
 
 impl Chat {
@@ -47,6 +50,15 @@ impl Chat {
             Proof::By(key) => Some(Who::Key(key)),
             Proof::None => None,
         };
+        let mut relay = None;
+        if let (Some(to), Some(signer)) = (message.get(RELAY_TO), &signer) {
+            let to = Who::Key(Public::parse(to).ok_or("its receiver is no key")?);
+            if to != self.me() {
+                return self.forward((signer, from), &to, message, cx);
+            }
+            let creator = self.relay_at(signer, from, cx).cloned();
+            relay = Some(creator.ok_or("its relay did not create a shared group")?);
+        }
         let opened = message
             .get("ENC")
             .map(|_| self.secret.unwrap(message, proof));
@@ -62,30 +74,52 @@ impl Chat {
             .ok_or("it names no sender")?;
         let (_, host) = split(user).ok_or("its sender is no user id")?;
         let is_address = host.parse::<IpAddr>().is_ok();
-        if is_address && !cx.config().hosts.is_at(from, host) {
+        if is_address && relay.is_none() && !cx.config().hosts.is_at(from, host) {
             return Err("its sender is on another machine");
-        }
-        if message.get("LOOKING").is_some() {
-            self.introduce(from, cx);
-            return Ok(());
         }
         let sender = Sender {
             who: signer.unwrap_or_else(|| Who::User(user.to_owned())),
             user: user.to_owned(),
             from,
+            relay,
         };
+        self.take_from(&sender, message, cx)
+    }
+
+    /// Handles a message whose sender is established.
+    fn take_from(
+        &mut self,
+        sender: &Sender,
+        message: &Message,
+        cx: &mut Cx<'_, Self>,
+    ) -> Result<(), &'static str> {
+        if self.is_blocked(&sender.who) {
+            if message.kind != Kind::Discovery {
+                self.decline(sender, message, cx);
+            }
+            return Err("its sender is blocked");
+        }
+        if message.get("PROBE").is_some() {
+            // It is meant for other programs, and a profile follows.
+            return Ok(());
+        }
+        if message.get("LOOKING").is_some() {
+            let profile = self.presence(Kind::Profile, &self.user_for(sender.from, cx), cx);
+            self.send(sender.from, profile, cx);
+            return Ok(());
+        }
         if message.kind == Kind::Revoke {
-            return self.take_revocation(&sender, message, cx);
+            return self.take_revocation(sender, message, cx);
         }
         if message.kind == Kind::Discovery {
-            return self.take_discovery(&sender, message, cx);
+            return self.take_discovery(sender, message, cx);
         }
-        let comes = self.hear(&sender.who, user, from, message, cx)?;
-        self.met(&sender.who, from, message, comes, cx);
+        let comes = self.hear(sender, message, cx)?;
+        self.met(sender, message, comes, cx);
         if let Some(scope) = Scope::of(message.kind) {
-            self.check_token(&sender, message, scope, cx)?;
+            self.check_token(sender, message, scope, cx)?;
         }
-        self.understand(&sender, message, cx)
+        self.understand(sender, message, cx)
     }
 
     fn understand(
@@ -113,18 +147,7 @@ impl Chat {
             }
             Kind::FileOffer => self.take_offer(sender, message, cx),
             Kind::FileChunk => self.take_piece(sender, message, cx),
-            Kind::FileAccepted | Kind::FileReceived => {
-                let id = message.get("FILEID").ok_or("it is about no file")?;
-                if message.get("STATUS") == Some(REFUSED) {
-                    self.take_refusal(sender, id, cx);
-                    Ok(())
-                } else if message.kind == Kind::FileAccepted {
-                    self.take_acceptance(&sender.who, id, cx)
-                } else {
-                    self.take_receipt(&sender.who, id, cx)
-                }
-            }
-            _ => Err("its type is not known"),
+            _ => self.take_file_answer(&sender.who, message, cx),
         }
     }
 
@@ -223,7 +246,7 @@ impl Chat {
     ) -> Entry {
         Entry {
             number: 0,
-            at: cx.now().as_secs(),
+            at: self.written_at(sender, message, cx),
             what,
             from: Some(sender.who.clone()),
             name: self.people.label(&sender.who),
@@ -251,11 +274,7 @@ impl Chat {
 
     fn answer(&self, sender: &Sender, message: &Message, status: &str, cx: &mut Cx<'_, Self>) {
         if let Some(id) = message.get("MESSAGE_ID") {
-            let mut ack = Message::new(Kind::Ack)
-                .with("MESSAGE_ID", id)
-                .with("STATUS", status);
-            ack.style = message.style;
-            self.send_to(&sender.who, sender.from, ack, cx);
+            self.send_idempotent(&sender.who, sender.from, Message::ack(id, status), cx);
         }
     }
 

@@ -43,6 +43,8 @@ use crate::message::Message;
 
 /// The value of `ENC` for the one way of sealing there is.
 const SEALED: &str = "x25519-chacha20poly1305";
+/// Hexadecimal digits of a fingerprint.
+pub(crate) const FINGERPRINT_DIGITS: usize = 32;
 
 /// Somebody's public key: who they are, whatever they call themselves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -56,14 +58,22 @@ impl Public {
         bytes.try_into().ok().map(Self)
     }
 
-    /// A few characters to tell keys apart by, read aloud if need be.
+    /// Returns the first 8 digits of the [fingerprint](Public::fingerprint). They tell names apart
+    /// on a screen, but do not identify a key: a match takes only about 2³² attempts to generate.
     #[must_use]
     pub fn short(&self) -> String {
-        let bytes = Key::of(&self.0).high().to_be_bytes();
-        bytes[..4]
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect()
+        let mut digits = self.fingerprint();
+        digits.truncate(8);
+        digits
+    }
+
+    /// Returns the first 128 bits of the key's SHA-256 hash as 32 hexadecimal digits, for people to
+    /// compare.
+    #[must_use]
+    pub fn fingerprint(&self) -> String {
+        let hash = Key::of(&self.0).to_bytes();
+        let bytes = hash[..FINGERPRINT_DIGITS / 2].iter();
+        bytes.map(|byte| format!("{byte:02x}")).collect()
     }
 }
 
@@ -218,6 +228,14 @@ mod tests {
 
     fn secret(seed: u8) -> Secret {
         Secret::new(&[seed; 32])
+    }
+
+    /// The key of RFC 8032's first test vector; the hash is what `sha256sum` gives for its bytes.
+    #[test]
+    fn a_fingerprint_is_128_bits_of_the_keys_hash() {
+        let key = Public::parse("11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo").unwrap();
+        assert_eq!(key.fingerprint(), "21fe31dfa154a261626bf854046fd227");
+        assert_eq!(key.short(), "21fe31df");
     }
 
     #[test]

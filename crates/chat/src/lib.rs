@@ -27,14 +27,20 @@
 //! | [`hosts`] | the one thing that a driver tells beyond the contract |
 //! | `people`, `pictures`, `presence` | who somebody is, what they look like, who is here |
 //! | `trust` | a friend's name with another key |
-//! | `older` | a dialect of others |
+//! | `clocks` | clock offsets, and clocks that are set back |
+//! | `blocking` | peers that are ignored |
+//! | `dialects`, `older` | how other programs are written to |
 //! | `inbox`, `outbox` | what comes in; what goes out, until it has arrived |
 //! | `posts`, `groups`, `files`, `games`, [`board`] | what people do beside talking to one another |
+//! | `relay` | members of a group who have no path to each other |
 //! | [`history`] | what was said, on disk |
 //! | `talk` | parameters, commands, events |
 
+mod blocking;
 pub mod board;
 mod chat;
+mod clocks;
+mod dialects;
 mod files;
 mod games;
 mod groups;
@@ -50,6 +56,7 @@ mod people;
 mod pictures;
 mod posts;
 mod presence;
+mod relay;
 mod talk;
 mod trust;
 pub mod user;
@@ -60,5 +67,6 @@ pub use games::View;
 pub use history::{Delivery, Entry, What};
 pub use hosts::Hosts;
 pub use message::{Kind, Message, Wire};
-pub use people::Who;
+pub use people::{Details, Who};
+pub use posts::Posts;
 pub use talk::{Command, Config, Contact, Event, Picture, Timer};

@@ -53,7 +53,7 @@ kinds! {
     Revoke "REVOKE",
     /// Something said to one person.
     Dm "DM",
-    /// Something said to all followers.
+    /// Something said to many peers.
     Post "POST",
     /// "I want to read your posts".
     Follow "FOLLOW",
@@ -109,6 +109,17 @@ impl Message {
             style: Style::Spaced,
             lines: Lines::new().with("TYPE", kind.word()),
         }
+    }
+
+    /// Returns a message with nothing but this `TYPE` line, which need not name a [`Kind`].
+    pub(crate) fn of_type(word: &str) -> Self {
+        Self::new(Kind::of(word)).with("TYPE", word)
+    }
+
+    /// Returns an acknowledgement of the message, file or piece with this id.
+    pub(crate) fn ack(id: &str, status: &str) -> Self {
+        let ack = Self::new(Kind::Ack).with("MESSAGE_ID", id);
+        ack.with("STATUS", status)
     }
 
     /// The same with one more line. Lines stand in the order of the RFC's samples.

@@ -11,7 +11,7 @@
 //! that has ended since, or a forged address, does not get that far, and is never taken for
 //! somebody who is here.
 //!
-//! Its messages have no tokens, and it acknowledges none.
+//! Its messages need no tokens, and it acknowledges none.
 
 use core::time::Duration;
 
@@ -79,8 +79,12 @@ impl Chat {
             person.answered = Some(now);
         }
         if is_second {
-            let comes = self.hear(&sender.who, &sender.user, address, message, cx)?;
-            self.met(&sender.who, address, message, comes, cx);
+            let sender = Sender {
+                from: address,
+                ..sender.clone()
+            };
+            let comes = self.hear(&sender, message, cx)?;
+            self.met(&sender, message, comes, cx);
         }
         if answers {
             let mut to = vec![address, sender.from];
@@ -91,6 +95,23 @@ impl Chat {
             }
         }
         Ok(())
+    }
+
+    /// Confirms a FOLLOW or UNFOLLOW, which takes effect in this dialect only then.
+    pub(crate) fn confirm_follow(&self, sender: &Sender, request: Kind, cx: &mut Cx<'_, Self>) {
+        if self
+            .people
+            .get(&sender.who)
+            .is_some_and(|person| person.is_older)
+        {
+            let response = Message::of_type(&format!("{}_RESPONSE", request.word()))
+                .with("MESSAGE_ID", Self::draw_id(cx))
+                .with("FROM", self.user_for(sender.from, cx))
+                .with("TO", &sender.user)
+                .with("TIMESTAMP", cx.now().as_secs())
+                .with("STATUS", true);
+            self.send_idempotent(&sender.who, sender.from, response, cx);
+        }
     }
 
     /// Tells who else is here. The older program only wants names; where they are stands beside.

@@ -5,15 +5,15 @@
 //!   Waiting ─────────────────────▶ Sent ─────────────────────────────────────────▶ Delivered
 //!      ▲                            │ │    acknowledged, not signed: their program has it
 //!      │  no answer, and they sign  │ ├──────────────────────────────────────────▶ Received
-//!      └────────────────────────────┘ │    their program acknowledges nothing
+//!      └────────────────────────────┘ │    no answer from a program that never gave one
 //!        sent again, for a week       ├──────────────────────────────────────────▶ Unconfirmed
-//!                                     │    no answer, and they do not sign
+//!                                     │    no answer from one that did, and does not sign
 //!                                     └──────────────────────────────────────────▶ Failed
 //! ```
 //!
 //! Whoever signs also remembers on disk what they have seen, so a message can be sent to them again
-//! for days without being shown twice. To others it is sent four times within six seconds, as the
-//! RFC has it, and never again.
+//! for days without being shown twice. To other programs it is sent once, or four times within six
+//! seconds if they are known to acknowledge it (`dialects.rs`), and never again.
 //!
 //! One message at a time is on its way to each person. So what somebody says arrives in the order in
 //! which it was said, whatever is lost.
@@ -24,6 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use peerglass_core::{Cx, Peer, Saved, Time};
 
 use crate::Chat;
+use crate::dialects::{Acknowledges, endpoints};
 use crate::files::Progress;
 use crate::history::{Delivery, Entry, History, What};
 use crate::lines::Style;
@@ -32,8 +33,6 @@ use crate::people::{Person, Who};
 use crate::talk::{Config, Event, Timer};
 use crate::user::{Scope, Token, split};
 
-/// The standard port, where those who send from another one may listen.
-const PORT: u16 = 50_999;
 /// The status of an acknowledgement by which a peer says that it does not take a message.
 pub(crate) const REFUSED: &str = "REFUSED";
 /// Attempts are never further apart than this while somebody is here.
@@ -46,7 +45,16 @@ pub(crate) struct Outbox {
     letters: BTreeMap<u64, Letter>,
     /// The one that is on its way to each.
     flights: BTreeMap<Who, Flight>,
+    /// Messages that were sent once and may yet be acknowledged, by attempt. They delay no other.
+    awaited: BTreeMap<u64, Awaited>,
     attempts: u64,
+}
+
+#[derive(Clone, Debug)]
+struct Awaited {
+    letter: u64,
+    who: Who,
+    kind: Kind,
 }
 
 #[derive(Clone, Debug)]
@@ -124,19 +132,20 @@ impl Outbox {
     }
 }
 
-/// Whether a program that does not sign acknowledges messages of this kind.
-const fn is_acknowledged(kind: Kind) -> bool {
-    matches!(
-        kind,
-        Kind::Dm | Kind::Invite | Kind::Move | Kind::Outcome | Kind::FileOffer
-    )
-}
-
 /// Writing.
 impl Chat {
     /// A fresh id for a message.
     pub(crate) fn draw_id(cx: &mut Cx<'_, Self>) -> String {
         format!("{:016x}", cx.rng().bits())
+    }
+
+    /// Returns a token for a message that leaves now.
+    pub(crate) fn token<'a>(user: &'a str, scope: Scope, cx: &Cx<'_, Self>) -> Token<'a> {
+        Token {
+            user,
+            expiry: (cx.now() + cx.config().ttl).as_secs(),
+            scope: scope.word(),
+        }
     }
 
     /// Says something to one person.
@@ -195,8 +204,41 @@ impl Chat {
             return None;
         }
         let until = cx.now() + cx.config().patience;
+        let to = to.iter().filter(|who| !self.is_blocked(who));
+        let to: Vec<Who> = to.cloned().collect();
+        let entry = self.own_entry(&draft, what, text, &to, cx);
+        let number = self.note(entry, cx);
+        let letter = Letter {
+            draft,
+            open: to.iter().cloned().collect(),
+            until,
+        };
+        if !letter.open.is_empty() {
+            cx.save((Outbox::ROW, number), letter.save());
+            self.outbox.letters.insert(number, letter);
+            cx.wake_in(cx.config().patience, Timer::Expired { entry: number });
+        }
+        for who in &to {
+            // Getting a post does not make a passer-by a contact.
+            if what != What::Post {
+                self.save_person(who, true, cx);
+            }
+            self.pump(who, cx);
+        }
+        Some(number)
+    }
+
+    /// Returns an entry about something that this peer says or does.
+    pub(crate) fn own_entry(
+        &self,
+        draft: &Message,
+        what: What,
+        text: &str,
+        to: &[Who],
+        cx: &Cx<'_, Self>,
+    ) -> Entry {
         let names: Vec<String> = to.iter().map(|who| self.people.label(who)).collect();
-        let entry = Entry {
+        Entry {
             number: 0,
             at: cx.now().as_secs(),
             what,
@@ -211,23 +253,7 @@ impl Chat {
                 .iter()
                 .map(|who| (who.clone(), Delivery::Waiting))
                 .collect(),
-        };
-        let number = self.note(entry, cx);
-        let letter = Letter {
-            draft,
-            open: to.iter().cloned().collect(),
-            until,
-        };
-        if !letter.open.is_empty() {
-            cx.save((Outbox::ROW, number), letter.save());
-            self.outbox.letters.insert(number, letter);
-            cx.wake_in(cx.config().patience, Timer::Expired { entry: number });
         }
-        for who in to {
-            self.save_person(who, true, cx);
-            self.pump(who, cx);
-        }
-        Some(number)
     }
 }
 
@@ -252,10 +278,8 @@ impl Chat {
     /// Whether something has left and may be acknowledged any moment.
     #[must_use]
     pub fn is_busy(&self, config: &Config) -> bool {
-        let flights = self.outbox.flights.values();
-        flights
-            .into_iter()
-            .any(|flight| flight.tries <= config.tries)
+        let mut flights = self.outbox.flights.values();
+        !self.outbox.awaited.is_empty() || flights.any(|flight| flight.tries <= config.tries)
     }
 
     /// Somebody has come: what they were sent in vain is sent at once.
@@ -265,9 +289,7 @@ impl Chat {
     }
 
     fn is_here(&self, who: &Who) -> bool {
-        self.people
-            .get(who)
-            .is_some_and(|person| person.address.is_some())
+        self.people.present(who).is_some()
     }
 
     /// Sends what is on its way to somebody, once more.
@@ -289,33 +311,33 @@ impl Chat {
             return;
         };
         let kind = letter.draft.kind;
-        let answers = who.is_ours() || !person.is_older && is_acknowledged(kind);
-        let Some(address) = Self::address(who, person, tries, cx) else {
+        let Some(source) = person.address else {
             self.outbox.flights.remove(who);
             return;
         };
+        let acknowledges = Acknowledges::of(who, person, kind);
+        let endpoints = endpoints(who, person, source, cx);
+        let address = endpoints[(tries as usize - 1) % endpoints.len()];
         let message = self.addressed(&letter.draft, person, address, cx);
         self.send_to(who, address, message, cx);
-        if answers {
-            let pause = cx.config().retry * 2u32.pow(tries.saturating_sub(4).min(8));
-            cx.wake_in(pause.min(LONGEST_PAUSE), Timer::Late { attempt });
-            if tries == 1 {
-                self.mark(number, who, Delivery::Sent, cx);
+        match acknowledges {
+            Acknowledges::Always => {
+                let pause = cx.config().retry * 2u32.pow(tries.saturating_sub(4).min(8));
+                cx.wake_in(pause.min(LONGEST_PAUSE), Timer::Late { attempt });
+                if tries == 1 {
+                    self.mark(number, who, Delivery::Sent, cx);
+                }
             }
-        } else {
-            self.settle(number, who, Delivery::Unconfirmed, cx);
+            Acknowledges::Unknown => {
+                self.settle(number, who, Delivery::Sent, cx);
+                let (letter, who) = (number, who.clone());
+                self.outbox
+                    .awaited
+                    .insert(attempt, Awaited { letter, who, kind });
+                cx.wake_in(cx.config().retry, Timer::Late { attempt });
+            }
+            Acknowledges::Never => self.settle(number, who, Delivery::Unconfirmed, cx),
         }
-    }
-
-    /// Where to send the next attempt. Some programs listen at the standard port only, whatever
-    /// they send from; on one's own machine that port may be anybody's.
-    fn address(who: &Who, person: &Person, tries: u32, cx: &Cx<'_, Self>) -> Option<Peer> {
-        let address = person.address?;
-        let hosts = &cx.config().hosts;
-        let is_standard = !who.is_ours() && !person.is_older && tries % 2 == 1;
-        let is_own = hosts.is_at(address, &hosts.mine(cx.me(), address));
-        let standard = (is_standard && !is_own).then(|| hosts.with_port(address, PORT));
-        Some(standard.flatten().unwrap_or(address))
     }
 
     /// The message for one of its receivers.
@@ -344,12 +366,7 @@ impl Chat {
             message.lines.set("MEMBERS", members);
         }
         if let Some(scope) = Scope::of(message.kind) {
-            let token = Token {
-                user: &user,
-                expiry: (cx.now() + cx.config().ttl).as_secs(),
-                scope: scope.word(),
-            };
-            message.lines.set("TOKEN", token);
+            message.lines.set("TOKEN", Self::token(&user, scope, cx));
         }
         message.style = person.style;
         message
@@ -357,6 +374,9 @@ impl Chat {
 
     /// No acknowledgement came in time.
     pub(crate) fn late(&mut self, attempt: u64, cx: &mut Cx<'_, Self>) {
+        if let Some(Awaited { letter, who, .. }) = self.outbox.awaited.remove(&attempt) {
+            return self.mark(letter, &who, Delivery::Unconfirmed, cx);
+        }
         let mut flights = self.outbox.flights.iter();
         let late = flights.find(|(_, flight)| flight.attempt == attempt);
         let Some((who, flight)) = late.map(|(who, flight)| (who.clone(), *flight)) else {
@@ -387,7 +407,7 @@ impl Chat {
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), &'static str> {
         let id = message.get("MESSAGE_ID").ok_or("it names no message")?;
-        if self.acknowledges_file(from, signer.as_ref(), id, cx) {
+        if self.acknowledges_file(from, signer.as_ref(), id, message, cx) {
             return Ok(());
         }
         let is_from = |who: &Who| match (&signer, who) {
@@ -415,6 +435,13 @@ impl Chat {
             Who::Key(_) => Delivery::Delivered,
             Who::User(_) => Delivery::Received,
         };
+        let mut awaited = self.outbox.awaited.values();
+        if let Some(first) = awaited.find(|one| one.letter == number && one.who == who)
+            && let Some(person) = self.people.get_mut(&who)
+            && !person.acknowledged.contains(&first.kind)
+        {
+            person.acknowledged.push(first.kind);
+        }
         self.settle(number, &who, delivery, cx);
         self.pump(&who, cx);
         Ok(())
@@ -426,10 +453,23 @@ impl Chat {
         let letter = flight.and_then(|number| Some((number, self.outbox.letters.get(&number)?)));
         if let Some((number, letter)) = letter
             && letter.draft.kind == kind
-            && !who.is_ours()
         {
+            self.confirm(number, who, cx);
+        }
+    }
+
+    /// Notes that another program has a message, because it reacted to it.
+    pub(crate) fn confirm(&mut self, number: u64, who: &Who, cx: &mut Cx<'_, Self>) {
+        if !who.is_ours() {
             self.settle(number, who, Delivery::Received, cx);
             self.pump(who, cx);
+        }
+    }
+
+    /// Fails every message that waits for `who`.
+    pub(crate) fn give_up_on(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
+        while let Some(number) = self.outbox.next(who) {
+            self.settle(number, who, Delivery::Failed, cx);
         }
     }
 
@@ -439,6 +479,7 @@ impl Chat {
         from: Peer,
         signer: Option<&Who>,
         id: &str,
+        ack: &Message,
         cx: &mut Cx<'_, Self>,
     ) -> bool {
         let is_there = |(_, person): &(&Who, &Person)| {
@@ -454,7 +495,7 @@ impl Chat {
         };
         whose
             .iter()
-            .any(|who| self.piece_came(who, id, cx) || self.take_acceptance(who, id, cx).is_ok())
+            .any(|who| self.piece_came(who, id, cx) || self.take_offer_ack(who, id, ack, cx))
     }
 
     /// A message has been kept long enough.
@@ -489,6 +530,8 @@ impl Chat {
                 cx,
             );
         }
+        let awaited = &mut self.outbox.awaited;
+        awaited.retain(|_, one| one.letter != number || one.who != *who);
         let flight = self.outbox.flights.get(who);
         if flight.is_some_and(|flight| flight.letter == number) {
             self.outbox.flights.remove(who);

@@ -16,6 +16,7 @@ use peerglass_core::{Peer, Time};
 
 use crate::keys::Public;
 use crate::lines::{Lines, Style};
+use crate::message::Kind;
 use crate::user;
 
 /// Whom a message is from or for.
@@ -52,6 +53,16 @@ impl fmt::Display for Who {
     }
 }
 
+/// What is known of a [`Contact`](crate::Contact) beyond its fields.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Details {
+    /// The [fingerprint](Public::fingerprint) of the contact's key. `None`: it does not sign.
+    pub fingerprint: Option<String>,
+    /// Whether the contact is [blocked](crate::Chat::block).
+    pub is_blocked: bool,
+}
+
 /// One of the people.
 #[derive(Clone, Debug)]
 pub(crate) struct Person {
@@ -65,22 +76,34 @@ pub(crate) struct Person {
     pub(crate) picture: String,
     /// Where they are. `None`: not here.
     pub(crate) address: Option<Peer>,
+    /// The group creator whose address that is, if there is no direct path.
+    pub(crate) relay: Option<Who>,
     /// When something last came from them.
     pub(crate) heard: Time,
     /// When they were last sent a profile.
     pub(crate) answered: Option<Time>,
+    /// Whether they announced themselves again too soon to be answered.
+    pub(crate) is_unanswered: bool,
     /// When their program last started, by their clock.
     pub(crate) started: Option<u64>,
     /// How they write, and are written to.
     pub(crate) style: Style,
     /// Whether they use the older dialect, which acknowledges nothing.
     pub(crate) is_older: bool,
+    /// Whether their program said that it listens at the port that it sends from.
+    pub(crate) names_its_port: bool,
+    /// The kinds of message that their program has acknowledged since they came.
+    pub(crate) acknowledged: Vec<Kind>,
     /// The id of the first message they announced themselves with, in that dialect.
     pub(crate) first_id: Option<String>,
     /// When their last signed announcement was made, by their clock.
     pub(crate) stamp: u64,
     /// By how many seconds that clock is ahead of ours.
     pub(crate) ahead: i64,
+    /// The nonce that they have to sign before an earlier time is accepted.
+    pub(crate) challenge: Option<String>,
+    /// Whether they are blocked.
+    pub(crate) is_blocked: bool,
     /// Whether they are remembered after a restart.
     pub(crate) is_kept: bool,
     /// Whether they read our posts.
@@ -97,23 +120,30 @@ impl Person {
             status: String::new(),
             picture: String::new(),
             address: None,
+            relay: None,
             heard: Time::ZERO,
             answered: None,
+            is_unanswered: false,
             started: None,
             style: Style::Spaced,
             is_older: false,
+            names_its_port: false,
+            acknowledged: Vec::new(),
             first_id: None,
             stamp: 0,
             ahead: 0,
+            challenge: None,
+            is_blocked: false,
             is_kept: false,
             follows: false,
             followed: false,
         }
     }
 
-    /// Whether somebody may be meant who is only called by name: not those who passed by once.
+    /// Whether somebody may be meant who is only called by name: not those who passed by once,
+    /// and not a blocked namesake.
     fn counts(&self) -> bool {
-        self.address.is_some() || self.is_kept
+        !self.is_blocked && (self.address.is_some() || self.is_kept)
     }
 
     /// The part of the user id before the `@`.
@@ -132,6 +162,7 @@ impl Person {
             .with("PICTURE", &self.picture)
             .with("FOLLOWS", flag(self.follows))
             .with("FOLLOWED", flag(self.followed))
+            .with("BLOCKED", flag(self.is_blocked))
             .with("HEARD", self.heard.as_secs());
         lines.encode(Style::Spaced)
     }
@@ -145,6 +176,7 @@ impl Person {
             picture: text("PICTURE"),
             follows: lines.number("FOLLOWS") == Some(1),
             followed: lines.number("FOLLOWED") == Some(1),
+            is_blocked: lines.number("BLOCKED") == Some(1),
             is_kept: true,
             heard: Time::from_secs(lines.number("HEARD")?.min(u64::from(u32::MAX))),
             ..Self::new(lines.get("USER")?)
@@ -177,6 +209,12 @@ impl People {
         self.all.get(who)
     }
 
+    /// Returns a peer and its address, if it is here.
+    pub(crate) fn present(&self, who: &Who) -> Option<(&Person, Peer)> {
+        let person = self.all.get(who)?;
+        Some((person, person.address?))
+    }
+
     pub(crate) fn get_mut(&mut self, who: &Who) -> Option<&mut Person> {
         self.all.get_mut(who)
     }
@@ -196,8 +234,12 @@ impl People {
         }
         let mut forgotten = None;
         if self.all.len() >= most {
-            let is_dispensable =
-                |person: &Person| person.address.is_none() && !person.follows && !person.followed;
+            let is_dispensable = |person: &Person| {
+                person.address.is_none()
+                    && !person.follows
+                    && !person.followed
+                    && !person.is_blocked
+            };
             let candidates = self.all.iter().filter(|(_, person)| is_dispensable(person));
             let oldest = candidates.min_by_key(|(_, person)| (person.is_kept, person.heard));
             let oldest = oldest.map(|(who, _)| who.clone())?;
@@ -217,13 +259,26 @@ impl People {
             };
         };
         let short = person.short();
-        let same = |(other, person): (&Who, &Person)| {
-            other != who && person.counts() && person.short().eq_ignore_ascii_case(short)
-        };
-        let is_clear = !self.all.iter().any(same);
+        let namesakes = self
+            .all
+            .iter()
+            .filter(|(other, person)| *other != who && person.short().eq_ignore_ascii_case(short));
+        let is_clear = !namesakes
+            .clone()
+            .any(|(_, other)| other.counts() || !person.counts());
         match who {
             _ if is_clear => short.to_owned(),
-            Who::Key(key) => format!("{short}#{}", key.short()),
+            Who::Key(key) => {
+                // An impostor can generate a key with the same first digits.
+                let digits = key.short();
+                let collides =
+                    |other: &Who| matches!(other, Who::Key(other) if other.short() == digits);
+                if namesakes.map(|(other, _)| other).any(collides) {
+                    format!("{short}#{}", key.fingerprint())
+                } else {
+                    format!("{short}#{digits}")
+                }
+            }
             Who::User(user) => user.clone(),
         }
     }
@@ -234,7 +289,7 @@ impl People {
         let (name, key) = text.split_once('#').unwrap_or((text, ""));
         let means = |(who, person): &(&Who, &Person)| {
             let key_fits = match who {
-                Who::Key(public) => public.short().starts_with(&key.to_ascii_lowercase()),
+                Who::Key(public) => public.fingerprint().starts_with(&key.to_ascii_lowercase()),
                 Who::User(_) => key.is_empty(),
             };
             let names = [&*person.user, person.short(), &*person.name];

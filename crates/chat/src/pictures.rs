@@ -53,9 +53,8 @@ impl Chat {
         self.picture = Some(picture);
         self.announce(Kind::Profile, cx);
         let plain = self.people.iter().filter(|(who, _)| !who.is_ours());
-        let plain: Vec<Peer> = plain.filter_map(|(_, person)| person.address).collect();
-        for peer in plain {
-            self.send_picture(peer, cx);
+        for (who, peer) in plain.filter_map(|(who, person)| Some((who, person.address?))) {
+            self.send_picture(who, peer, cx);
         }
     }
 
@@ -64,7 +63,7 @@ impl Chat {
         self.picture.as_ref().map(|picture| id_of(&picture.bytes))
     }
 
-    pub(crate) fn send_picture(&self, to: Peer, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn send_picture(&self, who: &Who, to: Peer, cx: &mut Cx<'_, Self>) {
         let Some(picture) = &self.picture else {
             return;
         };
@@ -73,7 +72,7 @@ impl Chat {
             .with("AVATAR_TYPE", &picture.kind)
             .with("AVATAR_ENCODING", "base64")
             .with("AVATAR_DATA", STANDARD.encode(&picture.bytes));
-        self.send(to, profile, cx);
+        self.send_presence(who, to, profile, cx);
     }
 
     /// Looks at the picture that somebody shows, or asks for it.
@@ -92,7 +91,7 @@ impl Chat {
             if who.is_ours() && id.is_some_and(|id| id != person.picture) {
                 let user = self.user_for(from, cx);
                 let asks = self.presence(Kind::Ping, &user, cx).with("WANTS", "AVATAR");
-                self.send(from, asks, cx);
+                self.send_presence(who, from, asks, cx);
             }
             return;
         };

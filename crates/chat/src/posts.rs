@@ -1,33 +1,99 @@
 //! Posts, and who reads them: following and liking.
 //!
-//! A post goes to each follower by itself, and counts as delivered for each by itself. Whoever does
-//! not follow gets none; what comes from somebody who is not followed is declined, so that it is
-//! not sent again.
+//! A post goes to each receiver by itself, and counts as delivered for each by itself. [`Posts`]
+//! selects the receivers, and whose posts are shown. A post that is not shown is declined, so that
+//! it is not sent again.
 
-use peerglass_core::Cx;
+use peerglass_core::{Cx, Saved};
 
 use crate::Chat;
 use crate::history::{Entry, What};
 use crate::inbox::Sender;
 use crate::message::{Kind, Message};
-use crate::people::Who;
+use crate::people::{Person, Who};
+use crate::talk::Event;
 
 /// How much of a post is quoted.
 const QUOTED: usize = 40;
 
+/// Who gets this peer's posts, and whose posts it shows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Posts {
+    /// Posts go to every peer that is here, and wait for followers who are away. All posts are
+    /// shown.
+    #[default]
+    Everyone,
+    /// As in the RFC: posts go to followers only, and only those of followed peers are shown.
+    Followers,
+}
+
+impl Posts {
+    const ROW: &'static str = "posts";
+
+    pub(crate) fn save(self, cx: &mut Cx<'_, Chat>) {
+        match self {
+            Posts::Everyone => cx.unsave(Self::ROW),
+            Posts::Followers => cx.save(Self::ROW, "followers"),
+        }
+    }
+
+    /// Reads any saved value as the narrower audience.
+    pub(crate) fn restore(saved: &Saved) -> Self {
+        let value = saved.get(Self::ROW);
+        value.map_or(Posts::Everyone, |_| Posts::Followers)
+    }
+}
+
 impl Chat {
-    /// Says something to all followers.
+    /// Selects the audience of posts for a peer that has not started yet.
+    #[must_use]
+    pub fn with_posts(mut self, posts: Posts) -> Self {
+        self.posts = posts;
+        self
+    }
+
+    /// Selects the audience of posts for a running peer. The choice survives a restart.
+    pub fn set_posts(&mut self, posts: Posts, cx: &mut Cx<'_, Self>) {
+        if self.posts != posts {
+            self.posts = posts;
+            posts.save(cx);
+        }
+    }
+
+    /// Returns the receivers of a post, followers first.
+    fn audience(&self) -> Vec<Who> {
+        let is_open = self.posts == Posts::Everyone;
+        let reads = |person: &Person| person.follows || is_open && person.address.is_some();
+        let people = self.people.iter();
+        let people = people.filter(|(_, person)| reads(person) && !person.is_blocked);
+        let mut people: Vec<_> = people.collect();
+        people.sort_by_key(|(_, person)| !person.follows);
+        people.into_iter().map(|(who, _)| who.clone()).collect()
+    }
+
+    /// Sends a post.
     pub(crate) fn post(&mut self, text: &str, cx: &mut Cx<'_, Self>) {
         if let Err(why) = Self::is_sayable(text, cx) {
             return Self::refuse(why, cx);
         }
-        let followers = self.people.iter().filter(|(_, person)| person.follows);
-        let followers: Vec<Who> = followers.map(|(who, _)| who.clone()).collect();
-        if followers.is_empty() {
+        let mut audience = self.audience();
+        if audience.is_empty() {
             let user = &self.profile.user;
-            let why =
-                format!("nobody follows you yet: others type FOLLOW {user} to read your posts");
+            let why = match self.posts {
+                Posts::Everyone => "the post was not sent: no one else is here yet".to_owned(),
+                Posts::Followers => {
+                    format!("nobody follows you yet: others type FOLLOW {user} to read your posts")
+                }
+            };
             return Self::refuse(why, cx);
+        }
+        let (all, most) = (audience.len(), cx.config().audience);
+        if all > most {
+            audience.truncate(most);
+            cx.emit(Event::Warning(format!(
+                "the post goes to only {most} of {all} people, followers first: that is the limit"
+            )));
         }
         let draft = Message::new(Kind::Post)
             .with("USER_ID", "")
@@ -36,7 +102,7 @@ impl Chat {
             .with("TIMESTAMP", cx.now().as_secs())
             .with("MESSAGE_ID", Self::draw_id(cx))
             .with("TOKEN", "");
-        self.post_letter(draft, What::Post, text, &followers, cx);
+        self.post_letter(draft, What::Post, text, &audience, cx);
     }
 
     pub(crate) fn take_post(
@@ -45,11 +111,8 @@ impl Chat {
         message: &Message,
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), &'static str> {
-        if !self
-            .people
-            .get(&sender.who)
-            .is_some_and(|person| person.followed)
-        {
+        let person = self.people.get(&sender.who);
+        if self.posts == Posts::Followers && !person.is_some_and(|person| person.followed) {
             self.decline(sender, message, cx);
             return Err("it is from somebody who is not followed");
         }
@@ -116,6 +179,7 @@ impl Chat {
             self.note(entry, cx);
             self.save_person(&sender.who, true, cx);
         }
+        self.confirm_follow(sender, message.kind, cx);
         self.acknowledge(sender, message, cx);
         Ok(())
     }

@@ -7,13 +7,16 @@
 //! ```
 //!
 //! One answer for each peer that was not known, or has started anew. An answer to every
-//! announcement would be answered in turn, and two peers would never stop.
+//! announcement would be answered in turn, and two peers would never stop. Other programs do not
+//! say when they started, so their announcements are answered too, once a minute at most.
 
 use core::time::Duration;
 
 use peerglass_core::{Cx, Key, Peer, Time};
 
 use crate::Chat;
+use crate::inbox::Sender;
+use crate::lines::Style;
 use crate::message::{Kind, Message};
 use crate::people::{Person, Who};
 use crate::talk::{Event, Timer};
@@ -31,6 +34,29 @@ impl Chat {
         } else {
             kind
         };
+        self.broadcast(kind, Style::Spaced, None, cx);
+        if !cx.config().is_looking {
+            self.announce_tightly(kind, cx);
+            self.announce_through_all(kind, cx);
+        }
+    }
+
+    /// Asks other programs to answer, in both styles. This must precede the first profile: some
+    /// answer a PING only from a user that they do not know yet.
+    pub(crate) fn probe(&self, cx: &mut Cx<'_, Self>) {
+        for style in [Style::Spaced, Style::Tight] {
+            self.broadcast(Kind::Ping, style, Some("PROBE"), cx);
+        }
+    }
+
+    /// Sends an announcement on every network, with a line that sets `flag`.
+    pub(crate) fn broadcast(
+        &self,
+        kind: Kind,
+        style: Style,
+        flag: Option<&'static str>,
+        cx: &mut Cx<'_, Self>,
+    ) {
         let mut last: Option<(String, Message)> = None;
         for &lan in &cx.config().lan {
             if lan == cx.me() {
@@ -42,6 +68,10 @@ impl Chat {
                 Some((_, message)) => message,
                 None => {
                     let mut message = self.presence(kind, &user, cx);
+                    message.style = style;
+                    if let Some(flag) = flag {
+                        message.lines.set(flag, 1);
+                    }
                     self.secret.sign(&mut message);
                     message
                 }
@@ -75,11 +105,44 @@ impl Chat {
             .with("TIMESTAMP", cx.now().as_secs())
     }
 
+    /// Sends an announcement to one peer. It is sealed only on its way through a relay.
+    pub(crate) fn send_presence(
+        &self,
+        who: &Who,
+        at: Peer,
+        message: Message,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        if who.is_ours() && self.relay_at(who, at, cx).is_none() {
+            self.send(at, message, cx);
+        } else {
+            self.send_idempotent(who, at, message, cx);
+        }
+    }
+
     /// Tells one peer who this is.
-    pub(crate) fn introduce(&self, to: Peer, cx: &mut Cx<'_, Self>) {
-        let user = self.user_for(to, cx);
-        let profile = self.presence(Kind::Profile, &user, cx);
-        self.send(to, profile, cx);
+    fn introduce(&mut self, who: &Who, at: Peer, cx: &mut Cx<'_, Self>) {
+        let person = self.people.get_mut(who);
+        let Some(person) = person.filter(|_| !cx.config().is_looking) else {
+            return;
+        };
+        (person.answered, person.is_unanswered) = (Some(cx.now()), false);
+        let profile = self.presence(Kind::Profile, &self.user_for(at, cx), cx);
+        self.send_presence(who, at, profile, cx);
+        if !who.is_ours() {
+            self.send_picture(who, at, cx);
+        }
+    }
+
+    /// Answers the announcements that came too soon after an answer. Their sender may have
+    /// restarted, and may not speak again for minutes.
+    pub(crate) fn answer_the_unanswered(&mut self, cx: &mut Cx<'_, Self>) {
+        let people = self.people.iter();
+        let due = people.filter(|(_, person)| person.is_unanswered && is_due(person, cx.now()));
+        let due = due.filter_map(|(who, person)| Some((who.clone(), person.address?)));
+        for (who, address) in due.collect::<Vec<_>>() {
+            self.introduce(&who, address, cx);
+        }
     }
 
     /// Says goodbye, twice: it may be lost, and nobody will say it again.
@@ -108,40 +171,39 @@ impl Chat {
     /// Notes that something came from somebody. Gives whether they have just come.
     pub(crate) fn hear(
         &mut self,
-        who: &Who,
-        user: &str,
-        from: Peer,
+        sender: &Sender,
         message: &Message,
         cx: &mut Cx<'_, Self>,
     ) -> Result<bool, &'static str> {
-        self.admit(who, user, cx)?;
+        let (who, from) = (&sender.who, sender.from);
+        self.admit(who, &sender.user, cx)?;
+        if sender.relay.is_some() && self.direct_address(who).is_some() {
+            // The direct path stays in use until it has been silent for too long.
+            return Ok(false);
+        }
+        let is_fresh = self.observe_clock(sender, message, cx);
         let now = cx.now();
         let Some(person) = self.people.get_mut(who) else {
             return Err("nobody");
         };
-        let stamp = message.lines.number("TIMESTAMP");
-        let is_presence = matches!(message.kind, Kind::Profile | Kind::Ping);
-        let is_newer = stamp.is_some_and(|stamp| stamp > person.stamp);
         let moves = match person.address {
             None => true,
-            Some(address) if address == from => false,
             // Signed and new: nobody else can have sent it. Others keep their place while they are
             // heard from there, whoever uses their name.
-            Some(_) if who.is_ours() => is_presence && is_newer,
-            Some(_) => now.since(person.heard) > cx.config().announce,
+            Some(_) if who.is_ours() => is_fresh,
+            Some(address) => address != from && now.since(person.heard) > cx.config().announce,
         };
         let comes = person.address.is_none();
         if moves {
             person.address = Some(from);
-            person.user = user.to_owned();
-        }
-        if who.is_ours() && is_presence && is_newer {
-            person.user = user.to_owned();
-            person.stamp = stamp.unwrap_or_default();
-            person.ahead = person.stamp.wrapping_sub(now.as_secs()).cast_signed();
+            person.relay.clone_from(&sender.relay);
+            person.user.clone_from(&sender.user);
         }
         if who.is_ours() || person.address == Some(from) {
             person.heard = now;
+        }
+        if let Some(port) = message.lines.number("PORT") {
+            person.names_its_port = port == u64::from(cx.config().hosts.port(from));
         }
         person.style = message.style;
         self.watch_silence(cx);
@@ -151,15 +213,16 @@ impl Chat {
     /// Somebody says who they are, or only that they are here.
     pub(crate) fn met(
         &mut self,
-        who: &Who,
-        from: Peer,
+        sender: &Sender,
         message: &Message,
         comes: bool,
         cx: &mut Cx<'_, Self>,
     ) {
+        let (who, from) = (&sender.who, sender.from);
+        let is_presence = matches!(message.kind, Kind::Profile | Kind::Ping);
         if message.get("WANTS") == Some("AVATAR") {
-            self.send_picture(from, cx);
-        } else if matches!(message.kind, Kind::Profile | Kind::Ping) {
+            self.send_picture(who, from, cx);
+        } else if is_presence {
             self.look_at_picture(who, from, message, cx);
         }
         let now = cx.now();
@@ -176,22 +239,16 @@ impl Chat {
             is_news |= (&name, &status) != (&person.name, &person.status);
             (person.name, person.status) = (name, status);
         }
-        let is_due = person
-            .answered
-            .is_none_or(|answered| now.since(answered) >= ANSWER_AGAIN);
-        let asks = message.kind == Kind::Ping && !who.is_ours();
+        let asks = is_presence && !who.is_ours();
+        person.is_unanswered |= asks;
         // Who was killed and started again is still thought to be here, and knows of nobody.
         let started = message.lines.number("STARTED");
         let starts = started > person.started && person.address == Some(from);
         if starts || comes {
             person.started = started;
         }
-        if (comes || starts || asks && is_due) && !cx.config().is_looking {
-            person.answered = Some(now);
-            self.introduce(from, cx);
-            if !who.is_ours() {
-                self.send_picture(from, cx);
-            }
+        if comes || starts || asks && is_due(person, now) {
+            self.introduce(who, from, cx);
         }
         if is_news {
             self.tell_of(who, Event::Here, cx);
@@ -199,17 +256,27 @@ impl Chat {
         }
         if comes {
             self.warn_of_new_key(who, cx);
+            // A member's name must outlast a restart, like the group.
+            if self.groups.values().any(|group| group.has(who)) {
+                self.save_person(who, true, cx);
+            }
         }
         if comes || starts {
+            self.announce_through(who, Kind::Profile, cx);
             self.resume(who, cx);
         }
     }
 
     /// Somebody says goodbye.
     pub(crate) fn part(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
-        let gone = self.people.get_mut(who).map(|person| person.address.take());
-        if gone.flatten().is_some() {
+        let Some(person) = self.people.get_mut(who) else {
+            return;
+        };
+        if person.address.take().is_some() {
+            // They may come back with another program.
+            person.acknowledged.clear();
             self.tell_of(who, Event::Gone, cx);
+            self.part_behind(who, cx);
         }
     }
 
@@ -288,6 +355,12 @@ impl Chat {
             cx.save(("person", row_of(who)), person.save(who));
         }
     }
+}
+
+/// Returns whether an announcement of another program is answered again.
+fn is_due(person: &Person, now: Time) -> bool {
+    let answered = person.answered;
+    answered.is_none_or(|answered| now.since(answered) >= ANSWER_AGAIN)
 }
 
 /// Under which number somebody is saved.

@@ -99,7 +99,7 @@ pub enum Command {
         /// What.
         text: String,
     },
-    /// Say something to all followers.
+    /// Say something to the audience that [`Posts`](crate::Posts) selects.
     Post {
         /// What.
         text: String,
@@ -166,7 +166,7 @@ pub enum Command {
     Share(Offer),
     /// Take somebody for the person who was known by this name with another key.
     Trust {
-        /// Whom.
+        /// A name, `#`, and the whole fingerprint of the new key.
         whom: String,
     },
     /// Say yes or no to a file that is offered.
@@ -285,8 +285,8 @@ pub struct Contact {
     pub name: String,
     /// What they say of themselves.
     pub status: String,
-    /// A few characters of their key. `None`: they do not sign, and all on the LAN can read what
-    /// they and this peer say to each other.
+    /// The first digits of their key's [fingerprint](crate::Details::fingerprint). `None`: they do
+    /// not sign, and all on the LAN can read what they and this peer say to each other.
     pub key: Option<String>,
     /// Whether they are here now.
     pub is_here: bool,

@@ -7,24 +7,37 @@ use peerglass_core::Cx;
 
 use crate::Chat;
 use crate::history::History;
+use crate::keys::FINGERPRINT_DIGITS;
 use crate::people::Who;
 use crate::talk::Event;
 
 impl Chat {
     /// Warns if a stranger has come under the name of somebody who is known.
     pub(crate) fn warn_of_new_key(&self, who: &Who, cx: &mut Cx<'_, Self>) {
-        let is_stranger = self.people.get(who).is_some_and(|person| !person.is_kept);
-        if is_stranger && let Some(old) = self.namesakes(who).first() {
+        let stranger = self.people.get(who).filter(|person| !person.is_kept);
+        if let (Some(person), Who::Key(key)) = (stranger, who)
+            && let Some(old) = self.namesakes(who).first()
+        {
             let (new, old) = (self.people.label(who), self.people.label(old));
+            let (name, fingerprint) = (person.short(), key.fingerprint());
             cx.emit(Event::Warning(format!(
-                "{new} has another key than {old}, whom you know, and gets nothing that waits for them. \
-                 If it is the same person (PROFILE shows them their key), type TRUST {new}"
+                "{new} has another key than {old}, whom you know, and gets nothing that waits for \
+                 them. Ask your friend for the key that PROFILE shows them. If all its digits \
+                 match these, type TRUST {name}#{fingerprint}"
             )));
         }
     }
 
     /// Takes `whom` for the person who was known by this name with another key.
     pub(crate) fn trust(&mut self, whom: &str, cx: &mut Cx<'_, Self>) {
+        let digits = whom.rsplit_once('#').map_or(0, |(_, key)| key.len());
+        if digits != FINGERPRINT_DIGITS {
+            let why = format!(
+                "TRUST needs NAME#KEY with all {FINGERPRINT_DIGITS} digits of the new key, as \
+                 PROFILE shows it to your friend: fewer digits can be forged"
+            );
+            return Self::refuse(why, cx);
+        }
         let Some(new) = self.mean(whom, cx) else {
             return;
         };
@@ -42,7 +55,7 @@ impl Chat {
             Self::keep(History::ROW, self.history.readdress(number, &old, &new), cx);
             self.readdress_share(number, &new, cx);
         }
-        self.end_shares_with(&old, cx);
+        self.end_shares_with(&old, "the offer ends with their old key", cx);
         self.drop_from_groups(&old, cx);
         self.forget_person(&old, cx);
         self.save_person(&new, true, cx);
@@ -63,7 +76,7 @@ impl Chat {
         let others = self
             .people
             .iter()
-            .filter(|(other, _)| *other != who && other.is_ours());
+            .filter(|(other, person)| *other != who && other.is_ours() && !person.is_blocked);
         let same = others
             .filter(|(_, person)| person.is_kept && person.short().eq_ignore_ascii_case(name));
         same.map(|(other, _)| other.clone()).collect()

@@ -114,6 +114,9 @@ pub(crate) struct ChatArgs {
     /// List who is there, and end
     #[arg(long)]
     pub(crate) discover: bool,
+    /// Who gets your posts, and whose posts you see
+    #[arg(long, value_enum, default_value_t = Posts::Everyone, conflicts_with = "discover")]
+    pub(crate) posts: Posts,
     /// Show a word by which friends who are not on this LAN can meet you, as INVITE does
     #[arg(long, conflicts_with = "discover")]
     pub(crate) invite: bool,
@@ -130,6 +133,14 @@ pub(crate) struct ChatArgs {
     /// Where keys, histories and received files are kept. Default: the platform's data directory
     #[arg(long, value_name = "DIR", env = "PEERGLASS_DATA_DIR")]
     pub(crate) data_dir: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Posts {
+    /// Posts go to everyone who is here, and all posts are shown
+    Everyone,
+    /// Posts go to your followers, and only those of people you follow are shown
+    Followers,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -29,6 +29,21 @@ fn three_people_post_like_share_and_play() {
 }
 
 #[test]
+fn posts_can_be_for_followers_and_people_can_be_blocked() {
+    case("audience");
+}
+
+#[test]
+fn a_terminal_asks_completes_takes_a_paste_and_rings() {
+    case("terminal");
+}
+
+#[test]
+fn a_group_includes_friends_on_other_networks() {
+    case("circle");
+}
+
+#[test]
 fn people_with_other_programs_are_understood() {
     case("others");
 }

@@ -15,32 +15,44 @@ use crate::Chat;
 use crate::history::What;
 use crate::inbox::Sender;
 use crate::message::{Kind, Message};
+use crate::outbox::REFUSED;
 use crate::people::Who;
 use crate::talk::{Event, Timer};
+use crate::user::Scope;
 
 /// How often an acceptance is repeated until the first piece comes.
 const ACCEPT_AGAIN: Duration = Duration::from_secs(1);
+/// The largest file, in bytes, whose pieces are held before the user has accepted it.
+const EARLY_BYTES: u64 = 4 << 20;
+/// The maximum number of such pieces: the RFC's have 256 bytes.
+const EARLY_PIECES: usize = EARLY_BYTES as usize / 256;
 
 #[derive(Clone, Debug)]
 pub(super) struct Receiving {
     from: Who,
     id: String,
+    /// The id of the message that offered it, if that had one.
+    offer: Option<String>,
     name: String,
     length: u64,
     hash: Option<String>,
     stage: Stage,
     heard: Time,
+    pieces: BTreeMap<u64, Vec<u8>>,
+    /// The sum of their lengths.
+    bytes: u64,
+    /// How many there are in all, once one has come.
+    total: Option<u64>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     /// The person has to say yes or no.
     Asked,
+    /// The person said yes, and no piece has come since.
+    Accepted,
     /// Pieces come.
-    Moving {
-        pieces: BTreeMap<usize, Vec<u8>>,
-        bytes: u64,
-    },
+    Moving,
     /// All is there, and is being put on disk.
     Whole,
     /// It is on disk.
@@ -50,6 +62,40 @@ enum Stage {
 impl Receiving {
     fn about(&self) -> (&Who, &str, u64) {
         (&self.from, &self.name, self.length)
+    }
+
+    /// Returns whether more of this file is expected from `who`.
+    pub(super) fn awaits(&self, who: &Who) -> bool {
+        self.from == *who && !matches!(self.stage, Stage::Whole | Stage::Stored)
+    }
+
+    fn holds_early_pieces(&self) -> bool {
+        !self.from.is_ours() && self.length <= EARLY_BYTES && self.pieces.len() < EARLY_PIECES
+    }
+
+    fn is_complete(&self) -> bool {
+        self.total == Some(self.pieces.len() as u64)
+    }
+
+    /// Adds the piece in `message`, and returns its index.
+    fn add(&mut self, message: &Message) -> Result<u64, &'static str> {
+        let number = |key| message.lines.number(key).ok_or("it has no place");
+        let (piece, total) = (number("CHUNK_INDEX")?, number("TOTAL_CHUNKS")?);
+        if piece >= total || total > self.length.max(1) {
+            return Err("there are no such pieces");
+        }
+        let data = STANDARD.decode(message.get("DATA").unwrap_or_default());
+        let data = data.map_err(|_| "its data is not Base64")?;
+        // One that is there already comes again when its acknowledgement was lost.
+        if let Entry::Vacant(place) = self.pieces.entry(piece) {
+            if self.bytes + data.len() as u64 > self.length || data.is_empty() && self.length > 0 {
+                return Err("its file would be longer than was said");
+            }
+            self.bytes += data.len() as u64;
+            place.insert(data);
+        }
+        self.total = Some(total);
+        Ok(piece)
     }
 }
 
@@ -85,12 +131,20 @@ impl Chat {
         let file = Receiving {
             from: sender.who.clone(),
             id: id.to_owned(),
+            offer: message.get("MESSAGE_ID").map(str::to_owned),
             name,
             length,
             hash: message.get("SHA256").map(str::to_owned),
             stage: Stage::Asked,
             heard: cx.now(),
+            pieces: BTreeMap::new(),
+            bytes: 0,
+            total: None,
         };
+        if file.offer.is_none() && file.holds_early_pieces() {
+            // Some programs give up within seconds unless the file's id is acknowledged.
+            self.tell_sender(&file, Message::ack(id, "RECEIVED"), cx);
+        }
         self.tell_file(number, file.about(), false, Progress::Offered, cx);
         self.files.receiving.insert(number, file);
         cx.wake_in(OFFER, Timer::File { entry: number });
@@ -141,14 +195,15 @@ impl Chat {
             return self.fail_receiving(number, "you did not want it", cx);
         }
         if let Some(file) = self.files.receiving.get_mut(&number) {
-            file.stage = Stage::Moving {
-                pieces: BTreeMap::new(),
-                bytes: 0,
-            };
+            file.stage = Stage::Accepted;
             file.heard = cx.now();
             let file = file.clone();
             self.tell_file(number, file.about(), false, Progress::Moving, cx);
-            self.go_on_receiving(number, cx);
+            if file.is_complete() {
+                self.put_together(number, cx);
+            } else {
+                self.go_on_receiving(number, cx);
+            }
         }
     }
 
@@ -157,16 +212,16 @@ impl Chat {
         let Some(file) = self.files.receiving.get(&number) else {
             return;
         };
-        match &file.stage {
+        match file.stage {
             Stage::Asked if is_over(file.heard, OFFER, cx) => {
                 self.fail_receiving(number, "the offer is too old", cx);
             }
-            Stage::Moving { .. } if is_over(file.heard, IDLE, cx) => {
+            Stage::Accepted | Stage::Moving if is_over(file.heard, IDLE, cx) => {
                 self.fail_receiving(number, "no more of it came", cx);
             }
-            Stage::Moving { pieces, .. } => {
-                if pieces.is_empty() {
-                    self.say_of_file(file, Kind::FileAccepted, "ACCEPTED", cx);
+            Stage::Accepted | Stage::Moving => {
+                if file.stage == Stage::Accepted {
+                    self.send_acceptance(file, cx);
                 }
                 cx.wake_in(ACCEPT_AGAIN, Timer::File { entry: number });
             }
@@ -174,47 +229,51 @@ impl Chat {
         }
     }
 
-    fn fail_receiving(&mut self, number: u64, why: &str, cx: &mut Cx<'_, Self>) {
+    pub(super) fn fail_receiving(&mut self, number: u64, why: &str, cx: &mut Cx<'_, Self>) {
         if let Some(file) = self.files.receiving.remove(&number) {
-            if file.from.is_ours() {
-                self.say_of_file(&file, Kind::FileReceived, "REFUSED", cx);
-            }
+            // Other programs take any FILE_RECEIVED for a success.
+            let kind = if file.from.is_ours() {
+                Kind::FileReceived.word()
+            } else {
+                "FILE_REJECT"
+            };
+            self.say_of_file(&file, kind, REFUSED, cx);
             let progress = Progress::Failed(why.to_owned());
             self.tell_file(number, file.about(), false, progress, cx);
         }
     }
 
-    /// Tells the sender how it stands with a file.
-    fn say_of_file(&self, file: &Receiving, kind: Kind, status: &str, cx: &mut Cx<'_, Self>) {
-        let Some((person, address)) = self
-            .people
-            .get(&file.from)
-            .and_then(|person| Some((person, person.address?)))
-        else {
-            return;
-        };
-        let mut message = Message::new(kind)
-            .with("FROM", self.user_for(address, cx))
-            .with("TO", &person.user)
-            .with("FILEID", &file.id)
-            .with("STATUS", status)
-            .with("TIMESTAMP", cx.now().as_secs());
-        message.style = person.style;
-        self.send_to(&file.from, address, message, cx);
-        if kind == Kind::FileAccepted && !file.from.is_ours() {
-            // Others wait for an acknowledgement that names the file.
-            self.acknowledge_piece(file, &file.id, cx);
+    /// Accepts a file; towards other programs, in every dialect.
+    fn send_acceptance(&self, file: &Receiving, cx: &mut Cx<'_, Self>) {
+        self.say_of_file(file, Kind::FileAccepted.word(), "ACCEPTED", cx);
+        if !file.from.is_ours() {
+            self.say_of_file(file, "FILE_ACCEPT", "ACCEPTED", cx);
+            self.tell_sender(file, Message::ack(&file.id, "RECEIVED"), cx);
+            if let Some(offer) = &file.offer {
+                self.tell_sender(file, Message::ack(offer, "ACCEPTED"), cx);
+            }
         }
     }
 
-    fn acknowledge_piece(&self, file: &Receiving, id: &str, cx: &mut Cx<'_, Self>) {
-        let person = self.people.get(&file.from);
-        if let Some((person, address)) = person.and_then(|person| Some((person, person.address?))) {
-            let mut ack = Message::new(Kind::Ack)
-                .with("MESSAGE_ID", id)
-                .with("STATUS", "RECEIVED");
-            ack.style = person.style;
-            self.send_to(&file.from, address, ack, cx);
+    /// Tells the sender how it stands with a file, in a message of type `kind`.
+    fn say_of_file(&self, file: &Receiving, kind: &str, status: &str, cx: &mut Cx<'_, Self>) {
+        let Some((person, address)) = self.people.present(&file.from) else {
+            return;
+        };
+        let user = self.user_for(address, cx);
+        let message = Message::of_type(kind)
+            .with("FROM", &user)
+            .with("TO", &person.user)
+            .with("FILEID", &file.id)
+            .with("STATUS", status)
+            .with("TIMESTAMP", cx.now().as_secs())
+            .with("TOKEN", Self::token(&user, Scope::File, cx));
+        self.tell_sender(file, message, cx);
+    }
+
+    fn tell_sender(&self, file: &Receiving, message: Message, cx: &mut Cx<'_, Self>) {
+        if let Some((_, address)) = self.people.present(&file.from) {
+            self.send_idempotent(&file.from, address, message, cx);
         }
     }
 
@@ -230,44 +289,26 @@ impl Chat {
         let mut receiving = self.files.receiving.iter_mut();
         let found = receiving.find(|(_, file)| is_it(file));
         let (number, file) = found.ok_or("it is of a file that was not offered")?;
-        let (number, now) = (*number, cx.now());
-        let length = file.length;
-        let (pieces, bytes) = match &mut file.stage {
+        let number = *number;
+        match file.stage {
+            Stage::Asked if file.holds_early_pieces() => {}
             Stage::Asked => return Err("it is of a file that was not accepted"),
+            Stage::Accepted | Stage::Moving => {}
             Stage::Whole => return Ok(()),
             Stage::Stored => {
                 let file = file.clone();
-                self.say_of_file(&file, Kind::FileReceived, "COMPLETE", cx);
+                self.say_of_file(&file, Kind::FileReceived.word(), "COMPLETE", cx);
                 return Ok(());
             }
-            Stage::Moving { pieces, bytes } => (pieces, bytes),
-        };
-        let piece = message
-            .lines
-            .number("CHUNK_INDEX")
-            .ok_or("it has no place")?;
-        let total = message
-            .lines
-            .number("TOTAL_CHUNKS")
-            .ok_or("it has no place")?;
-        if piece >= total || total > length.max(1) {
-            return Err("there are no such pieces");
         }
-        let data = STANDARD.decode(message.get("DATA").unwrap_or_default());
-        let data = data.map_err(|_| "its data is not Base64")?;
-        // One that is there already comes again when its acknowledgement was lost.
-        if let Entry::Vacant(place) = pieces.entry(piece as usize) {
-            if *bytes + data.len() as u64 > length || data.is_empty() && length > 0 {
-                return Err("its file would be longer than was said");
-            }
-            *bytes += data.len() as u64;
-            place.insert(data);
+        let piece = file.add(message)?;
+        if file.stage != Stage::Asked {
+            (file.stage, file.heard) = (Stage::Moving, cx.now());
         }
-        file.heard = now;
-        let is_whole = pieces.len() as u64 == total;
-        if let Some(file) = self.files.receiving.get(&number) {
-            self.acknowledge_piece(file, &format!("{}_chunk_{piece}", file.id), cx);
-        }
+        let is_whole = file.stage == Stage::Moving && file.is_complete();
+        let own_id = format!("{id}_chunk_{piece}");
+        let ack = Message::ack(message.get("MESSAGE_ID").unwrap_or(&own_id), "RECEIVED");
+        self.send_idempotent(&sender.who, sender.from, ack, cx);
         if is_whole {
             self.put_together(number, cx);
         }
@@ -279,9 +320,8 @@ impl Chat {
         let Some(file) = self.files.receiving.get_mut(&number) else {
             return;
         };
-        let Stage::Moving { pieces, .. } = core::mem::replace(&mut file.stage, Stage::Whole) else {
-            return;
-        };
+        file.stage = Stage::Whole;
+        let pieces = core::mem::take(&mut file.pieces);
         let bytes: Vec<u8> = pieces.into_values().flatten().collect();
         let is_right = bytes.len() as u64 == file.length
             && file.hash.as_ref().is_none_or(|hash| *hash == hex(&bytes));
@@ -309,7 +349,7 @@ impl Chat {
                 if let Some(file) = self.files.receiving.get_mut(&number) {
                     file.stage = Stage::Stored;
                     let file = file.clone();
-                    self.say_of_file(&file, Kind::FileReceived, "COMPLETE", cx);
+                    self.say_of_file(&file, Kind::FileReceived.word(), "COMPLETE", cx);
                     self.tell_file(number, file.about(), false, Progress::Stored(place), cx);
                 }
             }

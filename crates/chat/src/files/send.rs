@@ -10,12 +10,13 @@ use peerglass_core::{Cx, Key, Time};
 
 use super::{IDLE, OFFER, Progress, TICK, is_over, safe_name};
 use crate::Chat;
+use crate::dialects::endpoints;
 use crate::history::What;
-use crate::inbox::Sender;
 use crate::message::{Kind, Message};
+use crate::outbox::REFUSED;
 use crate::people::Who;
 use crate::talk::Timer;
-use crate::user::{Scope, Token};
+use crate::user::Scope;
 
 /// Bytes of a piece, so that its datagram fits into a packet.
 const CHUNK: usize = 768;
@@ -26,8 +27,10 @@ const FIRST_WAIT: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Debug)]
 pub(super) struct Sending {
-    to: Who,
+    pub(super) to: Who,
     id: String,
+    /// The id of the message that offered it.
+    offer: String,
     name: String,
     bytes: Arc<[u8]>,
     /// `None`: nobody has said yes yet.
@@ -52,7 +55,7 @@ struct Flight {
 
 impl Sending {
     fn pieces(&self) -> usize {
-        self.bytes.len().div_ceil(CHUNK).max(1)
+        pieces_of(&self.bytes)
     }
 
     fn wait(&self, tries: u32) -> Duration {
@@ -87,7 +90,7 @@ impl Chat {
         let Some(who) = self.mean(to, cx) else {
             return;
         };
-        let id = Self::draw_id(cx);
+        let (id, offer) = (Self::draw_id(cx), Self::draw_id(cx));
         let draft = Message::new(Kind::FileOffer)
             .with("FROM", "")
             .with("TO", "")
@@ -97,7 +100,10 @@ impl Chat {
             .with("FILEID", &id)
             .with("TIMESTAMP", cx.now().as_secs())
             .with("TOKEN", "")
-            .with("MESSAGE_ID", Self::draw_id(cx))
+            .with("MESSAGE_ID", &offer)
+            // Some programs take the number of pieces from the offer only.
+            .with("TOTAL_CHUNKS", pieces_of(&bytes))
+            .with("CHUNK_SIZE", CHUNK)
             .with("SHA256", hex(&bytes));
         let deed = format!("offer {name} to {}", self.people.label(&who));
         let number = self.post_letter(draft, What::Deed, &deed, std::slice::from_ref(&who), cx);
@@ -108,6 +114,7 @@ impl Chat {
         let sending = Sending {
             to: who,
             id,
+            offer,
             name,
             bytes,
             accepted: None,
@@ -122,17 +129,62 @@ impl Chat {
         cx.wake_in(OFFER, Timer::File { entry: number });
     }
 
-    /// The other says yes.
-    pub(crate) fn take_acceptance(
+    /// Handles a message that accepts, declines or confirms a file.
+    pub(crate) fn take_file_answer(
+        &mut self,
+        who: &Who,
+        message: &Message,
+        cx: &mut Cx<'_, Self>,
+    ) -> Result<(), &'static str> {
+        let react = match message.get("TYPE").unwrap_or_default() {
+            "FILE_REJECT" | "FILE_REJECTED" => Self::take_refusal,
+            "FILE_ACCEPT" | "FILE_ACCEPTED" | "FILE_RECEIVED" if is_refusal(message) => {
+                Self::take_refusal
+            }
+            "FILE_ACCEPT" | "FILE_ACCEPTED" => Self::take_acceptance,
+            "FILE_RECEIVED" => Self::take_receipt,
+            _ => return Err("its type is not known"),
+        };
+        let id = message.get("FILEID").ok_or("it is about no file")?;
+        let mut sending = self.files.sending.iter();
+        let found = sending.find(|(_, file)| file.id == id && file.to == *who);
+        let number = *found.ok_or("it is about no file that was offered")?.0;
+        self.confirm(number, who, cx);
+        react(self, number, cx);
+        Ok(())
+    }
+
+    /// Handles an acknowledgement by which another program accepts or declines a file. Returns
+    /// false if it does neither.
+    pub(crate) fn take_offer_ack(
         &mut self,
         who: &Who,
         id: &str,
+        ack: &Message,
         cx: &mut Cx<'_, Self>,
-    ) -> Result<(), &'static str> {
-        let mut sending = self.files.sending.iter_mut();
-        let found = sending.find(|(_, file)| file.id == id && file.to == *who);
-        let (number, file) = found.ok_or("it is about no file that was offered")?;
-        let number = *number;
+    ) -> bool {
+        let mut sending = self.files.sending.iter().filter(|_| !who.is_ours());
+        let found =
+            sending.find(|(_, file)| file.to == *who && (file.id == id || file.offer == id));
+        let Some((&number, file)) = found else {
+            return false;
+        };
+        if is_refusal(ack) {
+            self.take_refusal(number, cx);
+        } else if file.id == id || ack.get("STATUS") == Some("ACCEPTED") {
+            self.take_acceptance(number, cx);
+        } else {
+            return false;
+        }
+        self.confirm(number, who, cx);
+        true
+    }
+
+    /// The other says yes.
+    fn take_acceptance(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
+        let Some(file) = self.files.sending.get_mut(&number) else {
+            return;
+        };
         file.heard = cx.now();
         if file.accepted.is_none() {
             file.accepted = Some(cx.now());
@@ -141,7 +193,6 @@ impl Chat {
             }
             self.go_on_sending(number, cx);
         }
-        Ok(())
     }
 
     /// Sends what is overdue and what there is room for.
@@ -207,21 +258,13 @@ impl Chat {
         let Some(file) = self.files.sending.get(&number) else {
             return;
         };
-        let Some((person, address)) = self
-            .people
-            .get(&file.to)
-            .and_then(|person| Some((person, person.address?)))
-        else {
+        let Some((person, address)) = self.people.present(&file.to) else {
             return;
         };
+        let address = endpoints(&file.to, person, address, cx)[0];
         let begin = (piece * CHUNK).min(file.bytes.len());
         let data = &file.bytes[begin..(begin + CHUNK).min(file.bytes.len())];
         let user = self.user_for(address, cx);
-        let token = Token {
-            user: &user,
-            expiry: (cx.now() + cx.config().ttl).as_secs(),
-            scope: Scope::File.word(),
-        };
         let mut message = Message::new(Kind::FileChunk)
             .with("FROM", &user)
             .with("TO", &person.user)
@@ -229,7 +272,7 @@ impl Chat {
             .with("CHUNK_INDEX", piece)
             .with("TOTAL_CHUNKS", file.pieces())
             .with("CHUNK_SIZE", CHUNK)
-            .with("TOKEN", token)
+            .with("TOKEN", Self::token(&user, Scope::File, cx))
             .with("DATA", STANDARD.encode(data));
         message.style = person.style;
         self.send_to(&file.to, address, message, cx);
@@ -263,24 +306,14 @@ impl Chat {
     }
 
     /// The other has all of it, on disk.
-    pub(crate) fn take_receipt(
-        &mut self,
-        who: &Who,
-        id: &str,
-        cx: &mut Cx<'_, Self>,
-    ) -> Result<(), &'static str> {
-        let mut sending = self.files.sending.iter();
-        let found = sending.find(|(_, file)| file.id == id && file.to == *who);
-        let number = found.map(|(number, _)| *number);
-        let number = number.ok_or("it is about no file that is sent")?;
+    fn take_receipt(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         if let Some(file) = self.files.sending.remove(&number) {
             let there = self.people.label(&file.to);
             self.tell_file(number, file.about(), true, Progress::Stored(there), cx);
         }
-        Ok(())
     }
 
-    fn fail_sending(&mut self, number: u64, why: &str, cx: &mut Cx<'_, Self>) {
+    pub(super) fn fail_sending(&mut self, number: u64, why: &str, cx: &mut Cx<'_, Self>) {
         if let Some(file) = self.files.sending.remove(&number) {
             let progress = Progress::Failed(why.to_owned());
             self.tell_file(number, file.about(), true, progress, cx);
@@ -288,13 +321,18 @@ impl Chat {
     }
 
     /// The other no longer wants a file, or cannot keep it.
-    pub(crate) fn take_refusal(&mut self, sender: &Sender, id: &str, cx: &mut Cx<'_, Self>) {
-        let mut sending = self.files.sending.iter();
-        let found = sending.find(|(_, file)| file.id == id && file.to == sender.who);
-        if let Some(number) = found.map(|(number, _)| *number) {
-            self.fail_sending(number, "they did not take it", cx);
-        }
+    fn take_refusal(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
+        self.fail_sending(number, "they did not take it", cx);
     }
+}
+
+fn pieces_of(bytes: &[u8]) -> usize {
+    bytes.len().div_ceil(CHUNK).max(1)
+}
+
+fn is_refusal(answer: &Message) -> bool {
+    let status = answer.get("STATUS");
+    matches!(status, Some(REFUSED | "REJECTED" | "DECLINED" | "IGNORED"))
 }
 
 /// The hash of a file, as it stands in offers.

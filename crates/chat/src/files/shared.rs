@@ -258,12 +258,11 @@ impl Chat {
         }
     }
 
-    /// Ends all shares with a key that is no longer its owner's: it has their tickets.
-    pub(crate) fn end_shares_with(&mut self, old: &Who, cx: &mut Cx<'_, Self>) {
-        let theirs = self.shares().filter(|(_, share)| share.with == *old);
+    /// Ends all shares with a peer that must not use its tickets any more.
+    pub(crate) fn end_shares_with(&mut self, who: &Who, why: &str, cx: &mut Cx<'_, Self>) {
+        let theirs = self.shares().filter(|(_, share)| share.with == *who);
         for number in theirs.map(|(number, _)| number).collect::<Vec<_>>() {
-            let why = "the offer ends with their old key".to_owned();
-            self.end_share(number, Progress::Failed(why), cx);
+            self.end_share(number, Progress::Failed(why.to_owned()), cx);
         }
     }
 

@@ -8,10 +8,7 @@ use peerglass_chat::{Chat, Command, Config, Delivery, Event, Message, Picture};
 use peerglass_core::{Peer, Time};
 use proptest::prelude::*;
 
-use crate::world::{Alone, Came, ME, ask, dm, reader, run, world, world_on};
-
-/// Any moment at which tokens are checked like in life.
-const NOW: u64 = 1_728_938_400;
+use crate::world::{Alone, Came, ME, NOW, ask, dm, reader, run, world, world_on};
 
 fn alone() -> Alone {
     Alone::at(NOW, Config::default())
@@ -19,11 +16,6 @@ fn alone() -> Alone {
 
 fn discovery(user: &str, port: &str, id: &str) -> String {
     format!("TYPE:PEER_DISCOVERY\nUSER_ID:{user}\nPORT:{port}\nTIMESTAMP:1\nMESSAGE_ID:{id}\n\n")
-}
-
-fn is_refused(came: &Came) -> bool {
-    let refused = |event: &Event| matches!(event, Event::Refused { .. });
-    came.told.iter().any(refused)
 }
 
 fn here(came: &Came) -> usize {
@@ -175,56 +167,19 @@ fn leaving_is_said_twice_and_heard_once() {
     assert_eq!(reader(&sim, 0).told.iter().filter(gone).count(), 1);
 }
 
-/// A post went to everybody, and each copy of it was shown.
-#[test]
-fn a_post_goes_to_followers_and_is_shown_once() {
-    let mut sim = world(3, 5, 0.0, 1.0);
-    run(&mut sim, 2);
-    let whom = "alice".to_owned();
-    ask(
-        &mut sim,
-        1,
-        Command::Follow {
-            whom,
-            follows: true,
-        },
-    );
-    run(&mut sim, 1);
-    ask(
-        &mut sim,
-        0,
-        Command::Post {
-            text: "news".into(),
-        },
-    );
-    run(&mut sim, 1);
-    let news = |who: u32| {
-        reader(&sim, who)
-            .heard()
-            .filter(|(text, _)| *text == "news")
-            .count()
-    };
-    assert_eq!([news(1), news(2)], [1, 0]);
-    assert_eq!(reader(&sim, 0).deliveries()["news"], Delivery::Delivered);
-}
-
 /// A message counted as sent when the socket had taken it.
 #[test]
-fn a_message_that_nobody_acknowledges_has_failed_after_eight_seconds() {
+fn a_message_whose_acknowledgement_is_missing_has_failed_after_eight_seconds() {
     let mut alone = alone();
     alone.hear(5, "TYPE: PING\nUSER_ID: bob@10.0.0.5\n\n");
+    let first = alone.ask(dm("bob", "do you acknowledge?"));
+    let id = first.sent("DM")[0].get("MESSAGE_ID").unwrap();
+    alone.hear(5, &format!("TYPE: ACK\nMESSAGE_ID: {id}\n\n"));
     alone.ask(dm("bob", "hi"));
-    let states = |came: Came| -> Vec<Delivery> {
-        let told = came.told.into_iter().filter_map(|event| match event {
-            Event::Delivery { delivery, .. } => Some(delivery),
-            _ => None,
-        });
-        told.collect()
-    };
     let early = alone.wait(7);
     assert_eq!(early.sent("DM").len(), 3, "three times more");
-    assert_eq!(states(early), []);
-    assert_eq!(states(alone.wait(1)), [Delivery::Failed]);
+    assert_eq!(early.states(), []);
+    assert_eq!(alone.wait(1).states(), [Delivery::Failed]);
     assert_eq!(alone.wait(3_600).sent("DM").len(), 0);
 }
 
@@ -236,7 +191,7 @@ proptest! {
         alone.hear(5, "TYPE: PING\nUSER_ID: bob@10.0.0.5\n\n");
         let came = alone.ask(dm("bob", text.clone()));
         match came.sent("DM")[..] {
-            [] => prop_assert!(is_refused(&came), "neither sent nor refused"),
+            [] => prop_assert!(came.refusal().is_some(), "neither sent nor refused"),
             [message] => {
                 let (read, _) = Message::parse(&message.encode()).unwrap();
                 prop_assert_eq!(read.get("FROM"), Some("alice@10.0.0.1"));
@@ -343,7 +298,8 @@ fn a_signed_message_cannot_be_used_by_others() {
             .collect::<Vec<_>>()
     };
     use peerglass_core::Protocol;
-    let profile = say(&mut |chat, cx| chat.start(cx)).remove(0);
+    let mut start = say(&mut |chat, cx| chat.start(cx)).into_iter();
+    let profile = start.find(|text| text.contains("PROFILE")).unwrap();
     let came = alone.hear(5, &profile);
     let mine = String::from_utf8(came.sent("PROFILE")[0].encode()).unwrap();
     let (mine, _) = Message::parse(mine.as_bytes()).unwrap();

@@ -6,9 +6,7 @@ use peerglass_chat::{Command, Config, Delivery, Event, Kind, Message};
 use peerglass_core::codec::{Codec, SimulatedPeers};
 use proptest::prelude::*;
 
-use crate::world::{Alone, dm};
-
-const NOW: u64 = 1_728_938_400;
+use crate::world::{Alone, NOW, dm};
 
 fn alone() -> Alone {
     Alone::at(NOW, Config::default())
@@ -98,7 +96,7 @@ fn each_is_answered_in_the_style_it_writes() {
 /// Time stamps and expiries with decimals; a post that goes to everybody; a post of the RFC's
 /// sample, which says when it was written by its token only.
 #[test]
-fn posts_of_other_programs_are_shown_to_followers_and_can_be_liked() {
+fn posts_of_other_programs_are_shown_and_can_be_liked() {
     let mut alone = alone();
     alone.hear(
         5,
@@ -107,12 +105,6 @@ fn posts_of_other_programs_are_shown_to_followers_and_can_be_liked() {
     let decimals = "TYPE: POST\nUSER_ID: dave@10.0.0.5\nCONTENT: one\nTTL: 3600\n\
                     TIMESTAMP: 1728938391.25\nMESSAGE_ID: 1\n\
                     TOKEN: dave@10.0.0.5|1728941991.25|broadcast\n\n";
-    assert_eq!(alone.hear(5, decimals).said(), [], "nobody follows him");
-    let whom = "dave".to_owned();
-    alone.ask(Command::Follow {
-        whom,
-        follows: true,
-    });
     assert_eq!(alone.hear(5, decimals).said(), [("dave", "one")]);
     let like = |alone: &mut Alone| {
         let came = alone.ask(Command::Like {

@@ -114,10 +114,6 @@ fn a_file_from_another_program_is_put_together() {
         )
     };
     let last = chunk(1, "VGVzdCBjaHVuayAxLi4u");
-    assert_eq!(
-        alone.hear(5, &last).dropped,
-        ["it is of a file that was not accepted"]
-    );
     let yes = alone.ask(accept(true));
     assert_eq!(yes.sent("ACK")[0].get("MESSAGE_ID"), Some("a1b2c3d4"));
     assert_eq!(yes.sent("FILE_ACCEPTED").len(), 1);

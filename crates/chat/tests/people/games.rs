@@ -94,17 +94,23 @@ fn moves_that_do_not_count_change_nothing() {
 /// Lets alice and bob make these moves, each when it is their turn.
 fn whole_game(sim: &mut World, moves: &[u8]) {
     ask(sim, 0, play("bob", None));
-    run(sim, 60);
     for (number, at) in moves.iter().enumerate() {
         let (who, with) = [(0, "bob"), (1, "alice")][number % 2];
-        ask(sim, who, play(with, Some(*at)));
-        if number == 3 {
+        let has_turn = |sim: &World| last(&reader(sim, who).told).is_some_and(|it| it.is_my_turn);
+        for _ in 0..10 {
             run(sim, 60);
+            if has_turn(sim) {
+                break;
+            }
+        }
+        if number == 4 {
             crash(sim, 0);
             restart(sim, 0);
+            run(sim, 1);
         }
-        run(sim, 60);
+        ask(sim, who, play(with, Some(*at)));
     }
+    run(sim, 600);
 }
 
 #[test]

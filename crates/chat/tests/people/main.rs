@@ -7,11 +7,16 @@
 )]
 
 mod anything;
+mod blocking;
 mod cases;
+mod clocks;
 mod dialects;
 mod files;
 mod games;
 mod groups;
+mod interop;
+mod posts;
+mod relay;
 mod secrets;
 mod talk;
 mod world;

@@ -1,7 +1,7 @@
 //! Simulated people on one LAN.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use peerglass_chat::hosts::Simulated;
@@ -173,10 +173,24 @@ pub(crate) fn cut(sim: &mut World, secs: u64) {
     sim.lift_at(sim.now() + Duration::from_secs(secs), id);
 }
 
+/// Nothing passes between these two, for so many seconds.
+pub(crate) fn separate(sim: &mut World, one: u32, other: u32, secs: u64) {
+    for (from, to) in [(one, other), (other, one)] {
+        let rule = LinkRule {
+            from: PeerSet::of([Peer(from)]),
+            to: PeerSet::of([Peer(to)]),
+            what: LinkFault::Cut,
+        };
+        let id = sim.rule_at(sim.now(), rule).unwrap();
+        sim.lift_at(sim.now() + Duration::from_secs(secs), id);
+    }
+}
+
 /// One messenger, alice at 10.0.0.1, whose datagrams the test writes and reads.
 pub(crate) struct Alone {
     pub(crate) chat: Chat,
     pub(crate) now: Time,
+    me: Peer,
     config: Config,
     dice: Rng,
     timers: Vec<(Time, peerglass_chat::Timer)>,
@@ -204,31 +218,95 @@ impl Came {
         said.collect()
     }
 
+    /// The states of delivery that were reported, in order.
+    pub(crate) fn states(&self) -> Vec<Delivery> {
+        let states = self.told.iter().filter_map(|event| match event {
+            Event::Delivery { delivery, .. } => Some(*delivery),
+            _ => None,
+        });
+        states.collect()
+    }
+
+    /// Why the command was refused, if it was.
+    pub(crate) fn refusal(&self) -> Option<&str> {
+        self.told.iter().find_map(|event| match event {
+            Event::Refused { why } => Some(why.as_str()),
+            _ => None,
+        })
+    }
+
+    fn extend(&mut self, more: Came) {
+        self.sent.extend(more.sent);
+        self.told.extend(more.told);
+        self.dropped.extend(more.dropped);
+    }
+
     /// The messages of one type that were sent, by where to.
     pub(crate) fn sent(&self, kind: &str) -> Vec<&Message> {
         let sent = self.sent.iter().map(|(_, message)| message);
-        sent.filter(|message| message.kind.word() == kind).collect()
+        sent.filter(|message| message.get("TYPE") == Some(kind))
+            .collect()
     }
 }
 
 pub(crate) const ME: Peer = Peer(1);
+/// Any moment at which tokens are checked like in life.
+pub(crate) const NOW: u64 = 1_728_938_400;
+
+/// Starts a peer that signs, and lets it meet `alice`. Returns it, and what she was told.
+pub(crate) fn join(alice: &mut Alone, chat: Chat, at: u32) -> (Alone, Came) {
+    let mut peer = Alone::new(chat, Peer(at), alice.now.as_secs(), Config::default());
+    let start = peer.call(|chat, cx| chat.start(cx));
+    let [_, came] = peer.exchange(alice, start);
+    (peer, came)
+}
 
 impl Alone {
     /// At this time, with a LAN that is peer 99.
     pub(crate) fn at(secs: u64, config: Config) -> Self {
-        let mut alone = Self {
-            chat: Chat::new(&[9; 32], "alice"),
+        let mut alone = Self::new(Chat::new(&[9; 32], "alice"), ME, secs, config);
+        alone.call(|chat, cx| chat.start(cx));
+        alone
+    }
+
+    /// Any messenger at any address, not yet started.
+    pub(crate) fn new(chat: Chat, me: Peer, secs: u64, config: Config) -> Self {
+        Self {
+            chat,
             now: Time::from_secs(secs),
+            me,
             config: Config {
                 lan: vec![Peer(99)],
                 ..config
             },
-            dice: Rng::new(1),
+            dice: Rng::new(u64::from(me.0) + secs),
             timers: Vec::new(),
             saved: Saved::new(),
-        };
-        alone.call(|chat, cx| chat.start(cx));
-        alone
+        }
+    }
+
+    /// Starts again with what was saved.
+    pub(crate) fn restart(&mut self) -> Came {
+        let saved = self.saved.clone();
+        self.timers.clear();
+        self.call(|chat, cx| *chat = Chat::restore(&saved, cx).unwrap())
+    }
+
+    /// Delivers what this peer has `sent` to `other`, and all replies. Returns what came of it here
+    /// and there.
+    pub(crate) fn exchange(&mut self, other: &mut Self, sent: Came) -> [Came; 2] {
+        let mut queue: VecDeque<_> = sent.sent.iter().map(|(_, one)| (1, one.clone())).collect();
+        let (mut all, peers) = ([sent, Came::default()], [self, other]);
+        for _ in 0..100 {
+            let Some((to, message)) = queue.pop_front() else {
+                return all;
+            };
+            let from = peers[1 - to].me;
+            let came = peers[to].call(|chat, cx| chat.on_message(from, message, cx));
+            queue.extend(came.sent.iter().map(|(_, one)| (1 - to, one.clone())));
+            all[to].extend(came);
+        }
+        panic!("the two answer each other for ever");
     }
 
     pub(crate) fn call(&mut self, run: impl FnOnce(&mut Chat, &mut Cx<'_, Chat>)) -> Came {
@@ -236,7 +314,7 @@ impl Alone {
         let known = Acquaintances::derived(1);
         let mut cx = Cx::new(
             self.now,
-            ME,
+            self.me,
             &self.config,
             known,
             &mut self.dice,
@@ -279,10 +357,7 @@ impl Alone {
         {
             let (due, timer) = self.timers.remove(at);
             self.now = self.now.max(due);
-            let came = self.call(|chat, cx| chat.on_timer(timer, cx));
-            all.sent.extend(came.sent);
-            all.told.extend(came.told);
-            all.dropped.extend(came.dropped);
+            all.extend(self.call(|chat, cx| chat.on_timer(timer, cx)));
         }
         self.now = until;
         all

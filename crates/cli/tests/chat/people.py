@@ -7,6 +7,7 @@ import contextlib
 import json
 import os
 import queue
+import re
 import signal
 import subprocess
 import sys
@@ -18,6 +19,7 @@ from pathlib import Path
 from typing import IO, Any
 
 import dialect
+from terminal import Terminal
 
 PROGRAM = sys.argv[1]
 LIMIT = 30.0
@@ -28,15 +30,15 @@ everybody: list["Person"] = []
 class Person:
     """Somebody at a terminal that speaks JSON."""
 
-    def __init__(self, name: str, home: Path, machine: str | None = None) -> None:
-        self.name, self.home, self.machine = name, home, machine
+    def __init__(self, name: str, home: Path, machine: str | None = None, *flags: str) -> None:
+        self.name, self.home, self.machine, self.flags = name, home, machine, flags
         self.heard: list[Event] = []
         everybody.append(self)
         self.start()
 
     def start(self) -> None:
         there = ["nsenter", f"--net=/proc/{self.machine}/ns/net"] if self.machine else []
-        command = [*there, PROGRAM, "chat", "--json", "--name", self.name]
+        command = [*there, PROGRAM, "chat", "--json", "--name", self.name, *self.flags]
         self.process = subprocess.Popen(
             [*command, "--data-dir", str(self.home / self.name)],
             stdin=subprocess.PIPE,
@@ -175,9 +177,8 @@ def together(home: Path) -> None:
     """Three people: posts, a like, a group, a file, a picture and a game."""
     people = alice, bob, carol = [Person(name, home) for name in ("alice", "bob", "carol")]
     meet(*people)
-    bob.type("FOLLOW alice")
-    alice.wait("said", text="follows you")
     alice.type("POST news")
+    carol.wait("said", what="post", text="news")
     number = bob.wait("said", what="post", text="news")["entry"]
     bob.type(f"LIKE {number}")
     assert "news" in alice.wait("said", what="deed", **{"from": "bob"})["text"]
@@ -208,7 +209,54 @@ def together(home: Path) -> None:
         while sum(map(other.wait("game")["board"].count, "XO")) <= turn:
             pass
     assert bob.heard[-1]["over"], bob.heard[-1]
-    assert carol.has("news") == 0
+    assert carol.has("news") == 1
+
+
+def audience(home: Path) -> None:
+    """`--posts followers`, and a block."""
+    alice = Person("alice", home, None, "--posts", "followers")
+    bob, carol = Person("bob", home), Person("carol", home)
+    meet(alice, bob, carol)
+    bob.type("FOLLOW alice")
+    alice.wait("said", text="follows you")
+    alice.type("POST for followers")
+    assert alice.wait("said", what="post")["to"] == "bob"
+    bob.wait("said", text="for followers")
+    carol.type("POST for all")
+    carol.wait("delivery", to="alice", state="failed")
+
+    alice.type("BLOCK carol")
+    alice.wait("gone", who="carol", blocked=True)
+    carol.type("DM alice hello?")
+    carol.wait("delivery", to="alice", state="failed")
+    alice.type("UNBLOCK carol")
+    listed = alice.wait("here", who="carol", blocked=False)
+    assert alice.has("for all") == alice.has("hello?") == carol.has("for followers") == 0
+    carol.type("PROFILE")
+    me = carol.wait("me")
+    assert len(me["fingerprint"]) == 32 and me["fingerprint"].startswith(me["key"]), me
+    assert listed["fingerprint"] == me["fingerprint"]
+
+
+def terminal(home: Path) -> None:
+    """Questions, Tab, `~`, a paste and the bell, in a terminal."""
+    bob = Person("bob", home)
+    (home / "my notes.txt").write_text("hi")
+    with Terminal([PROGRAM, "chat", "--name", "alice", "--data-dir", "alice"], home) as alice:
+        alice.expect("bob is here")
+        alice.type("POST\r", after="> ")
+        alice.type("QUIT\r", after="post: ")
+        bob.wait("said", what="post", text="QUIT")
+        alice.type("DM\r", after="> ")
+        alice.type("b\t\r", after="to: ")
+        alice.type("\x1b[200~eggs\r\rLIST\x1b[201~\r", after="message: ")
+        assert [bob.wait("said", what="dm")["text"] for _ in range(2)] == ["eggs", "LIST"]
+        alice.type("sen\t\t~/my n\tb\t\r", after="> ")
+        bob.wait("file", state="offered", name="my notes.txt")
+        bob.type("POST quiet")
+        bob.type("DM alice loud")
+        assert "\a" not in alice.expect("bob posts: quiet")
+        assert re.search(r"\a[-\d ]+:\d\d bob: loud", alice.expect("bob: loud"))
 
 
 def others(home: Path) -> None:
@@ -226,8 +274,7 @@ def others(home: Path) -> None:
         alice.wait("here", who="yan")
         alice.type("DM yan hi")
         first = yan.wait("DM")
-        # It comes again until it is acknowledged.
-        assert yan.wait("DM")["MESSAGE_ID"] == first["MESSAGE_ID"]
+        alice.wait("delivery", to="yan", state="unconfirmed")
         yan.say("ACK", MESSAGE_ID=first["MESSAGE_ID"], STATUS="RECEIVED")
         alice.wait("delivery", to="yan", state="received")
 
@@ -299,6 +346,28 @@ def beyond(home: Path) -> None:
         alice.wait("gone", who="bob")
 
 
+def circle(home: Path) -> None:
+    """A group of two people on one LAN, and a friend elsewhere whom only its creator has met."""
+    with cable("10.77.0.1", "10.77.0.2", bits=32) as (here, there):
+        alice, bob = Person("alice", home, here), Person("bob", home, here)
+        meet(alice, bob)
+        alice.type("INVITE")
+        carol = Person("carol", home, there, "--meet", alice.wait("invitation")["word"])
+        meet(alice, carol)
+        alice.type("GROUP CREATE tea bob carol")
+        meet(bob, carol)
+        for writer, reader in ((bob, carol), (carol, bob)):
+            writer.type(f"GROUP tea from {writer.name}")
+            said = reader.wait("said", text=f"from {writer.name}", group="tea")
+            assert said["from"] == writer.name and said["sealed"], said
+            writer.wait("delivery", to=reader.name, state="delivered")
+        (home / "menu").write_text("scones")
+        bob.type("SEND FILE menu carol")
+        carol.wait("file", state="offered")
+        carol.type("ACCEPT")
+        assert Path(carol.wait("file", state="stored")["detail"]).read_text() == "scones"
+
+
 @contextlib.contextmanager
 def cable(*addresses: str, bits: int = 24) -> Iterator[list[str]]:
     """Two machines, each by the id of a process in it. With 32 `bits` each is alone on its network,
@@ -332,7 +401,19 @@ def cable(*addresses: str, bits: int = 24) -> Iterator[list[str]]:
 
 CASES: dict[str, Callable[[Path], None]] = {
     case.__name__: case
-    for case in (talk, crash, folders, together, others, scripts, machines, beyond)
+    for case in (
+        talk,
+        crash,
+        folders,
+        together,
+        audience,
+        terminal,
+        others,
+        scripts,
+        machines,
+        beyond,
+        circle,
+    )
 }
 
 if __name__ == "__main__":

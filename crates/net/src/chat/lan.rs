@@ -8,7 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_chat::lines::Oddity;
-use peerglass_chat::{Arrived, Chat, Command, Config, Event, Message, Picture, Stage, Timer};
+use peerglass_chat::{
+    Arrived, Chat, Command, Config, Event, Message, Picture, Posts, Stage, Timer,
+};
 use peerglass_core::{Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Saved, Time};
 use peerglass_store::{SavedError, SavedFile};
 use thiserror::Error;
@@ -259,6 +261,39 @@ impl Lan {
         self.call(|chat, cx| chat.on_command(command, cx))
     }
 
+    /// Returns the messenger, for questions that need no event.
+    #[must_use]
+    pub fn chat(&self) -> &Chat {
+        &self.chat
+    }
+
+    /// Selects the audience of posts: see [`Chat::set_posts`].
+    ///
+    /// # Errors
+    ///
+    /// When what has to survive cannot be written.
+    pub fn set_posts(&mut self, posts: Posts) -> Result<(), NetError> {
+        self.call(|chat, cx| chat.set_posts(posts, cx))
+    }
+
+    /// Blocks a peer: see [`Chat::block`].
+    ///
+    /// # Errors
+    ///
+    /// When what has to survive cannot be written.
+    pub fn block(&mut self, whom: &str) -> Result<(), NetError> {
+        self.call(|chat, cx| chat.block(whom, cx))
+    }
+
+    /// Ends a [block](Lan::block).
+    ///
+    /// # Errors
+    ///
+    /// When what has to survive cannot be written.
+    pub fn unblock(&mut self, whom: &str) -> Result<(), NetError> {
+        self.call(|chat, cx| chat.unblock(whom, cx))
+    }
+
     /// Offers a file or folder by file sharing, once it is read. False if that is not the way to this
     /// person: [`Command::SendFile`] is, for other programs, and for friends elsewhere as far as it
     /// can carry it, because it needs no connection of its own.
@@ -271,7 +306,10 @@ impl Lan {
             .metadata()
             .is_ok_and(|file| file.is_file() && file.len() <= self.config.file as u64);
         let is_shared = match found {
-            Some((who, _)) => who.is_ours() && !(fits && matches!(place, Some(Place::Far(_)))),
+            Some((who, _)) => {
+                let is_far = matches!(place, Some(Place::Far(_))) || self.chat.is_relayed(&who);
+                who.is_ours() && !(fits && is_far)
+            }
             // Either way ends in the same refusal.
             None => !fits,
         };

@@ -10,14 +10,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_chat::{Command, Config, Event, Picture, What};
-use peerglass_net::chat::{Invitation, Lan, Notice};
+use peerglass_net::chat::{Invitation, Lan, NetError, Notice};
 use peerglass_node::{Multiaddr, Options};
 use tokio::time::{Instant, sleep_until};
 
 use super::deliveries::Deliveries;
+use super::question::Question;
 use super::screen::{Keyboard, Screen};
 use super::typed::{self, Typed, With};
-use super::{LOOK, show};
+use super::{LOOK, paste, show};
 use crate::failure::{Code, Failure, While};
 use crate::output::count;
 
@@ -50,6 +51,8 @@ pub(super) struct Conversation {
     invites: bool,
     /// Whom plain words are for.
     with: Option<With>,
+    /// What the next line answers.
+    question: Option<Question>,
     /// Those who are here.
     here: BTreeSet<String>,
     /// Who wrote to this person while nobody else was here.
@@ -69,6 +72,7 @@ impl Conversation {
             beyond,
             invites: false,
             with: None,
+            question: None,
             here: BTreeSet::new(),
             caller: None,
             has_shared: false,
@@ -79,6 +83,7 @@ impl Conversation {
 
     /// Goes on until the person or the input ends it, and says goodbye.
     pub(super) async fn run(mut self, mut keyboard: Keyboard) -> Result<(), Failure> {
+        self.learn_names();
         let ended = self.go_on(&mut keyboard).await;
         keyboard.close();
         let goodbye = self.ask(Command::Leave);
@@ -95,7 +100,7 @@ impl Conversation {
             Ok(()) => Ok(()),
             Err(why) => {
                 let warning = Event::Warning(why.to_string());
-                show::show(&Notice::Event(warning), &mut self.screen)
+                self.show(&Notice::Event(warning))
             }
         }
     }
@@ -152,7 +157,7 @@ impl Conversation {
             };
             tokio::select! {
                 notice = self.lan.next() => {
-                    self.tell(&notice.while_doing(|| "go on with the chat".to_owned())?)?;
+                    self.tell(&went_on(notice)?)?;
                 }
                 line = line => match line {
                     Some(line) => if !self.obey(&line).await? {
@@ -181,6 +186,9 @@ impl Conversation {
         if self.refused > 0 {
             flaws.push(format!("{} refused", count(self.refused, "line")));
         }
+        if self.question.is_some() {
+            flaws.push("the input ended before the text of a message".to_owned());
+        }
         if self.lan.is_reading() {
             flaws.push("a file is not offered, because it was still read".to_owned());
         }
@@ -208,6 +216,9 @@ impl Conversation {
     }
 
     fn prompt(&self) -> String {
+        if let Some(question) = &self.question {
+            return question.prompt();
+        }
         match &self.with {
             Some(With::Person(name) | With::Group(name)) => format!("{name}> "),
             None => "> ".to_owned(),
@@ -224,7 +235,10 @@ impl Conversation {
         } else if !is_asked && !self.screen.output.json {
             return Ok(());
         }
-        show::show(notice, &mut self.screen)?;
+        self.show(notice)?;
+        if may_change_names(notice) {
+            self.learn_names();
+        }
         match notice {
             Notice::Event(Event::Refused { .. }) => self.refused += 1,
             Notice::Event(Event::Here(contact)) => {
@@ -257,9 +271,33 @@ impl Conversation {
         Ok(())
     }
 
-    /// Does what a line says. False: it says that this is the end.
-    async fn obey(&mut self, line: &str) -> Result<bool, Failure> {
-        match typed::read(line, self.with.is_some()) {
+    /// Tells the line editor which names Tab completes.
+    fn learn_names(&self) {
+        if let Some(completion) = &self.screen.completion {
+            let chat = self.lan.chat();
+            completion.set_names(chat.labels(), chat.group_ids().map(str::to_owned));
+        }
+    }
+
+    /// Does what the input says: one line, or several that were pasted. False: this is the end.
+    async fn obey(&mut self, input: &str) -> Result<bool, Failure> {
+        let all = match self.question.take() {
+            Some(question) => question.answer(input),
+            None => paste::read(input, self.with.is_some()),
+        };
+        for typed in all {
+            if !self.carry_out(typed).await? {
+                return Ok(false);
+            }
+        }
+        if let Some(completion) = &self.screen.completion {
+            completion.expect_answer(self.question.is_some());
+        }
+        Ok(true)
+    }
+
+    async fn carry_out(&mut self, typed: Typed) -> Result<bool, Failure> {
+        match typed {
             Typed::Ask(command) => self.ask(command)?,
             Typed::Open(with) => {
                 self.with = Some(with);
@@ -269,10 +307,13 @@ impl Conversation {
                     prompt.trim_end_matches("> ")
                 ))?;
             }
-            Typed::Close => match self.with.take() {
-                Some(_) => self.say("the conversation is closed")?,
-                None => self.refuse("DM NAME TEXT, or DM NAME")?,
-            },
+            Typed::Close => {
+                self.with = None;
+                self.say("the conversation is closed")?;
+            }
+            Typed::Incomplete(question) => self.pose(question)?,
+            Typed::Block(whom) => went_on(self.lan.block(&whom))?,
+            Typed::Unblock(whom) => went_on(self.lan.unblock(&whom))?,
             Typed::SendFile { path, to } => self.send_file(&path, to)?,
             Typed::Picture(path) => self.show_picture(&path)?,
             Typed::Me => self.ask(Command::Me)?,
@@ -281,7 +322,7 @@ impl Conversation {
                 Ok(friend) => self.meet(&friend).await?,
                 Err(why) => self.refuse(&why.to_string())?,
             },
-            Typed::Words(text) => self.talk(text)?,
+            Typed::Words(text) => self.talk(&text)?,
             Typed::Verbose => {
                 self.lan.is_verbose = !self.lan.is_verbose;
                 let now = if self.lan.is_verbose {
@@ -299,9 +340,22 @@ impl Conversation {
         Ok(true)
     }
 
+    /// Asks for a missing part of a command.
+    fn pose(&mut self, question: Question) -> Result<(), Failure> {
+        if let Question::Message { to } = &question
+            && self.lan.chat().find(to).is_none()
+        {
+            // The messenger says what is wrong with the name, before any text is typed in vain.
+            return self.ask(With::Person(to.clone()).say(String::new()));
+        }
+        show::show_question(&question, &self.here, &mut self.screen)?;
+        self.question = Some(question);
+        Ok(())
+    }
+
     /// Says plain words to whom they are for: the conversation that is open, or the only one who is
     /// here, if they wait for an answer.
-    fn talk(&mut self, text: String) -> Result<(), Failure> {
+    fn talk(&mut self, text: &str) -> Result<(), Failure> {
         if self.with.is_none()
             && self.here.len() == 1
             && let Some(only) = self.caller.take_if(|caller| self.here.contains(caller))
@@ -311,27 +365,27 @@ impl Conversation {
             ))?;
             self.with = Some(With::Person(only));
         }
-        match &self.with {
-            Some(with) => self.ask(with.say(text)),
+        match self.with.clone() {
+            Some(with) => paste::lines(text).try_for_each(|line| self.ask(with.say(line.into()))),
             None => self.refuse("to whom? DM NAME opens a conversation, LIST shows who is here"),
         }
     }
 
-    fn send_file(&mut self, path: &str, to: String) -> Result<(), Failure> {
-        if self.lan.share(path.as_ref(), &to) {
+    fn send_file(&mut self, path: &Path, to: String) -> Result<(), Failure> {
+        if self.lan.share(path, &to) {
             self.has_shared = true;
             return Ok(());
         }
-        let name = Path::new(path).file_name().unwrap_or_default();
+        let name = path.file_name().unwrap_or_default();
         let name = name.to_string_lossy().into_owned();
         match read(path, Config::default().file) {
             Ok(bytes) => self.ask(Command::SendFile { to, name, bytes }),
-            Err(why) => self.refuse(&format!("{path} cannot be sent: {why}")),
+            Err(why) => self.refuse(&format!("{} cannot be sent: {why}", path.display())),
         }
     }
 
-    fn show_picture(&mut self, path: &str) -> Result<(), Failure> {
-        let end = Path::new(path).extension().unwrap_or_default();
+    fn show_picture(&mut self, path: &Path) -> Result<(), Failure> {
+        let end = path.extension().unwrap_or_default();
         let kind = match &*end.to_string_lossy().to_ascii_lowercase() {
             "png" => "image/png",
             "jpg" | "jpeg" => "image/jpeg",
@@ -342,13 +396,16 @@ impl Conversation {
         let kind = kind.to_owned();
         match read(path, Config::default().picture) {
             Ok(bytes) => self.ask(Command::Picture(Picture { kind, bytes })),
-            Err(why) => self.refuse(&format!("{path} cannot be shown: {why}")),
+            Err(why) => self.refuse(&format!("{} cannot be shown: {why}", path.display())),
         }
     }
 
     fn ask(&mut self, command: Command) -> Result<(), Failure> {
-        let done = self.lan.command(command);
-        done.while_doing(|| "go on with the chat".to_owned())
+        went_on(self.lan.command(command))
+    }
+
+    fn show(&mut self, notice: &Notice) -> Result<(), Failure> {
+        show::show(notice, self.lan.chat(), &mut self.screen)
     }
 
     /// Says something to the person; scripts do not hear it.
@@ -359,12 +416,24 @@ impl Conversation {
     fn refuse(&mut self, why: &str) -> Result<(), Failure> {
         self.refused += 1;
         let why = why.to_owned();
-        show::show(&Notice::Event(Event::Refused { why }), &mut self.screen)
+        self.show(&Notice::Event(Event::Refused { why }))
+    }
+}
+
+fn went_on<T>(result: Result<T, NetError>) -> Result<T, Failure> {
+    result.while_doing(|| "go on with the chat".to_owned())
+}
+
+fn may_change_names(notice: &Notice) -> bool {
+    match notice {
+        Notice::Event(Event::Here(_) | Event::Gone(_)) => true,
+        Notice::Event(Event::Said { entry, .. }) => entry.what == What::Deed,
+        _ => false,
     }
 }
 
 /// A file that is not too long to be held in memory.
-fn read(path: &str, most: usize) -> Result<Arc<[u8]>, String> {
+fn read(path: &Path, most: usize) -> Result<Arc<[u8]>, String> {
     let about = fs::metadata(path).map_err(|error| error.to_string())?;
     if !about.is_file() {
         Err("it is no file".to_owned())

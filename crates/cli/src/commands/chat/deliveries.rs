@@ -51,8 +51,10 @@ impl Deliveries {
         letter.far.insert(to.to_owned(), delivery);
         match delivery {
             Delivery::Sent => None,
-            Delivery::Delivered => {
-                let is_done = letter.delivered() == letter.people;
+            Delivery::Delivered | Delivery::Received | Delivery::Unconfirmed
+                if letter.people > 1 || delivery == Delivery::Delivered =>
+            {
+                let is_done = letter.is_done();
                 let is_news = letter.is_said || letter.due.is_none();
                 let text = letter.text();
                 if is_done {
@@ -102,18 +104,21 @@ impl Letter {
         self.far.values().filter(is_there).count() == self.people
     }
 
-    fn delivered(&self) -> usize {
-        let far = self.far.values();
-        far.filter(|far| **far == Delivery::Delivered).count()
+    fn count(&self, states: &[Delivery]) -> usize {
+        self.far.values().filter(|far| states.contains(far)).count()
     }
 
     /// How far it came, in a line.
     fn text(&self) -> String {
-        let (delivered, people) = (self.delivered(), self.people);
+        let (delivered, people) = (self.count(&[Delivery::Delivered]), self.people);
+        let others = self.count(&[Delivery::Received, Delivery::Unconfirmed]);
         match self.far.first_key_value() {
+            _ if people > 1 && others > 0 => {
+                format!("  delivered to {delivered} of {people}, unconfirmed for {others}")
+            }
             _ if people > 1 => format!("  delivered to {delivered} of {people}"),
             Some((to, far)) => format!("  {} {}", told(*far), one_line(to)),
-            None => "  kept until they are here".to_owned(),
+            None => "  kept until they are here and have the earlier messages".to_owned(),
         }
     }
 }
@@ -123,7 +128,7 @@ fn told(delivery: Delivery) -> &'static str {
     match delivery {
         Delivery::Waiting => "not delivered yet, and kept until they answer:",
         Delivery::Sent => "sent, and no answer yet:",
-        Delivery::Unconfirmed => "sent, and their program never says whether it arrived:",
+        Delivery::Unconfirmed => "sent, and their program does not say whether it arrived:",
         Delivery::Failed => "NOT DELIVERED to",
         Delivery::Received => "received by the program of",
         Delivery::Delivered => "delivered to",
@@ -175,6 +180,11 @@ mod tests {
         assert_eq!(all.go_on(1, "bob", Delivery::Delivered), None);
         let done = all.go_on(1, "carol", Delivery::Delivered);
         assert_eq!(done.as_deref(), Some("  delivered to 2 of 2"));
+        all.begin(&entry(What::Post, 3), now);
+        assert_eq!(all.go_on(1, "sam", Delivery::Unconfirmed), None);
+        assert_eq!(all.go_on(1, "zoe", Delivery::Unconfirmed), None);
+        let done = all.go_on(1, "bob", Delivery::Delivered).unwrap();
+        assert_eq!(done, "  delivered to 1 of 3, unconfirmed for 2");
         all.begin(&entry(What::Deed, 1), now);
         assert_eq!(all.go_on(1, "bob", Delivery::Delivered), None);
         all.begin(&entry(What::Deed, 1), now);

@@ -1,7 +1,11 @@
 //! `peerglass chat`: talk with people on the same LAN, and with friends elsewhere, without a server.
 
+mod completion;
 mod conversation;
 mod deliveries;
+mod lines;
+mod paste;
+mod question;
 mod screen;
 mod show;
 mod typed;
@@ -11,13 +15,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use peerglass_chat::user::flaw_of_name;
-use peerglass_chat::{Command, Config, Event};
+use peerglass_chat::{Command, Config, Event, Posts};
 use peerglass_net::chat::{Lan, Notice, Options};
 use tokio::time::{Instant, timeout_at};
 
 use self::conversation::{Beyond, Conversation};
 use self::screen::Screen;
-use crate::args::ChatArgs;
+use crate::args::{self, ChatArgs};
 use crate::failure::{Code, Failure, While};
 use crate::output::Output;
 use crate::running::Home;
@@ -48,7 +52,13 @@ pub(crate) async fn run(args: &ChatArgs, output: Output) -> Result<(), Failure> 
         user: Some(name.clone()),
         config: Config::default(),
     });
-    let lan = lan.while_doing(|| format!("start the chat of {name}"))?;
+    let doing = || format!("start the chat of {name}");
+    let mut lan = lan.while_doing(doing)?;
+    let posts = match args.posts {
+        args::Posts::Everyone => Posts::Everyone,
+        args::Posts::Followers => Posts::Followers,
+    };
+    lan.set_posts(posts).while_doing(doing)?;
     let (screen, keyboard) = screen::open(output);
     let beyond = Beyond {
         folder: folder.join("beyond"),
@@ -134,7 +144,7 @@ async fn discover(output: Output) -> Result<(), Failure> {
     loop {
         let notice = lan.next().await.while_doing(doing)?;
         if matches!(notice, Notice::Event(Event::People(_))) {
-            return show::show(&notice, &mut Screen::plain(output));
+            return show::show(&notice, lan.chat(), &mut Screen::plain(output));
         }
     }
 }

@@ -10,18 +10,23 @@ use std::process::Command;
 use peerglass_core::plain::lines;
 use rustyline::error::ReadlineError;
 use rustyline::history::MemHistory;
-use rustyline::{Editor, ExternalPrinter};
+use rustyline::{CompletionType, Config, Editor, ExternalPrinter};
 use serde::Serialize;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
+use super::completion::Completion;
 use crate::failure::Failure;
 use crate::output::{self, Output};
+
+const BELL: char = '\x07';
 
 /// What is shown.
 pub(super) struct Screen {
     pub(super) output: Output,
     /// Writes above the line that is being typed.
     above: Option<Box<dyn ExternalPrinter + Send>>,
+    /// What Tab completes. `None`: there is no line editor.
+    pub(super) completion: Option<Completion>,
 }
 
 /// What is typed. A line is only read when it is asked for, so that nothing holds the terminal when
@@ -38,6 +43,7 @@ impl Screen {
         Self {
             output,
             above: None,
+            completion: None,
         }
     }
 
@@ -48,10 +54,19 @@ impl Screen {
         text: impl Display,
     ) -> Result<(), Failure> {
         match &mut self.above {
-            Some(above) => {
-                let shown = above.print(format!("{}\n", lines(text)));
-                shown.map_err(|error| output::failure(io::Error::other(error)))
-            }
+            Some(above) => print(&mut **above, format!("{}\n", lines(text))),
+            None => self.output.item(value, text),
+        }
+    }
+
+    /// Like [`Screen::item`], and rings the bell of a terminal.
+    pub(super) fn alert(
+        &mut self,
+        value: &impl Serialize,
+        text: impl Display,
+    ) -> Result<(), Failure> {
+        match &mut self.above {
+            Some(above) => print(&mut **above, format!("{BELL}{}\n", lines(text))),
             None => self.output.item(value, text),
         }
     }
@@ -76,6 +91,11 @@ impl Screen {
     }
 }
 
+fn print(above: &mut dyn ExternalPrinter, text: String) -> Result<(), Failure> {
+    let shown = above.print(text);
+    shown.map_err(|error| output::failure(io::Error::other(error)))
+}
+
 /// The screen and the keyboard of this process.
 pub(super) fn open(output: Output) -> (Screen, Keyboard) {
     let (asks, prompts) = channel(1);
@@ -87,11 +107,14 @@ pub(super) fn open(output: Output) -> (Screen, Keyboard) {
         is_asked: false,
     };
     if !output.json && stdin().is_terminal() && stdout().is_terminal() {
-        let editor = Editor::<(), _>::with_history(Default::default(), MemHistory::new());
+        let config = Config::builder().completion_type(CompletionType::List);
+        let editor = Editor::with_history(config.build(), MemHistory::new());
         if let Ok(mut editor) = editor
             && let Ok(above) = editor.create_external_printer()
         {
             screen.above = Some(Box::new(above));
+            screen.completion = Some(Completion::default());
+            editor.set_helper(screen.completion.clone());
             std::thread::spawn(move || edit(editor, prompts, &lines));
             return (screen, keyboard);
         }
@@ -114,7 +137,11 @@ fn read(mut prompts: Receiver<String>, typed: &Sender<String>) {
 }
 
 /// The same with an editor. Ctrl-C and Ctrl-D are the end of the input.
-fn edit(mut editor: Editor<(), MemHistory>, mut prompts: Receiver<String>, typed: &Sender<String>) {
+fn edit(
+    mut editor: Editor<Completion, MemHistory>,
+    mut prompts: Receiver<String>,
+    typed: &Sender<String>,
+) {
     while let Some(prompt) = prompts.blocking_recv() {
         let line = match editor.readline(&prompt) {
             Ok(line) => line,

@@ -1,9 +1,10 @@
 //! What the messenger tells, as a line for people or an object for scripts.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::collections::BTreeSet;
 
+use chrono::Local;
 use peerglass_chat::board::Standing;
-use peerglass_chat::{Contact, Entry, Event, File, Progress, View, What};
+use peerglass_chat::{Chat, Contact, Details, Entry, Event, File, Progress, View, What};
 use peerglass_core::plain::one_line;
 use peerglass_net::chat::{Invitation, Notice};
 use peerglass_node::Reach;
@@ -11,6 +12,8 @@ use serde::Serialize;
 
 use crate::failure::Failure;
 
+use super::lines::{dated, past};
+use super::question::Question;
 use super::screen::Screen;
 
 #[derive(Serialize)]
@@ -61,6 +64,10 @@ enum Shown<'a> {
     Invitation {
         word: String,
     },
+    Question {
+        /// What the next line is taken for: `recipient` or `text`.
+        asks: &'static str,
+    },
     Warning {
         why: &'a str,
     },
@@ -82,6 +89,9 @@ struct Person<'a> {
     status: &'a str,
     /// A few characters of the key that signs what they say.
     key: Option<&'a str>,
+    /// All 32 of them.
+    fingerprint: Option<String>,
+    blocked: bool,
     here: bool,
     follows: bool,
     followed: bool,
@@ -96,7 +106,7 @@ struct Group<'a> {
 #[derive(Serialize)]
 struct Said<'a> {
     entry: u64,
-    /// Unix seconds.
+    /// When it was written, in Unix seconds.
     at: u64,
     what: &'static str,
     /// `null`: you.
@@ -114,13 +124,20 @@ struct Said<'a> {
 }
 
 impl<'a> Person<'a> {
-    fn of(contact: &'a Contact) -> Self {
+    fn of(contact: &'a Contact, chat: &Chat) -> Self {
+        let Details {
+            fingerprint,
+            is_blocked,
+            ..
+        } = chat.details(contact);
         Self {
             who: &contact.label,
             user: &contact.user,
             name: &contact.name,
             status: &contact.status,
             key: contact.key.as_deref(),
+            fingerprint,
+            blocked: is_blocked,
             here: contact.is_here,
             follows: contact.follows,
             followed: contact.followed,
@@ -148,9 +165,9 @@ impl<'a> Said<'a> {
 }
 
 /// Shows what happened.
-pub(super) fn show(notice: &Notice, screen: &mut Screen) -> Result<(), Failure> {
+pub(super) fn show(notice: &Notice, chat: &Chat, screen: &mut Screen) -> Result<(), Failure> {
     match notice {
-        Notice::Event(event) => show_event(event, screen),
+        Notice::Event(event) => show_event(event, chat, screen),
         Notice::Picture { of, path } => show_picture(of, &path.display().to_string(), screen),
         Notice::Invitation(invitation) => show_invitation(invitation, screen),
         Notice::Sent { to, message } => datagram("sent", to, message, screen),
@@ -203,24 +220,62 @@ fn show_invitation(invitation: &Invitation, screen: &mut Screen) -> Result<(), F
     screen.item(&Shown::Invitation { word }, text)
 }
 
-fn show_event(event: &Event, screen: &mut Screen) -> Result<(), Failure> {
+/// Asks for a missing part of a command.
+pub(super) fn show_question(
+    question: &Question,
+    here: &BTreeSet<String>,
+    screen: &mut Screen,
+) -> Result<(), Failure> {
+    let (asks, text) = match question {
+        Question::Recipient if here.is_empty() => ("recipient", "to whom?".to_owned()),
+        Question::Recipient => {
+            let here: Vec<&str> = here.iter().map(String::as_str).collect();
+            ("recipient", format!("to whom? Here: {}.", here.join(", ")))
+        }
+        Question::Message { to } => ("text", format!("your message to {to}?")),
+        Question::Post => ("text", "your post?".to_owned()),
+    };
+    let text = format!("{} An empty line cancels.", one_line(text));
+    screen.item(&Shown::Question { asks }, text)
+}
+
+fn show_said(entry: &Entry, is_again: bool, screen: &mut Screen) -> Result<(), Failure> {
+    let shown = Shown::Said(Said::of(entry, is_again));
+    let line = dated(entry, &Local::now());
+    match (&entry.from, entry.what) {
+        (Some(_), What::Dm) => screen.alert(&shown, line),
+        // What was typed stands there already, and its delivery is reported.
+        (None, _) if !screen.output.json && !entry.to.is_empty() => Ok(()),
+        _ => screen.item(&shown, line),
+    }
+}
+
+fn show_me(contact: &Contact, chat: &Chat, screen: &mut Screen) -> Result<(), Failure> {
+    let (user, key) = (one_line(&contact.user), chat.fingerprint());
+    let text = format!("you are {user}{}, key {key}", about(contact));
+    let me = Person {
+        fingerprint: Some(key),
+        blocked: false,
+        ..Person::of(contact, chat)
+    };
+    screen.item(&Shown::Me(me), text)
+}
+
+fn show_event(event: &Event, chat: &Chat, screen: &mut Screen) -> Result<(), Failure> {
     match event {
         Event::Here(contact) => {
             let line = format!("* {} is here{}", one_line(&contact.label), about(contact));
-            screen.item(&Shown::Here(Person::of(contact)), line)
+            screen.item(&Shown::Here(Person::of(contact, chat)), line)
         }
         Event::Gone(contact) => {
-            let line = format!("* {} has gone", one_line(&contact.label));
-            screen.item(&Shown::Gone(Person::of(contact)), line)
-        }
-        Event::Said { entry, is_again } => {
-            let shown = Shown::Said(Said::of(entry, *is_again));
-            // What was typed stands there already.
-            if screen.output.json || entry.from.is_some() {
-                screen.item(&shown, line_of(entry))?;
+            let person = Person::of(contact, chat);
+            if person.blocked && !screen.output.json {
+                return Ok(());
             }
-            Ok(())
+            let line = format!("* {} has gone", one_line(&contact.label));
+            screen.item(&Shown::Gone(person), line)
         }
+        Event::Said { entry, is_again } => show_said(entry, *is_again, screen),
         Event::Delivery {
             number,
             to,
@@ -238,18 +293,11 @@ fn show_event(event: &Event, screen: &mut Screen) -> Result<(), Failure> {
             Ok(())
         }
         Event::People(all) => {
-            let people = all.iter().map(Person::of).collect();
-            screen.item(&Shown::People { people }, list(all))
+            let people: Vec<Person<'_>> = all.iter().map(|one| Person::of(one, chat)).collect();
+            let text = list(all, &people);
+            screen.item(&Shown::People { people }, text)
         }
-        Event::Me(contact) => {
-            let key = contact.key.as_deref().unwrap_or_default();
-            let text = format!(
-                "you are {}{}, key {key}",
-                one_line(&contact.user),
-                about(contact)
-            );
-            screen.item(&Shown::Me(Person::of(contact)), text)
-        }
+        Event::Me(contact) => show_me(contact, chat, screen),
         Event::Groups(all) => show_groups(all, screen),
         Event::File(file) => show_file(file, screen),
         Event::Game(game) => show_game(game, screen),
@@ -257,7 +305,7 @@ fn show_event(event: &Event, screen: &mut Screen) -> Result<(), Failure> {
         Event::Arrived(_) | Event::Picture { .. } => Ok(()),
         Event::History(all) => {
             let entries = all.iter().map(|entry| Said::of(entry, true)).collect();
-            let lines: Vec<String> = all.iter().map(past).collect();
+            let lines: Vec<String> = all.iter().map(|entry| past(entry, &Local::now())).collect();
             let text = if lines.is_empty() {
                 "nothing".to_owned()
             } else {
@@ -362,65 +410,24 @@ fn about(contact: &Contact) -> String {
     }
 }
 
-fn list(all: &[Contact]) -> String {
-    let line = |contact: &Contact| {
-        let presence = if contact.is_here { "here" } else { "away" };
-        let privacy = if contact.key.is_some() {
-            "sealed"
-        } else {
-            "open to all on the LAN"
+fn list(all: &[Contact], people: &[Person<'_>]) -> String {
+    let line = |(contact, person): (&Contact, &Person<'_>)| {
+        let presence = match (person.blocked, person.here) {
+            (true, _) => "blocked",
+            (false, true) => "here",
+            (false, false) => "away",
+        };
+        let privacy = match &person.fingerprint {
+            Some(key) => format!("sealed, key {key}"),
+            None => "open to all on the LAN".to_owned(),
         };
         let (label, user) = (one_line(&contact.label), one_line(&contact.user));
         format!("{presence}  {label}  {user}  {privacy}{}", about(contact))
     };
-    let lines: Vec<String> = all.iter().map(line).collect();
+    let lines: Vec<String> = all.iter().zip(people).map(line).collect();
     if lines.is_empty() {
         "nobody else is here yet".to_owned()
     } else {
         lines.join("\n")
-    }
-}
-
-/// Something that was said, in a line.
-fn line_of(entry: &Entry) -> String {
-    let (name, text) = (one_line(&entry.name), one_line(&entry.text));
-    let group = entry.group.as_deref().unwrap_or_default();
-    let open = match &entry.from {
-        Some(who) if !who.is_ours() => " (not signed)",
-        _ => "",
-    };
-    match (entry.what, &entry.from) {
-        (What::Dm, Some(_)) => format!("{name}{open}: {text}"),
-        (What::Dm, None) => format!("you to {name}: {text}"),
-        (What::Post, Some(_)) => format!("{name}{open} posts: {text}  [{}]", entry.number),
-        (What::Post, None) => format!("you post: {text}"),
-        (What::Group, Some(_)) => format!("{name}{open} in {}: {text}", one_line(group)),
-        (What::Group, None) => format!("you in {}: {text}", one_line(group)),
-        (What::Deed, Some(_)) => format!("* {name}{open} {text}"),
-        (What::Deed, None) => format!("* you {text}"),
-    }
-}
-
-/// The same with when it was and how far it came.
-fn past(entry: &Entry) -> String {
-    let mut far: Vec<&str> = entry.to.values().map(|far| far.word()).collect();
-    far.dedup();
-    let far = if far.is_empty() {
-        String::new()
-    } else {
-        format!("  [{}]", far.join(", "))
-    };
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    let ago = ago(now.unwrap_or_default().as_secs().saturating_sub(entry.at));
-    format!("{ago:>10}  {}{far}", line_of(entry))
-}
-
-/// How long ago something was.
-fn ago(seconds: u64) -> String {
-    match seconds {
-        0..60 => "now".to_owned(),
-        60..3_600 => format!("{} min ago", seconds / 60),
-        3_600..86_400 => format!("{} h ago", seconds / 3_600),
-        _ => format!("{} d ago", seconds / 86_400),
     }
 }

@@ -1,6 +1,10 @@
 //! What a person types: commands of LSNP, and plain words.
 
+use std::path::PathBuf;
+
 use peerglass_chat::Command;
+
+use super::question::Question;
 
 /// Entries that HISTORY and SEARCH show, if no number is typed behind them.
 const MOST: usize = 20;
@@ -30,13 +34,19 @@ pub(super) enum Typed {
     Open(With),
     /// From now on they are for nobody.
     Close,
+    /// A command whose missing parts are to be asked for.
+    Incomplete(Question),
+    /// Block this peer.
+    Block(String),
+    /// End the block of this peer.
+    Unblock(String),
     /// Offer the file at this path.
     SendFile {
-        path: String,
+        path: PathBuf,
         to: String,
     },
     /// Show the picture at this path to others.
-    Picture(String),
+    Picture(PathBuf),
     /// Show who one is oneself.
     Me,
     /// Show the word by which friends elsewhere can meet one.
@@ -59,8 +69,8 @@ pub(super) const HELP: &str = "\
 DM NAME TEXT           say something to one person; after DM NAME alone all is for them, until DM
 LIST                   who is here
 INVITE                 a word for friends who are not on this LAN; they type MEET WORD
-POST TEXT              say something to all who follow you
-FOLLOW NAME            read somebody's posts; UNFOLLOW NAME
+POST TEXT              say something to everyone here; with --posts followers, to your followers
+FOLLOW NAME            also get the posts made while you are away; UNFOLLOW NAME
 LIKE NUMBER            like a post, by the number behind it, or NAME's last one; UNLIKE
 GROUP                  your groups
 GROUP CREATE ID NAME…  make one, or add somebody; GROUP REMOVE ID NAME; GROUP LEAVE ID
@@ -69,11 +79,17 @@ SEND FILE PATH NAME    offer a file or folder; ACCEPT or DECLINE one, also by nu
 PLAY NAME [PLACE]      tic-tac-toe: invite, look, or play at 0 to 8; PLAY NAME STOP gives up
 PROFILE                who you are; PROFILE NAME …, PROFILE STATUS …, PROFILE PICTURE PATH
 TRUST NAME#KEY         a friend has a new key: they get what waits for them
+BLOCK NAME             get nothing from them and send them nothing; UNBLOCK NAME
 HISTORY [NAME] [100]   what was said last: 20 entries, or so many
 SEARCH WORD [100]      the same, with that word in it
 VERBOSE                show every datagram, or no longer
 QUIT                   the end
+POST and DM alone ask for what is missing. Tab completes commands, names and paths.
 Commands also work as /dm, /list and so on. In a conversation they need capitals or the slash.";
+
+/// The first word of every command.
+pub(super) const COMMANDS: &str = "ACCEPT BLOCK DECLINE DM FOLLOW GROUP HELP HISTORY INVITE LIKE \
+    LIST MEET PLAY POST PROFILE QUIT SEARCH SEND TRUST UNBLOCK UNFOLLOW UNLIKE VERBOSE";
 
 /// Understands a line. Within a conversation, a line that only begins like a command (`post it to
 /// me`) is something to say: there, commands with more words need capitals or a slash.
@@ -90,6 +106,7 @@ pub(super) fn read(line: &str, is_talking: bool) -> Typed {
     let is_meant = is_meant || word.eq_ignore_ascii_case("dm");
     let command = (is_meant || !is_talking).then(|| command(&word.to_ascii_uppercase(), rest));
     match command.flatten() {
+        Some(Typed::Incomplete(Question::Recipient)) if is_talking => Typed::Close,
         Some(typed) => typed,
         None if first.starts_with('/') => Typed::Usage("no such command: HELP shows all"),
         None => Typed::Words(line.to_owned()),
@@ -119,10 +136,10 @@ fn command(word: &str, rest: &str) -> Option<Typed> {
     let accept = |which, is_wanted| Typed::Ask(Command::Accept { which, is_wanted });
     let all = rest.to_owned();
     Some(match word {
-        "DM" if rest.is_empty() => Typed::Close,
+        "DM" if rest.is_empty() => Typed::Incomplete(Question::Recipient),
         "DM" if text.is_empty() => Typed::Open(With::Person(name)),
         "DM" => Typed::Ask(Command::Dm { to: name, text }),
-        "POST" if rest.is_empty() => Typed::Usage("POST TEXT"),
+        "POST" if rest.is_empty() => Typed::Incomplete(Question::Post),
         "POST" => Typed::Ask(Command::Post { text: all }),
         "LIST" => Typed::Ask(Command::People),
         "INVITE" => Typed::Invite,
@@ -136,8 +153,11 @@ fn command(word: &str, rest: &str) -> Option<Typed> {
         "LIKE" | "UNLIKE" if rest.is_empty() => Typed::Usage("LIKE NUMBER, or LIKE NAME"),
         "LIKE" => like(all, true),
         "UNLIKE" => like(all, false),
-        "TRUST" if rest.is_empty() => Typed::Usage("TRUST NAME#KEY, as LIST shows it"),
+        "TRUST" if rest.is_empty() => Typed::Usage("TRUST NAME#KEY, with the whole key"),
         "TRUST" => Typed::Ask(Command::Trust { whom: all }),
+        "BLOCK" | "UNBLOCK" if rest.is_empty() => Typed::Usage("BLOCK NAME, UNBLOCK NAME"),
+        "BLOCK" => Typed::Block(all),
+        "UNBLOCK" => Typed::Unblock(all),
         "GROUP" => group(&name, text),
         "SEND" => send(rest),
         "ACCEPT" => accept(all, true),
@@ -187,10 +207,19 @@ fn send(rest: &str) -> Typed {
     let path = file.and_then(|(_, rest)| rest.trim().rsplit_once(char::is_whitespace));
     match path {
         Some((path, to)) => Typed::SendFile {
-            path: path.trim().trim_matches(['"', '\'']).to_owned(),
+            path: path_of(path),
             to: to.to_owned(),
         },
         None => Typed::Usage("SEND FILE PATH NAME"),
+    }
+}
+
+/// Reads a path as a shell would: without its quotes, and with `~` for the home directory.
+pub(super) fn path_of(text: &str) -> PathBuf {
+    let path = PathBuf::from(text.trim().trim_matches(['"', '\'']));
+    match (path.strip_prefix("~"), std::env::home_dir()) {
+        (Ok(rest), Some(home)) => home.join(rest),
+        _ => path,
     }
 }
 
@@ -212,7 +241,7 @@ fn profile(what: &str, text: String) -> Typed {
         "" => return Typed::Me,
         "NAME" => (Some(text), None),
         "STATUS" => (None, Some(text)),
-        "PICTURE" => return Typed::Picture(text),
+        "PICTURE" => return Typed::Picture(path_of(&text)),
         _ => return Typed::Usage("PROFILE NAME …, PROFILE STATUS …, PROFILE PICTURE PATH"),
     };
     let user = None;
@@ -268,6 +297,27 @@ mod tests {
         assert_eq!(ask("PLAY bob 4"), Command::Play { with: name, at });
         for line in ["group create", "send cat.jpg", "play", "play bob x", "like"] {
             assert!(matches!(read(line, false), Typed::Usage(_)), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_tilde_is_the_home_directory_only_at_the_start_of_a_path() {
+        let home = std::env::home_dir().unwrap();
+        let picture = Typed::Picture(home.join("my face.png"));
+        assert_eq!(read("PROFILE PICTURE '~/my face.png'", false), picture);
+        for other in ["~notes.txt", "a/~/b", "./~"] {
+            assert_eq!(path_of(other), PathBuf::from(other));
+        }
+    }
+
+    #[test]
+    fn the_commands_that_tab_completes_are_those_of_the_help() {
+        for word in COMMANDS.split(' ') {
+            assert!(command(word, "").is_some() && HELP.contains(word), "{word}");
+        }
+        for line in HELP.lines().filter(|line| line.contains("  ")) {
+            let word = line.split(' ').next().unwrap();
+            assert!(COMMANDS.split(' ').any(|known| known == word), "{word}");
         }
     }
 

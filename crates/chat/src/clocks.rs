@@ -1,0 +1,73 @@
+//! The clocks of peers that sign: how far each is off, and what happens when one is set back.
+//!
+//! A signed announcement carries its sender's time. Only one that is later than all before it may
+//! change a peer's address or clock offset, so replaying a recorded one achieves nothing. A peer
+//! whose clock was set back looks like such a replay. It proves that it is live by signing a nonce:
+//!
+//! ```text
+//!   alice ──PROFILE, an earlier TIMESTAMP──▶ bob
+//!   alice ◀─PING, CHALLENGE: nonce────────── bob
+//!   alice ──PROFILE, ECHO: nonce───────────▶ bob     accepts her new time and address
+//! ```
+
+use peerglass_core::Cx;
+
+use crate::Chat;
+use crate::inbox::Sender;
+use crate::message::{Kind, Message};
+
+impl Chat {
+    /// Updates the sender's clock offset. Returns whether `message` is a signed announcement that
+    /// cannot be a replay.
+    pub(crate) fn observe_clock(
+        &mut self,
+        sender: &Sender,
+        message: &Message,
+        cx: &mut Cx<'_, Self>,
+    ) -> bool {
+        let is_presence = matches!(message.kind, Kind::Profile | Kind::Ping);
+        let stamp = message.lines.number("TIMESTAMP");
+        let stamp = stamp.filter(|_| is_presence && sender.who.is_ours());
+        let (Some(stamp), Some(person)) = (stamp, self.people.get_mut(&sender.who)) else {
+            return false;
+        };
+        let (challenge, echo) = (message.get("CHALLENGE"), message.get("ECHO"));
+        let is_proved = echo.is_some() && echo == person.challenge.as_deref();
+        let is_fresh = is_proved || stamp > person.stamp;
+        if is_proved {
+            person.challenge = None;
+            // Start times of the old clock would hide the next restarts.
+            person.started = None;
+        }
+        if is_fresh {
+            person.stamp = stamp;
+            person.ahead = stamp.wrapping_sub(cx.now().as_secs()).cast_signed();
+        }
+        let reply = match challenge {
+            Some(nonce) => Some((Kind::Profile, "ECHO", nonce.to_owned())),
+            // An echo is never challenged, so every exchange ends.
+            None if stamp < person.stamp && echo.is_none() => {
+                let nonce = person.challenge.get_or_insert_with(|| Self::draw_id(cx));
+                Some((Kind::Ping, "CHALLENGE", nonce.clone()))
+            }
+            None => None,
+        };
+        if let Some((kind, key, nonce)) = reply {
+            let reply = self.presence(kind, &self.user_for(sender.from, cx), cx);
+            self.send_presence(&sender.who, sender.from, reply.with(key, nonce), cx);
+        }
+        is_fresh
+    }
+
+    /// Returns when `message` was written, in Unix seconds by this peer's clock. For other programs
+    /// that is now: they keep nothing to send later, and their clock offset is unknown.
+    pub(crate) fn written_at(&self, sender: &Sender, message: &Message, cx: &Cx<'_, Self>) -> u64 {
+        let now = cx.now().as_secs();
+        let person = self.people.get(&sender.who);
+        let person = person.filter(|_| sender.who.is_ours());
+        let written = person.zip(message.lines.number("TIMESTAMP"));
+        written.map_or(now, |(person, stamp)| {
+            stamp.saturating_sub_signed(person.ahead).min(now)
+        })
+    }
+}

@@ -1,0 +1,94 @@
+//! How to write to other LSNP programs, which differ in what the RFC leaves open.
+//!
+//! | difference | what this peer does |
+//! |---|---|
+//! | they read only `KEY: VALUE`, or only `KEY:VALUE` | writes in the style that they last used |
+//! | they send from a temporary socket | writes to the standard port |
+//! | they display every copy of a DM and acknowledge none | retransmits only after a first ACK |
+//!
+//! The dialects of file transfer are in `files/`, and discovery by `PEER_DISCOVERY` in `older.rs`.
+
+use peerglass_core::{Cx, Peer};
+
+use crate::Chat;
+use crate::lines::Style;
+use crate::message::{Kind, Message};
+use crate::people::{Person, Who};
+
+/// The standard port of LSNP.
+const PORT: u16 = 50_999;
+
+/// Whether a receiver acknowledges a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Acknowledges {
+    /// Silence means loss, so the message is retransmitted.
+    Always,
+    /// Silence means nothing, and a retransmission might be displayed as a second message.
+    Unknown,
+    /// There is no acknowledgement to wait for.
+    Never,
+}
+
+impl Acknowledges {
+    pub(crate) fn of(who: &Who, person: &Person, kind: Kind) -> Self {
+        match kind {
+            _ if who.is_ours() => Self::Always,
+            _ if person.is_older => Self::Never,
+            // The RFC requires acknowledgements and duplicate detection for these two only.
+            Kind::Invite | Kind::Move => Self::Always,
+            _ if person.acknowledged.contains(&kind) => Self::Always,
+            Kind::Dm | Kind::Outcome | Kind::FileOffer => Self::Unknown,
+            _ => Self::Never,
+        }
+    }
+}
+
+/// Returns where a peer that sent from `source` may listen, the most likely address first. On this
+/// machine the standard port is shared, and a datagram to it may reach any program.
+pub(crate) fn endpoints(who: &Who, person: &Person, source: Peer, cx: &Cx<'_, Chat>) -> Vec<Peer> {
+    let hosts = &cx.config().hosts;
+    let listens_at_source = who.is_ours()
+        || person.is_older
+        || person.names_its_port
+        || hosts.is_at(source, &hosts.mine(cx.me(), source));
+    let standard = (!listens_at_source).then(|| hosts.with_port(source, PORT));
+    let standard = standard.flatten().filter(|standard| *standard != source);
+    standard.into_iter().chain([source]).collect()
+}
+
+impl Chat {
+    /// Sends a message that may arrive twice without harm, to every address where `who` may listen.
+    pub(crate) fn send_idempotent(
+        &self,
+        who: &Who,
+        source: Peer,
+        mut message: Message,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let Some(person) = self.people.get(who) else {
+            return;
+        };
+        message.style = person.style;
+        for at in endpoints(who, person, source, cx) {
+            self.send_to(who, at, message.clone(), cx);
+        }
+    }
+
+    /// Repeats an announcement for the programs that cannot read the broadcast.
+    pub(crate) fn announce_tightly(&self, kind: Kind, cx: &mut Cx<'_, Self>) {
+        for (who, person) in self.people.iter() {
+            let is_needed = match kind {
+                Kind::Profile => true,
+                // The older dialect is kept alive by the answers to its own announcements.
+                Kind::Ping => !person.is_older,
+                // Some of these programs ignore a user for good after a REVOKE.
+                _ => false,
+            };
+            let is_tight = !who.is_ours() && person.style == Style::Tight;
+            if let Some(address) = person.address.filter(|_| is_needed && is_tight) {
+                let message = self.presence(kind, &self.user_for(address, cx), cx);
+                self.send_idempotent(who, address, message, cx);
+            }
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! An entry of the history as a line of text, with the time when it was written.
+
+use std::fmt::Display;
+
+use chrono::{DateTime, TimeZone};
+use peerglass_chat::{Entry, What};
+use peerglass_core::plain::one_line;
+
+/// Formats an entry that has just arrived. One that had to wait also says how old it is.
+pub(super) fn dated<Z: TimeZone<Offset: Display>>(entry: &Entry, now: &DateTime<Z>) -> String {
+    let age = now.timestamp().unsigned_abs().saturating_sub(entry.at);
+    let age = match age {
+        0..60 => String::new(),
+        60..3_600 => format!("  (written {} min ago)", age / 60),
+        3_600..86_400 => format!("  (written {} h ago)", age / 3_600),
+        _ => format!("  (written {} d ago)", age / 86_400),
+    };
+    format!("{} {}{age}", time_of(entry, now), line_of(entry))
+}
+
+/// Formats an entry for `HISTORY`, with how far it came.
+pub(super) fn past<Z: TimeZone<Offset: Display>>(entry: &Entry, now: &DateTime<Z>) -> String {
+    let mut far: Vec<&str> = entry.to.values().map(|far| far.word()).collect();
+    far.dedup();
+    let far = if far.is_empty() {
+        String::new()
+    } else {
+        format!("  [{}]", far.join(", "))
+    };
+    format!("{} {}{far}", time_of(entry, now), line_of(entry))
+}
+
+/// Returns the time of day in the zone of `now`, after the date unless that is today.
+fn time_of<Z: TimeZone<Offset: Display>>(entry: &Entry, now: &DateTime<Z>) -> String {
+    let at = DateTime::from_timestamp(entry.at.cast_signed(), 0).unwrap_or_default();
+    let at = at.with_timezone(&now.timezone());
+    let is_today = at.date_naive() == now.date_naive();
+    let format = if is_today { "%H:%M" } else { "%Y-%m-%d %H:%M" };
+    at.format(format).to_string()
+}
+
+/// Something that was said, in a line.
+fn line_of(entry: &Entry) -> String {
+    let (name, text) = (one_line(&entry.name), one_line(&entry.text));
+    let group = entry.group.as_deref().unwrap_or_default();
+    let open = match &entry.from {
+        Some(who) if !who.is_ours() => " (not signed)",
+        _ => "",
+    };
+    match (entry.what, &entry.from) {
+        (What::Dm, Some(_)) => format!("{name}{open}: {text}"),
+        (What::Dm, None) => format!("you to {name}: {text}"),
+        (What::Post, Some(_)) => format!("{name}{open} posts: {text}  [{}]", entry.number),
+        (What::Post, None) => format!("you post: {text}"),
+        (What::Group, Some(_)) => format!("{name}{open} in {}: {text}", one_line(group)),
+        (What::Group, None) => format!("you in {}: {text}", one_line(group)),
+        (What::Deed, Some(_)) => format!("* {name}{open} {text}"),
+        (What::Deed, None) => format!("* you {text}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use peerglass_chat::Who;
+
+    use super::*;
+
+    #[test]
+    fn a_message_shows_its_local_time_and_an_old_one_its_date_and_age() {
+        let now = DateTime::parse_from_rfc3339("2026-03-05T00:30:20+02:00").unwrap();
+        let written = |ago: u64| Entry {
+            number: 1,
+            at: now.timestamp().unsigned_abs() - ago,
+            what: What::Dm,
+            from: Some(Who::User("sam@10.0.0.2".to_owned())),
+            name: "sam".to_owned(),
+            group: None,
+            text: "hi".to_owned(),
+            id: String::new(),
+            stamp: String::new(),
+            is_sealed: false,
+            to: Default::default(),
+        };
+        for (ago, time, age) in [
+            (5, "00:30", ""),
+            (600, "00:20", "  (written 10 min ago)"),
+            (3_600, "2026-03-04 23:30", "  (written 1 h ago)"),
+            (3 * 86_400, "2026-03-02 00:30", "  (written 3 d ago)"),
+        ] {
+            let line = format!("{time} sam (not signed): hi");
+            assert_eq!(dated(&written(ago), &now), format!("{line}{age}"));
+            assert_eq!(past(&written(ago), &now), line);
+        }
+    }
+}

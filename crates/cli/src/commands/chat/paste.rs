@@ -1,0 +1,111 @@
+//! Input of several lines, as a terminal delivers a paste.
+//!
+//! LSNP has no line breaks within a message, so each line becomes a message of its own. The first
+//! line decides whom they are for. A later line of a text is never run as a command. A paste that
+//! begins with a command and names another receiver later must consist of commands only.
+
+use peerglass_chat::Command;
+
+use super::typed::{self, Typed};
+
+const MIXED: &str = "nothing was sent: the pasted lines mix commands and text. Paste the text \
+                     after DM NAME, POST or GROUP ID";
+
+/// Returns the lines of `input` that are not blank.
+pub(super) fn lines(input: &str) -> impl Iterator<Item = &str> {
+    let lines = input.split(['\n', '\r']).map(str::trim);
+    lines.filter(|line| !line.is_empty())
+}
+
+/// Returns what to do for one line or several.
+pub(super) fn read(input: &str, is_talking: bool) -> Vec<Typed> {
+    let mut lines = lines(input);
+    let first = typed::read(lines.next().unwrap_or_default(), is_talking);
+    let rest: Vec<&str> = lines.collect();
+    let later: Vec<Typed> = rest.iter().map(|line| typed::read(line, true)).collect();
+    let is_text = |typed: &Typed| matches!(typed, Typed::Words(_));
+    let is_redirected = later.iter().any(names_receiver);
+    let all = match first {
+        _ if rest.is_empty() => Vec::new(),
+        // Mail programs and terminals wrap an invitation.
+        Typed::Meet(word) if later.iter().all(is_text) => {
+            return vec![Typed::Meet(word + &rest.concat())];
+        }
+        _ if is_text(&first) || is_talking && !names_receiver(&first) && !is_redirected => {
+            return vec![Typed::Words(input.to_owned())];
+        }
+        _ if names_receiver(&first) && !is_redirected => {
+            rest.iter().map(|line| continued(&first, line)).collect()
+        }
+        _ if later.iter().any(is_text) => return vec![Typed::Usage(MIXED)],
+        _ => later,
+    };
+    [first].into_iter().chain(all).collect()
+}
+
+fn names_receiver(typed: &Typed) -> bool {
+    matches!(
+        typed,
+        Typed::Open(_)
+            | Typed::Ask(Command::Dm { .. } | Command::Post { .. } | Command::Group { .. })
+    )
+}
+
+/// Returns the command that sends `line` to the receiver of `first`.
+fn continued(first: &Typed, line: &str) -> Typed {
+    let mut next = match first {
+        Typed::Open(with) => Typed::Ask(with.say(String::new())),
+        other => other.clone(),
+    };
+    if let Typed::Ask(
+        Command::Dm { text, .. } | Command::Post { text } | Command::Group { text, .. },
+    ) = &mut next
+    {
+        line.clone_into(text);
+    }
+    next
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn each(lines: &[&str]) -> Vec<Typed> {
+        lines.iter().map(|line| typed::read(line, false)).collect()
+    }
+
+    #[test]
+    fn every_line_of_a_text_goes_to_the_receiver_of_the_first() {
+        for start in ["DM bob", "POST", "GROUP tea"] {
+            let pasted = read(&format!("{start} eggs\r\n\nquit\n/usr/bin\n"), false);
+            let lines = ["eggs", "quit", "/usr/bin"].map(|line| format!("{start} {line}"));
+            assert_eq!(pasted, each(&lines.each_ref().map(String::as_str)));
+        }
+        assert_eq!(
+            read("DM bob\neggs", false),
+            each(&["DM bob", "DM bob eggs"])
+        );
+    }
+
+    #[test]
+    fn a_text_in_a_conversation_runs_no_command() {
+        for text in ["eggs\nQUIT\nPOST it", "LIST\neggs", "dm\nmilk"] {
+            assert_eq!(read(text, true), [Typed::Words(text.to_owned())]);
+        }
+    }
+
+    #[test]
+    fn what_is_meant_for_one_receiver_does_not_reach_another() {
+        let commands = ["LIST", "POST hello", "DM carol a secret"];
+        for is_talking in [false, true] {
+            assert_eq!(read(&commands.join("\n"), is_talking), each(&commands));
+        }
+        let mixed = read("POST hello\nDM carol a secret\nand more", false);
+        assert_eq!(mixed, [Typed::Usage(MIXED)]);
+    }
+
+    #[test]
+    fn an_invitation_may_be_wrapped() {
+        assert_eq!(read("MEET pgi1ab\n cd\n", false), each(&["MEET pgi1abcd"]));
+    }
+}

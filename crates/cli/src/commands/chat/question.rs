@@ -1,0 +1,45 @@
+//! What `POST` and `DM` ask for when they are typed alone.
+
+use peerglass_chat::Command;
+
+use super::paste::lines;
+use super::typed::{Typed, With};
+
+/// The part of a command that the next input supplies.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Question {
+    Recipient,
+    Message { to: String },
+    Post,
+}
+
+impl Question {
+    pub(super) fn prompt(&self) -> String {
+        match self {
+            Question::Recipient => "to: ",
+            Question::Message { .. } => "message: ",
+            Question::Post => "post: ",
+        }
+        .to_owned()
+    }
+
+    /// Returns what to do for an answer. It is never read as a command, and an empty one cancels.
+    pub(super) fn answer(&self, input: &str) -> Vec<Typed> {
+        let lines = lines(input).map(str::to_owned);
+        match self {
+            Question::Recipient if input.trim().is_empty() => Vec::new(),
+            Question::Recipient => {
+                let to = input.trim().to_owned();
+                vec![Typed::Incomplete(Question::Message { to })]
+            }
+            Question::Message { to } => {
+                let with = With::Person(to.clone());
+                lines.map(|text| Typed::Ask(with.say(text))).collect()
+            }
+            Question::Post => {
+                let posts = lines.map(|text| Command::Post { text });
+                posts.map(Typed::Ask).collect()
+            }
+        }
+    }
+}
