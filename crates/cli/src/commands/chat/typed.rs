@@ -83,6 +83,7 @@ BLOCK NAME             get nothing from them and send them nothing; UNBLOCK NAME
 HISTORY [NAME] [100]   what was said last: 20 entries, or so many
 SEARCH WORD [100]      the same, with that word in it
 VERBOSE                show every datagram, or no longer
+HELP                   this list
 QUIT                   the end
 POST and DM alone ask for what is missing. Tab completes commands, names and paths.
 Commands also work as /dm, /list and so on. In a conversation they need capitals or the slash.";
