@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use peerglass_core::text;
+use peerglass_store::private;
 use ring::digest::{Context, SHA256, digest};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use tempfile::NamedTempFile;
 use thiserror::Error;
 use time::OffsetDateTime;
 
@@ -176,7 +176,7 @@ impl Chunks {
 
     /// Adds a file under this name, and makes the folder if there is none. What the index knew stays.
     pub(crate) fn add(&self, name: &str, content: &mut impl Read) -> Result<Entry, ChunksError> {
-        std::fs::create_dir_all(&self.path).map_err(|why| self.disk(why))?;
+        private::create_directory(&self.path).map_err(|why| self.disk(why))?;
         let (mut whole, mut sum) = (Context::new(&SHA256), Vec::new());
         let (mut data_chunks, mut size, mut chunk) = (Vec::new(), 0, Vec::new());
         loop {
@@ -239,14 +239,7 @@ impl Chunks {
 
     /// Puts a file into the folder in one step.
     fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), ChunksError> {
-        let put = || {
-            let mut file = NamedTempFile::new_in(&self.path)?;
-            file.write_all(bytes)?;
-            file.as_file().sync_all()?;
-            file.persist(self.path.join(name))?;
-            Ok(())
-        };
-        put().map_err(|why| self.disk(why))
+        private::replace(&self.path.join(name), bytes).map_err(|why| self.disk(why))
     }
 
     fn disk(&self, why: io::Error) -> ChunksError {

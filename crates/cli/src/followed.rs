@@ -2,15 +2,14 @@
 //! the data directory.
 
 use std::fs;
-use std::io::{ErrorKind, Write};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use peerglass_core::plain::one_line;
 use peerglass_node::{Listing, PeerInfo, Ticket};
 use peerglass_store::disk::FINDABLE;
-use peerglass_store::{Cid, parse_cid};
+use peerglass_store::{Cid, parse_cid, private};
 use serde::{Deserialize, Serialize};
-use tempfile::NamedTempFile;
 
 use crate::failure::{Code, Failure, While};
 use crate::output::{name, warn};
@@ -132,12 +131,9 @@ impl Followed {
     pub(crate) fn save(&self, home: &Path) -> Result<(), Failure> {
         let doing = || format!("note that you follow {}", self.name);
         let folder = home.join(FOLDER);
-        peerglass_store::make_directory(&folder).while_doing(doing)?;
-        let mut file = NamedTempFile::new_in(&folder).while_doing(doing)?;
+        private::directory(&folder).while_doing(doing)?;
         let text = serde_json::to_vec(self).while_doing(doing)?;
-        file.write_all(&text).while_doing(doing)?;
-        file.persist(self.place(home)).while_doing(doing)?;
-        Ok(())
+        private::replace(&self.place(home), &text).while_doing(doing)
     }
 
     /// Forgets them.

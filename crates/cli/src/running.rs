@@ -62,6 +62,11 @@ impl Home {
             Some(path) => path.to_owned(),
             None => platform_data_dir()?,
         };
+        // Every command narrows an existing directory, also one that opens no store in it.
+        if path.is_dir() {
+            let doing = || format!("make {} private", crate::output::name(&path));
+            peerglass_store::make_directory(&path).while_doing(doing)?;
+        }
         Ok(Self {
             path,
             passing: false,

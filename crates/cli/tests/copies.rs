@@ -212,3 +212,19 @@ fn what_cannot_be_taken_is_named_and_the_exit_code_says_so() {
     let (sharer, _) = home.share(&["all"]);
     sharer.interrupt().fails(1, &["1 file left out"]);
 }
+
+#[test]
+fn any_command_narrows_a_data_directory_that_others_can_read() {
+    let home = Home::new();
+    let mode = |name: &str| home.path(name).metadata().unwrap().permissions().mode() & 0o777;
+    let entries = [("data/peerglass", 0o755), ("data/peerglass/chat", 0o755)];
+    std::fs::create_dir_all(home.path("data/peerglass/chat/@alice")).unwrap();
+    for (name, open) in entries.into_iter().chain([("", 0o755)]) {
+        std::fs::set_permissions(home.path(name), PermissionsExt::from_mode(open)).unwrap();
+    }
+    home.run(&["follow"]).fine();
+    assert_eq!(entries.map(|(name, _)| mode(name)), [0o700; 2]);
+    // The home directory is the user's own.
+    home.run(&["list", "--data-dir", "."]).fine();
+    assert_eq!((mode(""), mode("index.redb")), (0o755, 0o600));
+}

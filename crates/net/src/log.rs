@@ -18,7 +18,7 @@ pub(crate) struct Log {
 
 impl Log {
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
-        let file = File::options().append(true).create(true).open(path)?;
+        let file = peerglass_store::private::open(path, File::options().append(true).create(true))?;
         let line = Vec::new();
         Ok(Self { file, line })
     }

@@ -376,10 +376,9 @@ impl Settings {
 /// Opens the file of a peer, which nobody else may read.
 fn open(path: &Path) -> Result<(SavedFile, peerglass_core::Saved), OpenError> {
     let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(false);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let made = options.open(path);
+    // An existing file is narrowed once it has turned out to be a peer's.
+    let existing = options.write(true).open(path);
+    let made = existing.or_else(|_| peerglass_store::private::open(path, options.create(true)));
     made.map_err(|source| OpenError::File {
         path: path.to_owned(),
         source,

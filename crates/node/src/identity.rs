@@ -8,10 +8,12 @@
 //! never leaves half a key behind.
 
 use std::fs::{self, File};
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use libp2p::identity::Keypair;
+pub use peerglass_store::make_directory;
+use peerglass_store::private;
 use thiserror::Error;
 
 /// The name of the key file within the data directory.
@@ -101,32 +103,9 @@ fn load(path: &Path) -> Result<Keypair, IdentityError> {
 }
 
 fn create(path: &Path) -> io::Result<()> {
-    let directory = path.parent().unwrap_or(Path::new("."));
     let key = Keypair::generate_ed25519();
     let bytes = key.to_protobuf_encoding().map_err(io::Error::other)?;
-    // A name of its own each time, mode 0600: a name shared with another start would let one link
-    // what the other has only half written.
-    let mut temporary = tempfile::Builder::new()
-        .prefix(FILE)
-        .suffix(".tmp")
-        .tempfile_in(directory)?;
-    temporary.write_all(&bytes)?;
-    temporary.as_file().sync_all()?;
-    temporary
-        .persist_noclobber(path)
-        .map_err(|failed| failed.error)?;
-    sync_directory(directory)
-}
-
-/// So that the new name survives a power cut.
-#[cfg(unix)]
-fn sync_directory(directory: &Path) -> io::Result<()> {
-    File::open(directory)?.sync_all()
-}
-
-#[cfg(not(unix))]
-fn sync_directory(_: &Path) -> io::Result<()> {
-    Ok(())
+    private::create(path, &bytes)
 }
 
 /// The permission bits, if they let others in.

@@ -12,11 +12,12 @@
 //! Until then neither opens a stream to the other, nor listens to one (`driver::guard`).
 
 use std::fmt;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Write};
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use libp2p::PeerId;
+use peerglass_store::private;
 use thiserror::Error;
 
 /// What the file begins with.
@@ -74,24 +75,12 @@ impl Invitation {
         let mut secret = [0; 32];
         getrandom::fill(&mut secret)
             .map_err(|error| unwritable(io::Error::other(error.to_string())))?;
-        let mut options = OpenOptions::new();
-        options.write(true).create_new(true);
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
         let text = format!("{PREFIX}{}\n", blake3::Hash::from_bytes(secret).to_hex());
-        let mut file = options.open(path).map_err(unwritable)?;
-        if let Err(error) = file
-            .write_all(text.as_bytes())
-            .and_then(|()| file.sync_all())
-        {
-            // A part of it would be no use, and in the way.
-            let _ = fs::remove_file(path);
-            return Err(unwritable(error));
-        }
+        private::create(path, text.as_bytes()).map_err(unwritable)?;
         Ok(Self(secret))
     }
 
-    /// The one in this file.
+    /// The one in this file, which is narrowed so that only its owner can read it.
     pub fn load(path: &Path) -> Result<Self, InvitationError> {
         let mut text = String::new();
         let read = File::open(path).and_then(|file| file.take(1024).read_to_string(&mut text));
@@ -106,6 +95,10 @@ impl Invitation {
         let secret = secret.and_then(|hex| blake3::Hash::from_hex(hex.trim()).ok());
         let secret = secret.ok_or_else(|| InvitationError::Malformed {
             path: path.to_owned(),
+        })?;
+        private::narrow(path).map_err(|source| InvitationError::Unreadable {
+            path: path.to_owned(),
+            source,
         })?;
         Ok(Self(*secret.as_bytes()))
     }
@@ -172,9 +165,9 @@ mod tests {
         Invitation::create(&path).unwrap();
         let taken = Invitation::create(&path).unwrap_err();
         assert!(matches!(taken, InvitationError::Unwritable { .. }));
-        let text = fs::read_to_string(&path).unwrap();
+        let text = std::fs::read_to_string(&path).unwrap();
         for damaged in [&text[..text.len() - 2], "", "hello"] {
-            fs::write(&path, damaged).unwrap();
+            std::fs::write(&path, damaged).unwrap();
             let error = Invitation::load(&path).unwrap_err();
             assert!(
                 matches!(error, InvitationError::Malformed { .. }),

@@ -171,9 +171,11 @@ impl Node {
         }
         let directory = self.inner.data_dir.join(SAVED);
         let open = crate::blocking(move || {
-            std::fs::create_dir_all(&directory).map_err(|source| RunError::Directory {
-                path: directory.clone(),
-                source,
+            peerglass_store::private::directory(&directory).map_err(|source| {
+                RunError::Directory {
+                    path: directory.clone(),
+                    source,
+                }
             })?;
             let file = directory.join(format!("{name}.redb"));
             // Whoever ran it last may still be writing.

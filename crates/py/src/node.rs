@@ -221,7 +221,7 @@ fn recorder(folder: PathBuf) -> PyResult<BoxedRecorder> {
 #[pyfunction]
 pub(crate) fn identity_in(folder: PathBuf) -> PyResult<String> {
     let doing = || format!("make an identity in {}", folder.display());
-    std::fs::create_dir_all(&folder).map_err(|why| raise(&doing(), &why))?;
+    identity::make_directory(&folder).map_err(|why| raise(&doing(), &why))?;
     let key = identity::load_or_create(&folder).map_err(|why| raise(&doing(), &why))?;
     Ok(key.public().to_peer_id().to_string())
 }

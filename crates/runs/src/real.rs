@@ -131,7 +131,7 @@ impl Stage {
         let homes: Vec<PathBuf> = (0..peers).map(|me| home.join(format!("p{me}"))).collect();
         let mut group = Vec::new();
         for home in &homes {
-            std::fs::create_dir(home)?;
+            identity::make_directory(home)?;
             group.push(PeerInfo {
                 id: identity::load_or_create(home)?.public().to_peer_id(),
                 addresses: Vec::new(),

@@ -34,6 +34,7 @@ pub mod private;
 pub mod saved;
 pub mod unixfs;
 
+mod data_directory;
 mod error;
 mod own;
 mod platform;
@@ -42,6 +43,7 @@ mod source;
 
 pub use crate::cid::{CidError, cid_from_bytes, parse_cid};
 pub use crate::dag::Dag;
+pub use crate::data_directory::make_directory;
 pub use crate::disk::{DiskStore, OpenError};
 pub use crate::download::{Download, DownloadError};
 pub use crate::error::StorageError;
@@ -49,7 +51,7 @@ pub use crate::hash::{Block, HashKind, MAX_BLOCK, VerifyError, cid_of, verify};
 pub use crate::import::{ImportError, ImportOptions, Imported, LeftOut, Shape, Why};
 pub use crate::memory::MemoryStore;
 pub use crate::metadata::Metadata;
-pub use crate::own::{INVITATION, make_directory};
+pub use crate::own::INVITATION;
 pub use crate::parity::ParityError;
 pub use crate::saved::{SavedError, SavedFile};
 pub use crate::sink::{BlockSink, Leaf, NodeBlock, SourceFile, Stamp};

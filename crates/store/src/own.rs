@@ -16,12 +16,14 @@ use crate::platform::{open_for_reading, read_exact_at};
 pub(crate) const INDEX: &str = "index.redb";
 /// The name of the folder of what is published, as text.
 pub(crate) const PUBLISHED: &str = "published";
-/// What stands beside it there: at least one of these.
-const BESIDE: [&str; 3] = ["identity.key", "blocks", "unfinished"];
+/// The private key of a node.
+pub(crate) const IDENTITY: &str = "identity.key";
+/// What stands beside the index: at least one of these.
+const BESIDE: [&str; 3] = [IDENTITY, "blocks", "unfinished"];
 /// Directories that programs of ours make in a data directory.
 const WITHIN: [&str; 12] = [
     INDEX,
-    "identity.key",
+    IDENTITY,
     "blocks",
     "unfinished",
     "get",
@@ -108,16 +110,6 @@ pub(crate) fn belongs_to_a_node(path: &Path) -> bool {
         below = directory;
     }
     false
-}
-
-/// Makes a data directory, and those above it, if they are not there. Copies and keys lie in it: it
-/// is for its owner alone.
-pub fn make_directory(path: &Path) -> std::io::Result<()> {
-    let mut builder = std::fs::DirBuilder::new();
-    builder.recursive(true);
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder.create(path)
 }
 
 /// Whether a block of this size has to be read to know that it is no secret: a key of a node, which is

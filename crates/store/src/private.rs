@@ -16,7 +16,10 @@ use std::path::Path;
 
 use tempfile::NamedTempFile;
 
-use crate::platform::sync_directory;
+use crate::platform::{rename_new, sync_directory};
+
+/// The prefix of temporary names.
+pub(crate) const TEMPORARY: &str = ".peerglass-";
 
 /// Creates a private directory and its missing parents, or narrows it if it exists.
 ///
@@ -53,12 +56,15 @@ pub fn narrow(path: &Path) -> io::Result<()> {
 
 /// Opens a file with `options`. A new file is private, and an existing one is narrowed.
 ///
-/// This is for logs and other files that are written in place.
+/// This is for logs and other files that are written in place. The target of a symbolic link, such
+/// as `/dev/stdout`, keeps its mode.
 pub fn open(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(options, 0o600);
     let file = options.open(path)?;
-    narrow(path)?;
+    if !path.is_symlink() {
+        narrow(path)?;
+    }
     Ok(file)
 }
 
@@ -72,7 +78,14 @@ pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
 ///
 /// Fails with [`io::ErrorKind::AlreadyExists`], and changes nothing, if `path` exists.
 pub fn create(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    written(path, bytes)?.persist_noclobber(path)?;
+    match written(path, bytes)?.persist_noclobber(path) {
+        Ok(_) => {}
+        Err(failed) if failed.error.kind() == io::ErrorKind::AlreadyExists => {
+            return Err(failed.error);
+        }
+        // Some file systems have neither an exclusive rename nor hard links (exFAT under FUSE).
+        Err(failed) => rename_new(failed.file.path(), path)?,
+    }
     sync_directory(parent(path))
 }
 
@@ -88,19 +101,19 @@ pub(crate) fn temporary(path: &Path) -> io::Result<NamedTempFile> {
     let mut options = OpenOptions::new();
     options.read(true).write(true).create_new(true);
     tempfile::Builder::new()
-        .prefix(".peerglass-")
+        .prefix(TEMPORARY)
         .suffix(".tmp")
         .make_in(parent(path), |name| open(name, &mut options))
 }
 
-fn parent(path: &Path) -> &Path {
+pub(crate) fn parent(path: &Path) -> &Path {
     let parent = path.parent().filter(|it| !it.as_os_str().is_empty());
     parent.unwrap_or(Path::new("."))
 }
 
 /// The permissions without those of group and others, if there are any to remove.
 #[cfg(unix)]
-fn narrower(found: &fs::Metadata) -> Option<fs::Permissions> {
+pub(crate) fn narrower(found: &fs::Metadata) -> Option<fs::Permissions> {
     use std::os::unix::fs::PermissionsExt;
     let mode = found.permissions().mode();
     let is_open = (found.is_file() || found.is_dir()) && mode & 0o077 != 0;
@@ -108,6 +121,6 @@ fn narrower(found: &fs::Metadata) -> Option<fs::Permissions> {
 }
 
 #[cfg(not(unix))]
-fn narrower(_: &fs::Metadata) -> Option<fs::Permissions> {
+pub(crate) fn narrower(_: &fs::Metadata) -> Option<fs::Permissions> {
     None
 }

@@ -5,6 +5,9 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
+#[cfg(unix)]
+#[path = "disk/private.rs"]
+mod private;
 mod support;
 
 use std::fs;

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use peerglass_store::{DiskStore, OpenError, make_directory};
+use peerglass_store::{DiskStore, OpenError, make_directory, private};
 use serde_json::Value;
 
 use super::{Reply, Request, flags};
@@ -71,7 +71,9 @@ pub(crate) fn start_node(home: &Path, more: &[&str]) -> Result<(), Failure> {
     let doing = || "start a node in the background".to_owned();
     make_directory(home).while_doing(doing)?;
     let log = home.join(LOG);
-    let out = std::fs::File::create(&log).while_doing(doing)?;
+    let mut options = std::fs::File::options();
+    let out = private::open(&log, options.write(true).create(true).truncate(true));
+    let out = out.while_doing(doing)?;
     let program = std::env::current_exe().while_doing(doing)?;
     let mut command = Command::new(program);
     command.args(["node", "--detached", "--data-dir"]).arg(home);

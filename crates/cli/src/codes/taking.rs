@@ -14,6 +14,7 @@ use peerglass_core::Key;
 use peerglass_core::plain::{is_obeyed, one_line};
 use peerglass_node::CodeError;
 use peerglass_node::codes::Code as Spoken;
+use peerglass_store::private;
 use peerglass_store::unixfs::safe_name;
 use serde::{Deserialize, Serialize};
 
@@ -319,10 +320,10 @@ impl Noted {
     fn write(&self, known: &Known) -> Result<(), Failure> {
         let write = || {
             if let Some(folder) = self.0.parent() {
-                fs::create_dir_all(folder)?;
+                private::directory(folder)?;
                 forget_old(folder);
             }
-            fs::write(&self.0, serde_json::to_vec(known)?)
+            private::replace(&self.0, &serde_json::to_vec(known)?)
         };
         write().while_doing(|| "note what the code is for".to_owned())
     }

@@ -80,7 +80,7 @@ pub(crate) async fn one(args: &GetArgs, output: Output) -> Result<(), Failure> {
 async fn print(args: &GetArgs, what: &Wanted, output: Output) -> Result<(), Failure> {
     let doing = || "write to standard output".to_owned();
     let kept = Home::of(&args.node)?.path().join("get");
-    fs::create_dir_all(&kept).while_doing(doing)?;
+    peerglass_store::private::directory(&kept).while_doing(doing)?;
     let kept = kept.join(format!("{}.out", what.id()));
     let shown = fetch(args, what, To::Output(&kept), output).await?;
     let copy = |path: &Path| {

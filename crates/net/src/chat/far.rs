@@ -81,7 +81,7 @@ impl Far {
         if let Some(file) = &self.file {
             let lines = self.friends.iter().map(|friend| format!("{friend}\n"));
             // They are still friends, until this program ends.
-            let _ = std::fs::write(file, lines.collect::<String>());
+            let _ = peerglass_store::private::replace(file, lines.collect::<String>().as_bytes());
         }
         true
     }

@@ -4,12 +4,14 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use peerglass_store::private;
+
 /// So many files of one name are told apart by a number.
 const MOST: u32 = 1_000;
 
 /// Writes a file into `folder` and gives its path. When this returns, it survives a power cut.
 pub(crate) fn store(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<PathBuf> {
-    fs::create_dir_all(folder)?;
+    private::create_directory(folder)?;
     let (path, mut file) = create(folder, name)?;
     let written = file.write_all(bytes).and_then(|()| file.sync_all());
     if written.is_err() {
@@ -34,7 +36,7 @@ pub(crate) fn names(name: &str) -> impl Iterator<Item = String> {
 fn create(folder: &Path, name: &str) -> io::Result<(PathBuf, File)> {
     for name in names(name) {
         let path = folder.join(name);
-        match OpenOptions::new().write(true).create_new(true).open(&path) {
+        match private::open(&path, OpenOptions::new().write(true).create_new(true)) {
             Ok(file) => return Ok((path, file)),
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => return Err(error),

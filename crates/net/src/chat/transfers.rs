@@ -14,7 +14,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use peerglass_chat::{Command, Event, Offer, Share, Stage};
 use peerglass_node::{Get, Invitation, Node, Notice, Options};
-use peerglass_store::ImportOptions;
+use peerglass_store::{ImportOptions, private};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
@@ -164,7 +164,7 @@ impl Transfers {
                 .ok()
                 .filter(|name| !name.is_empty())
         };
-        fs::create_dir_all(&self.received)?;
+        private::create_directory(&self.received)?;
         if let Some(name) = chosen(folder) {
             return Ok(self.received.join(name));
         }
@@ -176,8 +176,8 @@ impl Transfers {
         let name = received::names(name)
             .find(is_free)
             .ok_or("there are too many of this name")?;
-        fs::create_dir_all(folder)?;
-        fs::write(folder.join(NAME), &name)?;
+        private::directory(folder)?;
+        private::replace(&folder.join(NAME), name.as_bytes())?;
         Ok(self.received.join(name))
     }
 
@@ -227,7 +227,7 @@ async fn start(folder: &Path) -> Result<Node, Failed> {
 async fn share(folder: &Path, path: &Path, id: u64, to: String) -> Result<(Node, Offer), Failed> {
     let whole = path.canonicalize()?;
     let name = path.file_name().or(whole.file_name()).unwrap_or_default();
-    fs::create_dir_all(folder)?;
+    private::directory(folder)?;
     Invitation::create(&folder.join(INVITATION))?;
     let node = start(folder).await?;
     let options = ImportOptions {
@@ -252,7 +252,7 @@ async fn share(folder: &Path, path: &Path, id: u64, to: String) -> Result<(Node,
 async fn fetch(folder: &Path, share: &Share, out: PathBuf) -> Result<String, Failed> {
     let (ticket, secret) = share.ticket.split_once(' ').ok_or("its ticket is none")?;
     let get = Get::by_ticket(&ticket.parse()?, out);
-    fs::write(folder.join(INVITATION), STANDARD.decode(secret)?)?;
+    private::replace(&folder.join(INVITATION), &STANDARD.decode(secret)?)?;
     let node = start(folder).await?;
     // The person said yes to a size.
     let too_much = Notify::new();

@@ -1,8 +1,8 @@
 //! A database comes into being whole or not at all.
 //!
 //! A new database takes a moment to write. A kill in that moment would leave a file that is no
-//! database, and the same command would be refused for ever. So it is made under another name, and
-//! renamed.
+//! database, and the same command would be refused for ever. So it is made under a temporary name,
+//! and renamed over an empty file that holds its place.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
@@ -10,29 +10,36 @@ use std::path::Path;
 
 use redb::{Builder, Database, DatabaseError};
 
-/// Opens the database at `path`, or makes it there.
+use crate::platform::sync_directory;
+use crate::private;
+
+/// Opens the database at `path`, or makes it there. Either way only its owner can read it.
 pub(crate) fn open_or_create(builder: &Builder, path: &Path) -> Result<Database, DatabaseError> {
     if is_begun(path)? {
-        return builder.create(path);
+        return open(builder, path);
     }
-    let new = path.with_extension("new");
-    let file = File::options()
-        .read(true)
-        .write(true)
-        .create(true)
-        .truncate(false)
-        .open(&new)?;
-    // Held until the name is right: who comes second does not touch what the first one makes.
-    if file.try_lock().is_err() {
+    let placeholder = private::open(path, File::options().write(true).create(true))?;
+    // Held until the rename, so that a second process cannot replace the first one's database.
+    if placeholder.try_lock().is_err() {
         return Err(DatabaseError::DatabaseAlreadyOpen);
     }
     if is_begun(path)? {
-        fs::remove_file(&new)?;
-        return builder.create(path);
+        drop(placeholder);
+        return open(builder, path);
     }
-    file.set_len(0)?;
+    // A symbolic link to the database stays one.
+    let path = path.canonicalize()?;
+    let (file, temporary) = private::temporary(&path)?.into_parts();
     let database = builder.create_file(file)?;
-    fs::rename(&new, path)?;
+    temporary.persist(&path).map_err(io::Error::from)?;
+    sync_directory(private::parent(&path))?;
+    Ok(database)
+}
+
+fn open(builder: &Builder, path: &Path) -> Result<Database, DatabaseError> {
+    // Opened first: a file that is not a database keeps its mode.
+    let database = builder.create(path)?;
+    private::narrow(path)?;
     Ok(database)
 }
 
@@ -60,12 +67,14 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("index");
         let open = || open_or_create(&Database::builder(), &path);
+        let neighbour = dir.path().join("index.new");
         for left in [&[][..], &[0; 100_000]] {
             fs::write(&path, left).unwrap();
-            fs::write(dir.path().join("index.new"), "half").unwrap();
+            fs::write(&neighbour, "a draft").unwrap();
             drop(open().unwrap());
             open().unwrap();
-            assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+            assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2);
+            assert_eq!(fs::read(&neighbour).unwrap(), b"a draft");
         }
         fs::write(&path, "something of the user's").unwrap();
         assert!(open().is_err());

@@ -11,10 +11,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::error::Doing;
 use crate::platform::sync_directory;
-use crate::{Block, Cid, StorageError};
+use crate::{Block, Cid, StorageError, private};
 
 /// How folders of blocks begin that no index knows any more.
-const LOST: &str = "blocks.lost-";
+pub(crate) const LOST: &str = "blocks.lost-";
 
 /// Where a store in `dir` has put blocks that its index no longer knows, as long as they are there.
 #[must_use]
@@ -57,7 +57,7 @@ impl Flat {
     pub(super) fn open(dir: &Path) -> Result<Self, StorageError> {
         let (blocks, unfinished) = (dir.join("blocks"), dir.join("unfinished"));
         for path in [&blocks, &unfinished] {
-            fs::create_dir_all(path).doing("create", path)?;
+            private::directory(path).doing("create", path)?;
         }
         for entry in fs::read_dir(&unfinished)
             .doing("list", &unfinished)?
@@ -93,14 +93,15 @@ impl Flat {
     }
 
     fn write_as(&self, block: &Block, unfinished: &Path) -> Result<(), StorageError> {
-        let mut file = File::create(unfinished).doing("create", unfinished)?;
+        let created = private::open(unfinished, File::options().write(true).create_new(true));
+        let mut file = created.doing("create", unfinished)?;
         file.write_all(block.data()).doing("write", unfinished)?;
         file.sync_data().doing("flush", unfinished)?;
         let path = self.path(block.cid());
         match fs::rename(unfinished, &path) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
                 let parent = path.parent().unwrap_or(&self.blocks);
-                fs::create_dir_all(parent).doing("create", parent)?;
+                private::directory(parent).doing("create", parent)?;
                 sync_directory(&self.blocks).doing("flush", &self.blocks)?;
                 fs::rename(unfinished, &path).doing("create", &path)
             }

@@ -45,11 +45,12 @@ use thiserror::Error;
 
 use crate::error::Doing;
 use crate::hash::Block;
-use crate::{Cid, StorageError, own};
+use crate::{Cid, StorageError, make_directory, own};
 use commit::Committer;
 use flat::Flat;
 use index::{Index, Op};
 
+pub(crate) use flat::LOST;
 pub use flat::lost_blocks;
 pub use gc::Collected;
 pub use published::{FINDABLE, PublishError, Published};
@@ -106,7 +107,7 @@ impl DiskStore {
     /// Opens the store in `dir`, making it if there is none.
     pub fn open(dir: &Path) -> Result<Self, OpenError> {
         let dir = std::path::absolute(dir).doing("find", dir)?;
-        own::make_directory(&dir).doing("create", &dir)?;
+        make_directory(&dir).doing("create", &dir)?;
         let path = dir.join(own::INDEX);
         let is_new = path.metadata().map_or(true, |found| found.len() == 0);
         // The lock on the index comes first: only who holds it may tidy up.

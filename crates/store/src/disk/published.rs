@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::io::{ErrorKind, Write};
+use std::io::ErrorKind;
 
 use thiserror::Error;
 
@@ -124,16 +124,7 @@ impl DiskStore {
         for cid in [&published.folder].into_iter().chain(&published.findable) {
             let _ = writeln!(text, "{cid}");
         }
-        let (path, new) = (
-            self.dir().join(own::PUBLISHED),
-            self.dir().join(format!("{}.new", own::PUBLISHED)),
-        );
-        let write = || {
-            let mut file = std::fs::File::create(&new)?;
-            file.write_all(text.as_bytes())?;
-            file.sync_all()?;
-            std::fs::rename(&new, &path)
-        };
-        write().doing("write", &path)
+        let path = self.dir().join(own::PUBLISHED);
+        crate::private::replace(&path, text.as_bytes()).doing("write", &path)
     }
 }

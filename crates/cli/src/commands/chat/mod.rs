@@ -6,7 +6,6 @@ mod screen;
 mod show;
 mod typed;
 
-use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -87,13 +86,7 @@ fn folder(args: &ChatArgs, name: &str) -> Result<PathBuf, Failure> {
         .join("chat")
         .join(file_name(name));
     let doing = || format!("keep a history in {}", folder.display());
-    fs::create_dir_all(&folder).while_doing(doing)?;
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::PermissionsExt;
-        let own = fs::Permissions::from_mode(0o700);
-        fs::set_permissions(&folder, own).while_doing(doing)?;
-    }
+    peerglass_store::private::directory(&folder).while_doing(doing)?;
     Ok(folder)
 }
 

@@ -198,7 +198,7 @@ impl Harbour {
         self.kept.drain(..most);
         let lines = self.kept.iter().map(|(_, line)| format!("{line}\n"));
         // Without it they are looked for at the addresses that others know.
-        let _ = tokio::fs::write(file, lines.collect::<String>()).await;
+        super::ports::save(file, lines.collect()).await;
     }
 
     async fn look(&mut self) -> Option<Signal> {

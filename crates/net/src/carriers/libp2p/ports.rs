@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use peerglass_node::{Node, Options, StartError};
+use peerglass_store::private;
 
 /// The file with the places, in the node's folder.
 const FILE: &str = "listens";
@@ -50,5 +51,11 @@ async fn note(node: &Node, file: &Path) {
         });
     let everywhere: BTreeSet<String> = everywhere.collect();
     // The next start finds another port then.
-    let _ = tokio::fs::write(file, everywhere.into_iter().collect::<String>()).await;
+    save(file, everywhere.into_iter().collect()).await;
+}
+
+/// Replaces a private file of addresses. A failure is ignored, because they are only hints.
+pub(super) async fn save(file: &Path, lines: String) {
+    let file = file.to_owned();
+    let _ = peerglass_node::blocking(move || private::replace(&file, lines.as_bytes())).await;
 }

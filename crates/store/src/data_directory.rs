@@ -1,0 +1,103 @@
+//! Creates a data directory, and narrows one that an earlier version or the user left open.
+//!
+//! `--data-dir` may name a directory that also holds the user's own files, such as a home
+//! directory. Its mode is the user's decision, so only the entries of Peerglass are narrowed there.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::disk::LOST;
+use crate::own::{self, IDENTITY};
+use crate::private;
+
+/// The files that programs of ours create in a data directory.
+const FILES: [&str; 9] = [
+    own::INDEX,
+    IDENTITY,
+    own::PUBLISHED,
+    "checked.json",
+    "friends",
+    "listens",
+    "met",
+    "node.log",
+    "peerglass.sock",
+];
+
+/// Creates a private data directory and its missing parents, or narrows an existing one.
+///
+/// The directory itself keeps its mode if it holds anything that Peerglass did not create, or is a
+/// home directory or a shared temporary directory.
+pub fn make_directory(path: &Path) -> io::Result<()> {
+    private::create_directory(path)?;
+    let Ok(entries) = entries(path) else {
+        return Ok(());
+    };
+    let is_all_ours = entries.iter().all(|entry| is_ours(entry));
+    if is_all_ours || own::is_data_directory(path) {
+        // An exposed identity key is refused when it is loaded, so that its owner learns of it.
+        let chosen = |entry: &&PathBuf| is_ours(entry) && !entry.ends_with(IDENTITY);
+        let mut chosen = entries.iter().filter(chosen);
+        chosen.try_for_each(|entry| narrow_tree(entry))?;
+    }
+    match is_all_ours && !is_common(path) {
+        true => private::narrow(path),
+        false => Ok(()),
+    }
+}
+
+/// Narrows `path` and everything below it, without following symbolic links.
+///
+/// A directory is narrowed after its entries, and a private one is not entered. So only the first
+/// call walks the tree, and an interrupted call is completed by the next.
+fn narrow_tree(path: &Path) -> io::Result<()> {
+    let found = path.symlink_metadata();
+    if !found.is_ok_and(|found| private::narrower(&found).is_some()) {
+        return Ok(());
+    }
+    for entry in entries(path).unwrap_or_default() {
+        narrow_tree(&entry)?;
+    }
+    private::narrow(path)
+}
+
+/// Whether Peerglass created `entry`. Users have directories with the same names, so a directory
+/// is recognised by what it holds.
+fn is_ours(entry: &Path) -> bool {
+    let is_temporary = |path: &Path| name(path).starts_with(private::TEMPORARY);
+    let is_expected: fn(&Path) -> bool = match name(entry) {
+        name if !entry.is_dir() => return FILES.contains(&name) || is_temporary(entry),
+        name if name.starts_with(LOST) => return true,
+        "blocks" => |it| u8::from_str_radix(name(it), 16).is_ok(),
+        "share" | "unfinished" => |it| name(it).parse::<u64>().is_ok(),
+        "chat" => |it| name(it).starts_with('@'),
+        "followed" => |it| name(it).ends_with(".json"),
+        "protocols" => |it| name(it).ends_with(".redb"),
+        "get" => |it| {
+            let name = name(it);
+            it.join(own::INDEX).exists() || name.starts_with("code-") || name.contains(".out")
+        },
+        _ => return false,
+    };
+    entries(entry).is_ok_and(|all| all.iter().all(|it| is_expected(it) || is_temporary(it)))
+}
+
+/// Whether `path` is the user's home directory or has the sticky bit, as `/tmp` does.
+fn is_common(path: &Path) -> bool {
+    #[cfg(unix)]
+    if fs::metadata(path).is_ok_and(|it| std::os::unix::fs::MetadataExt::mode(&it) & 0o1000 != 0) {
+        return true;
+    }
+    let home = std::env::home_dir().and_then(|home| home.canonicalize().ok());
+    home.is_some() && home == path.canonicalize().ok()
+}
+
+fn entries(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(directory)?;
+    entries.map(|entry| Ok(entry?.path())).collect()
+}
+
+fn name(path: &Path) -> &str {
+    let name = path.file_name().and_then(|name| name.to_str());
+    name.unwrap_or_default()
+}
