@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use indicatif::{HumanBytes, HumanDuration};
 use peerglass_core::plain::one_line;
-use peerglass_store::DiskStore;
+use peerglass_store::{DiskStore, private};
 use serde::{Deserialize, Serialize};
 
 use crate::commands::verify::{Shown, chosen, read};
@@ -40,13 +40,12 @@ impl Last {
     pub(crate) fn of(shown: &[Shown]) -> Self {
         let mut damaged = Vec::new();
         for share in shown.iter().filter(|share| share.is_damaged()) {
-            match share.damaged.is_empty() {
-                true => damaged.push(share.path.clone()),
-                false => {
-                    let lost = share.damaged.iter().filter(|file| file.is_lost());
-                    damaged.extend(lost.map(|file| file.path.clone()));
-                }
+            let lost = share.damaged.iter().filter(|file| file.is_lost());
+            let mut paths: Vec<String> = lost.map(|file| file.path.clone()).collect();
+            if paths.is_empty() {
+                paths.push(share.path.clone());
             }
+            damaged.extend(paths);
         }
         Self {
             when: unix_seconds(),
@@ -81,10 +80,8 @@ impl Last {
 
     /// Notes it. If that fails, the next check comes earlier.
     pub(crate) fn write(&self, home: &Path) {
-        let new = home.join(FILE).with_extension("new");
-        let written = serde_json::to_vec(self).map(|json| fs::write(&new, json));
-        if matches!(written, Ok(Ok(()))) {
-            let _ = fs::rename(new, home.join(FILE));
+        if let Ok(json) = serde_json::to_vec(self) {
+            let _ = private::replace(&home.join(FILE), &json);
         }
     }
 

@@ -134,6 +134,20 @@ fn a_file_that_has_taken_the_name_of_an_unfinished_download_is_left_alone() {
     assert!(there.read("file") == content);
 }
 
+#[test]
+fn an_unfinished_download_from_another_machine_is_resumed() {
+    let (here, there) = (Home::new(), Home::new());
+    let content = here.file("file", 3 << 20);
+    let (_sharer, shared) = here.share(&["file"]);
+    let mut part = content[..2 << 20].to_vec();
+    part[5] ^= 1;
+    fs::write(there.path("file.part"), part).unwrap();
+    let command = get(&[field(&shared, "ticket"), "-o", "file", "--json"]);
+    let found = there.run(&command).fine().json()["bytes_found"].as_u64();
+    assert_eq!(found.map(|bytes| bytes >> 20), Some(1));
+    assert!(there.read("file") == content);
+}
+
 /// A download of something else that was killed is given up for the new one, if that is asked for.
 #[test]
 fn what_was_killed_goes_on_at_once_and_gives_way_to_something_else() {

@@ -126,6 +126,57 @@ fn the_parity_of_damage_does_not_bring_the_damage_back() {
 }
 
 #[test]
+fn sharing_again_names_a_corrupt_file_and_keeps_it_repairable() {
+    let home = Home::new();
+    std::fs::create_dir(home.path("trip")).unwrap();
+    let content = home.file("trip/film", 200_000);
+    home.file("trip/notes", 1000);
+    let first = share(&home, &["--parity=10+3", "trip"], 2);
+    decay(&home, "trip/film", &[0]);
+    std::fs::write(home.path("trip/notes"), "better notes").unwrap();
+    let (mut again, second) = home.share(&["trip"]);
+    again.err("film looks damaged");
+    again.interrupt().fine();
+    assert_eq!(second["damaged"][0]["earlier"], first[0]["cid"]);
+
+    // Not even a deleted file comes back from the version with the corrupt bytes.
+    home.run(&["store", "trip/film"]).fine();
+    std::fs::remove_file(home.path("trip/film")).unwrap();
+    let mended = home.run(&["repair", "--json", "trip/film"]).fine().json();
+    assert_eq!(mended["unshared"][0], second["cid"]);
+    assert!(home.read("trip/film") == content);
+    assert_eq!(home.read("trip/notes"), b"better notes");
+    assert_eq!(share(&home, &["trip"], 1)[0]["kept_parity"], "10+3");
+    home.run(&["verify"]).fine();
+}
+
+#[test]
+fn damaged_parity_is_rebuilt_or_repair_fails_with_the_reason() {
+    let home = Home::new();
+    std::fs::create_dir(home.path("trip")).unwrap();
+    for name in ["trip/a", "trip/b"] {
+        home.file(name, 100_000);
+    }
+    share(&home, &["--parity=10+2", "trip"], 2);
+    let blocks = home.path("data/peerglass/blocks");
+    let lose_parity = || {
+        std::fs::remove_file(blocks.join(&tree(&blocks)[0].0)).unwrap();
+        assert_eq!(home.run(&["verify"]).code, Some(4));
+    };
+    std::fs::write(home.path("trip/a"), "edited").unwrap();
+    lose_parity();
+    home.run(&["repair"]).fine();
+    home.run(&["verify"]).fine();
+
+    std::fs::write(home.path("trip/b"), "edited too").unwrap();
+    lose_parity();
+    let refused = home.run(&["repair"]).fails(1, &[]);
+    assert!(refused.out.contains("parity is damaged"), "{refused:#?}");
+    share(&home, &["trip"], 1);
+    assert!(home.run(&["verify"]).fine().out.contains("parity 10+2"));
+}
+
+#[test]
 fn a_newer_share_of_a_folder_stays_when_the_older_one_is_mended() {
     let home = Home::new();
     std::fs::create_dir(home.path("trip")).unwrap();

@@ -171,11 +171,19 @@ impl Node {
             out,
             overwrite,
         } = get;
-        let store = self.store().clone();
-        let begin = move || Download::begin(&store, root, &out, overwrite, unix_seconds());
-        let download = tokio::task::spawn_blocking(begin)
-            .await
-            .map_err(|_| Stopped)??;
+        let begin = || {
+            let (store, out) = (self.store().clone(), out.clone());
+            let begin = move || Download::begin(&store, root, &out, overwrite, unix_seconds());
+            tokio::task::spawn_blocking(begin)
+        };
+        let download = match begin().await.map_err(|_| Stopped)? {
+            // It may be a copy of this download, which only the content's inner nodes can tell.
+            Err(DownloadError::PartExists(part)) => {
+                self.fetch_nodes_for(&part, root, &sources).await?;
+                begin().await.map_err(|_| Stopped)??
+            }
+            begun => begun?,
+        };
         let running = self.inner.disk.begin(download);
         let (mut arrived, mut summary) = (0, FetchSummary::default());
         let mut rounds = 0..ROUNDS;

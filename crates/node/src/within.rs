@@ -3,10 +3,12 @@
 //! Only the directories on the way are fetched, a block at a time, and of a large directory only
 //! the parts that lead to the name.
 
-use std::sync::Arc;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use peerglass_store::download::PartCheck;
 use peerglass_store::export::{self, ExportError, Found};
 use peerglass_store::unixfs::Entry;
 use peerglass_store::{Cid, DiskStore, ReadError};
@@ -129,6 +131,21 @@ impl Node {
     pub async fn look(&self, cid: Cid, sources: &[PeerInfo]) -> Result<Found, GetError> {
         let look = move |store: &DiskStore| export::look(store, &cid);
         self.read(look, "", sources).await
+    }
+
+    /// Fetches the blocks that tell whether `part` is an unfinished download of `root`.
+    pub(crate) async fn fetch_nodes_for(
+        &self,
+        part: &Path,
+        root: Cid,
+        sources: &[PeerInfo],
+    ) -> Result<(), GetError> {
+        let check = Mutex::new(PartCheck::new(root, part));
+        let run = move |store: &DiskStore| {
+            let mut check = check.lock().unwrap_or_else(PoisonError::into_inner);
+            check.run(store).map(drop)
+        };
+        self.read(run, "", sources).await
     }
 
     /// Reads something, and fetches the blocks that are missing for it.

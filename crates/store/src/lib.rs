@@ -34,6 +34,7 @@ pub mod private;
 pub mod saved;
 pub mod unixfs;
 
+mod access;
 mod data_directory;
 mod error;
 mod own;

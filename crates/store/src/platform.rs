@@ -17,6 +17,11 @@ pub(crate) fn open_for_reading(path: &Path) -> io::Result<File> {
     options.open(path)
 }
 
+/// Opens a file or directory for reading, refusing to go through a symbolic link in its place.
+pub(crate) fn open_no_follow(path: &Path) -> io::Result<File> {
+    refusing_links(OpenOptions::new().read(true)).open(path)
+}
+
 /// Opens or creates a file to read and write, refusing to go through a symbolic link in its place.
 /// A file of the user's own that was made read-only becomes writable for its owner.
 pub(crate) fn open_for_writing(path: &Path) -> io::Result<File> {
@@ -36,13 +41,16 @@ pub(crate) fn create_for_writing(path: &Path) -> io::Result<File> {
 }
 
 fn open_with(options: &mut OpenOptions, path: &Path) -> io::Result<File> {
-    options.read(true).write(true).truncate(false);
+    refusing_links(options.read(true).write(true).truncate(false)).open(path)
+}
+
+fn refusing_links(options: &mut OpenOptions) -> &mut OpenOptions {
     #[cfg(unix)]
     {
         let flags = rustix::fs::OFlags::NOFOLLOW | rustix::fs::OFlags::NONBLOCK;
         std::os::unix::fs::OpenOptionsExt::custom_flags(options, flags.bits() as i32);
     }
-    options.open(path)
+    options
 }
 
 fn make_writable(path: &Path) -> bool {

@@ -6,6 +6,8 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
+#[path = "changed/copied.rs"]
+mod copied;
 mod support;
 
 use std::fs::{self, File};

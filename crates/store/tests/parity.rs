@@ -2,6 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
+#[path = "parity/again.rs"]
+mod again;
+#[path = "parity/random.rs"]
+mod random;
 mod support;
 
 use std::fs::{self, File};
@@ -90,6 +94,14 @@ fn decay(path: &Path, at: usize) {
     let mut byte = [0];
     file.read_exact_at(&mut byte, at as u64).unwrap();
     file.write_all_at(&[byte[0] ^ 4], at as u64).unwrap();
+    file.set_modified(modified).unwrap();
+}
+
+/// Cuts or extends a file as a crash does: its time stays.
+fn resize(path: &Path, size: u64) {
+    let file = File::options().write(true).open(path).unwrap();
+    let modified = file.metadata().unwrap().modified().unwrap();
+    file.set_len(size).unwrap();
     file.set_modified(modified).unwrap();
 }
 

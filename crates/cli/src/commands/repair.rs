@@ -1,5 +1,7 @@
 //! `peerglass repair`: mend what is damaged, from parity first, then from peers.
 
+mod blocks;
+
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -10,7 +12,7 @@ use clap::{Args, value_parser};
 use peerglass_core::plain::one_line;
 use peerglass_node::{Get, Node};
 use peerglass_store::disk::{Root, RootKind};
-use peerglass_store::parity::{Damage, Damaged, Mending};
+use peerglass_store::parity::{Damage, Damaged, Mending, Report};
 use peerglass_store::{Cid, DiskStore, ParityError};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -59,6 +61,12 @@ pub(crate) struct Shown {
     /// Where the damaged file is now.
     kept: Option<String>,
     why: Option<String>,
+    /// CIDs of shares that were made of the damaged file, and ended with its repair.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    unshared: Vec<String>,
+    /// Whether what is lost is not fetched from peers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    local: bool,
 }
 
 /// Runs the command.
@@ -74,7 +82,7 @@ pub(crate) async fn run(args: &RepairArgs, output: Output) -> Result<(), Failure
         shown.transpose().while_doing(doing)
     };
     if let Some(mut done) = ask(None)? {
-        if done.iter().any(|shown| shown.state == "lost") {
+        if done.iter().any(Shown::needs_peers) {
             output.say(FROM_PEERS);
             done.retain(|shown| shown.state == "mended");
             done.extend(ask(Some(patience))?.unwrap_or_default());
@@ -88,7 +96,7 @@ pub(crate) async fn run(args: &RepairArgs, output: Output) -> Result<(), Failure
     let store = blocking(move || open_patiently(&directory).while_doing(doing)).await?;
     let mut done = mend(&store, None, names()).await?;
     drop(store);
-    if done.iter().any(|shown| shown.state == "lost") {
+    if done.iter().any(Shown::needs_peers) {
         output.say(FROM_PEERS);
         let node = running::start_patient(&args.node, &home, patience, output).await?;
         let mending = async {
@@ -137,36 +145,45 @@ pub(crate) async fn mend(
     let mut shares = blocking(move || chosen(&at, &what)).await?;
     // Of several versions of a file that all miss something, the last one is meant.
     shares.sort_by_key(|one| Reverse(one.root.when));
-    let mut files = BTreeSet::new();
+    let (mut files, mut reports) = (BTreeSet::new(), Vec::new());
     for one in shares {
-        let root = one.root.clone();
-        let some = mend_one(store, peers, one, is_named, &mut files).await?;
+        let (some, report) = mend_files(store, peers, one, is_named, &mut files).await?;
         if some.iter().any(|shown| shown.state == "mended") {
-            whole.push(root);
+            whole.push(report.root.clone());
         }
         all.extend(some);
+        reports.push(report);
     }
-    if !whole.is_empty() {
-        let at = store.clone();
-        let ended = blocking(move || end_shares_of_damage(&at, &whole, &files)).await?;
-        let is_of_damage = |shown: &Shown| {
-            let mut ended = ended.iter();
-            ended.any(|root| Path::new(&shown.path).starts_with(&root.path))
-        };
-        all.retain(|shown| shown.state != "lost" || !is_of_damage(shown));
+    // What one share could not repair, another may have.
+    all.retain(|shown| shown.state == "mended" || !files.contains(Path::new(&shown.path)));
+    let at = store.clone();
+    let rest = move || {
+        let ended = end_shares_of_damage(&at, &whole, &files)?;
+        reports.retain(|report| !ended.iter().any(|(root, _)| *root == report.root));
+        let blocks = reports
+            .iter()
+            .filter_map(|report| blocks::mend(&at, report));
+        Ok::<_, Failure>((blocks.collect::<Vec<_>>(), ended))
+    };
+    let (blocks, ended) = blocking(rest).await?;
+    for (root, file) in ended {
+        if let Some(shown) = all.iter_mut().find(|shown| Path::new(&shown.path) == file) {
+            shown.unshared.push(root.cid.to_string());
+        }
     }
+    all.extend(blocks);
     let mended = all.iter().filter(|shown| shown.state == "mended");
     Last::forget(store.dir(), mended.map(|shown| shown.path.as_str()));
     Ok(all)
 }
 
-/// Who shared something again while it was damaged did not mean the damage: what was mended is no longer
-/// that, and that share is ended.
+/// Removes shares that were created from a file while it was corrupt: after the repair, their CIDs
+/// do not match it. Returns each with such a file.
 fn end_shares_of_damage(
     store: &DiskStore,
     whole: &[Root],
     files: &BTreeSet<PathBuf>,
-) -> Result<Vec<Root>, Failure> {
+) -> Result<Vec<(Root, PathBuf)>, Failure> {
     let doing = || "end the share of what was damaged".to_owned();
     let is_other = |root: &Root| {
         root.kind == RootKind::Shared
@@ -178,35 +195,40 @@ fn end_shares_of_damage(
     let mut of_damage = Vec::new();
     for root in ended {
         let report = store.verify(&root, &mut peerglass_store::import::unwatched);
-        let mut damaged = report.while_doing(doing)?.damaged.into_iter();
+        let suspects = store.suspects(&root).while_doing(doing)?;
         // What its owner has changed or deleted since is no damage.
-        if damaged.any(|file| file.damage == Damage::Decayed && files.contains(&file.path)) {
-            of_damage.push(root);
-        }
+        let was_corrupt = |file: &Damaged| {
+            let is_suspect = suspects.iter().any(|suspect| suspect.path == file.path);
+            files.contains(&file.path) && (file.damage == Damage::Decayed || is_suspect)
+        };
+        let mut damaged = report.while_doing(doing)?.damaged.into_iter();
+        of_damage.extend(damaged.find(was_corrupt).map(|file| (root, file.path)));
     }
-    let ended = store.unshare_if(|root| of_damage.contains(root));
-    ended.while_doing(doing)
+    let ended = store.unshare_if(|root| of_damage.iter().any(|(ended, _)| ended == root));
+    ended.while_doing(doing)?;
+    Ok(of_damage)
 }
 
-/// Mends what one share misses, and adds to the `files` that were mended.
-async fn mend_one(
+/// Repairs the files of one share, and adds them to `files`. Also returns what was wrong before.
+async fn mend_files(
     store: &DiskStore,
     peers: Option<Peers<'_>>,
     chosen: Chosen,
     is_named: bool,
     files: &mut BTreeSet<PathBuf>,
-) -> Result<Vec<Shown>, Failure> {
+) -> Result<(Vec<Shown>, Report), Failure> {
     let (root, at) = (chosen.root.clone(), store.clone());
     let look = move || {
         let doing = || format!("read {}", name(&root.path));
         let report = at.verify(&root, &mut peerglass_store::import::unwatched);
         let mending = Mending::open(&at, &root.cid).while_doing(doing)?;
-        Ok::<_, Failure>((report.while_doing(doing)?, Arc::new(mending)))
+        let suspects = at.suspects(&root).while_doing(doing)?;
+        Ok::<_, Failure>((report.while_doing(doing)?, Arc::new(mending), suspects))
     };
-    let (report, mending) = blocking(look).await?;
+    let (report, mending, suspects) = blocking(look).await?;
     let damaged = chosen.damaged(&report).cloned();
     // To a share of the damage, or of another version, what was just mended looks damaged.
-    let (other, damaged): (Vec<_>, Vec<_>) = damaged.partition(|file| files.contains(&file.path));
+    let damaged: Vec<_> = damaged.filter(|file| !files.contains(&file.path)).collect();
     // Whoever names a folder does not mean each file that they have written in it.
     let is_meant = |file: &Damaged| {
         is_named && (file.path == chosen.root.path || chosen.within.as_ref() == Some(&file.path))
@@ -217,16 +239,22 @@ async fn mend_one(
             // The store's own are mended together.
             Damage::Copy => continue,
             Damage::Refused => Err("it cannot be read: look at who owns it".to_owned()),
+            _ if suspects.iter().any(|suspect| suspect.path == file.path) => {
+                let why = "it looked damaged when this version was shared, so it is restored only \
+                           from the earlier one";
+                all.push(Shown::new(&file.path, "left", why));
+                continue;
+            }
             Damage::Changed if !is_meant(file) => {
                 let why = "it was written to after it was shared. `peerglass repair` with its own path \
                            brings back what was shared, and keeps this beside it";
-                all.push(Shown::new(file, "left", why));
+                all.push(Shown::new(&file.path, "left", why));
                 continue;
             }
             // A disk that is not plugged in, or a file that its owner has moved or deleted.
             Damage::Gone if !is_named => {
                 let why = "it is gone. `peerglass repair PATH` brings it back";
-                all.push(Shown::new(file, "left", why));
+                all.push(Shown::new(&file.path, "left", why));
                 continue;
             }
             _ => mend_file(store, peers, &chosen.root.cid, file, &mending).await,
@@ -239,46 +267,12 @@ async fn mend_one(
                 from: Some(from.to_owned()),
                 kept: kept.map(|kept| kept.display().to_string()),
                 why: None,
-                ..Shown::new(file, "mended", "")
+                ..Shown::new(&file.path, "mended", "")
             },
-            Err(why) => Shown::new(file, "lost", &why),
+            Err(why) => Shown::new(&file.path, "lost", &why),
         });
     }
-    if !other.is_empty() {
-        return Ok(all);
-    }
-    let at = store.clone();
-    let blocks = move || {
-        let mended = at.mend_blocks(&mending, &report, &mut peerglass_store::import::unwatched);
-        Ok::<_, Failure>((mended, report))
-    };
-    let (mended, report) = blocking(blocks).await?;
-    let path = chosen.root.path.display().to_string();
-    let shown = |state: &str, why: String| Shown {
-        path: if path.is_empty() {
-            report.root.name.clone()
-        } else {
-            path.clone()
-        },
-        state: state.to_owned(),
-        from: None,
-        kept: None,
-        why: Some(why),
-    };
-    match mended {
-        Ok(0) => {}
-        Ok(blocks) => {
-            let blocks = count(blocks, "block");
-            all.push(shown(
-                "mended",
-                format!("{blocks} that are kept for it beside the files"),
-            ));
-        }
-        // It follows from what is said of the files.
-        Err(_) if all.iter().any(|shown| shown.state != "mended") => {}
-        Err(why) => all.push(shown("lost", why.to_string())),
-    }
-    Ok(all)
+    Ok((all, report))
 }
 
 /// Mends one file. Where the missing bytes came from, and where the damaged file is now; or why
@@ -351,14 +345,20 @@ async fn fetch(
 }
 
 impl Shown {
-    fn new(damaged: &Damaged, state: &str, why: &str) -> Self {
+    fn new(path: &Path, state: &str, why: &str) -> Self {
         Self {
-            path: damaged.path.display().to_string(),
+            path: path.display().to_string(),
             state: state.to_owned(),
             from: None,
             kept: None,
             why: Some(why.to_owned()),
+            unshared: Vec::new(),
+            local: false,
         }
+    }
+
+    fn needs_peers(&self) -> bool {
+        self.state == "lost" && !self.local
     }
 
     fn text(&self) -> String {
@@ -368,10 +368,16 @@ impl Shown {
             .as_deref()
             .map(|why| format!(": {}", one_line(why)));
         let why = why.unwrap_or_default();
-        let kept = match &self.kept {
+        let mut kept = match &self.kept {
             Some(kept) => format!("\n  what was there is kept as {}", one_line(kept)),
             None => String::new(),
         };
+        for cid in &self.unshared {
+            kept.push_str(&format!(
+                "\n  the share {cid} held the damaged file and has ended: share again to offer the \
+                 files as they are"
+            ));
+        }
         match (self.state.as_str(), self.from.as_deref()) {
             ("mended", Some("peers")) => format!("mended with the help of peers: {path}{kept}"),
             ("mended", _) => format!("mended: {path}{why}{kept}"),

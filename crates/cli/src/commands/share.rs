@@ -1,5 +1,6 @@
 //! `peerglass share`: share files and directories until Ctrl-C.
 
+mod again;
 mod keep;
 
 use std::borrow::Cow;
@@ -298,6 +299,8 @@ pub(crate) struct Shown {
     /// CIDs under which the same path was shared before, and still is.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     earlier: Vec<String>,
+    #[serde(flatten)]
+    again: again::Again,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks so")]
@@ -376,6 +379,7 @@ impl Shown {
             left_out: imported.left_out.iter().map(Missing::of).collect(),
             failed: failures(imported),
             earlier: earlier.iter().map(|root| root.cid.to_string()).collect(),
+            again: again::Again::of(node.store(), &same).while_doing(|| "share".to_owned())?,
         })
     }
 
@@ -408,6 +412,7 @@ impl Shown {
                  `peerglass unshare {cid}` ends that"
             ));
         }
+        self.again.print(output);
         crate::qr::show(&self.ticket, output);
         output.result(
             self,

@@ -225,9 +225,8 @@ impl Shown {
 
     /// Whether anything was lost. What its owner has written to, moved or deleted is another thing.
     pub(crate) fn is_damaged(&self) -> bool {
-        let is_lost = File::is_lost;
         let parity = self.parity.as_ref().is_some_and(|parity| parity.lost > 0);
-        !self.whole && (self.damaged.is_empty() || self.damaged.iter().any(is_lost) || parity)
+        !self.whole && (self.damaged.iter().any(File::is_lost) || self.lost_nodes > 0 || parity)
     }
 
     fn text(&self) -> String {
@@ -298,6 +297,7 @@ impl File {
             }
             "refused" => "it cannot be read: look at who owns it and who may read it".to_owned(),
             "copy" => format!("{bytes} of {size} lost from the copy that is kept"),
+            _ if self.bytes > self.size => format!("the disk has added {bytes} to its {size}"),
             _ => format!("{bytes} of {size} damaged by the disk"),
         }
     }

@@ -12,7 +12,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::index::{Location, Op};
-use super::record::RootKind;
+use super::record::{Root, RootKind};
 use super::{DiskStore, OpenError};
 use crate::hash::Block;
 use crate::{BlockSource, Cid, Download, DownloadError, StorageError, own};
@@ -57,15 +57,12 @@ impl DiskStore {
     /// Gives up what other fetches began to put at `out`, here or with a store of their own, if it is not
     /// `root` and does not go on: what was shared there may have changed, and never comes again.
     pub(crate) fn give_up_others(&self, root: &Cid, out: &Path) -> Result<(), DownloadError> {
-        self.give_up(|begun| begun.path == out && begun.cid != *root)?;
-        let beside = self.dir().parent();
-        let Some(fetches) = beside.filter(|up| up.file_name() == Some(FETCHING.as_ref())) else {
-            return Ok(());
-        };
-        for other in stores_in(fetches) {
-            let begun = other.roots()?.into_iter().find(|begun| {
-                begun.kind == RootKind::Downloading && begun.path == out && begun.cid != *root
-            });
+        self.give_up(|begun| is_other(begun, root, out))?;
+        for other in self.other_fetches() {
+            let begun = other
+                .roots()?
+                .into_iter()
+                .find(|begun| is_other(begun, root, out));
             if let Some(begun) = begun {
                 Download::begin(&other, begun.cid, out, false, begun.when)?.abandon()?;
                 let directory = other.dir().to_owned();
@@ -77,8 +74,29 @@ impl DiskStore {
         Ok(())
     }
 
+    /// Whether an unfinished download of other content than `root` is recorded for `out`, here
+    /// or by another fetch.
+    pub(crate) fn has_other_download(&self, root: &Cid, out: &Path) -> Result<bool, StorageError> {
+        let mut roots = self.roots()?;
+        for other in self.other_fetches() {
+            roots.extend(other.roots()?);
+        }
+        Ok(roots.iter().any(|begun| is_other(begun, root, out)))
+    }
+
+    /// The unused stores of other fetches, if this is the store of a fetch.
+    fn other_fetches(&self) -> impl Iterator<Item = DiskStore> {
+        let beside = self.dir().parent();
+        let fetches = beside.filter(|up| up.file_name() == Some(FETCHING.as_ref()));
+        fetches.into_iter().flat_map(stores_in)
+    }
+
     fn adopt(&self, other: &DiskStore) -> Result<(), StorageError> {
         let mut files = BTreeMap::new();
+        let records = other.inner.index.files()?.into_iter();
+        let directories = records.filter(|(_, record)| record.is_directory());
+        let record = |(_, record)| Op::File(self.inner.index.new_file(), record);
+        self.commit(directories.map(record).collect())?;
         for root in other.roots()? {
             if root.kind != RootKind::Shared {
                 continue;
@@ -91,7 +109,13 @@ impl DiskStore {
                 self.adopt_blocks(other, some, &mut files)?;
             }
             let parity = parity.map(|(manifest, _)| Op::Parity(root.cid, manifest));
-            self.commit([Op::Root(root)].into_iter().chain(parity).collect())?;
+            let suspects = Op::Suspects(root.clone(), self.find_suspects(&root)?);
+            self.commit(
+                [Op::Root(root), suspects]
+                    .into_iter()
+                    .chain(parity)
+                    .collect(),
+            )?;
         }
         Ok(())
     }
@@ -131,12 +155,16 @@ impl DiskStore {
     }
 }
 
+fn is_other(begun: &Root, root: &Cid, out: &Path) -> bool {
+    begun.kind == RootKind::Downloading && begun.path == out && begun.cid != *root
+}
+
 /// All stores in `directory` that no process has open.
 fn stores_in(directory: &Path) -> impl Iterator<Item = DiskStore> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     entries
         .map(|entry| entry.path())
         // Without an index somebody is about to make one.
-        .filter(|store| store.join(own::INDEX).is_file())
+        .filter(|store| fs::metadata(store.join(own::INDEX)).is_ok_and(|index| index.len() > 0))
         .filter_map(|store| DiskStore::open(&store).ok())
 }

@@ -4,15 +4,18 @@
 //! going on are waited for, and other threads' commits wait for the sweep, which happens in one
 //! transaction.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::sync::PoisonError;
 
+use bytes::Bytes;
 use redb::{ReadableTable, Table, WriteTransaction};
 
 use super::DiskStore;
 use super::index::{FILES, FLAT, INLINE, PARITY, PLACES};
-use super::record::{Root, RootKind};
+use super::record::{FileRecord, Root, RootKind};
 use crate::cid::{RAW, cid_from_bytes};
+use crate::parity::Mending;
 use crate::{Cid, Local, StorageError};
 
 /// What a collection removed.
@@ -44,33 +47,38 @@ impl DiskStore {
         Ok(Collected { blocks, bytes })
     }
 
-    /// The hashes of all blocks that roots reach. What lies below unreadable ones is not known.
+    /// The hashes of all blocks that roots reach. What lies below an unreadable one is known only
+    /// if parity has a copy of it.
     fn mark(&self) -> Result<Marks, StorageError> {
         let (copies, others): (Vec<Root>, Vec<Root>) = self
             .roots()?
             .into_iter()
             .partition(|root| root.kind == RootKind::Pinned);
-        let mut parity = Vec::new();
+        let (mut parity, mut lost) = (Vec::new(), BTreeMap::new());
+        let mut marks = Marks::default();
         for root in copies.iter().chain(&others) {
             parity.extend(self.inner.index.parity_of(&root.cid)?);
+            lost.extend(Mending::open(self, &root.cid)?.lost_nodes());
+            if root.kind.is_in_place() {
+                marks.paths.insert(root.path.clone());
+            }
         }
         let copies = copies.iter().map(|root| root.cid).chain(parity).collect();
         let others = others.iter().map(|root| root.cid);
         let others = others
             .chain(self.published()?.map(|published| published.folder))
             .collect();
-        let mut marks = Marks::default();
-        self.walk(copies, &mut |cid| {
+        self.walk(copies, &lost, &mut |cid| {
             marks.copied.insert(cid.hash().to_bytes());
         });
-        self.walk(others, &mut |cid| {
+        self.walk(others, &lost, &mut |cid| {
             marks.reached.insert(cid.hash().to_bytes());
         });
         Ok(marks)
     }
 
-    /// Tells `visit` of all blocks that `roots` reach.
-    fn walk(&self, roots: Vec<Cid>, visit: &mut dyn FnMut(&Cid)) {
+    /// Tells `visit` of all blocks that `roots` reach. `lost` has nodes that the store lacks.
+    fn walk(&self, roots: Vec<Cid>, lost: &BTreeMap<Cid, Bytes>, visit: &mut dyn FnMut(&Cid)) {
         let (mut open, mut seen, mut last) = (roots, BTreeSet::new(), None);
         while let Some(cid) = open.pop() {
             // Leaves are many, so only a row of equal ones is told apart: the hole of a large file.
@@ -80,11 +88,9 @@ impl DiskStore {
                 }
             } else if seen.insert(cid) {
                 visit(&cid);
-                open.extend(
-                    self.read_only(&cid)
-                        .map(|data| Local::of(&cid, &data).links)
-                        .unwrap_or_default(),
-                );
+                if let Some(data) = self.read_only(&cid).ok().or(lost.get(&cid).cloned()) {
+                    open.extend(Local::of(&cid, &data).links);
+                }
             }
         }
     }
@@ -92,7 +98,7 @@ impl DiskStore {
     /// Tells `visit` of all blocks of the content `root`, as far as they are known here. Leaves
     /// that occur several times may be told several times.
     pub fn blocks_of(&self, root: &Cid, mut visit: impl FnMut(&Cid)) {
-        self.walk(vec![*root], &mut visit);
+        self.walk(vec![*root], &BTreeMap::new(), &mut visit);
     }
 }
 
@@ -103,6 +109,8 @@ struct Marks {
     copied: BTreeSet<Vec<u8>>,
     /// Those of all others.
     reached: BTreeSet<Vec<u8>>,
+    /// The paths of shares and complete downloads.
+    paths: BTreeSet<PathBuf>,
 }
 
 /// Removes what is not marked, and returns how many blocks that were and the names of the block
@@ -146,16 +154,45 @@ fn sweep(
         .retain(|cid, _| count(is_needed(cid)))?;
     let mut flat = transaction.open_table(FLAT)?;
     flat.retain(|cid, _| count(is_needed(cid)))?;
-    // A download's file may have no block yet; it is known by being unfinished.
-    transaction.open_table(FILES)?.retain(|id, record| {
-        files.contains(&id)
-            || super::record::FileRecord::decode(record).is_some_and(|file| file.growing)
-    })?;
+    sweep_files(&mut transaction.open_table(FILES)?, files, &marks.paths)?;
     transaction
         .open_table(PARITY)?
         .retain(|_, manifest| is_marked(manifest))?;
     let kept = names(&flat)?;
     Ok((blocks, kept))
+}
+
+/// Removes the records of files and directories that nothing needs. `kept` has the ids of those in
+/// which blocks lie.
+fn sweep_files(
+    table: &mut Table<'_, u64, &'static [u8]>,
+    mut kept: BTreeSet<u64>,
+    roots: &BTreeSet<PathBuf>,
+) -> Result<(), redb::Error> {
+    let mut records = Vec::new();
+    for entry in table.iter()? {
+        let (id, record) = entry?;
+        records.extend(FileRecord::decode(record.value()).map(|record| (id.value(), record)));
+    }
+    let mut needed: BTreeSet<&Path> = BTreeSet::new();
+    for (id, record) in &records {
+        // A download's file may have no block yet; it is known by being unfinished.
+        if kept.contains(id) || record.growing {
+            kept.insert(*id);
+            needed.extend(record.path.ancestors().skip(1));
+        }
+    }
+    // A repair needs the newest record of each directory above those. It also needs that of
+    // a downloaded file whose blocks are all recorded in other files.
+    let mut seen = BTreeSet::new();
+    for (id, record) in records.iter().rev() {
+        let path = record.path.as_path();
+        let is_shared = || path.ancestors().any(|up| roots.contains(up)) && path.exists();
+        if seen.insert(path) && !kept.contains(id) && (needed.contains(path) || is_shared()) {
+            kept.insert(*id);
+        }
+    }
+    Ok(table.retain(|id, _| kept.contains(&id))?)
 }
 
 fn names(flat: &Table<'_, &'static [u8], u32>) -> Result<BTreeSet<String>, redb::Error> {

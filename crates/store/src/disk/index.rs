@@ -9,6 +9,7 @@
 //!   files    file id       -> path, stamp      a file that changed and is shared again gets a new id, so old places still know what they meant
 //!   roots    cid | path    -> what is kept and why
 //!   parity   cid             -> cid              of content, and of the manifest of its parity
+//!   suspects cid | path      -> paths, cids      files that looked corrupt when they were shared
 //!   about    a name        -> what is to be known of the index itself
 //! ```
 //!
@@ -31,9 +32,10 @@ use redb::{
 };
 
 use super::create::open_or_create;
-use super::record::{FileRecord, Root, path_bytes, path_from};
+use super::record::{FileRecord, Root, decode_suspects, encode_suspects, path_bytes, path_from};
 use crate::cid::cid_from_bytes;
 use crate::hash::other_names;
+use crate::parity::Suspect;
 use crate::{Cid, StorageError};
 
 pub(super) const INLINE: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("inline");
@@ -42,6 +44,7 @@ pub(super) const PLACES: TableDefinition<'_, &[u8], (u64, u32)> = TableDefinitio
 pub(super) const FILES: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("files");
 pub(super) const ROOTS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("roots");
 pub(super) const PARITY: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("parity");
+const SUSPECTS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("suspects");
 const ABOUT: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("about");
 /// In `about`: where the data directory was when the paths in the index were right.
 const DIRECTORY: &str = "directory";
@@ -68,6 +71,8 @@ pub(crate) enum Op {
     RemoveFile(u64),
     Root(Root),
     RemoveRoot(Root),
+    /// The suspect files of a root. They are removed with it.
+    Suspects(Root, Vec<Suspect>),
     /// There is parity for this content, and that is its manifest.
     Parity(Cid, Cid),
     /// What tells the temporary file of a download from others; `None`: nothing is known of it.
@@ -118,6 +123,11 @@ impl Op {
             Op::RemoveRoot(root) => {
                 tables.forget_unnamed(&root)?;
                 drop(tables.roots.remove(&root.key()[..])?);
+                drop(tables.suspects.remove(&root.key()[..])?);
+            }
+            Op::Suspects(root, suspects) => {
+                let suspects = encode_suspects(&suspects);
+                drop(tables.suspects.insert(&root.key()[..], &suspects[..])?);
             }
             Op::Parity(of, manifest) => drop(
                 tables
@@ -146,6 +156,7 @@ struct Tables<'t> {
     files: Table<'t, u64, &'static [u8]>,
     roots: Table<'t, &'static [u8], &'static [u8]>,
     parity: Table<'t, &'static [u8], &'static [u8]>,
+    suspects: Table<'t, &'static [u8], &'static [u8]>,
     about: Table<'t, &'static str, &'static [u8]>,
 }
 
@@ -159,6 +170,7 @@ impl<'t> Tables<'t> {
             files: transaction.open_table(FILES)?,
             roots: transaction.open_table(ROOTS)?,
             parity: transaction.open_table(PARITY)?,
+            suspects: transaction.open_table(SUSPECTS)?,
             about: transaction.open_table(ABOUT)?,
         })
     }
@@ -371,6 +383,30 @@ impl Index {
                 .open_table(PARITY)?
                 .get(&content.to_bytes()[..])?;
             Ok(manifest.and_then(|cid| cid_from_bytes(cid.value()).ok()))
+        })
+    }
+
+    /// The files of `root` that were recorded as suspect.
+    pub(crate) fn suspects(&self, root: &Root) -> Result<Vec<Suspect>, StorageError> {
+        self.read(|transaction| {
+            let found = transaction.open_table(SUSPECTS)?.get(&root.key()[..])?;
+            let found = found.and_then(|found| decode_suspects(found.value()));
+            Ok(found.unwrap_or_default())
+        })
+    }
+
+    /// How many of these blocks are recorded to lie in the file `id`.
+    pub(crate) fn count_placed(
+        &self,
+        cids: impl Iterator<Item = Cid>,
+        id: u64,
+    ) -> Result<usize, StorageError> {
+        self.read(|transaction| {
+            let (places, mut count) = (transaction.open_table(PLACES)?, 0);
+            for cid in cids {
+                count += usize::from(places.get(&place_key(&cid, id)[..])?.is_some());
+            }
+            Ok(count)
         })
     }
 

@@ -53,8 +53,13 @@ pub(super) fn follow(index: &Index, here: &Path) -> Result<(), StorageError> {
     }
     for root in index.roots()? {
         if let Some(path) = moves.of_root(&root) {
+            let mut suspects = index.suspects(&root)?;
+            for suspect in &mut suspects {
+                suspect.path = moves.known(&suspect.path, |_| true).unwrap_or_default();
+            }
             ops.push(Op::RemoveRoot(root.clone()));
-            ops.push(Op::Root(Root { path, ..root }));
+            let root = Root { path, ..root };
+            ops.extend([Op::Root(root.clone()), Op::Suspects(root, suspects)]);
         }
     }
     index.apply(ops, Durability::Immediate)
@@ -86,7 +91,7 @@ impl Moves<'_> {
             return Ok(None);
         }
         let known = self.known(&record.path, exists);
-        if known.is_some() || self.searches == MAX_SEARCHES {
+        if known.is_some() || record.is_directory() || self.searches == MAX_SEARCHES {
             return Ok(known);
         }
         self.searches += 1;

@@ -6,37 +6,69 @@ use std::path::PathBuf;
 
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 
+use crate::access::Access;
 use crate::cid::cid_from_bytes;
+use crate::parity::Suspect;
 use crate::platform::{name_bytes, name_from_bytes};
 use crate::{Cid, Stamp};
 
-/// A file that blocks lie in.
+/// The stamp of a directory. No file has it.
+const NO_STAMP: Stamp = Stamp {
+    size: 0,
+    modified: i128::MIN,
+};
+
+/// A file that blocks lie in, or a directory above one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FileRecord {
     pub(crate) path: PathBuf,
     pub(crate) stamp: Stamp,
     /// A download writes to it: its stamp means nothing yet.
     pub(crate) growing: bool,
+    /// Its owner and mode when it was shared. The first releases did not record them.
+    pub(crate) access: Option<Access>,
 }
 
 impl FileRecord {
+    /// Returns the record of a complete file, with the owner and mode that it has on disk.
+    pub(crate) fn of_file(path: PathBuf, stamp: Stamp) -> Self {
+        Self {
+            access: Access::at(&path),
+            path,
+            stamp,
+            growing: false,
+        }
+    }
+
+    /// Returns the record of a directory, of which only the owner and mode matter.
+    pub(crate) fn of_directory(path: PathBuf) -> Self {
+        Self::of_file(path, NO_STAMP)
+    }
+
+    pub(crate) fn is_directory(&self) -> bool {
+        self.stamp == NO_STAMP && !self.growing
+    }
+
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         put_bytes_field(&mut out, 1, &path_bytes(&self.path));
         put_varint_field(&mut out, 2, self.stamp.size);
         put_bytes_field(&mut out, 3, &self.stamp.modified.to_le_bytes());
         put_varint_field(&mut out, 4, self.growing.into());
+        if let Some(access) = self.access {
+            put_varint_field(&mut out, 5, access.owner.into());
+            put_varint_field(&mut out, 6, access.group.into());
+            put_varint_field(&mut out, 7, access.mode.into());
+        }
         out
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         let mut record = Self {
             path: PathBuf::new(),
-            stamp: Stamp {
-                size: 0,
-                modified: 0,
-            },
+            stamp: NO_STAMP,
             growing: false,
+            access: None,
         };
         let mut fields = FieldReader::new(bytes);
         while let Some((number, value)) = fields.next().ok()? {
@@ -48,6 +80,9 @@ impl FileRecord {
                         i128::from_le_bytes(value.bytes().ok()?.try_into().ok()?)
                 }
                 4 => record.growing = value.varint().ok()? != 0,
+                5 => record.access.get_or_insert_default().owner = value.varint().ok()? as u32,
+                6 => record.access.get_or_insert_default().group = value.varint().ok()? as u32,
+                7 => record.access.get_or_insert_default().mode = value.varint().ok()? as u32,
                 _ => {}
             }
         }
@@ -75,6 +110,11 @@ impl RootKind {
         RootKind::Downloaded,
         RootKind::Pinned,
     ];
+
+    /// Whether the content is complete and lies in the user's files.
+    pub(crate) fn is_in_place(self) -> bool {
+        matches!(self, RootKind::Shared | RootKind::Downloaded)
+    }
 }
 
 /// Who may have something from here.
@@ -207,6 +247,31 @@ impl Root {
     }
 }
 
+/// Encodes the suspect files of a root: for each, its path (field 1) and then the earlier root (2).
+pub(super) fn encode_suspects(suspects: &[Suspect]) -> Vec<u8> {
+    let mut out = Vec::new();
+    for suspect in suspects {
+        put_bytes_field(&mut out, 1, &path_bytes(&suspect.path));
+        put_bytes_field(&mut out, 2, &suspect.earlier.to_bytes());
+    }
+    out
+}
+
+pub(super) fn decode_suspects(bytes: &[u8]) -> Option<Vec<Suspect>> {
+    let (mut suspects, mut path, mut fields) = (Vec::new(), None, FieldReader::new(bytes));
+    while let Some((number, value)) = fields.next().ok()? {
+        match number {
+            1 => path = Some(path_from(value.bytes().ok()?)),
+            2 => suspects.push(Suspect {
+                path: path.take()?,
+                earlier: cid_from_bytes(value.bytes().ok()?).ok()?,
+            }),
+            _ => {}
+        }
+    }
+    Some(suspects)
+}
+
 pub(super) fn path_bytes(path: &std::path::Path) -> Vec<u8> {
     name_bytes(path.as_os_str()).unwrap_or_else(|| path.to_string_lossy().into_owned().into_bytes())
 }
@@ -222,8 +287,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn records_round_trip(path: String, size: u64, modified: i128, growing: bool, when: u64, kind in 0usize..4, group: [u8; 16]) {
-            let file = FileRecord { path: path.clone().into(), stamp: Stamp { size, modified }, growing };
+        fn records_round_trip(path: String, size: u64, modified: i128, growing: bool, when: u64, kind in 0usize..4, group: [u8; 16], ids: Option<[u32; 3]>) {
+            let access = ids.map(|[owner, group, mode]| Access { owner, group, mode });
+            let file = FileRecord { path: path.clone().into(), stamp: Stamp { size, modified }, growing, access };
             prop_assert_eq!(FileRecord::decode(&file.encode()), Some(file));
             let cid = crate::cid_of(0x55, crate::HashKind::Blake3, path.as_bytes());
             for audience in [Audience::Everybody, Audience::Group(group), Audience::Nobody] {
@@ -235,7 +301,7 @@ mod tests {
 
         #[test]
         fn a_damaged_record_never_panics(bytes: Vec<u8>) {
-            let _ = (FileRecord::decode(&bytes), Root::decode(&bytes));
+            let _ = (FileRecord::decode(&bytes), Root::decode(&bytes), decode_suspects(&bytes));
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Importing into the store: by reference, or as a copy.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{PoisonError, RwLockReadGuard};
@@ -30,8 +30,11 @@ impl DiskStore {
     /// epoch.
     ///
     /// What was shared at this path before stays shared if it can still be served, under another
-    /// hash for instance. On an error nothing is shared; what was noted by then is removed by the
-    /// next [`DiskStore::collect`].
+    /// hash for instance, or if a file looks corrupt compared with it ([`DiskStore::suspects`]).
+    /// Otherwise it is removed; if it had parity, the new share gets parity first.
+    ///
+    /// On an error nothing is shared; what was noted by then is removed by the next
+    /// [`DiskStore::collect`].
     pub fn share(
         &self,
         path: &Path,
@@ -40,29 +43,22 @@ impl DiskStore {
         progress: Progress<'_>,
     ) -> Result<Imported, ImportError> {
         let path = std::path::absolute(path).map_err(|_| ImportError::NotFound(path.to_owned()))?;
-        let _not_collecting = self.not_collecting();
+        let not_collecting = self.not_collecting();
         let mut writer = Writer::new(self, false)?;
+        // Directories above the share are not its own.
+        writer.directories.extend(path.parent().map(Path::to_owned));
         let made = import_path(&path, options, &mut writer, progress)?;
+        writer.flush()?;
         let root = Root {
             size: made.bytes,
             ..self.root(made.root, path, RootKind::Shared, when)
         };
-        let outdated = self.outdated(&root)?;
-        writer.finish(root)?;
-        self.commit(outdated.into_iter().map(Op::RemoveRoot).collect())?;
+        let suspects = Op::Suspects(root.clone(), self.find_suspects(&root)?);
+        self.commit(vec![Op::Root(root.clone()), suspects])?;
+        // Making room for parity may collect.
+        drop(not_collecting);
+        self.retire_earlier(&root, &mut |_| progress(made.bytes))?;
         Ok(made)
-    }
-
-    /// What was at the path before `root`, and cannot be served any more.
-    fn outdated(&self, root: &Root) -> Result<Vec<Root>, StorageError> {
-        let mut roots = self.roots()?;
-        roots.retain(|known| {
-            known.path == root.path
-                && known.cid != root.cid
-                && known.kind != RootKind::Downloading
-                && self.problem(&known.cid).is_some()
-        });
-        Ok(roots)
     }
 
     /// Copies the file or directory at `path` into the store.
@@ -178,6 +174,8 @@ struct Writer<'a> {
     last: Option<(Cid, u64)>,
     /// Files that were shared before, by path: one that has not changed keeps its id.
     known: BTreeMap<PathBuf, (u64, FileRecord)>,
+    /// Directories whose owner and mode need not be recorded again.
+    directories: BTreeSet<PathBuf>,
     /// Files that are not for others, by whatever path they are reached.
     refused: BTreeMap<(u64, u64), Why>,
 }
@@ -200,6 +198,7 @@ impl<'a> Writer<'a> {
             file: None,
             last: None,
             known,
+            directories: BTreeSet::new(),
             refused: refused(store)?,
         })
     }
@@ -208,18 +207,24 @@ impl<'a> Writer<'a> {
         if let Some((_, id)) = self.file.as_ref().filter(|(file, _)| file == source) {
             return Ok(*id);
         }
-        let record = FileRecord {
-            path: source.path.clone(),
-            stamp: source.stamp,
-            growing: false,
-        };
-        let id = match self.known.get(&source.path) {
-            Some((id, known)) if *known == record => *id,
+        for directory in source.path.ancestors().skip(1) {
+            if !self.directories.insert(directory.to_owned()) {
+                break;
+            }
+            self.record(FileRecord::of_directory(directory.to_owned()));
+        }
+        let id = self.record(FileRecord::of_file(source.path.clone(), source.stamp));
+        self.file = Some((source.clone(), id));
+        Ok(id)
+    }
+
+    fn record(&mut self, record: FileRecord) -> u64 {
+        let id = match self.known.get(&record.path) {
+            Some((id, known)) if known.stamp == record.stamp && !known.growing => *id,
             _ => self.store.inner.index.new_file(),
         };
         self.ops.push(Op::File(id, record));
-        self.file = Some((source.clone(), id));
-        Ok(id)
+        id
     }
 
     fn keep(&mut self, block: Block) -> Result<(), StorageError> {

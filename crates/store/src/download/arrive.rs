@@ -73,11 +73,7 @@ impl Output {
                 continue;
             };
             file.place = Place::There;
-            let record = FileRecord {
-                path: under(&self.out, &file.path),
-                stamp: seal.stamp,
-                growing: false,
-            };
+            let record = FileRecord::of_file(under(&self.out, &file.path), seal.stamp);
             ops.push(Op::File(file.id, record));
         }
         Ok(ops)

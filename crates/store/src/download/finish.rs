@@ -1,9 +1,11 @@
 //! The end of a download: whole, looked at once more, under its final name, and in the index.
 
+use super::output::under;
 use super::plan::Symlink;
 use super::{Download, DownloadError, DownloadProgress, Finished, State};
 use crate::StorageError;
 use crate::disk::index::Op;
+use crate::disk::record::FileRecord;
 use crate::disk::{Root, RootKind};
 
 /// How often all is read again because something else writes to it.
@@ -59,6 +61,10 @@ impl Download {
 
     fn arrive(&self, state: &mut State, symlinks: &[Symlink]) -> Result<Finished, DownloadError> {
         let mut ops = state.output.arrive(symlinks)?;
+        for below in &state.output.directories {
+            let record = FileRecord::of_directory(under(&self.out, below));
+            ops.push(Op::File(self.store.inner.index.new_file(), record));
+        }
         ops.push(Op::Part(state.output.part.clone(), None));
         ops.extend(state.take_ops());
         let left_out = state.output.lacking();

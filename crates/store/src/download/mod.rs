@@ -23,6 +23,7 @@
 mod ahead;
 mod arrive;
 mod claim;
+mod copied;
 mod direct;
 mod error;
 mod finish;
@@ -52,6 +53,7 @@ use crate::unixfs::Node;
 use crate::{BlockSource, Cid, DiskStore, Local, MAX_BLOCK, Metadata};
 
 use claim::Claim;
+pub use copied::PartCheck;
 pub use error::DownloadError;
 pub use left_out::{LeftOut, Reason};
 pub(crate) use names::{part_path, with_ending};
@@ -165,6 +167,9 @@ impl Download {
     /// If `out` exists, it must turn out to be this very content, or a part of it, and nothing is
     /// fetched but what is missing. With `overwrite` a file there is replaced at the end; of a
     /// directory those files that the content has too. `when` is in seconds from the Unix epoch.
+    ///
+    /// A `.part` that this store did not write is resumed if a [`PartCheck`] passes with the blocks
+    /// in the store.
     pub fn begin(
         store: &DiskStore,
         root: Cid,

@@ -160,7 +160,8 @@ impl Output {
         let held = part::hold(&part, &out)?;
         // An empty one was made by a run that was killed before it could note it.
         let resumed = part.symlink_metadata().is_ok() && !part::is_empty(&part);
-        if resumed && !(recorded && part::is_ours(store, &part)?) {
+        let is_unknown = resumed && !(recorded && part::is_ours(store, &part)?);
+        if is_unknown && !part::is_copy(store, &record, &part)? {
             return Err(DownloadError::PartExists(part));
         }
         // It will be told anew of what the `.part` holds.
@@ -188,9 +189,12 @@ impl Output {
             listed: Listed::default(),
             watch: Watch::new(),
             ahead: Arc::default(),
-            marked: resumed,
+            marked: resumed && !is_unknown,
             held,
         };
+        if is_unknown {
+            output.record(store)?;
+        }
         if resumed {
             remove_symlinks(&output.part)?;
         } else if standing == Standing::Nothing {
@@ -403,6 +407,7 @@ impl Output {
                 path,
                 stamp,
                 growing,
+                access: None,
             },
         )))
     }

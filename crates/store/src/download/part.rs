@@ -2,13 +2,15 @@
 //!
 //! The name alone does not tell: somebody may have removed the `.part`, and called a file of their
 //! own like it. So the index also keeps which file it is on its disk, and when it was made. An edit
-//! or a cut leaves both as they are; what another program copies there has its own.
+//! or a cut leaves both as they are; what another program copies there has its own, and
+//! is judged by its content ([`PartCheck`]).
 
 use std::fs::{File, TryLockError};
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
-use super::DownloadError;
+use super::{DownloadError, PartCheck};
+use crate::disk::Root;
 use crate::{DiskStore, StorageError, own};
 
 /// Keeps downloads of other processes, which may use other stores, off the `.part` of `out` as long as
@@ -41,6 +43,16 @@ pub(super) fn mark_of(part: &Path) -> Option<Vec<u8>> {
 pub(super) fn is_empty(part: &Path) -> bool {
     let found = part.symlink_metadata();
     found.is_ok_and(|found| found.is_file() && found.len() == 0)
+}
+
+/// Whether a `part` that the index does not know is a copy of an unfinished `download`.
+pub(super) fn is_copy(
+    store: &DiskStore,
+    download: &Root,
+    part: &Path,
+) -> Result<bool, StorageError> {
+    let checked = PartCheck::new(download.cid, part).run(store);
+    Ok(checked.unwrap_or(false) && !store.has_other_download(&download.cid, &download.path)?)
 }
 
 /// Whether `part` is what the index knows. It is if the index knows nothing of it but its name.

@@ -24,6 +24,7 @@
 //! | `mending` | reads content of which blocks are lost, as if none were |
 //! | `files`, `verify` | which file has which blocks, and which of them are damaged |
 //! | `repair` | puts back what was lost, without destroying anything |
+//! | `reshare` | keeps parity, and notices corrupt files, when a path is shared again |
 
 mod code;
 mod files;
@@ -32,6 +33,7 @@ pub(crate) mod manifest;
 mod mending;
 mod protect;
 mod repair;
+mod reshare;
 mod tree;
 mod verify;
 
@@ -45,6 +47,7 @@ pub use manifest::Manifest;
 pub use mending::Mending;
 pub use protect::Protection;
 pub(crate) use repair::kept_for;
+pub use reshare::Suspect;
 pub use verify::{Damage, Damaged, Report, Spare};
 
 /// Why parity could not be made, or does not help.

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use super::layout::Layout;
 use super::manifest::DAG_CBOR;
 use super::tree::Tree;
-use super::{Code, Manifest, ParityError};
+use super::{Code, Manifest, Mending, ParityError};
 use crate::disk::index::Op;
 use crate::hash::{Block, HashKind};
 use crate::import::{Progress, Shape};
@@ -44,23 +44,14 @@ impl DiskStore {
                 bytes,
             });
         }
-        self.make_room(|| {
-            let (_, _, layout) = self.plan(root, code)?;
-            Ok::<_, ParityError>((layout.stripes() * code.spare() * layout.shard) as u64)
-        })?;
+        self.make_room(|| self.parity_bytes(root, code))?;
         self.make_parity(root, code, progress)
     }
 
-    /// The inner nodes of the content, the content itself, and which leaf lies in which shard.
-    fn plan(&self, root: &Cid, code: Code) -> Result<(Tree, Link, Layout), ParityError> {
-        let mut tree = Tree::default();
-        tree.add(root, |cid: &Cid| self.read_only(cid))?;
-        let content = Link {
-            cid: *root,
-            size: self.local(root).map_or(0, |block| u64::from(block.size)),
-        };
-        let layout = Layout::new(code, &tree.leaves(&content));
-        Ok((tree, content, layout))
+    /// Bytes of the parity shards that the content `root` needs.
+    pub(super) fn parity_bytes(&self, root: &Cid, code: Code) -> Result<u64, ParityError> {
+        let (_, _, layout) = plan(&Mending::open(self, root)?, root, code)?;
+        Ok((layout.stripes() * code.spare() * layout.shard) as u64)
     }
 
     /// The parity that is kept for the content `root`, and the CID of its manifest.
@@ -92,10 +83,12 @@ impl DiskStore {
         progress: Progress<'_>,
     ) -> Result<Protection, ParityError> {
         let _not_collecting = self.not_collecting();
-        let (mut tree, content, layout) = self.plan(root, code)?;
+        // What is left of earlier parity stands in for files that were changed or deleted since.
+        let source = Mending::open(self, root)?;
+        let (mut tree, content, layout) = plan(&source, root, code)?;
         let hash = HashKind::from_code(root.hash().code()).unwrap_or_default();
         let mut shards = Shards {
-            store: self,
+            source: &source,
             layout: &layout,
             code,
             stripe: 0,
@@ -127,6 +120,18 @@ impl DiskStore {
     }
 }
 
+/// The inner nodes of the content, the content itself, and which leaf lies in which shard.
+fn plan(source: &Mending, root: &Cid, code: Code) -> Result<(Tree, Link, Layout), ParityError> {
+    let mut tree = Tree::default();
+    tree.add(root, |cid: &Cid| source.read(cid))?;
+    let content = Link {
+        cid: *root,
+        size: source.read(root)?.len() as u64,
+    };
+    let layout = Layout::new(code, &tree.leaves(&content));
+    Ok((tree, content, layout))
+}
+
 fn options(hash: HashKind, chunk: usize) -> ImportOptions {
     ImportOptions {
         hash,
@@ -151,7 +156,7 @@ fn unwrapped(error: ImportError) -> ParityError {
 
 /// The parity shards of all stripes, one after another.
 struct Shards<'a> {
-    store: &'a DiskStore,
+    source: &'a Mending,
     layout: &'a Layout,
     code: Code,
     stripe: usize,
@@ -167,7 +172,7 @@ impl Shards<'_> {
     fn next_stripe(&mut self) -> Result<(), ParityError> {
         let mut shards = Vec::with_capacity(self.code.data());
         for leaves in self.layout.stripe(self.stripe) {
-            shards.push(self.layout.fill(leaves, |cid| self.store.read_only(cid))?);
+            shards.push(self.layout.fill(leaves, |cid| self.source.read(cid))?);
             self.read += leaves.iter().map(|leaf| leaf.size).sum::<u64>();
             if (self.progress)(self.read) == ControlFlow::Break(()) {
                 return Err(ParityError::Cancelled);

@@ -12,22 +12,23 @@
 //! What parity cannot make again is left out of the `.part`. Whoever has it may add it by a fetch
 //! to the same place ([`Damaged::copy_path`]), which gets what is missing and nothing else.
 
-use std::fs::{self, File, Permissions};
+use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use super::files::{files, parts};
+use super::files::{Part, parts};
 use super::{Damage, Damaged, Mending, ParityError, Report};
+use crate::access::Access;
 use crate::disk::index::Op;
 use crate::disk::record::FileRecord;
 use crate::disk::{Root, RootKind};
-use crate::download::{Finished, with_ending};
+use crate::download::{Finished, part_path, with_ending};
 use crate::error::Doing;
 use crate::hash::Block;
 use crate::import::Progress;
-use crate::platform::{rename_new, sync_directory};
-use crate::{Cid, DiskStore, Download, DownloadError, Stamp, StorageError};
+use crate::platform::{open_no_follow, rename_new, sync_directory};
+use crate::{Cid, DiskStore, Download, DownloadError, Stamp, StorageError, private};
 
 /// The ending of a whole copy of a damaged file.
 const COPY: &str = "mended";
@@ -59,6 +60,13 @@ impl Damaged {
         };
         place.unwrap_or_else(|_| self.path.clone())
     }
+
+    /// The owner and mode of the file that is there. Those of a link or directory that has taken
+    /// its place do not count.
+    fn present_access(&self) -> Option<Access> {
+        let there = self.place().symlink_metadata().ok();
+        Access::of(&there.filter(|there| there.is_file())?)
+    }
 }
 
 impl DiskStore {
@@ -80,12 +88,40 @@ impl DiskStore {
         }
         let copy = damaged.copy_path();
         if let Some(parent) = copy.parent() {
-            fs::create_dir_all(parent).doing("create", parent)?;
+            self.restore_directories(parent)?;
         }
         let download = Download::begin(self, damaged.cid, &copy, false, when)?;
+        if damaged.present_access().or(damaged.access).is_some() {
+            // The copy is private until it gets the mode of the file.
+            let part = part_path(&copy);
+            private::narrow(&part).doing("protect", &part)?;
+        }
         complete(&download, mending)?;
         download.finish()?;
         Ok(self.take_place(damaged)?)
+    }
+
+    /// Creates `directory` and its missing parents with the owner and mode that they had.
+    fn restore_directories(&self, directory: &Path) -> Result<(), StorageError> {
+        let missing: Vec<_> = directory
+            .ancestors()
+            .take_while(|up| !up.is_dir())
+            .collect();
+        if missing.is_empty() {
+            return Ok(());
+        }
+        let records = self.inner.index.files()?;
+        for path in missing.into_iter().rev() {
+            fs::create_dir(path).doing("create", path)?;
+            let mut records = records.iter().map(|(_, record)| record);
+            let record = records.rfind(|record| record.is_directory() && record.path == path);
+            if let Some(mut access) = record.and_then(|record| record.access) {
+                // The files have yet to be written into it.
+                access.mode |= 0o700;
+                access.apply_if_permitted(&open_no_follow(path).doing("open", path)?);
+            }
+        }
+        Ok(())
     }
 
     /// Writes what is kept as `root` to `out`, mending what was lost. What is there is replaced at
@@ -133,30 +169,34 @@ impl DiskStore {
 
     /// Puts the whole copy into the place of a damaged file, which stays under another name: that
     /// is returned.
+    ///
+    /// The copy gets the owner, group and mode of that file; if it cannot, nothing is replaced. A
+    /// file that was deleted gets those that it was shared with, as far as this user may set them.
     pub fn take_place(&self, damaged: &Damaged) -> Result<Option<PathBuf>, StorageError> {
         let path = damaged.place();
         let copy = damaged.copy_path();
-        let file = File::open(&copy).doing("open", &copy)?;
+        let file = open_no_follow(&copy).doing("open", &copy)?;
         if let Some(modified) = damaged.modified.and_then(time) {
             // A disk that keeps no such time keeps the file all the same.
             let _ = file.set_modified(modified);
         }
-        if let Some(permissions) = permissions(&path) {
-            let _ = file.set_permissions(permissions);
+        match (damaged.present_access(), damaged.access) {
+            (Some(access), _) => access
+                .apply(&file)
+                .doing("keep the owner and mode of", &path)?,
+            (None, Some(access)) => access.apply_if_permitted(&file),
+            (None, None) => {}
         }
         // The index is told first: it checks what it finds there.
         let stamp = Stamp::of(&file.metadata().doing("read", &copy)?);
+        let record = FileRecord {
+            path: damaged.path.clone(),
+            ..FileRecord::of_file(copy.clone(), stamp)
+        };
         let mut ops = Vec::new();
         for (id, known) in self.inner.index.files()? {
             if known.path == copy {
-                let path = damaged.path.clone();
-                let growing = false;
-                let record = FileRecord {
-                    path,
-                    stamp,
-                    growing,
-                };
-                ops.push(Op::File(id, record));
+                ops.push(Op::File(id, record.clone()));
             }
         }
         let of_copy = self.roots()?.into_iter().filter(|root| root.path == copy);
@@ -172,43 +212,61 @@ impl DiskStore {
 
     /// Puts back what the store itself has lost of `report`'s content: inner nodes, copies of
     /// files, and the parity, which is made anew. Returns how many blocks that were.
+    ///
+    /// If something cannot be put back, the rest still is, and the first failure is returned.
     pub fn mend_blocks(
         &self,
         mending: &Mending,
         report: &Report,
         progress: Progress<'_>,
     ) -> Result<u64, ParityError> {
-        let root = &report.root.cid;
-        let mut mended = 0;
-        let mut put = |cid: Cid, data| {
-            mended += 1;
-            self.put(&Block::trusted(cid, data))
-        };
+        let (mut mended, mut failure) = (0, None);
         for (cid, data) in mending.lost_nodes() {
-            put(cid, data)?;
+            self.put(&Block::trusted(cid, data))?;
+            mended += 1;
         }
-        if report
-            .damaged
-            .iter()
-            .any(|file| file.damage == Damage::Copy)
-        {
-            for file in files(mending, root).0 {
-                let size = mending.size_of(&file.cid)?;
-                for part in parts(mending, &file.cid, size)?.1 {
-                    if self.read_copy(&part.cid).is_err() {
-                        // One of the user's files may still have it.
-                        let there = self.read_only(&part.cid).ok();
-                        let data = there.map_or_else(|| mending.restore(&part.cid), Ok)?;
-                        put(part.cid, data)?;
-                    }
-                }
+        for file in report.damaged.iter().filter(|it| it.damage == Damage::Copy) {
+            if let Err(error) = self.mend_copy(mending, file, &report.root, &mut mended) {
+                failure.get_or_insert(error);
             }
         }
         if let Some(spare) = report.spare.filter(|spare| spare.lost > 0) {
-            self.make_parity(root, spare.code, progress)?;
-            mended += spare.lost;
+            match self.make_parity(&report.root.cid, spare.code, progress) {
+                Ok(_) => mended += spare.lost,
+                Err(error) => failure = failure.or(Some(error)),
+            }
         }
-        Ok(mended)
+        failure.map_or(Ok(mended), Err)
+    }
+
+    /// Puts back the lost blocks of one stored file, and adds their number to `mended`.
+    fn mend_copy(
+        &self,
+        mending: &Mending,
+        file: &Damaged,
+        root: &Root,
+        mended: &mut u64,
+    ) -> Result<(), ParityError> {
+        // This fails for a file or directory whose inner nodes are lost without a second copy.
+        let (_, parts) = parts(mending, &file.cid, file.size)?;
+        if root.kind.is_in_place() {
+            return Ok(());
+        }
+        let mut failure = None;
+        for Part { cid, .. } in parts {
+            if self.read_copy(&cid).is_ok() {
+                continue;
+            }
+            // One of the user's files may still have it.
+            match self.read_only(&cid).or_else(|_| mending.restore(&cid)) {
+                Ok(data) => {
+                    self.put(&Block::trusted(cid, data))?;
+                    *mended += 1;
+                }
+                Err(error) => failure = failure.or(Some(error)),
+            }
+        }
+        failure.map_or(Ok(()), Err)
     }
 }
 
@@ -275,12 +333,6 @@ fn keep(path: &Path, damage: Damage) -> Result<Option<PathBuf>, StorageError> {
         }
     }
     Ok(None)
-}
-
-/// Those of a file: of anything else that has come into its place they are none of it.
-fn permissions(path: &Path) -> Option<Permissions> {
-    let there = path.metadata().ok().filter(|there| there.is_file())?;
-    Some(there.permissions())
 }
 
 /// A time in nanoseconds from the Unix epoch.

@@ -4,7 +4,7 @@
 //! where it lies, and each copy of the store's where that lies, so that one is found damaged
 //! although others still have its bytes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::ErrorKind;
 use std::ops::ControlFlow;
@@ -12,10 +12,12 @@ use std::path::{Path, PathBuf};
 
 use super::files::{Entry, Part, files, parts};
 use super::{Code, Mending, ParityError};
+use crate::access::Access;
 use crate::cid::RAW;
-use crate::disk::{Root, RootKind};
+use crate::disk::Root;
+use crate::disk::record::FileRecord;
 use crate::hash::verify;
-use crate::import::Progress;
+use crate::import::{Progress, unwatched};
 use crate::platform::{open_for_reading, read_exact_at};
 use crate::unixfs::Node;
 use crate::{BlockSource, Cid, DiskStore, Stamp, StorageError};
@@ -53,7 +55,8 @@ pub struct Spare {
     pub code: Code,
     /// Its blocks.
     pub blocks: u64,
-    /// How many of these are damaged.
+    /// How many of these are damaged. If the manifest is, it is the only block that is known, and
+    /// `code` is the default.
     pub lost: u64,
 }
 
@@ -72,6 +75,8 @@ pub struct Damaged {
     pub size: u64,
     /// When it was last modified, when it was shared.
     pub(super) modified: Option<i128>,
+    /// Its owner and mode when it was shared.
+    pub(super) access: Option<Access>,
     /// What was shared, with it or alone.
     pub(super) root: PathBuf,
 }
@@ -79,7 +84,7 @@ pub struct Damaged {
 /// What became of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Damage {
-    /// Its bytes are others, and nobody has written to it: the disk lost them.
+    /// Its content or size differs while its modification time does not: the disk corrupted it.
     Decayed,
     /// Somebody has written to it since it was shared.
     Changed,
@@ -96,14 +101,7 @@ impl DiskStore {
     /// read so far; it may take its time, and may end it.
     pub fn verify(&self, root: &Root, progress: Progress<'_>) -> Result<Report, ParityError> {
         let mending = Mending::open(self, &root.cid)?;
-        let mut reading = Reading {
-            store: self,
-            mending: &mending,
-            in_place: matches!(root.kind, RootKind::Shared | RootKind::Downloaded),
-            known: self.stamps(&root.path)?,
-            bytes: 0,
-            progress,
-        };
+        let mut reading = Reading::new(self, root, &mending, progress)?;
         let (files, lost) = files(&mending, &root.cid);
         let mut damaged = Vec::new();
         for entry in &files {
@@ -119,6 +117,7 @@ impl DiskStore {
             bytes: 0,
             size: 0,
             modified: None,
+            access: None,
             root: root.path.clone(),
         }));
         Ok(Report {
@@ -131,20 +130,33 @@ impl DiskStore {
         })
     }
 
-    /// How the files at and below `path` were when they were shared.
-    fn stamps(&self, path: &Path) -> Result<BTreeMap<PathBuf, Vec<Stamp>>, StorageError> {
-        let mut stamps: BTreeMap<_, Vec<Stamp>> = BTreeMap::new();
-        for (_, file) in self.inner.index.files()? {
-            if !file.growing && file.path.starts_with(path) {
-                stamps.entry(file.path).or_default().push(file.stamp);
+    /// Returns the paths of those `chosen` files of `root` that are [`Damage::Decayed`]. Files with
+    /// another modification time are not read.
+    pub(super) fn decayed(
+        &self,
+        root: &Root,
+        chosen: impl Fn(&Path, &Cid) -> bool,
+    ) -> Result<Vec<PathBuf>, StorageError> {
+        let (mending, mut progress) = (Mending::open(self, &root.cid)?, unwatched);
+        let mut reading = Reading::new(self, root, &mending, &mut progress)?;
+        let mut decayed = Vec::new();
+        for entry in files(&mending, &root.cid).0 {
+            let path = below(root, &entry.path);
+            if !chosen(&path, &entry.cid) || !reading.has_known_time(&path) {
+                continue;
+            }
+            match reading.file(root, &entry) {
+                Ok(Some(file)) if file.damage == Damage::Decayed => decayed.push(path),
+                Err(ParityError::Storage(error)) => return Err(error),
+                _ => {}
             }
         }
-        Ok(stamps)
+        Ok(decayed)
     }
 }
 
 /// Where something below a root is, or what to call it.
-fn below(root: &Root, path: &Path) -> PathBuf {
+pub(super) fn below(root: &Root, path: &Path) -> PathBuf {
     let base = match root.path.as_os_str().is_empty() {
         true => Path::new(&root.name),
         false => &root.path,
@@ -161,12 +173,39 @@ struct Reading<'a> {
     mending: &'a Mending,
     /// Whether the files are the user's.
     in_place: bool,
-    known: BTreeMap<PathBuf, Vec<Stamp>>,
+    /// The records of each path, oldest first: one for each version that was shared.
+    known: BTreeMap<PathBuf, Vec<(u64, FileRecord)>>,
+    /// Files that looked corrupt when they were shared. Their time does not vouch for that content.
+    suspects: BTreeSet<PathBuf>,
     bytes: u64,
     progress: Progress<'a>,
 }
 
-impl Reading<'_> {
+impl<'a> Reading<'a> {
+    fn new(
+        store: &'a DiskStore,
+        root: &Root,
+        mending: &'a Mending,
+        progress: Progress<'a>,
+    ) -> Result<Self, StorageError> {
+        let mut known: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (id, file) in store.inner.index.files()? {
+            if !file.growing && file.path.starts_with(&root.path) {
+                known.entry(file.path.clone()).or_default().push((id, file));
+            }
+        }
+        let suspects = store.suspects(root)?.into_iter();
+        Ok(Self {
+            store,
+            mending,
+            in_place: root.kind.is_in_place(),
+            known,
+            suspects: suspects.map(|suspect| suspect.path).collect(),
+            bytes: 0,
+            progress,
+        })
+    }
+
     /// Reads a file. What is wrong with it, if anything is.
     fn file(&mut self, root: &Root, entry: &Entry) -> Result<Option<Damaged>, ParityError> {
         let path = below(root, &entry.path);
@@ -176,6 +215,7 @@ impl Reading<'_> {
             bytes: 0,
             size: self.mending.size_of(&entry.cid)?,
             modified: None,
+            access: None,
             root: root.path.clone(),
             path,
         };
@@ -194,9 +234,20 @@ impl Reading<'_> {
             }
             return Ok(is_damaged.then_some(damaged));
         }
-        let stamps = self.known.get(&damaged.path);
-        let stamp = stamps.and_then(|all| all.iter().rfind(|stamp| stamp.size == size).copied());
-        damaged.modified = stamp.map(|stamp| stamp.modified);
+        self.file_in_place(damaged, &parts)
+    }
+
+    /// Compares a file of the user's with the parts that it should have.
+    fn file_in_place(
+        &mut self,
+        mut damaged: Damaged,
+        parts: &[Part],
+    ) -> Result<Option<Damaged>, ParityError> {
+        let size = damaged.size;
+        let records = self.records(&damaged, parts)?;
+        if let Some(record) = records.last() {
+            (damaged.modified, damaged.access) = (Some(record.stamp.modified), record.access);
+        }
         let file = match open_for_reading(&damaged.path) {
             Ok(file) => file,
             Err(error) => {
@@ -209,24 +260,55 @@ impl Reading<'_> {
             }
         };
         let now = file.metadata().ok().map(|now| Stamp::of(&now));
-        damaged.damage = match now == stamp {
-            true => Damage::Decayed,
-            false => Damage::Changed,
-        };
+        let time = now.map(|now| now.modified);
+        let is_untouched = records.iter().any(|it| Some(it.stamp.modified) == time);
+        damaged.damage = Damage::Changed;
+        if is_untouched && !self.suspects.contains(&damaged.path) {
+            (damaged.damage, damaged.modified) = (Damage::Decayed, time);
+        }
         let mut buffer = Vec::new();
         for part in parts {
-            if !self.is_there(&part, &file, &mut buffer) {
+            if !self.is_there(part, &file, &mut buffer) {
                 damaged.bytes += part.size;
             }
             self.advance(part.size)?;
         }
         // What was added behind it is no part of it.
         let now = now.map_or(size, |now| now.size);
-        if damaged.bytes == 0 && now != size {
-            damaged.damage = Damage::Changed;
+        if damaged.bytes == 0 {
             damaged.bytes = now.abs_diff(size);
         }
         Ok(Some(damaged).filter(|damaged| damaged.bytes > 0))
+    }
+
+    /// Returns the records of the version of a file that has these parts, oldest first.
+    ///
+    /// Another version must not count: its time would make an edit look like corruption.
+    fn records(&self, file: &Damaged, parts: &[Part]) -> Result<Vec<FileRecord>, StorageError> {
+        let all = self.known.get(&file.path).into_iter().flatten();
+        let all: Vec<_> = all.filter(|(_, it)| it.stamp.size == file.size).collect();
+        let (mut records, mut most) = (Vec::new(), 0);
+        for (id, record) in &all {
+            let cids = parts.iter().map(|part| part.cid);
+            let placed = match all.len() {
+                1 => 0,
+                _ => self.store.inner.index.count_placed(cids, *id)?,
+            };
+            if placed > most {
+                (records, most) = (Vec::new(), placed);
+            }
+            if placed == most {
+                records.push(record.clone());
+            }
+        }
+        Ok(records)
+    }
+
+    /// Whether the file has the modification time of any version that was shared.
+    fn has_known_time(&self, path: &Path) -> bool {
+        let now = path.metadata().ok().map(|now| Stamp::of(&now).modified);
+        let mut records = self.known.get(path).into_iter().flatten();
+        records.any(|(_, record)| Some(record.stamp.modified) == now)
     }
 
     /// Whether the file has these bytes in this place.
@@ -246,7 +328,9 @@ impl Reading<'_> {
     /// Reads the parity.
     fn spare(&mut self, root: &Cid) -> Result<Option<Spare>, ParityError> {
         let Some((_, manifest)) = self.store.manifest_of(root)? else {
-            return Ok(None);
+            let (code, blocks, lost) = (Code::default(), 1, 1);
+            let manifest = self.store.inner.index.parity_of(root)?;
+            return Ok(manifest.map(|_| Spare { code, blocks, lost }));
         };
         let mut all = Vec::new();
         for part in [manifest.parity, manifest.tree] {

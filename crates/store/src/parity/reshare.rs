@@ -1,0 +1,120 @@
+//! Sharing a path again without losing the means to repair it.
+//!
+//! A file whose content differs from an earlier share while its modification time does not is
+//! *suspect*: probably the disk corrupted it. It is shared as it is, because some programs do edit
+//! a file and restore its time. But the index records the conflict, and the earlier share stays,
+//! with its parity, until the file is repaired or the user unshares that version.
+//!
+//! Any other earlier share of the path that cannot be served any more is removed. If it had parity,
+//! the new share gets parity of the same code first.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use super::files::files;
+use super::verify::below;
+use super::{Code, ParityError};
+use crate::disk::index::Op;
+use crate::disk::{Root, RootKind};
+use crate::import::Progress;
+use crate::{Cid, DiskStore, StorageError};
+
+/// A file that was shared again with other content but an unchanged modification time.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Suspect {
+    /// The absolute path of the file.
+    pub path: PathBuf,
+    /// The root of the earlier share, which has the file's original content.
+    pub earlier: Cid,
+}
+
+impl DiskStore {
+    /// Returns the files of `root` that looked corrupt when it was shared.
+    ///
+    /// Unsharing the earlier version accepts the new content, and its files are not returned.
+    pub fn suspects(&self, root: &Root) -> Result<Vec<Suspect>, StorageError> {
+        let mut suspects = self.inner.index.suspects(root)?;
+        if !suspects.is_empty() {
+            let roots = self.roots()?;
+            suspects.retain(|suspect| roots.iter().any(|kept| kept.cid == suspect.earlier));
+        }
+        Ok(suspects)
+    }
+
+    /// Compares the new share `root` with the earlier shares and downloads of the same files.
+    pub(crate) fn find_suspects(&self, root: &Root) -> Result<Vec<Suspect>, StorageError> {
+        let mut earlier = self.roots()?;
+        earlier.retain(|known| {
+            let overlaps = known.path.starts_with(&root.path) || root.path.starts_with(&known.path);
+            overlaps && known.kind.is_in_place() && known.cid != root.cid
+        });
+        if earlier.is_empty() {
+            return Ok(Vec::new());
+        }
+        let new = files(self, &root.cid).0.into_iter();
+        let new: BTreeMap<_, _> = new.map(|it| (below(root, &it.path), it.cid)).collect();
+        let mut suspects = Vec::new();
+        for known in &earlier {
+            let decayed = self.decayed(known, |path, cid| {
+                path.starts_with(&root.path) && new.get(path) != Some(cid)
+            })?;
+            let earlier = known.cid;
+            suspects.extend(decayed.into_iter().map(|path| Suspect { path, earlier }));
+        }
+        Ok(suspects)
+    }
+
+    /// Removes the earlier shares at the path of `root` that cannot be served any more, except
+    /// those that a repair needs and those whose parity cannot be replaced.
+    pub(crate) fn retire_earlier(
+        &self,
+        root: &Root,
+        progress: Progress<'_>,
+    ) -> Result<(), StorageError> {
+        let suspects = self.suspects(root)?;
+        let mut outdated = self.roots()?;
+        outdated.retain(|known| {
+            known.path == root.path
+                && known.cid != root.cid
+                && known.kind != RootKind::Downloading
+                && !suspects.iter().any(|suspect| suspect.earlier == known.cid)
+                && self.problem(&known.cid).is_some()
+        });
+        // The newest code is the one to keep.
+        outdated.sort_by_key(|known| std::cmp::Reverse(known.when));
+        let mut ops = Vec::new();
+        for known in outdated {
+            if self.inherit_parity(&known.cid, &root.cid, progress).is_ok() {
+                ops.push(Op::RemoveRoot(known));
+            }
+        }
+        self.commit(ops)
+    }
+
+    /// Makes parity for `new` if `old` has some and `new` has none.
+    fn inherit_parity(
+        &self,
+        old: &Cid,
+        new: &Cid,
+        progress: Progress<'_>,
+    ) -> Result<(), ParityError> {
+        let index = &self.inner.index;
+        if index.parity_of(old)?.is_none() || index.parity_of(new)?.is_some() {
+            return Ok(());
+        }
+        // The old parity is about to go, so it does not count against the quota.
+        let (mut code, mut freed) = (Code::default(), 0);
+        if let Some((_, manifest)) = self.manifest_of(old)? {
+            code = manifest.code;
+            self.blocks_of(&manifest.parity, |cid| {
+                freed += index.size_of(cid).ok().flatten().unwrap_or(0);
+            });
+        }
+        self.make_room(|| {
+            let needed = self.parity_bytes(new, code)?;
+            Ok::<_, ParityError>(needed.saturating_sub(freed))
+        })?;
+        self.make_parity(new, code, progress).map(drop)
+    }
+}
