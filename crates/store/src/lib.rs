@@ -14,6 +14,7 @@
 //! | [`disk`] | the store on disk: survives a kill at any moment, refers to shared files where they lie |
 //! | [`download`] | a fetch that writes straight into the final file's place, and resumes |
 //! | [`parity`] | mending what a disk lost, and telling what it is |
+//! | [`private`] | files and directories that only their owner can read |
 //! | [`saved`] | what protocols save, so that it survives a crash |
 //! | [`memory`], [`dag`] | a store in memory; a DAG of sizes and links only, for the simulator |
 
@@ -29,9 +30,12 @@ pub mod import;
 pub mod memory;
 pub mod metadata;
 pub mod parity;
+pub mod private;
 pub mod saved;
 pub mod unixfs;
 
+mod access;
+mod data_directory;
 mod error;
 mod own;
 mod platform;
@@ -40,6 +44,7 @@ mod source;
 
 pub use crate::cid::{CidError, cid_from_bytes, parse_cid};
 pub use crate::dag::Dag;
+pub use crate::data_directory::make_directory;
 pub use crate::disk::{DiskStore, OpenError};
 pub use crate::download::{Download, DownloadError};
 pub use crate::error::StorageError;
@@ -47,7 +52,7 @@ pub use crate::hash::{Block, HashKind, MAX_BLOCK, VerifyError, cid_of, verify};
 pub use crate::import::{ImportError, ImportOptions, Imported, LeftOut, Shape, Why};
 pub use crate::memory::MemoryStore;
 pub use crate::metadata::Metadata;
-pub use crate::own::{INVITATION, make_directory};
+pub use crate::own::INVITATION;
 pub use crate::parity::ParityError;
 pub use crate::saved::{SavedError, SavedFile};
 pub use crate::sink::{BlockSink, Leaf, NodeBlock, SourceFile, Stamp};
