@@ -15,7 +15,7 @@ from peerglass import net
 from peerglass._native import Context, Peer, PeerglassError, __version__
 from peerglass.experiment import Comparison, Experiment
 from peerglass.faults import copies, crash, delay, loss, partition
-from peerglass.found import Found
+from peerglass.found import Found, IncompleteSearchWarning
 from peerglass.node import Address, Node, identity
 from peerglass.protocol import Ask, Event, LawBroken, Protocol, SeenPeer, World, ask, message
 from peerglass.run import Run, open_run
@@ -33,6 +33,7 @@ __all__ = [
     "Event",
     "Experiment",
     "Found",
+    "IncompleteSearchWarning",
     "LawBroken",
     "Node",
     "Peer",

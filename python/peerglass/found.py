@@ -1,7 +1,8 @@
-"""What the checker found."""
+"""The result of model checking."""
 
 from __future__ import annotations
 
+import warnings
 from typing import Any
 
 from peerglass import pictures
@@ -9,54 +10,72 @@ from peerglass._native import PeerglassError
 from peerglass.run import Run
 
 
-class Found:
-    """The answer of `Scenario.check`: what was covered, and the shortest run that breaks a law.
+class IncompleteSearchWarning(UserWarning):
+    """`Scenario.check` found no violation, but skipped runs that are within its fault budget."""
 
-    It is true when a law is broken, or when there are laws for rest and no rest comes. So
-    `assert not scenario.check()` is a test.
+
+class Found:
+    """The result of `Scenario.check`: what was covered, and the shortest run that breaks a law.
+
+    It is false only if every run within the fault budget was searched and all laws hold, so
+    `assert not scenario.check()` is a test. It is true if a law is broken (`broken`), if the search
+    is incomplete (`gaps`), or if there are `at_rest` laws and no run comes to rest (`rested`).
+    An incomplete search without a violation also issues an `IncompleteSearchWarning`.
     """
 
     def __init__(self, answer: dict[str, Any], has_rest_laws: bool = False) -> None:
         self._answer = answer
         self.rested: bool = answer["rested"]
-        """Whether nothing was under way at some moment: the laws for rest are tried then."""
+        """Whether some run came to rest: no message in flight, and no timer with an effect."""
         self._is_untried = has_rest_laws and not self.rested
         self.broken: str | None = answer.get("says")
-        """Which law is broken, and how; `None` when all hold."""
+        """Which law is broken, and how; `None` if no violation was found."""
         self.states: int = answer["states"]
-        """States that were looked at."""
-        self.complete: bool = answer["complete"] and not answer["thrown"]
-        """Whether there is no other state, however many surprises."""
+        """The number of states visited."""
+        self.gaps: tuple[str, ...] = tuple(answer["gaps"])
+        """Why runs within the fault budget were skipped, one sentence per reason."""
+        self.complete: bool = answer["complete"] and not self.gaps
+        """Whether there is no other state, with any number of surprises of the chosen kinds."""
         self.path: list[dict[str, Any]] = answer.get("path", [])
-        """The run that breaks the law, an event each."""
+        """The counterexample, one item per event."""
+        self.cycle: int | None = answer.get("cycle")
+        """For a livelock, the index in `path` from which the events repeat for ever."""
+        if self.gaps and self.broken is None:
+            why = "; ".join(self.gaps)
+            warnings.warn(f"the search is incomplete: {why}", IncompleteSearchWarning, stacklevel=3)
 
     def __bool__(self) -> bool:
-        return self.broken is not None or self._is_untried
+        return self.broken is not None or self._is_untried or bool(self.gaps)
 
     @property
     def covered(self) -> str:
         """What was searched, in words."""
         if self.complete:
-            return "every state there is"
+            return "every reachable state"
         surprises = self._answer["covered"]
         if surprises is None:
             return f"the first {self.states:,} states"
-        if self._answer["complete"]:
-            return "every state that some throws of the dice lead to: choose() tries all, up to 8"
-        most = "no surprise" if surprises == 0 else f"at most {surprises} surprises"
-        return f"all runs with {most}"
+        most = {0: "no surprise", 1: "at most 1 surprise"}.get(
+            surprises, f"at most {surprises} surprises"
+        )
+        return f"{'some' if self._answer['sampled'] else 'all'} runs with {most}"
 
     def __str__(self) -> str:
+        kinds = ", ".join(self._answer["kinds"]) or "none"
         numbers = f"{self.states:,} states, {self._answer['calls']:,} handler calls"
-        if self.broken is None:
-            says = f"no law is broken in {self.covered} ({numbers})"
-            if self._is_untried:
-                says += "\nthe laws for rest were never tried: something is always under way"
-            return says
-        lines = [f"{self.broken}"]
-        lines += in_lines(self.path)
-        lines.append(f"     again    {self._answer['again']}")
-        return "\n".join([*lines, f"     covered  {self.covered} ({numbers})"])
+        covered = f"{self.covered} (kinds of surprises: {kinds}; {numbers})"
+        if self.broken is not None:
+            lines = [self.broken, *in_lines(self.path)]
+            if self.cycle is not None:
+                repeated = f"events {self.cycle + 1} to {len(self.path)} repeat for ever"
+                lines.append(f"     livelock {repeated}")
+            lines += [f"     again    {self._answer['again']}", f"     covered  {covered}"]
+            return "\n".join(lines)
+        lines = [f"no law is broken in {covered}"]
+        lines += [f"the search is incomplete: {gap}" for gap in self.gaps]
+        if self._is_untried:
+            lines.append("the `at_rest` laws were never tried at rest: no run comes to rest")
+        return "\n".join(lines)
 
     __repr__ = __str__
 
@@ -64,7 +83,7 @@ class Found:
     def run(self) -> Run:
         """The records of the run that breaks the law. Its events are a millisecond apart."""
         if self.broken is None:
-            raise PeerglassError("there is no run to show: no law is broken")
+            raise PeerglassError("there is no run to show: no violation was found")
         run: Run = self._answer["run"]
         return run
 
@@ -97,10 +116,14 @@ def _what(event: dict[str, Any], is_down: bool) -> str:
             return f"{peer} comes up"
         case "crash":
             return f"{peer} crashes"
+        case "ask" if is_down:
+            return f"{peer} misses {value!r}: it is down"
         case "ask":
             return f"{peer} is asked: {value!r}"
         case "timer":
             return f"{peer}'s timer {value!r} fires"
+        case "unreachable":
+            return f"{peer} learns that p{event['from']} is unreachable"
         case _ if event["surprise"] == "lost":
             return f"{value!r} from p{event['from']} to {peer} is lost"
         case _ if is_down:
