@@ -122,6 +122,8 @@ def _what(event: dict[str, Any], is_down: bool) -> str:
             return f"{peer} is asked: {value!r}"
         case "timer":
             return f"{peer}'s timer {value!r} fires"
+        case "unreachable" if is_down:
+            return f"{peer} misses that p{event['from']} is unreachable: it is down"
         case "unreachable":
             return f"{peer} learns that p{event['from']} is unreachable"
         case _ if event["surprise"] == "lost":

@@ -209,6 +209,7 @@ class Scenario:
         A surprise is a lost or copied message, a crash, or a timer that fires early, while messages
         are under way: `kinds` says which there are. What is found has the fewest surprises, and
         then the fewest events. It is for few peers; `states` ends what grows too large.
+        A search that skips runs lists the reasons in `Found.gaps`, and `assert not found` fails.
         """
         if self._protocol is None:
             raise PeerglassError("only a Protocol of your own can be checked: give its class")

@@ -98,8 +98,9 @@ def test_the_checker_throws_both_ways_and_looks_at_the_clock() -> None:
     found = pg.Scenario(Coin, peers=2, asks=ASKS, laws=[never_tails]).check()
     assert "returned False" in str(found)
     assert pg.Scenario(Late, peers=1, laws=[nothing_is_told]).check()
-    fine = pg.Scenario(Coin, peers=2, asks=ASKS).check(kinds=())
-    assert not fine.complete and "some throws" in str(fine)
+    with pytest.warns(pg.IncompleteSearchWarning, match="random numbers"):
+        sampled = pg.Scenario(Coin, peers=2, asks=ASKS).check(kinds=())
+    assert sampled and not sampled.complete and "some runs" in str(sampled)
 
 
 class Restless(pg.Protocol):

@@ -1,22 +1,25 @@
 //! [`Native`]: a protocol of ours as a system that can be checked.
 //!
-//! What a protocol saves survives a crash here as everywhere else: a [`Life`] is a peer with its disk,
-//! and whoever comes back is made of that alone.
+//! A [`Life`] is a peer with its disk. After a crash the peer is restored from the disk, as in the
+//! simulator. A protocol that restores nothing restarts in both ways that the simulator has: as a new
+//! peer, and with its memory.
 
+use core::cell::Cell;
 use core::fmt::{self, Debug};
 use core::hash::{Hash, Hasher};
 use core::time::Duration;
 use std::hash::DefaultHasher;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use peerglass_core::{Acquaintances, Cx, Effect, Peer, Protocol, Rng, Saved, Time};
+use peerglass_core::{Acquaintances, Cx, Effect, Key, Known, Peer, Protocol, Rng, Saved, Time};
 
+use crate::gap::{Gap, Gaps};
 use crate::system::{Event, Outcome, System};
 
 /// A peer between two events: its memory and its disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Life<P> {
-    /// Its protocol. Of a peer that is down, what it would come back as.
+    /// Its protocol. Of a peer that is down, what its disk restores, or else its last memory.
     pub protocol: P,
     /// What it has saved.
     pub disk: Saved,
@@ -68,41 +71,40 @@ impl<P: Protocol> Life<P> {
         }
     }
 
-    /// Calls a handler. What that saves is on disk then, and the rest is given back.
+    /// Calls the handler for `input`. Writes what it saves to the disk, and returns its other effects.
     pub fn befall(&mut self, input: Input<P>, place: &Place<'_, P>) -> Vec<Effect<P>> {
+        self.run(place, |protocol, disk, cx| input.apply(protocol, disk, cx))
+    }
+
+    /// Does the same as [`Life::befall`] for any `handler`, which also gets the disk.
+    pub fn run(
+        &mut self,
+        place: &Place<'_, P>,
+        handler: impl FnOnce(&mut P, &Saved, &mut Cx<'_, P>),
+    ) -> Vec<Effect<P>> {
+        self.observe(place, &mut Gaps::new(), handler)
+    }
+
+    /// Runs a handler, and adds to `gaps` the inputs that it used besides its state and event.
+    fn observe(
+        &mut self,
+        place: &Place<'_, P>,
+        gaps: &mut Gaps,
+        handler: impl FnOnce(&mut P, &Saved, &mut Cx<'_, P>),
+    ) -> Vec<Effect<P>> {
         if self.panic.is_some() {
             return Vec::new();
         }
-        let mut wanted = peerglass_core::Outcome::<P>::default();
-        let mut rng = Rng::new(place.dice);
-        let known = Acquaintances::derived(0);
-        let mut cx = Cx::new(
-            place.now,
-            place.me,
-            place.config,
-            known,
-            &mut rng,
-            &mut wanted,
-        );
         let (protocol, disk) = (&mut self.protocol, &self.disk);
         // After a panic the state is only looked at.
-        let called = catch_unwind(AssertUnwindSafe(|| match input {
-            Input::Start => protocol.start(&mut cx),
-            Input::Return(fresh) => match P::restore(disk, &mut cx) {
-                Some(restored) => *protocol = restored,
-                None => {
-                    *protocol = fresh;
-                    protocol.start(&mut cx);
-                }
-            },
-            Input::Message(from, message) => protocol.on_message(from, message, &mut cx),
-            Input::Timer(timer) => protocol.on_timer(timer, &mut cx),
-            Input::Command(command) => protocol.on_command(command, &mut cx),
-        }));
+        let (called, wanted) = place.lend(gaps, |cx| {
+            catch_unwind(AssertUnwindSafe(|| handler(protocol, disk, cx)))
+        });
         if let Err(panic) = called {
             let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
             let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
             self.panic = Some(text.unwrap_or_else(|| "a panic without words".to_owned()));
+            gaps.insert(Gap::Panic);
             return Vec::new();
         }
         for save in wanted.saves {
@@ -111,21 +113,64 @@ impl<P: Protocol> Life<P> {
         wanted.effects
     }
 
+    /// Returns the protocol that the disk restores, if any. Its effects are discarded.
+    pub fn restored(&self, place: &Place<'_, P>) -> Option<P> {
+        let restore = |cx: &mut Cx<'_, P>| P::restore(&self.disk, cx);
+        place.lend(&mut Gaps::new(), restore).0
+    }
+
     /// The peer goes down: its memory is gone.
     pub fn crash(&mut self, fresh: P, place: &Place<'_, P>) {
-        let mut wanted = peerglass_core::Outcome::<P>::default();
-        let mut rng = Rng::new(place.dice);
-        let known = Acquaintances::derived(0);
-        let mut cx = Cx::new(
-            place.now,
-            place.me,
-            place.config,
-            known,
-            &mut rng,
-            &mut wanted,
-        );
-        // It is not up yet, so nothing of what it wants to do happens.
-        self.protocol = P::restore(&self.disk, &mut cx).unwrap_or(fresh);
+        self.protocol = self.restored(place).unwrap_or(fresh);
+    }
+}
+
+impl<P: Protocol> Input<P> {
+    fn apply(self, protocol: &mut P, disk: &Saved, cx: &mut Cx<'_, P>) {
+        match self {
+            Input::Start => protocol.start(cx),
+            Input::Return(fresh) => match P::restore(disk, cx) {
+                Some(restored) => *protocol = restored,
+                None => {
+                    *protocol = fresh;
+                    protocol.start(cx);
+                }
+            },
+            Input::Message(from, message) => protocol.on_message(from, message, cx),
+            Input::Timer(timer) => protocol.on_timer(timer, cx),
+            Input::Command(command) => protocol.on_command(command, cx),
+        }
+    }
+}
+
+impl<P: Protocol> Place<'_, P> {
+    /// Lends `handler` a context, and adds to `gaps` which of its variable inputs were used.
+    fn lend<R>(
+        &self,
+        gaps: &mut Gaps,
+        handler: impl FnOnce(&mut Cx<'_, P>) -> R,
+    ) -> (R, peerglass_core::Outcome<P>) {
+        let mut wanted = peerglass_core::Outcome::default();
+        let (mut rng, keys) = (Rng::new(self.dice), Keys::default());
+        let known = Acquaintances::Known(&keys);
+        let mut cx = Cx::new(self.now, self.me, self.config, known, &mut rng, &mut wanted);
+        let result = handler(&mut cx);
+        gaps.extend(keys.were_read.get().then_some(Gap::Keys));
+        gaps.extend((rng.bits() != Rng::new(self.dice).bits()).then_some(Gap::Random));
+        (result, wanted)
+    }
+}
+
+/// The keys that peers have in a simulation with seed 0.
+#[derive(Default)]
+struct Keys {
+    were_read: Cell<bool>,
+}
+
+impl Known for Keys {
+    fn key(&self, peer: Peer) -> Key {
+        self.were_read.set(true);
+        Key::derived(0, peer)
     }
 }
 
@@ -134,7 +179,8 @@ impl<P: Protocol> Life<P> {
 /// The protocol derives `Clone`, `PartialEq`, `Eq` and `Hash`, and so do its messages, timers and
 /// events. A `HashMap` has no `Hash`, so the compiler sees to it that no order of a hasher matters.
 ///
-/// Dice have one outcome here, which follows from the peer, its state and the event ([`dice`]).
+/// A handler's RNG gets one seed, which follows from the peer, its state and the event ([`dice`]). A
+/// handler that uses it makes the search incomplete ([`Gap::Random`]).
 pub struct Native<P: Protocol, F> {
     /// Its parameters.
     pub config: P::Config,
@@ -194,23 +240,64 @@ where
         now: Duration,
         event: Event<'_, Self>,
     ) -> Result<Vec<Outcome<Self>>, ReadsClock> {
-        let outcome = self.outcome(peer, state, now, &event);
-        if !self.reads_clock {
-            let later = self.outcome(peer, state, now + LATER, &event);
-            let is_same = outcome.state == later.state
-                && outcome.sent == later.sent
-                && outcome.timers == later.timers
-                && outcome.told == later.told;
-            if !is_same {
-                return Err(ReadsClock);
-            }
+        self.handle_with_gaps(peer, state, now, event, &mut Gaps::new())
+    }
+
+    /// A restart has a second outcome if the protocol restores nothing: it keeps its memory.
+    fn handle_with_gaps(
+        &self,
+        peer: usize,
+        state: Option<&Life<P>>,
+        now: Duration,
+        event: Event<'_, Self>,
+        gaps: &mut Gaps,
+    ) -> Result<Vec<Outcome<Self>>, ReadsClock> {
+        let place = self.place(peer, now, dice(peer, state, &event));
+        let input = || match event {
+            Event::Start if state.is_some() => Input::Return((self.fresh)(peer)),
+            Event::Start => Input::Start,
+            Event::Message { from, message } => Input::Message(Peer(from as u32), message.clone()),
+            Event::Timer(timer) => Input::Timer(*timer),
+            Event::Ask(number) => Input::Command(self.asks[peer][number].clone()),
+        };
+        let mut outcomes = vec![self.outcome(state, &place, gaps, |protocol, disk, cx| {
+            input().apply(protocol, disk, cx);
+        })?];
+        if matches!(event, Event::Start)
+            && state.is_some_and(|life| life.restored(&place).is_none())
+        {
+            outcomes.push(self.outcome(state, &place, gaps, |protocol, _, cx| {
+                protocol.restart(cx);
+            })?);
         }
-        Ok(vec![outcome])
+        Ok(outcomes)
+    }
+
+    fn handles_unreachable(&self) -> bool {
+        true
+    }
+
+    /// The RNG's seed is that of [`Event::Start`] in the same state.
+    fn unreachable(
+        &self,
+        peer: usize,
+        state: &Life<P>,
+        now: Duration,
+        other: usize,
+        gaps: &mut Gaps,
+    ) -> Result<Vec<Outcome<Self>>, ReadsClock> {
+        let place = self.place(peer, now, dice::<Self>(peer, Some(state), &Event::Start));
+        let outcome = self.outcome(Some(state), &place, gaps, |protocol, _, cx| {
+            protocol.on_unreachable(Peer(other as u32), cx);
+        });
+        Ok(vec![outcome?])
     }
 
     fn survivor(&self, peer: usize, state: &Life<P>) -> Result<Option<Life<P>>, ReadsClock> {
         let mut life = state.clone();
-        life.crash((self.fresh)(peer), &self.place(peer, Duration::ZERO, 0));
+        if let Some(restored) = life.restored(&self.place(peer, Duration::ZERO, 0)) {
+            life.protocol = restored;
+        }
         Ok(Some(life))
     }
 }
@@ -223,42 +310,52 @@ where
     P::Event: Clone + Eq + Hash + Debug,
     F: Fn(usize) -> P,
 {
+    /// Runs a handler on a copy of `state`. Fails if it depends on a clock that the state lacks.
     fn outcome(
         &self,
-        peer: usize,
         state: Option<&Life<P>>,
-        now: Duration,
-        event: &Event<'_, Self>,
-    ) -> Outcome<Self> {
-        let place = self.place(peer, now, dice(peer, state, event));
-        let mut life = state
-            .cloned()
-            .unwrap_or_else(|| Life::new((self.fresh)(peer)));
-        let input = match event {
-            Event::Start if state.is_some() => Input::Return((self.fresh)(peer)),
-            Event::Start => Input::Start,
-            Event::Message { from, message } => {
-                Input::Message(Peer(*from as u32), (*message).clone())
-            }
-            Event::Timer(timer) => Input::Timer(**timer),
-            Event::Ask(number) => Input::Command(self.asks[peer][*number].clone()),
+        place: &Place<'_, P>,
+        gaps: &mut Gaps,
+        handler: impl Fn(&mut P, &Saved, &mut Cx<'_, P>),
+    ) -> Result<Outcome<Self>, ReadsClock> {
+        let mut at = |now| {
+            let fresh = || Life::new((self.fresh)(place.me.index()));
+            let mut life = state.cloned().unwrap_or_else(fresh);
+            let effects = life.observe(&Place { now, ..*place }, gaps, &handler);
+            self.collect(life, effects, gaps)
         };
-        let effects = life.befall(input, &place);
+        let outcome = at(place.now);
+        if !self.reads_clock {
+            let later = at(place.now + LATER);
+            let is_same = outcome.state == later.state
+                && outcome.sent == later.sent
+                && outcome.timers == later.timers
+                && outcome.told == later.told;
+            if !is_same {
+                return Err(ReadsClock);
+            }
+        }
+        Ok(outcome)
+    }
+
+    fn collect(&self, state: Life<P>, effects: Vec<Effect<P>>, gaps: &mut Gaps) -> Outcome<Self> {
         let mut outcome = Outcome {
-            state: life,
+            state,
             sent: Vec::new(),
             timers: Vec::new(),
             told: Vec::new(),
         };
         for effect in effects {
             match effect {
-                // Nobody is there to get a message to a stranger.
                 Effect::Send { to, message } if to.index() < self.peers() => {
                     outcome.sent.push((to.index(), message));
                 }
+                Effect::Send { .. } => {
+                    gaps.insert(Gap::UnknownPeer);
+                }
                 Effect::Wake { delay, timer } => outcome.timers.push((delay, timer)),
                 Effect::Event(event) => outcome.told.push(*event),
-                _ => {}
+                Effect::Step(_) => {}
             }
         }
         outcome

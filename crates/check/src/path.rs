@@ -26,7 +26,7 @@ pub struct Moment<S: System> {
 pub enum What<S: System> {
     /// The peer came up.
     Start,
-    /// A message arrived, or was lost on its way.
+    /// A message arrived, was lost, or returned to its sender ([`Detail::is_unreachable`]).
     Message {
         /// Who sent it.
         from: usize,
@@ -35,8 +35,21 @@ pub enum What<S: System> {
     },
     /// A timer fired.
     Timer(S::Timer),
-    /// The application asked for the thing of this number.
+    /// The application asked for the thing of this number. A peer that is down misses it.
     Ask(usize),
     /// The peer went down.
     Crash,
+}
+
+/// What a replay needs to know about an event besides its [`Moment`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Detail {
+    /// The index of the outcome among those that the handler returned.
+    pub outcome: usize,
+    /// For a timer, its index among the peer's pending timers, in the order in which they were set.
+    pub timer: usize,
+    /// For a message, whether it is the peer's own, returned because `from` is unreachable. The peer
+    /// handled it with [`System::unreachable`].
+    pub is_unreachable: bool,
 }

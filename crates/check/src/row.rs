@@ -1,9 +1,5 @@
 //! [`Row`]: the state of a system as numbers, and the key by which it is known again.
 
-/// Equal messages on one link that are kept: a protocol that retries for ever would never come to
-/// an end otherwise.
-const COPIES: usize = 2;
-
 /// A state of the system: a number for each peer, and the numbers of the messages under way.
 pub(crate) struct Row {
     pub(crate) peers: Vec<u32>,
@@ -21,6 +17,12 @@ pub(crate) type Key = [u32; 3];
 pub(crate) struct Packed {
     numbers: Box<[u32]>,
     sum: u128,
+}
+
+impl Packed {
+    pub(crate) fn key(&self) -> Key {
+        key_of(self.sum)
+    }
 }
 
 impl Clone for Row {
@@ -85,18 +87,16 @@ impl Row {
         }
     }
 
-    /// Adds a message, unless there are enough equal ones. Whether it did.
-    pub(crate) fn add(&mut self, packet: u32) -> bool {
+    pub(crate) fn add(&mut self, packet: u32) {
         let at = self.packets.partition_point(|other| *other < packet);
-        let equal = self.packets[at..]
-            .iter()
-            .take_while(|other| **other == packet);
-        if equal.count() >= COPIES {
-            return false;
-        }
         self.packets.insert(at, packet);
         self.sum = self.sum.wrapping_add(of_packet(packet));
-        true
+    }
+
+    /// Returns whether more than `limit` equal messages are in flight.
+    pub(crate) fn has_more_equal_than(&self, limit: usize) -> bool {
+        let mut windows = self.packets.windows(limit + 1);
+        windows.any(|window| window[0] == window[limit])
     }
 
     /// The key of the peers alone.

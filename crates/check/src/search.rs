@@ -1,13 +1,20 @@
-//! [`check`]: the search itself.
+//! [`explore`] and [`check`]: the search itself.
+
+mod graph;
+mod livelock;
+mod report;
+mod trace;
 
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
 
-use crate::path::{Moment, What};
+use crate::gap::Gap;
 use crate::quick::Quick;
 use crate::row::{Key, Packed, Row};
 use crate::system::{Surprise, System, View};
 use crate::world::{Happening, World};
+use graph::Edge;
+pub use report::{Aborted, Broken, Exploration, Failed, Report};
 
 /// How far a search goes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,53 +54,16 @@ pub struct Laws<'a, S: System, E> {
         reason = "a name would only hide the one signature there is"
     )]
     pub always: &'a mut dyn FnMut(&[View<'_, S>]) -> Result<Option<String>, E>,
-    /// Whenever nothing is under way and no timer changes anything.
+    /// Whenever no message is in flight and no timer changes anything. A run that never comes to rest
+    /// violates it by staying in a fair cycle of states that all break it. It is not evaluated after
+    /// a peer has missed an ask.
     #[allow(clippy::type_complexity, reason = "the same")]
     pub at_rest: &'a mut dyn FnMut(&[View<'_, S>]) -> Result<Option<String>, E>,
 }
 
-/// What a search found.
-#[derive(Debug)]
-pub struct Report<S: System> {
-    /// The shortest run that breaks a law, if there is one.
-    pub broken: Option<Broken<S>>,
-    /// States that were looked at.
-    pub states: usize,
-    /// Steps between them.
-    pub steps: u64,
-    /// Handler calls that it took.
-    pub calls: usize,
-    /// All runs with at most so many surprises were covered, as far as they may be long; none if not
-    /// even those without.
-    pub covered: Option<u32>,
-    /// Where the search stopped for want of states: runs with one surprise more were covered if they
-    /// have at most so many events.
-    pub events: Option<u32>,
-    /// Whether there is no other state at all, however many surprises.
-    pub is_complete: bool,
-    /// Whether more than two equal messages on one link were taken for two.
-    pub is_capped: bool,
-}
-
-/// A run that breaks a law.
-#[derive(Debug)]
-pub struct Broken<S: System> {
-    /// What is broken, in the law's words.
-    pub says: String,
-    /// How many surprises it takes.
-    pub surprises: u32,
-    /// What happened, from the beginning.
-    pub path: Vec<Moment<S>>,
-}
-
-/// A handler or a law that failed: the search ends there.
-#[derive(Debug)]
-pub struct Failed<S: System> {
-    /// What it said.
-    pub why: S::Error,
-    /// What had happened until then. As the search goes, this is the shortest way there.
-    pub path: Vec<Moment<S>>,
-}
+/// A function of the peers that returns how a law is broken, or `None` if it holds.
+pub type Law<'a, S> =
+    &'a mut dyn FnMut(&[View<'_, S>]) -> Result<Option<String>, <S as System>::Error>;
 
 /// How a state was reached.
 struct Node {
@@ -118,8 +88,8 @@ struct Looked {
     number: u32,
 }
 
-/// Searches all runs of `system` within `limits` for one that breaks a law. `go_on` is asked now
-/// and then, with the number of states so far, whether to go on.
+/// Does the same as [`explore`], and returns only a [`Report`]. As that cannot name gaps, it claims
+/// no coverage if there are any besides an early stop.
 ///
 /// # Errors
 ///
@@ -130,6 +100,28 @@ pub fn check<S: System>(
     laws: Laws<'_, S, S::Error>,
     go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
 ) -> Result<Report<S>, Failed<S>> {
+    let explored = explore(system, limits, laws.always, Some(laws.at_rest), go_on);
+    let mut explored = explored.map_err(|aborted| aborted.failed)?;
+    if explored.is_sampled() {
+        (explored.report.covered, explored.report.events) = (None, None);
+    }
+    Ok(explored.report)
+}
+
+/// Searches the runs of `system` within `limits` for one that violates `always` or `at_rest` (see
+/// [`Laws`]). `go_on` is called periodically with the number of states, and stops the search by
+/// returning `false`.
+///
+/// # Errors
+///
+/// Those of the system's handlers and of the laws.
+pub fn explore<'l, S: System>(
+    system: &S,
+    limits: &Limits,
+    always: Law<'l, S>,
+    at_rest: Option<Law<'l, S>>,
+    go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
+) -> Result<Exploration<S>, Aborted<S>> {
     let mut search = Search {
         world: World::new(system),
         limits: limits.clone(),
@@ -140,23 +132,35 @@ pub fn check<S: System>(
         again: 0,
         steps: 0,
         is_cut: false,
-        laws,
+        may_cycle: false,
+        has_rested: false,
+        always,
+        at_rest,
     };
-    search.run(go_on).map_err(|why| Failed {
-        why,
+    search.run(go_on).map_err(|why| {
         // What led there has gone well once, so it does again.
-        path: search.path(search.at).unwrap_or_default(),
+        let (path, details) = search.trace(search.at, &[]).unwrap_or_default();
+        let failed = Failed { why, path };
+        Aborted { failed, details }
     })
 }
 
 /// How a round ended.
-enum End<S: System> {
+enum End {
     Covered,
     /// Before all states after so many events were seen.
     Stopped {
         depth: u32,
     },
-    Broken(Broken<S>),
+    Broken(Violation),
+}
+
+/// A state in which a law is broken.
+struct Violation {
+    says: String,
+    state: u32,
+    /// For a livelock, the events that lead back to the state.
+    cycle: Vec<Edge>,
 }
 
 struct Search<'s, 'l, S: System> {
@@ -174,23 +178,27 @@ struct Search<'s, 'l, S: System> {
     steps: u64,
     /// Whether runs were left out because they are too long.
     is_cut: bool,
-    laws: Laws<'l, S, S::Error>,
+    /// Whether an event of this round led to a state that is no deeper, as one in every cycle does.
+    may_cycle: bool,
+    has_rested: bool,
+    always: Law<'l, S>,
+    at_rest: Option<Law<'l, S>>,
 }
 
 impl<S: System> Search<'_, '_, S> {
     fn run(
         &mut self,
         go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
-    ) -> Result<Report<S>, S::Error> {
+    ) -> Result<Exploration<S>, S::Error> {
         let most = self.limits.surprises;
         let mut first = self.begin()?;
         let mut looked = Vec::new();
-        let (mut covered, mut events, mut broken) = (None, None, None);
-        let mut is_complete = false;
+        let (mut covered, mut events, mut is_closed) = (None, None, false);
+        let (mut broken, mut details, mut cycle) = (None, Vec::new(), None);
         for surprises in 0..=most {
-            match self.round(core::mem::take(&mut first), &mut looked, surprises, go_on)? {
+            match self.round(core::mem::take(&mut first), &mut looked, go_on)? {
                 End::Covered if surprises > 0 && looked.is_empty() => {
-                    is_complete = !self.is_cut;
+                    (covered, is_closed) = (Some(most), true);
                     break;
                 }
                 End::Covered => covered = Some(surprises),
@@ -199,23 +207,38 @@ impl<S: System> Search<'_, '_, S> {
                     break;
                 }
                 End::Broken(found) => {
-                    broken = Some(found);
+                    let path;
+                    (path, details) = self.trace(found.state, &found.cycle)?;
+                    cycle = (!found.cycle.is_empty()).then(|| path.len() - found.cycle.len());
+                    broken = Some(Broken {
+                        says: found.says,
+                        surprises,
+                        path,
+                    });
                     break;
                 }
             }
             if surprises == most && !self.is_cut {
-                is_complete = !self.goes_on(&looked)?;
+                is_closed = !self.goes_on(&looked)?;
             }
         }
-        Ok(Report {
-            is_complete,
+        let gaps = core::mem::take(&mut self.world.gaps);
+        let report = Report {
+            is_complete: is_closed && !self.is_cut && gaps.is_empty(),
             broken,
             states: self.nodes.len() - self.again,
             steps: self.steps,
             calls: self.world.calls(),
             covered,
             events,
-            is_capped: self.world.is_capped,
+            is_capped: gaps.contains(&Gap::EqualMessages),
+        };
+        Ok(Exploration {
+            report,
+            gaps,
+            details,
+            cycle,
+            has_rested: self.has_rested,
         })
     }
 
@@ -257,16 +280,15 @@ impl<S: System> Search<'_, '_, S> {
         Ok(first.collect())
     }
 
-    /// All runs with so many surprises, those with the fewest events first: from the `first` states,
+    /// All runs with one more surprise, those with the fewest events first: from the `first` states,
     /// and from what one more surprise makes of the states `looked` at in the round before. Those of
     /// this round are left in their place.
     fn round(
         &mut self,
         first: Vec<Waiting>,
         looked: &mut Vec<Looked>,
-        surprises: u32,
         go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
-    ) -> Result<End<S>, S::Error> {
+    ) -> Result<End, S::Error> {
         let mut before = core::mem::take(looked).into_iter().peekable();
         let (mut here, mut row) = (first, self.world.empty());
         let mut depth = here.first().map_or(0, |waiting| waiting.node.depth);
@@ -279,7 +301,7 @@ impl<S: System> Search<'_, '_, S> {
             }
             if here.is_empty() {
                 let Some(next) = before.peek() else {
-                    return Ok(End::Covered);
+                    return self.finish_round(looked);
                 };
                 depth = self.nodes[next.number as usize].depth + 1;
                 continue;
@@ -287,20 +309,16 @@ impl<S: System> Search<'_, '_, S> {
             let mut next = Vec::new();
             for Waiting { row: packed, node } in here {
                 let number = self.nodes.len() as u32;
-                if self.nodes.len() - self.again >= self.limits.states
-                    || (number.is_multiple_of(4096) && !go_on(self.nodes.len())?)
-                {
+                if let Some(gap) = self.stop(go_on)? {
+                    self.world.gaps.insert(gap);
                     return Ok(End::Stopped { depth });
                 }
                 self.nodes.push(node);
                 self.at = number;
                 row.unpack(&packed, self.world.system.peers());
-                if let Some(says) = self.judge(&row)? {
-                    return self.tell(says, surprises, number).map(End::Broken);
-                }
-                let is_at_rest = self.follow(&row, number, false, &mut next)?;
-                if is_at_rest && let Some(says) = (self.laws.at_rest)(&self.world.views(&row))? {
-                    return self.tell(says, surprises, number).map(End::Broken);
+                if let Some(says) = self.visit(&row, number, &mut next)? {
+                    let (state, cycle) = (number, Vec::new());
+                    return Ok(End::Broken(Violation { says, state, cycle }));
                 }
                 looked.push(Looked {
                     row: packed,
@@ -309,6 +327,56 @@ impl<S: System> Search<'_, '_, S> {
             }
             here = next;
             depth += 1;
+        }
+    }
+
+    fn finish_round(&mut self, round: &[Looked]) -> Result<End, S::Error> {
+        if core::mem::take(&mut self.may_cycle) && self.at_rest.is_some() {
+            return Ok(self.livelock(round)?.map_or(End::Covered, End::Broken));
+        }
+        Ok(End::Covered)
+    }
+
+    /// Returns why the search must stop before the next state, if it must.
+    fn stop(
+        &self,
+        go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
+    ) -> Result<Option<Gap>, S::Error> {
+        let visited = self.nodes.len();
+        if visited - self.again >= self.limits.states {
+            return Ok(Some(Gap::StateLimit));
+        }
+        Ok((visited.is_multiple_of(4096) && !go_on(visited)?).then_some(Gap::Interrupted))
+    }
+
+    /// Evaluates the laws in a state and puts its successors into `next`. Returns how a law is broken.
+    fn visit(
+        &mut self,
+        row: &Row,
+        number: u32,
+        next: &mut Vec<Waiting>,
+    ) -> Result<Option<String>, S::Error> {
+        if self.judged.insert(row.peers_key())
+            && let Some(says) = (self.always)(&self.world.views(row))?
+        {
+            return Ok(Some(says));
+        }
+        if let Some(gap) = self.world.excess(row) {
+            self.world.gaps.insert(gap);
+            return Ok(None);
+        }
+        if self.follow(row, number, false, next)? && row.packets.is_empty() {
+            self.has_rested |= !self.world.has_missed_ask(row);
+            return self.judge_at_rest(row);
+        }
+        Ok(None)
+    }
+
+    /// No protocol can complete an ask that it never received, so such runs are exempt.
+    fn judge_at_rest(&mut self, row: &Row) -> Result<Option<String>, S::Error> {
+        match &mut self.at_rest {
+            Some(law) if !self.world.has_missed_ask(row) => law(&self.world.views(row)),
+            _ => Ok(None),
         }
     }
 
@@ -333,7 +401,7 @@ impl<S: System> Search<'_, '_, S> {
             let step = self.world.step(row, what)?;
             for outcome in 0..step.outcomes() {
                 self.steps += 1;
-                self.world.take(row, &step, outcome, &mut after);
+                step.take(row, outcome, &mut after);
                 is_at_rest &= after.key() == row.key();
                 if !is_full && self.is_new(after.key(), depth) {
                     let node = Node {
@@ -353,6 +421,9 @@ impl<S: System> Search<'_, '_, S> {
     }
 
     fn happenings(&self, row: &Row, surprising: bool) -> Vec<Happening> {
+        if self.world.excess(row).is_some() {
+            return Vec::new();
+        }
         if !surprising {
             return self.world.happenings(row, &[]);
         }
@@ -365,7 +436,9 @@ impl<S: System> Search<'_, '_, S> {
     /// shorter way to a known state leads further.
     fn is_new(&mut self, key: Key, depth: u32) -> bool {
         if depth > self.limits.events {
-            self.is_cut |= !self.seen.contains_key(&key);
+            let is_known = self.seen.contains_key(&key);
+            self.is_cut |= !is_known;
+            self.may_cycle |= is_known;
             return false;
         }
         match self.seen.entry(key) {
@@ -378,7 +451,10 @@ impl<S: System> Search<'_, '_, S> {
                 self.again += 1;
                 true
             }
-            Entry::Occupied(_) => false,
+            Entry::Occupied(known) => {
+                self.may_cycle |= *known.get() < depth;
+                false
+            }
         }
     }
 
@@ -391,7 +467,7 @@ impl<S: System> Search<'_, '_, S> {
             for what in self.happenings(&row, true) {
                 let step = self.world.step(&row, what)?;
                 for outcome in 0..step.outcomes() {
-                    self.world.take(&row, &step, outcome, &mut after);
+                    step.take(&row, outcome, &mut after);
                     if !self.seen.contains_key(&after.key()) {
                         return Ok(true);
                     }
@@ -399,85 +475,5 @@ impl<S: System> Search<'_, '_, S> {
             }
         }
         Ok(false)
-    }
-
-    fn judge(&mut self, row: &Row) -> Result<Option<String>, S::Error> {
-        if !self.judged.insert(row.peers_key()) {
-            return Ok(None);
-        }
-        (self.laws.always)(&self.world.views(row))
-    }
-
-    fn tell(&mut self, says: String, surprises: u32, last: u32) -> Result<Broken<S>, S::Error> {
-        Ok(Broken {
-            says,
-            surprises,
-            path: self.path(last)?,
-        })
-    }
-
-    /// The run that led to a state, played again from the beginning.
-    fn path(&mut self, last: u32) -> Result<Vec<Moment<S>>, S::Error> {
-        let mut numbers = vec![last];
-        while let Some(node) = numbers.last().map(|at| &self.nodes[*at as usize]) {
-            if node.from == ROOT {
-                break;
-            }
-            numbers.push(node.from);
-        }
-        debug_assert_eq!(numbers.len() as u32, self.nodes[last as usize].depth + 1);
-        let mut row = self.world.empty();
-        let mut path = Vec::new();
-        for number in numbers.into_iter().rev().skip(1) {
-            let Node { what, outcome, .. } = self.nodes[number as usize];
-            let next = self.world.after(&row, what)?.swap_remove(outcome as usize);
-            path.push(self.moment(&row, &next, what));
-            row = next;
-        }
-        Ok(path)
-    }
-
-    fn moment(&self, row: &Row, next: &Row, happening: Happening) -> Moment<S> {
-        let (peer, what) = match happening {
-            Happening::Start { peer } => (peer as usize, What::Start),
-            Happening::Crash { peer } => (peer as usize, What::Crash),
-            Happening::Ask { peer } => {
-                let local = self.world.local(row.peers[peer as usize]);
-                (peer as usize, What::Ask(local.asked))
-            }
-            Happening::Fire { peer, timer, .. } => {
-                let local = self.world.local(row.peers[peer as usize]);
-                (
-                    peer as usize,
-                    What::Timer(local.timers[timer as usize].1.clone()),
-                )
-            }
-            Happening::Deliver { packet, .. } | Happening::Lose { packet } => {
-                let packet = self.world.packet(packet);
-                let (from, message) = (packet.from, packet.message.clone());
-                (packet.to, What::Message { from, message })
-            }
-        };
-        let before = self.world.local(row.peers[peer]);
-        let after = self.world.local(next.peers[peer]);
-        let mut sent = next.packets.clone();
-        for packet in &row.packets {
-            if let Ok(at) = sent.binary_search(packet) {
-                sent.remove(at);
-            }
-        }
-        let sent = sent.into_iter().map(|number| {
-            let packet = self.world.packet(number);
-            (packet.to, packet.message.clone())
-        });
-        Moment {
-            peer,
-            what,
-            surprise: happening.surprise(),
-            before: before.state.clone(),
-            after: after.state.clone(),
-            sent: sent.collect(),
-            told: after.told[before.told.len()..].to_vec(),
-        }
     }
 }

@@ -4,6 +4,8 @@ use core::fmt::Debug;
 use core::hash::Hash;
 use core::time::Duration;
 
+use crate::gap::Gaps;
+
 /// A few peers and what they do. Everything is a function of its arguments: the checker calls a
 /// handler once and remembers what came of it.
 pub trait System {
@@ -24,8 +26,8 @@ pub trait System {
     /// How many things the application of `peer` asks for, one after the other.
     fn asks(&self, peer: usize) -> usize;
 
-    /// Whether handlers look at the clock. It is part of the state then, and moves only when a
-    /// timer fires, to when that was due. Few such systems come to an end.
+    /// Returns whether handlers read the clock. The clock is then part of the state, and advances
+    /// only when a timer fires, to its deadline. The search reports [`Gap::Clock`](crate::Gap::Clock).
     fn reads_clock(&self) -> bool {
         false
     }
@@ -40,6 +42,42 @@ pub trait System {
         now: Duration,
         event: Event<'_, Self>,
     ) -> Result<Vec<Outcome<Self>>, Self::Error>;
+
+    /// Does the same as [`System::handle`], and adds to `gaps` why the outcomes are not all that are
+    /// possible. The search calls this method.
+    fn handle_with_gaps(
+        &self,
+        peer: usize,
+        state: Option<&Self::State>,
+        now: Duration,
+        event: Event<'_, Self>,
+        _gaps: &mut Gaps,
+    ) -> Result<Vec<Outcome<Self>>, Self::Error> {
+        self.handle(peer, state, now, event)
+    }
+
+    /// Returns whether peers react to [`System::unreachable`]. If so, the search tries both that the
+    /// sender of a message to a crashed peer is notified, and that it is not.
+    fn handles_unreachable(&self) -> bool {
+        false
+    }
+
+    /// Returns what `peer` does when it learns that a message to `other` could not be delivered.
+    fn unreachable(
+        &self,
+        _peer: usize,
+        state: &Self::State,
+        _now: Duration,
+        _other: usize,
+        _gaps: &mut Gaps,
+    ) -> Result<Vec<Outcome<Self>>, Self::Error> {
+        Ok(vec![Outcome {
+            state: state.clone(),
+            sent: Vec::new(),
+            timers: Vec::new(),
+            told: Vec::new(),
+        }])
+    }
 
     /// What is left of `state` after a crash.
     fn survivor(

@@ -1,13 +1,15 @@
 //! [`World`]: what the numbers of a [`Row`] stand for, and what may happen to it next.
 
 use core::hash::Hash;
-use core::time::Duration;
 use std::collections::HashMap;
 use std::rc::Rc;
 
+use crate::gap::{Gap, Gaps, MAX_EMITTED, MAX_EQUAL_MESSAGES, MAX_TIMERS};
+use crate::local::Local;
 use crate::quick::Quick;
 use crate::row::Row;
 use crate::system::{Event, Outcome, Surprise, System, View};
+use crate::timers::Timers;
 
 /// Things that are equal have the same number.
 struct Numbers<T> {
@@ -34,59 +36,14 @@ impl<T: Eq + Hash> Numbers<T> {
     }
 }
 
-/// Everything about one peer that can differ between two states of the system.
-pub(crate) struct Local<S: System> {
-    pub(crate) state: Option<S::State>,
-    pub(crate) up: bool,
-    /// In the order in which they were set, each with what is left of its delay when the peer's
-    /// clock stands where the last timer fired.
-    pub(crate) timers: Vec<(Duration, S::Timer)>,
-    pub(crate) told: Vec<S::Told>,
-    /// How many things it has been asked for.
-    pub(crate) asked: usize,
-    /// Zero for ever unless handlers look at it.
-    pub(crate) clock: Duration,
-}
-
-impl<S: System> Clone for Local<S> {
-    fn clone(&self) -> Self {
-        Self {
-            state: self.state.clone(),
-            up: self.up,
-            timers: self.timers.clone(),
-            told: self.told.clone(),
-            asked: self.asked,
-            clock: self.clock,
-        }
-    }
-}
-
-impl<S: System> PartialEq for Local<S> {
-    fn eq(&self, other: &Self) -> bool {
-        self.up == other.up
-            && self.asked == other.asked
-            && self.clock == other.clock
-            && self.state == other.state
-            && self.timers == other.timers
-            && self.told == other.told
-    }
-}
-
-impl<S: System> Eq for Local<S> {}
-
-impl<S: System> Hash for Local<S> {
-    fn hash<H: core::hash::Hasher>(&self, hasher: &mut H) {
-        (&self.state, self.up, &self.timers, &self.told).hash(hasher);
-        (self.asked, self.clock).hash(hasher);
-    }
-}
-
 /// A message under way.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Packet<M> {
     pub(crate) from: usize,
     pub(crate) to: usize,
     pub(crate) message: M,
+    /// Whether it returns to its sender `to`, as the notice that `from` is unreachable.
+    pub(crate) is_returned: bool,
 }
 
 /// What may happen next.
@@ -133,6 +90,24 @@ impl Step {
     pub(crate) fn outcomes(&self) -> usize {
         self.effects.as_ref().map_or(1, |effects| effects.len())
     }
+
+    /// Returns the messages that one outcome puts in flight.
+    pub(crate) fn sent(&self, outcome: usize) -> &[u32] {
+        let effects = self.effects.as_ref();
+        effects.map_or(&[], |effects| &effects[outcome].sent)
+    }
+
+    /// Makes `next` what `row` becomes by one outcome.
+    pub(crate) fn take(&self, row: &Row, outcome: usize, next: &mut Row) {
+        next.clone_from(row);
+        if let Some(packet) = self.gone {
+            next.remove(packet);
+        }
+        if let Some(effect) = self.effects.as_ref().map(|effects| &effects[outcome]) {
+            next.change(self.peer, effect.local);
+            effect.sent.iter().for_each(|packet| next.add(*packet));
+        }
+    }
 }
 
 /// All that is known of a system so far.
@@ -142,8 +117,8 @@ pub(crate) struct World<'s, S: System> {
     packets: Numbers<Packet<S::Message>>,
     /// What came of a handler's call: it is made once.
     calls: HashMap<(u32, Call), Rc<[Effect]>, Quick>,
-    /// Whether messages were left out because equal ones were under way.
-    pub(crate) is_capped: bool,
+    /// Why runs were skipped.
+    pub(crate) gaps: Gaps,
 }
 
 /// What a handler is called with.
@@ -158,12 +133,13 @@ enum Call {
 
 impl<'s, S: System> World<'s, S> {
     pub(crate) fn new(system: &'s S) -> Self {
+        let clock = system.reads_clock().then_some(Gap::Clock);
         Self {
             system,
             locals: Numbers::new(),
             packets: Numbers::new(),
             calls: HashMap::default(),
-            is_capped: false,
+            gaps: clock.into_iter().collect(),
         }
     }
 
@@ -182,15 +158,8 @@ impl<'s, S: System> World<'s, S> {
 
     /// The system before anybody has come up.
     pub(crate) fn empty(&mut self) -> Row {
-        let nobody = self.locals.number(Local {
-            state: None,
-            up: false,
-            timers: Vec::new(),
-            told: Vec::new(),
-            asked: 0,
-            clock: Duration::ZERO,
-        });
-        Row::of(vec![nobody; self.system.peers()])
+        let unstarted = self.locals.number(Local::new());
+        Row::of(vec![unstarted; self.system.peers()])
     }
 
     /// The peers as laws see them.
@@ -203,6 +172,38 @@ impl<'s, S: System> World<'s, S> {
                 told: &local.told,
             })
             .collect()
+    }
+
+    /// Returns whether a peer has missed an ask while it was down.
+    pub(crate) fn has_missed_ask(&self, row: &Row) -> bool {
+        let mut locals = row.peers.iter().map(|number| self.local(*number));
+        locals.any(|local| local.has_missed_ask)
+    }
+
+    /// Returns the size limit that a state exceeds, if any.
+    pub(crate) fn excess(&self, row: &Row) -> Option<Gap> {
+        if row.has_more_equal_than(MAX_EQUAL_MESSAGES) {
+            return Some(Gap::EqualMessages);
+        }
+        row.peers.iter().find_map(|number| {
+            let local = self.local(*number);
+            let timers = (local.timers.len() > MAX_TIMERS).then_some(Gap::Timers);
+            timers.or((local.told.len() > MAX_EMITTED).then_some(Gap::Emitted))
+        })
+    }
+
+    /// Returns the events that a fair run cannot postpone for ever. A peer's oldest timer stands for
+    /// all its timers, because each becomes the oldest in turn.
+    pub(crate) fn pending(&self, row: &Row) -> Vec<Happening> {
+        let mut all = self.happenings(row, &[]);
+        all.retain(|what| !matches!(what, Happening::Fire { .. }));
+        for (peer, number) in (0..).zip(&row.peers) {
+            if self.local(*number).timers.len() > 0 {
+                let (timer, early) = (0, false);
+                all.push(Happening::Fire { peer, timer, early });
+            }
+        }
+        all
     }
 
     /// Everything that may happen to the system: first what is ordinary.
@@ -219,6 +220,8 @@ impl<'s, S: System> World<'s, S> {
                 packet,
                 copy: false,
             });
+            // A notice is optional anyway, and the driver gives at most one per message.
+            let may = |surprise| may(surprise) && !self.packet(packet).is_returned;
             if may(Surprise::Copied) {
                 all.push(Happening::Deliver { packet, copy: true });
             }
@@ -229,15 +232,21 @@ impl<'s, S: System> World<'s, S> {
         let early = !row.packets.is_empty();
         for (peer, number) in (0..).zip(&*row.peers) {
             let local = self.local(*number);
+            let asks = self.system.asks(peer as usize) - local.asked;
             if !local.up {
                 all.push(Happening::Start { peer });
+                // To miss the last ask is the same as not to have been asked yet.
+                if asks > 1 {
+                    all.push(Happening::Ask { peer });
+                }
                 continue;
             }
-            if local.asked < self.system.asks(peer as usize) {
+            if asks > 0 {
                 all.push(Happening::Ask { peer });
             }
             if !early || may(Surprise::Early) {
-                all.extend(due(&local.timers).map(|timer| Happening::Fire { peer, timer, early }));
+                let timers = local.timers.enabled();
+                all.extend(timers.map(|timer| Happening::Fire { peer, timer, early }));
             }
             if may(Surprise::Crash) {
                 all.push(Happening::Crash { peer });
@@ -253,7 +262,7 @@ impl<'s, S: System> World<'s, S> {
         let mut all = Vec::new();
         for outcome in 0..step.outcomes() {
             let mut next = row.clone();
-            self.take(row, &step, outcome, &mut next);
+            step.take(row, outcome, &mut next);
             all.push(next);
         }
         Ok(all)
@@ -269,9 +278,15 @@ impl<'s, S: System> World<'s, S> {
         let (peer, call, gone) = match what {
             Happening::Lose { packet } => return Ok(only(Some(packet))),
             Happening::Deliver { packet, copy } => {
-                let to = self.packet(packet).to;
+                let Packet {
+                    from,
+                    to,
+                    is_returned,
+                    ..
+                } = *self.packet(packet);
                 let gone = (!copy).then_some(packet);
-                if !self.local(row.peers[to]).up {
+                let can_return = self.system.handles_unreachable() && !is_returned && from != to;
+                if !self.local(row.peers[to]).up && !can_return {
                     return Ok(only(gone));
                 }
                 (to as u32, Call::Message(packet), gone)
@@ -284,7 +299,11 @@ impl<'s, S: System> World<'s, S> {
         let local = row.peers[peer as usize];
         let effects = match self.calls.get(&(local, call)) {
             Some(known) => Rc::clone(known),
-            None => self.call(peer as usize, local, call)?,
+            None => {
+                let effects: Rc<[Effect]> = self.call(peer as usize, local, call)?.into();
+                self.calls.insert((local, call), Rc::clone(&effects));
+                effects
+            }
         };
         Ok(Step {
             gone,
@@ -293,107 +312,96 @@ impl<'s, S: System> World<'s, S> {
         })
     }
 
-    /// Makes `next` what `row` becomes by one outcome of a step.
-    pub(crate) fn take(&mut self, row: &Row, step: &Step, outcome: usize, next: &mut Row) {
-        next.clone_from(row);
-        if let Some(packet) = step.gone {
-            next.remove(packet);
-        }
-        if let Some(effect) = step.effects.as_ref().map(|effects| &effects[outcome]) {
-            next.change(step.peer, effect.local);
-            for packet in &*effect.sent {
-                self.is_capped |= !next.add(*packet);
-            }
-        }
-    }
-
     /// Calls a handler, for the first and last time with these arguments.
-    fn call(&mut self, peer: usize, number: u32, call: Call) -> Result<Rc<[Effect]>, S::Error> {
+    fn call(&mut self, peer: usize, number: u32, call: Call) -> Result<Vec<Effect>, S::Error> {
         let local = Rc::clone(&self.locals.all[number as usize]);
         let mut next = (*local).clone();
-        let (state, now) = (local.state.as_ref(), local.clock);
+        let (system, state, now) = (self.system, local.state.as_ref(), local.clock);
+        let gaps = &mut self.gaps;
         let outcomes = match call {
             Call::Crash(_) => {
-                let survivor = state
-                    .map(|state| self.system.survivor(peer, state))
-                    .transpose()?;
-                next.state = survivor.flatten();
-                next.up = false;
-                next.timers.clear();
-                let effects = [Effect {
-                    local: self.locals.number(next),
-                    sent: Rc::new([]),
-                }];
-                return Ok(self.keep(number, call, effects.into()));
+                let survivor = state.map(|state| system.survivor(peer, state));
+                next.state = survivor.transpose()?.flatten();
+                (next.up, next.timers) = (false, Timers::new());
+                return Ok(vec![self.silent(next)]);
             }
             Call::Start(_) => {
                 next.up = true;
-                self.system.handle(peer, state, now, Event::Start)?
+                system.handle_with_gaps(peer, state, now, Event::Start, gaps)?
             }
             Call::Ask(_) => {
                 next.asked += 1;
-                self.system
-                    .handle(peer, state, now, Event::Ask(local.asked))?
+                if !local.up {
+                    next.has_missed_ask = true;
+                    return Ok(vec![self.silent(next)]);
+                }
+                system.handle_with_gaps(peer, state, now, Event::Ask(local.asked), gaps)?
             }
             Call::Message(packet) => {
-                let Packet { from, message, .. } = &*self.packets.all[packet as usize];
-                let event = Event::Message {
-                    from: *from,
-                    message,
-                };
-                self.system.handle(peer, state, now, event)?
+                let packet = Rc::clone(&self.packets.all[packet as usize]);
+                let (from, message) = (packet.from, &packet.message);
+                match state.filter(|_| local.up) {
+                    None => return Ok(self.refuse(number, &packet)),
+                    Some(state) if packet.is_returned => {
+                        system.unreachable(peer, state, now, from, gaps)?
+                    }
+                    Some(_) => {
+                        let event = Event::Message { from, message };
+                        system.handle_with_gaps(peer, state, now, event, gaps)?
+                    }
+                }
             }
             Call::Timer(_, timer) => {
-                let (left, timer) = next.timers.remove(timer as usize);
-                for (other, _) in &mut next.timers {
-                    *other = other.saturating_sub(left);
-                }
-                if self.system.reads_clock() {
-                    next.clock += left;
-                }
-                self.system
-                    .handle(peer, state, next.clock, Event::Timer(&timer))?
+                let (elapsed, timer) = next.timers.fire(timer as usize);
+                next.clock += elapsed;
+                system.handle_with_gaps(peer, state, next.clock, Event::Timer(&timer), gaps)?
             }
         };
-        let effects = outcomes
-            .into_iter()
+        let outcomes = outcomes.into_iter();
+        Ok(outcomes
             .map(|outcome| self.effect(peer, &next, outcome))
-            .collect();
-        Ok(self.keep(number, call, effects))
+            .collect())
     }
 
-    fn keep(&mut self, local: u32, call: Call, effects: Vec<Effect>) -> Rc<[Effect]> {
-        let effects: Rc<[Effect]> = effects.into();
-        self.calls.insert((local, call), Rc::clone(&effects));
-        effects
+    fn silent(&mut self, local: Local<S>) -> Effect {
+        Effect {
+            local: self.locals.number(local),
+            sent: Rc::new([]),
+        }
+    }
+
+    /// A message reaches a peer that is down: it vanishes, or returns to its sender.
+    fn refuse(&mut self, local: u32, packet: &Packet<S::Message>) -> Vec<Effect> {
+        let notice = self.packets.number(Packet {
+            from: packet.to,
+            to: packet.from,
+            message: packet.message.clone(),
+            is_returned: true,
+        });
+        let effect = |sent: &[u32]| Effect {
+            local,
+            sent: sent.into(),
+        };
+        vec![effect(&[]), effect(&[notice])]
     }
 
     fn effect(&mut self, from: usize, before: &Local<S>, outcome: Outcome<S>) -> Effect {
         let mut local = before.clone();
         local.state = Some(outcome.state);
-        local.timers.extend(outcome.timers);
+        local.timers.set(outcome.timers, self.system.reads_clock());
         local.told.extend(outcome.told);
-        let sent = outcome
-            .sent
-            .into_iter()
-            .map(|(to, message)| self.packets.number(Packet { from, to, message }));
+        let sent = outcome.sent.into_iter().map(|(to, message)| {
+            self.packets.number(Packet {
+                from,
+                to,
+                message,
+                is_returned: false,
+            })
+        });
         let sent = sent.collect();
         Effect {
             local: self.locals.number(local),
             sent,
         }
     }
-}
-
-/// The timers that may be the next to fire: a later one does not overtake an earlier one that is
-/// due no later.
-fn due<T: PartialEq>(timers: &[(Duration, T)]) -> impl Iterator<Item = u32> + '_ {
-    (0..timers.len())
-        .filter(|at| {
-            let (mine, timer) = &timers[*at];
-            timers[..*at]
-                .iter()
-                .all(|(earlier, other)| earlier > mine && other != timer)
-        })
-        .map(|at| at as u32)
 }

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use peerglass_check::native::ReadsClock;
 use peerglass_check::search::Laws;
-use peerglass_check::{Limits, Native, Report, Surprise, View, check};
+use peerglass_check::{Gap, Gaps, Limits, Native, Report, Surprise, View, check, explore};
 use peerglass_core::{Cx, Describe, Peer, Protocol};
 
 /// What the client does wrong.
@@ -15,6 +15,18 @@ enum Slip {
     TakesAny,
     /// It asks only once.
     NeverRetries,
+    /// As the server, it answers only the first ping.
+    AnswersOnce,
+    /// It draws a random number.
+    Jitters,
+    /// It reads its own key.
+    ReadsKey,
+    /// It also pings a peer that does not exist.
+    Strays,
+    /// It panics.
+    Panics,
+    /// It sends each ping 40 times.
+    Floods,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -67,6 +79,14 @@ impl Protocol for Ping {
     fn start(&mut self, _: &mut Cx<'_, Self>) {}
 
     fn on_command(&mut self, Ask(to): Ask, cx: &mut Cx<'_, Self>) {
+        match self.slip {
+            Slip::Jitters => _ = cx.rng().bits(),
+            Slip::ReadsKey => _ = cx.key(cx.me()),
+            Slip::Strays => cx.send(Peer(9), Message::Ping(0)),
+            Slip::Panics => panic!("planted"),
+            Slip::Floods => (1..40).for_each(|_| cx.send(to, Message::Ping(1))),
+            _ => {}
+        }
         self.sent += 1;
         self.waiting.push((self.sent, to));
         self.on_timer(Number(self.sent), cx);
@@ -84,6 +104,11 @@ impl Protocol for Ping {
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
         match message {
+            Message::Ping(n) if self.slip == Slip::AnswersOnce => {
+                if core::mem::replace(&mut self.sent, 1) == 0 {
+                    cx.send(from, Message::Pong(n));
+                }
+            }
             Message::Ping(n) => cx.send(from, Message::Pong(n)),
             Message::Pong(n) => {
                 let is_wanted = self.waiting.iter().any(|(waiting, _)| *waiting == n);
@@ -99,17 +124,12 @@ impl Protocol for Ping {
     fn peers(&self, _: &mut dyn FnMut(Peer)) {}
 }
 
-type Pings = Native<Ping, fn(usize) -> Ping>;
+type Pings = Native<Ping, Box<dyn Fn(usize) -> Ping>>;
 
 fn with(slip: Slip) -> Pings {
-    let fresh: fn(usize) -> Ping = match slip {
-        Slip::None => |_| of(Slip::None),
-        Slip::TakesAny => |_| of(Slip::TakesAny),
-        Slip::NeverRetries => |_| of(Slip::NeverRetries),
-    };
     Native {
         config: (),
-        fresh,
+        fresh: Box::new(move |_| of(slip)),
         asks: vec![vec![Ask(Peer(1))], Vec::new()],
         reads_clock: false,
     }
@@ -224,4 +244,31 @@ fn runs_can_be_kept_short() {
     // Two starts, the ask and the ping: the answer would be the fifth.
     assert!(report.broken.is_none() && !report.is_complete);
     assert_eq!(report.covered, Some(2));
+}
+
+#[test]
+fn asking_for_ever_after_a_lost_answer_violates_the_at_rest_law() {
+    let report = search(Slip::AnswersOnce, 1, &[Surprise::Lost]);
+    let broken = report.broken.expect("a livelock");
+    assert_eq!(broken.says, "p0 was never told");
+    // Two starts, the ask, the ping, the lost answer; then the cycle of timer and ping.
+    assert_eq!(broken.path.len(), 7, "{:#?}", broken.path);
+}
+
+#[test]
+fn what_a_search_skips_is_named_and_nothing_is_claimed() {
+    for (slip, gap) in [
+        (Slip::Jitters, Gap::Random),
+        (Slip::ReadsKey, Gap::Keys),
+        (Slip::Strays, Gap::UnknownPeer),
+        (Slip::Panics, Gap::Panic),
+        (Slip::Floods, Gap::EqualMessages),
+    ] {
+        let (system, go_on) = (with(slip), &mut |_| Ok(true));
+        let explored = explore(&system, &Limits::default(), &mut told_once, None, go_on);
+        let explored = explored.expect("no handler depends on the day");
+        assert_eq!(explored.gaps, Gaps::from([gap]), "{slip:?}");
+        let report = search(slip, 0, &[]);
+        assert!(!report.is_complete && report.covered.is_none(), "{slip:?}");
+    }
 }

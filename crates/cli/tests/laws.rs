@@ -299,6 +299,10 @@ fn every_order_is_searched_and_the_shortest_run_can_be_watched() {
     assert!(kept["law"].is_null() && kept["case"].is_null(), "{kept}");
     assert!(kept["states"].as_u64() > Some(100), "{kept}");
     assert_eq!(kept["complete"], false);
+    // Raft draws its election timeouts, and compares them with the clock.
+    let gaps = kept["gaps"].to_string();
+    assert!(gaps.contains("clock") && gaps.contains("random"), "{kept}");
+    assert!(kept["covered"].to_string().contains("some runs"), "{kept}");
 
     let found = home.run(&["check", "servers.toml", "--reach", "leader"]);
     let text = &found.fine().out;
@@ -345,4 +349,7 @@ fn what_cannot_be_searched_is_refused_with_what_to_do() {
     assert_eq!(nobody.code, Some(3), "{nobody:#?}");
     let cut_short = home.run(&["check", "servers.toml", "--states", "50"]);
     assert!(cut_short.fine().err.contains("--states raises it"));
+    for words in ["the search is incomplete", "the state limit was reached"] {
+        assert!(cut_short.out.contains(words), "{cut_short:#?}");
+    }
 }

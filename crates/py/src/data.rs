@@ -117,7 +117,10 @@ impl Data {
                     Self::within(&value, form, depth)?,
                 ));
             }
-            entries.sort_unstable();
+            // A handler can depend on the order of a dict, so two orders are two states.
+            if form.state.is_none() {
+                entries.sort_unstable();
+            }
             Data::Map(entries)
         } else if value.is_exact_instance_of::<PyTuple>() {
             Data::Tuple(each(value)?)

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_archive::Recording;
+use peerglass_check::path::Detail;
 use peerglass_check::{Moment, Surprise, path};
 use peerglass_core::codec::Codec;
 use peerglass_core::{Peer, Time};
@@ -21,7 +22,12 @@ use crate::subject::Wire;
 const STEP: Duration = Duration::from_millis(1);
 
 /// Records `path` into `folder`.
-pub(crate) fn record(system: &Students, path: &[Moment<Students>], folder: &Path) -> PyResult<()> {
+pub(crate) fn record(
+    system: &Students,
+    path: &[Moment<Students>],
+    details: &[Detail],
+    folder: &Path,
+) -> PyResult<()> {
     let doing = || format!("record into {}", folder.display());
     let header = RunHeader::sim(system.class.name(), 0);
     let recording = Recording::create(folder, header, Capture::Full);
@@ -32,9 +38,9 @@ pub(crate) fn record(system: &Students, path: &[Moment<Students>], folder: &Path
         is_up: vec![false; system.asks.len()],
         under_way: Vec::new(),
     };
-    for moment in path {
+    for (moment, detail) in path.iter().zip(details) {
         run.now += STEP;
-        let cause = run.event(system, moment);
+        let cause = run.event(system, moment, detail);
         run.effects(moment, cause);
     }
     run.journal.finish().map_err(|why| raise(&doing(), &why))
@@ -50,7 +56,7 @@ struct Run {
 }
 
 impl Run {
-    fn event(&mut self, system: &Students, moment: &Moment<Students>) -> Cause {
+    fn event(&mut self, system: &Students, moment: &Moment<Students>, detail: &Detail) -> Cause {
         let (now, me, none) = (self.now, Peer(moment.peer as u32), Cause::NONE);
         match &moment.what {
             path::What::Start => {
@@ -61,6 +67,17 @@ impl Run {
                 self.is_up[moment.peer] = false;
                 let why = "crash".into();
                 self.journal.note(now, me, none, |_| What::Down { why })
+            }
+            // As in the simulator, a peer that is down misses asks and notices without a record.
+            path::What::Ask(_) if !self.is_up[moment.peer] => none,
+            path::What::Message { from, .. } if detail.is_unreachable => {
+                let peer = Peer(*from as u32);
+                match self.is_up[moment.peer] {
+                    true => self
+                        .journal
+                        .note(now, me, none, |_| What::Unreachable { peer }),
+                    false => none,
+                }
             }
             path::What::Ask(nth) => {
                 let asked = Asked::Planned(system.asks[moment.peer][*nth] as u32);

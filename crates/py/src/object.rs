@@ -35,7 +35,7 @@ impl Held {
     }
 }
 
-/// What a class or function is called, if `value` is one.
+/// What a class or function is called, if `value` is one that holds no mutable state.
 pub(crate) fn named(value: &Bound<'_, PyAny>) -> Option<Arc<Named>> {
     let py = value.py();
     let is_named = value.is_instance_of::<PyType>() || value.is_callable();
@@ -47,9 +47,46 @@ pub(crate) fn named(value: &Bound<'_, PyAny>) -> Option<Arc<Named>> {
     let module = value.getattr(intern!(py, "__module__"));
     let module: String = module.and_then(|name| name.extract()).unwrap_or_default();
     Some(Arc::new(Named {
-        name: format!("{module}.{name}"),
+        name: format!("{module}.{name}{}", variant(value)?),
         object: value.clone().unbind(),
     }))
+}
+
+/// Returns what tells functions of one name apart, such as two lambdas: their code and the values
+/// that they captured. Returns `None` for one that captured something mutable, or is bound to it.
+fn variant(function: &Bound<'_, PyAny>) -> Option<String> {
+    let part = |name: &str| function.getattr(name).ok().filter(|part| !part.is_none());
+    let mut captured: Vec<_> = part("__self__").into_iter().collect();
+    let Some(code) = part("__code__").filter(|_| !function.is_instance_of::<PyType>()) else {
+        return constants(&captured);
+    };
+    for cell in part("__closure__")
+        .iter()
+        .flat_map(|cells| cells.try_iter())
+        .flatten()
+    {
+        captured.push(cell.ok()?.getattr("cell_contents").ok()?);
+    }
+    captured.extend(
+        part("__defaults__")
+            .iter()
+            .flat_map(|all| all.try_iter())
+            .flatten()
+            .flatten(),
+    );
+    let code =
+        ["co_firstlineno", "co_code", "co_names", "co_consts"].map(|name| code.getattr(name).ok());
+    Some(format!("{code:?}{}", constants(&captured)?))
+}
+
+/// Returns the text of values that no handler can change, or `None` if it can change one.
+fn constants(values: &[Bound<'_, PyAny>]) -> Option<String> {
+    let text = |value: &Bound<'_, PyAny>| {
+        let is_code = value.is_instance_of::<PyType>() || value.is_instance_of::<PyModule>();
+        let is_constant = is_code || Data::of(value, "").is_ok_and(|data| data.is_fixed());
+        is_constant.then(|| format!(" {value:?}"))
+    };
+    values.iter().map(text).collect()
 }
 
 /// The parts of an object: what makes it, from what, its attributes, its items, and its entries. Some are

@@ -20,7 +20,7 @@ use crate::output::{Output, Units, count, name};
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
-    /// The scenario file: who is there, and what is asked. All else is tried
+    /// The scenario file: its peers and workload. Its network and faults are ignored
     #[arg(value_name = "SCENARIO.toml")]
     scenario: PathBuf,
     /// Which laws must hold: some of the protocol's, or panic, with commas between them
@@ -86,6 +86,7 @@ pub(crate) fn run(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure>
     }
     Ok(match (&searched.found, &args.reach) {
         (Some(_), None) => Code::Broken.into(),
+        (None, _) if over.load(Ordering::Relaxed) => Code::Interrupted.into(),
         (None, Some(_)) => Code::NotFound.into(),
         _ => ExitCode::SUCCESS,
     })
@@ -148,6 +149,7 @@ impl Serialize for Report<'_> {
             laws: Option<&'a str>,
             covered: &'a str,
             complete: bool,
+            gaps: Vec<&'a str>,
             states: usize,
             steps: u64,
             calls: usize,
@@ -164,6 +166,7 @@ impl Serialize for Report<'_> {
             laws: self.laws.as_deref(),
             covered: &searched.covered,
             complete: searched.is_complete,
+            gaps: searched.gaps().collect(),
             states: searched.states,
             steps: searched.steps,
             calls: searched.calls,
@@ -180,15 +183,22 @@ impl Serialize for Report<'_> {
 impl fmt::Display for Report<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let searched = self.searched;
+        let verdict = match searched.gaps().next() {
+            Some(_) => ", but the search is incomplete",
+            None => " within these bounds",
+        };
         match (&searched.found, &self.laws) {
             (Some(found), _) => writeln!(f, "{found}")?,
-            (None, Some(laws)) => writeln!(f, "no law is broken (laws: {laws})")?,
-            (None, None) => writeln!(f, "nothing of the kind happens")?,
+            (None, Some(laws)) => writeln!(f, "no violation was found{verdict} (laws: {laws})")?,
+            (None, None) => writeln!(f, "the event was not reached{verdict}")?,
+        }
+        writeln!(f, "  covered    {}", searched.bounds())?;
+        for gap in searched.gaps() {
+            writeln!(f, "  gap        {gap}")?;
         }
         write!(
             f,
-            "  covered    {}\n  looked at  {}, {} between them, {}",
-            searched.covered,
+            "  looked at  {}, {} between them, {}",
             count(searched.states as u64, "state"),
             count(searched.steps, "step"),
             count(searched.calls as u64, "handler call")

@@ -2,8 +2,8 @@
 //!
 //! A run is one story, and a hunt a thousand. Three servers that are asked for two things have only so
 //! many states, though, and all of them can be looked at. A scenario says who is there and what is
-//! asked; its network, its faults and its clock say nothing here, for everything that they could do is
-//! tried ([`peerglass_check`]).
+//! asked; its network, faults and times are ignored, and the checker's own fault model applies
+//! ([`peerglass_check`]).
 //!
 //! ```text
 //!   Scenario ──▶ peers, asks ──▶ every order ──▶ a law is broken ──▶ the shortest run there
@@ -15,6 +15,7 @@
 //! Some(search::of::<Self>)`. The compiler asks then that its states, messages, timers and events can
 //! be compared.
 
+mod counterexample;
 mod order;
 mod replay;
 mod stage;
@@ -23,13 +24,11 @@ use std::fmt::{self, Debug};
 use std::hash::Hash;
 use std::sync::Arc;
 
-use peerglass_check::native::{Life, ReadsClock, dice};
-use peerglass_check::path::What;
-use peerglass_check::search::Laws as Held;
-use peerglass_check::{Event, Failed, Moment, Native, Report, Surprise, View, check};
-use peerglass_core::{Describe, Fields, Peer, Protocol, Time};
+use peerglass_check::native::{Life, ReadsClock};
+use peerglass_check::search::Exploration;
+use peerglass_check::{Gap, Native, View, explore};
+use peerglass_core::{Describe, Peer, Protocol, Time};
 use peerglass_sim::laws::{Breach, Shown};
-use peerglass_trace::Off;
 use thiserror::Error;
 
 use crate::laws::Laws;
@@ -39,10 +38,11 @@ use crate::scenario::Scenario;
 use crate::study::Study;
 use crate::subject::{Command, Heard, Subject};
 
+use counterexample::{in_words, written_down};
 pub use order::{Happens, Turn};
 pub use peerglass_check::Limits;
 pub(crate) use replay::Replay;
-use stage::{Stage, asks_of};
+use stage::asks_of;
 
 /// What a search is to find, and how far it goes.
 #[derive(Clone, Debug)]
@@ -94,10 +94,27 @@ pub struct Searched {
     pub steps: u64,
     /// Calls of handlers that it took.
     pub calls: usize,
-    /// What was covered, in words.
+    /// What was covered, in words: [`Searched::bounds`], followed by [`Searched::gaps`].
     pub covered: String,
     /// Whether there is no other state.
     pub is_complete: bool,
+}
+
+/// Precedes each gap in [`Searched::covered`].
+const GAP: &str = "; incomplete: ";
+
+impl Searched {
+    /// Returns the bounds that the search reached, in words.
+    #[must_use]
+    pub fn bounds(&self) -> &str {
+        self.covered.split(GAP).next().unwrap_or_default()
+    }
+
+    /// Returns why runs within the limits were skipped. Only a search without gaps shows that the laws
+    /// hold within its limits.
+    pub fn gaps(&self) -> impl Iterator<Item = &str> {
+        self.covered.split(GAP).skip(1)
+    }
 }
 
 /// A run that a search found.
@@ -212,32 +229,25 @@ where
                 says
             }))
         };
-        let laws = Held {
-            always: &mut judge,
-            at_rest: &mut |_| Ok(None),
-        };
-        check(system, &options.limits, laws, &mut |states| {
-            Ok(go_on(states))
-        })
+        let go_on = &mut |states| Ok(go_on(states));
+        explore(system, &options.limits, &mut judge, None, go_on).map_err(|end| end.failed.why)
     };
-    let report = match search(&system) {
-        Err(Failed {
-            why: ReadsClock, ..
-        }) => {
-            system.reads_clock = true;
-            search(&system)
+    let explored = loop {
+        match search(&system) {
+            Ok(explored) if system.reads_clock || !explored.gaps.contains(&Gap::Clock) => {
+                break explored;
+            }
+            // The replay's clock advances, so that of the search must too.
+            Ok(_) | Err(ReadsClock) => system.reads_clock = true,
         }
-        report => report,
     };
-    // It only says whether a clock is read, and that is settled.
-    let report = report.unwrap_or_else(|_| unreachable!("the clock is part of the state"));
-    let (covered, is_complete) = (covered(&report, &options.limits), report.is_complete);
+    let report = &explored.report;
     let found = match &report.broken {
         Some(run) => Some(Found {
             law: broken,
             says: run.says.clone(),
             surprises: run.surprises,
-            order: written_down(&study, scenario, &system, &run.path)?,
+            order: written_down(&study, scenario, &system, &run.path, &explored.details)?,
         }),
         None => None,
     };
@@ -246,8 +256,8 @@ where
         states: report.states,
         steps: report.steps,
         calls: report.calls,
-        covered,
-        is_complete,
+        covered: covered(&explored, &options.limits),
+        is_complete: report.is_complete,
     })
 }
 
@@ -268,9 +278,8 @@ where
         if let Some(why) = panic.filter(|_| wants_panics) {
             return Some((Some("panic"), format!("a handler of p{peer} panics: {why}")));
         }
-        if let Some(event) = view.told.last()
-            && reach == Some(event.name())
-        {
+        let mut told = view.told.iter();
+        if let Some(event) = reach.and_then(|name| told.find(|event| event.name() == name)) {
             return Some((None, format!("p{peer} tells {}", in_words(event))));
         }
     }
@@ -305,123 +314,20 @@ where
     })
 }
 
-/// The run as an order that can be carried out, with words for readers.
-fn written_down<S>(
-    study: &Arc<Plain<S>>,
-    scenario: &Scenario,
-    system: &Small<S>,
-    path: &[Moment<Small<S>>],
-) -> Result<Vec<Turn>, PlanError>
-where
-    S: Subject,
-    Small<S>: peerglass_check::System<
-            State = Life<S::Protocol>,
-            Message = <S::Protocol as Protocol>::Message,
-            Timer = <S::Protocol as Protocol>::Timer,
-            Told = <S::Protocol as Protocol>::Event,
-        >,
-    <S::Protocol as Protocol>::Message: Eq,
-    <S::Protocol as Protocol>::Timer: Eq,
-{
-    let seed = scenario.seed;
-    let mut stage = Stage::new(Arc::clone(study), scenario.clone(), seed, Box::new(Off))?;
-    let mut order = Vec::new();
-    for moment in path {
-        let (me, mut nth, mut from) = (moment.peer as u32, None, None);
-        let (what, event) = match &moment.what {
-            What::Start => (Happens::Up, Some(Event::Start)),
-            What::Crash => (Happens::Crash, None),
-            What::Ask(number) => (Happens::Ask, Some(Event::Ask(*number))),
-            What::Timer(timer) => {
-                nth = stage.timer(me, |other| other == timer);
-                (Happens::Timer, Some(Event::Timer(timer)))
-            }
-            What::Message { from: by, message } => {
-                from = Some(*by as u32);
-                nth = stage.message(*by as u32, me, |other| other == message);
-                let event = Event::Message { from: *by, message };
-                match moment.surprise {
-                    Some(Surprise::Lost) => (Happens::Loss, None),
-                    Some(Surprise::Copied) => (Happens::Copy, Some(event)),
-                    _ => (Happens::Message, Some(event)),
-                }
-            }
-        };
-        let thrown = |event| dice::<Small<S>>(moment.peer, moment.before.as_ref(), &event);
-        let turn = Turn {
-            peer: me,
-            what,
-            from,
-            nth: nth.unwrap_or_default(),
-            dice: event.map_or(0, thrown),
-            says: told::<S>(moment, system),
-        };
-        let taken = stage.take(&turn);
-        debug_assert_eq!(taken, Ok(()), "{turn:?}");
-        order.push(turn);
-    }
-    Ok(order)
-}
-
-/// An event in words: what happened, and what the peer did.
-fn told<S: Subject>(moment: &Moment<Small<S>>, system: &Small<S>) -> String
-where
-    Small<S>: peerglass_check::System<
-            Message = <S::Protocol as Protocol>::Message,
-            Timer = <S::Protocol as Protocol>::Timer,
-            Told = <S::Protocol as Protocol>::Event,
-        >,
-{
-    let me = Peer(moment.peer as u32);
-    let what = match &moment.what {
-        What::Start => format!("{me} comes up"),
-        What::Crash => format!("{me} crashes"),
-        What::Ask(number) => {
-            format!(
-                "{me} is asked: {}",
-                in_words(&system.asks[moment.peer][*number])
-            )
-        }
-        What::Timer(timer) => format!("{me}'s timer fires: {}", in_words(timer)),
-        What::Message { from, message } => {
-            let (from, message) = (Peer(*from as u32), in_words(message));
-            match moment.surprise {
-                Some(Surprise::Lost) => format!("{message} from {from} to {me} is lost"),
-                Some(Surprise::Copied) => {
-                    format!("{me} gets {message} from {from}; a copy remains")
-                }
-                _ => format!("{me} gets {message} from {from}"),
-            }
-        }
-    };
-    let sent = moment.sent.iter();
-    let sent = sent.map(|(to, message)| format!("sends {} to p{to}", in_words(message)));
-    let heard = moment
-        .told
-        .iter()
-        .map(|event| format!("tells {}", in_words(event)));
-    let did: Vec<String> = sent.chain(heard).collect();
-    match &did[..] {
-        [] => what,
-        did => format!("{what}: {}", did.join(", ")),
-    }
-}
-
-/// A thing in a line: its name, and what it holds.
-fn in_words(thing: &impl Describe) -> String {
-    let mut fields = Fields::default();
-    thing.fields(&mut fields);
-    let fields = fields.iter();
-    fields.fold(thing.name().to_owned(), |words, field| {
-        format!("{words} {}={}", field.name, field.value)
+/// Describes what a search has covered, and its gaps.
+fn covered<S: peerglass_check::System>(explored: &Exploration<S>, limits: &Limits) -> String {
+    let gaps = explored.gaps.iter();
+    gaps.fold(bounds(explored, limits), |text, gap| {
+        format!("{text}{GAP}{gap}")
     })
 }
 
-/// What a search has seen, never more.
-fn covered<S: peerglass_check::System>(report: &Report<S>, limits: &Limits) -> String {
+fn bounds<S: peerglass_check::System>(explored: &Exploration<S>, limits: &Limits) -> String {
+    let report = &explored.report;
     if report.is_complete {
-        return "every state there is".to_owned();
+        return "every reachable state".to_owned();
     }
+    let all = if explored.is_sampled() { "some" } else { "all" };
     let with = |surprises: u32| match surprises {
         0 => "without a surprise".to_owned(),
         1 => "with at most 1 surprise".to_owned(),
@@ -434,16 +340,16 @@ fn covered<S: peerglass_check::System>(report: &Report<S>, limits: &Limits) -> S
     };
     let whole = report
         .covered
-        .map(|surprises| format!("all runs {}{long}", with(surprises)));
+        .map(|surprises| format!("{all} runs {}{long}", with(surprises)));
     let part = report.events.map(|events| {
         let next = report.covered.map_or(0, |surprises| surprises + 1);
-        format!("all runs {} and {}", with(next), most(events))
+        format!("{all} runs {} and {}", with(next), most(events))
     });
     match (whole, part) {
         (Some(whole), Some(part)) => format!("{whole}; {part}"),
         (Some(one), None) | (None, Some(one)) => one,
         // The first round neither ended nor stopped: it found something.
-        (None, None) => "all shorter runs without a surprise".to_owned(),
+        (None, None) => format!("{all} shorter runs without a surprise"),
     }
 }
 

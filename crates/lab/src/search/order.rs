@@ -28,7 +28,8 @@ pub struct Turn {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<u32>,
     /// Which of the messages from there that are under way, or of the timers that are set: so many
-    /// earlier ones are left waiting.
+    /// earlier ones are left waiting. After the last message comes the notice that `from` is
+    /// unreachable, if one is pending. For `up`, 1 restarts the peer with its memory.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub nth: u64,
     /// The seed of the dice that the peer throws.
@@ -47,7 +48,7 @@ pub enum Happens {
     Up,
     /// It goes down.
     Crash,
-    /// Its application asks for the next thing.
+    /// Its application asks for the next thing. A peer that is down misses it.
     Ask,
     /// A timer fires.
     Timer,

@@ -33,6 +33,8 @@ pub(crate) struct Stage<S: Subject> {
     asked: Vec<Asked>,
     actors: Vec<Actor<S>>,
     under_way: Vec<Packet<Message<S>>>,
+    /// For each message that found its receiver down: its sender, its receiver, and the record.
+    notices: Vec<(u32, u32, Cause)>,
     now: Time,
     journal: Journal<Box<dyn Recorder>>,
     totals: Totals,
@@ -56,6 +58,7 @@ struct Actor<S: Subject> {
 }
 
 type Timer<S> = <<S as Subject>::Protocol as Protocol>::Timer;
+type Effects<S> = Vec<Effect<<S as Subject>::Protocol>>;
 
 struct Packet<M> {
     from: u32,
@@ -121,6 +124,7 @@ impl<S: Subject> Stage<S> {
             plan,
             asked,
             under_way: Vec::new(),
+            notices: Vec::new(),
             now: Time::ZERO,
             journal: Journal::new(recorder),
             totals: Totals::new(),
@@ -141,12 +145,13 @@ impl<S: Subject> Stage<S> {
             .map(|at| at as u64)
     }
 
-    /// Which of the timers of `peer` is the first that `is_it`.
-    pub(crate) fn timer(&self, peer: u32, mut is_it: impl FnMut(&Timer<S>) -> bool) -> Option<u64> {
-        let mut timers = self.actors[peer as usize].timers.iter();
-        timers
-            .position(|(_, timer, ..)| is_it(timer))
-            .map(|at| at as u64)
+    /// Returns the `nth` by which `to` learns that `from` is unreachable.
+    pub(crate) fn notice(&self, from: u32, to: u32) -> u64 {
+        self.between(from, to).count() as u64
+    }
+
+    pub(crate) fn is_up(&self, peer: u32) -> bool {
+        self.actors[peer as usize].is_up
     }
 
     fn between(&self, from: u32, to: u32) -> impl Iterator<Item = usize> + '_ {
@@ -167,7 +172,7 @@ impl<S: Subject> Stage<S> {
         };
         let is_up = actor.is_up;
         let expected = turn.what != Happens::Up;
-        let needs_life = !matches!(turn.what, Happens::Message | Happens::Copy | Happens::Loss);
+        let needs_life = matches!(turn.what, Happens::Up | Happens::Crash | Happens::Timer);
         if needs_life && is_up != expected {
             let how = if is_up { "up" } else { "down" };
             return Err(format!("p{me} is {how}"));
@@ -175,37 +180,39 @@ impl<S: Subject> Stage<S> {
         self.now += STEP;
         self.events += 1;
         match turn.what {
-            Happens::Up => self.rise(me, turn.dice),
+            Happens::Up => self.rise(me, turn.nth > 0, turn.dice),
             Happens::Crash => {
                 self.fall(me, "crash", Cause::NONE);
             }
             Happens::Ask => self.ask(me, turn.dice)?,
             Happens::Timer => self.fire(me, turn.nth, turn.dice)?,
+            Happens::Message if self.notify(turn) => {}
             Happens::Message | Happens::Copy | Happens::Loss => self.packet(turn)?,
         }
         Ok(())
     }
 
-    fn rise(&mut self, me: u32, dice: u64) {
+    fn rise(&mut self, me: u32, keeps_memory: bool, dice: u64) {
         let cause = self
             .journal
             .note(self.now, Peer(me), Cause::NONE, |_| What::Up);
         let fresh = self.study.peer(&self.config, Peer(me));
         let actor = &mut self.actors[me as usize];
-        let input = if actor.was_up {
-            Input::Return(fresh)
-        } else {
-            Input::Start
-        };
-        (actor.is_up, actor.was_up) = (true, true);
-        self.befall(me, input, dice, cause);
+        let was_up = std::mem::replace(&mut actor.was_up, true);
+        actor.is_up = true;
+        match (was_up, keeps_memory) {
+            (false, _) => self.befall(me, Input::Start, dice, cause),
+            (true, false) => self.befall(me, Input::Return(fresh), dice, cause),
+            (true, true) => self.call(me, dice, cause, |life, place| {
+                life.run(place, |protocol, _, cx| protocol.restart(cx))
+            }),
+        }
     }
 
     fn fall(&mut self, me: u32, why: &str, cause: Cause) {
         let why = why.to_owned().into();
         self.journal
             .note(self.now, Peer(me), cause, |_| What::Down { why });
-        let fresh = self.study.peer(&self.config, Peer(me));
         let place = Place {
             config: &self.config,
             me: Peer(me),
@@ -213,8 +220,10 @@ impl<S: Subject> Stage<S> {
             dice: 0,
         };
         let actor = &mut self.actors[me as usize];
-        if actor.life.panic.is_none() {
-            actor.life.crash(fresh, &place);
+        if actor.life.panic.is_none()
+            && let Some(restored) = actor.life.restored(&place)
+        {
+            actor.life.protocol = restored;
         }
         actor.is_up = false;
         actor.timers.clear();
@@ -226,6 +235,9 @@ impl<S: Subject> Stage<S> {
         let (number, command) = asked.ok_or("its application asks for nothing more")?;
         if let Some(asked) = number.and_then(|number| self.asked.get_mut(number)) {
             asked.at = self.now;
+        }
+        if !self.actors[me as usize].is_up {
+            return Ok(());
         }
         let cause = self.journal.note(self.now, Peer(me), Cause::NONE, |words| {
             What::Command(words.describe(&command))
@@ -255,6 +267,28 @@ impl<S: Subject> Stage<S> {
         Ok(())
     }
 
+    /// Delivers the unreachable notice that a turn names. Returns whether it names one.
+    fn notify(&mut self, turn: &Turn) -> bool {
+        let me = turn.peer;
+        let mut notices = self.notices.iter();
+        let at = notices.position(|(sender, receiver, _)| {
+            (*sender, Some(*receiver)) == (me, turn.from) && turn.nth == self.notice(*receiver, me)
+        });
+        let Some((_, other, cause)) = at.map(|at| self.notices.remove(at)) else {
+            return false;
+        };
+        if self.actors[me as usize].is_up {
+            let peer = Peer(other);
+            let cause = self
+                .journal
+                .note(self.now, Peer(me), cause, |_| What::Unreachable { peer });
+            self.call(me, turn.dice, cause, |life, place| {
+                life.run(place, |protocol, _, cx| protocol.on_unreachable(peer, cx))
+            });
+        }
+        true
+    }
+
     fn packet(&mut self, turn: &Turn) -> Result<(), String> {
         let (from, to) = (turn.from.unwrap_or(u32::MAX), turn.peer);
         let at = self.between(from, to).nth(turn.nth as usize);
@@ -277,7 +311,7 @@ impl<S: Subject> Stage<S> {
                 DropCause::PeerDown
             };
             self.totals.dropped(kind, why);
-            self.journal.note_traffic(self.now, Peer(from), cause, |_| {
+            let cause = self.journal.note_traffic(self.now, Peer(from), cause, |_| {
                 let message = peerglass_trace::Described::name_of(&message);
                 let to = Peer(to);
                 What::Dropped {
@@ -287,6 +321,9 @@ impl<S: Subject> Stage<S> {
                     why,
                 }
             });
+            if turn.what != Happens::Loss && from != to {
+                self.notices.push((from, to, cause));
+            }
             return Ok(());
         }
         self.totals.delivered(kind, bytes);
@@ -306,8 +343,18 @@ impl<S: Subject> Stage<S> {
         Ok(())
     }
 
-    /// Calls a handler, and lets its effects take hold.
     fn befall(&mut self, me: u32, input: Input<S::Protocol>, dice: u64, cause: Cause) {
+        self.call(me, dice, cause, |life, place| life.befall(input, place));
+    }
+
+    /// Calls a handler, and lets its effects take hold.
+    fn call(
+        &mut self,
+        me: u32,
+        dice: u64,
+        cause: Cause,
+        handler: impl FnOnce(&mut Life<S::Protocol>, &Place<'_, S::Protocol>) -> Effects<S>,
+    ) {
         let actor = &mut self.actors[me as usize];
         let place = Place {
             config: &self.config,
@@ -315,7 +362,7 @@ impl<S: Subject> Stage<S> {
             now: Time::ZERO + actor.clock,
             dice,
         };
-        let effects = actor.life.befall(input, &place);
+        let effects = handler(&mut actor.life, &place);
         if let Some(why) = actor.life.panic.clone() {
             return self.fall(me, &why, cause);
         }

@@ -10,12 +10,13 @@
 //!
 //! Which formula, from where, why with this tolerance, and what was measured: `docs/theory.md`.
 //! Seeds are fixed, so the verdict is the same every time. Toy protocols are in
-//! `crates/sim/tests/theory`.
+//! `crates/sim/tests/theory`. `model_checker` compares the simulator with the model checker instead.
 
 mod churn;
 mod joined;
 mod kademlia;
 mod lookups;
+mod model_checker;
 mod settled;
 mod sybil;
 

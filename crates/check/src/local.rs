@@ -1,0 +1,67 @@
+//! [`Local`]: the part of a state that belongs to one peer.
+
+use core::hash::{Hash, Hasher};
+use core::time::Duration;
+
+use crate::system::System;
+use crate::timers::Timers;
+
+/// Everything about one peer that can differ between two states of the system.
+pub(crate) struct Local<S: System> {
+    pub(crate) state: Option<S::State>,
+    pub(crate) up: bool,
+    pub(crate) timers: Timers<S::Timer>,
+    pub(crate) told: Vec<S::Told>,
+    /// The number of asks that its application has made.
+    pub(crate) asked: usize,
+    /// Whether one of them came while the peer was down.
+    pub(crate) has_missed_ask: bool,
+    /// Always zero unless handlers read it.
+    pub(crate) clock: Duration,
+}
+
+impl<S: System> Local<S> {
+    /// Returns a peer that has not started yet.
+    pub(crate) const fn new() -> Self {
+        Self {
+            state: None,
+            up: false,
+            timers: Timers::new(),
+            told: Vec::new(),
+            asked: 0,
+            has_missed_ask: false,
+            clock: Duration::ZERO,
+        }
+    }
+
+    fn fields(&self) -> impl Eq + Hash {
+        let plain = (self.up, self.asked, self.has_missed_ask, self.clock);
+        (plain, &self.state, &self.timers, &self.told)
+    }
+}
+
+// By hand, because derived implementations would require them of `S` itself.
+impl<S: System> Clone for Local<S> {
+    fn clone(&self) -> Self {
+        Self {
+            state: self.state.clone(),
+            timers: self.timers.clone(),
+            told: self.told.clone(),
+            ..*self
+        }
+    }
+}
+
+impl<S: System> PartialEq for Local<S> {
+    fn eq(&self, other: &Self) -> bool {
+        self.fields() == other.fields()
+    }
+}
+
+impl<S: System> Eq for Local<S> {}
+
+impl<S: System> Hash for Local<S> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.fields().hash(hasher);
+    }
+}

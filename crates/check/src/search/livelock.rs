@@ -1,0 +1,100 @@
+//! At-rest laws for runs that never come to rest.
+//!
+//! A peer that retransmits for ever keeps the system in a cycle of states. Such a run violates an
+//! at-rest law if the law is broken in every state of the cycle, and the cycle is *fair*: it delivers
+//! every message, fires every timer, makes every ask and restarts every peer that is down.
+//!
+//! A cycle contains no surprise, because a run has only finitely many. Earlier rounds are closed
+//! under all other events, so a cycle lies within one round.
+
+use std::collections::HashMap;
+
+use super::graph::{Edge, Graph, OUTSIDE};
+use super::{Looked, Search, Violation};
+use crate::gap::Gap;
+use crate::quick::Quick;
+use crate::row::{Key, Row};
+use crate::system::System;
+
+impl<S: System> Search<'_, '_, S> {
+    /// Searches the states of a finished round for a livelock that violates an at-rest law.
+    pub(super) fn livelock(&mut self, round: &[Looked]) -> Result<Option<Violation>, S::Error> {
+        let graph = self.graph(round)?;
+        for component in graph.end_components((0..round.len() as u32).collect()) {
+            let is_trap = component
+                .iter()
+                .all(|state| graph.inner(*state, &component).count() == graph.edges(*state).len());
+            if !is_trap && self.fair_cycle(round, &graph, &component).is_none() {
+                continue;
+            }
+            let (mut broken, mut texts) = (Vec::new(), HashMap::new());
+            for state in component {
+                let looked = &round[state as usize];
+                self.at = looked.number;
+                if let Some(says) = self.judge_at_rest(&self.row(looked))? {
+                    broken.push(state);
+                    texts.insert(state, says);
+                }
+            }
+            let is_ever_broken = !broken.is_empty();
+            for part in graph.end_components(broken) {
+                let cycle = self.fair_cycle(round, &graph, &part);
+                if let Some((cycle, says)) = cycle.zip(texts.remove(&part[0])) {
+                    let state = round[part[0] as usize].number;
+                    return Ok(Some(Violation { says, state, cycle }));
+                }
+            }
+            // The laws hold only intermittently, or messages circulate and starve a timer.
+            if is_ever_broken {
+                self.world.gaps.insert(Gap::Livelock);
+            }
+        }
+        Ok(None)
+    }
+
+    /// Computes the edges of a round again: keeping them would cost memory in every search.
+    fn graph(&mut self, round: &[Looked]) -> Result<Graph, S::Error> {
+        let keys = round.iter().map(|looked| looked.row.key());
+        let index: HashMap<Key, u32, Quick> = keys.zip(0..).collect();
+        let (mut graph, mut after) = (Graph::default(), self.world.empty());
+        for looked in round {
+            let (row, mut edges) = (self.row(looked), Vec::new());
+            for what in self.happenings(&row, false) {
+                let step = self.world.step(&row, what)?;
+                for outcome in 0..step.outcomes() {
+                    step.take(&row, outcome, &mut after);
+                    edges.push(Edge {
+                        what,
+                        outcome: outcome as u32,
+                        to: index.get(&after.key()).copied().unwrap_or(OUTSIDE),
+                    });
+                }
+            }
+            graph.push(edges);
+        }
+        Ok(graph)
+    }
+
+    /// Returns a fair cycle through the first state of an end component, if there is one. Whatever a
+    /// cycle postpones for ever is pending in each of its states, so one state decides.
+    fn fair_cycle(&self, round: &[Looked], graph: &Graph, states: &[u32]) -> Option<Vec<Edge>> {
+        let first = states[0];
+        let mut cycle: Vec<Edge> = Vec::new();
+        let end = |cycle: &[Edge]| cycle.last().map_or(first, |edge| edge.to);
+        for pending in self.world.pending(&self.row(&round[first as usize])) {
+            if !cycle.iter().any(|edge| edge.what == pending) {
+                cycle.extend(graph.walk(end(&cycle), states, |edge| edge.what == pending)?);
+            }
+        }
+        if end(&cycle) != first {
+            cycle.extend(graph.walk(end(&cycle), states, |edge| edge.to == first)?);
+        }
+        Some(cycle)
+    }
+
+    fn row(&self, looked: &Looked) -> Row {
+        let mut row = Row::of(Vec::new());
+        row.unpack(&looked.row, self.world.system.peers());
+        row
+    }
+}

@@ -1,0 +1,90 @@
+//! The results of a search.
+
+use core::fmt::{self, Debug};
+
+use crate::gap::Gaps;
+use crate::path::{Detail, Moment};
+use crate::system::System;
+
+/// The result of [`explore`](super::explore).
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Exploration<S: System> {
+    /// The counterexample, if any, and the bounds that the search reached. Runs within these bounds
+    /// were covered except as `gaps` says.
+    pub report: Report<S>,
+    /// Why runs within the limits were skipped.
+    pub gaps: Gaps,
+    /// The details of the counterexample, one for each of its events.
+    pub details: Vec<Detail>,
+    /// For a livelock, the index in the counterexample from which its events repeat for ever.
+    pub cycle: Option<usize>,
+    /// Whether some run came to rest.
+    pub has_rested: bool,
+}
+
+impl<S: System> Exploration<S> {
+    /// Returns whether runs were skipped even within the bounds that the report states.
+    #[must_use]
+    pub fn is_sampled(&self) -> bool {
+        self.gaps.iter().any(|gap| !gap.is_stop())
+    }
+}
+
+/// The error of [`explore`](super::explore).
+#[non_exhaustive]
+pub struct Aborted<S: System> {
+    /// The error, and the run that led to it.
+    pub failed: Failed<S>,
+    /// The details of that run, one for each of its events.
+    pub details: Vec<Detail>,
+}
+
+impl<S: System<Error: Debug> + Debug> Debug for Aborted<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.failed.fmt(f)
+    }
+}
+
+/// What a search found.
+#[derive(Debug)]
+pub struct Report<S: System> {
+    /// The shortest run that breaks a law, if there is one.
+    pub broken: Option<Broken<S>>,
+    /// States that were looked at.
+    pub states: usize,
+    /// Steps between them.
+    pub steps: u64,
+    /// Handler calls that it took.
+    pub calls: usize,
+    /// All runs with at most so many surprises were covered, as far as they may be long; none if not
+    /// even those without.
+    pub covered: Option<u32>,
+    /// Where the search stopped for want of states: runs with one surprise more were covered if they
+    /// have at most so many events.
+    pub events: Option<u32>,
+    /// Whether there is no other state, with any number of surprises of the chosen kinds.
+    pub is_complete: bool,
+    /// Whether runs were cut because too many equal messages were in flight.
+    pub is_capped: bool,
+}
+
+/// A run that breaks a law.
+#[derive(Debug)]
+pub struct Broken<S: System> {
+    /// What is broken, in the law's words.
+    pub says: String,
+    /// How many surprises it takes.
+    pub surprises: u32,
+    /// What happened, from the beginning.
+    pub path: Vec<Moment<S>>,
+}
+
+/// A handler or a law that failed: the search ends there.
+#[derive(Debug)]
+pub struct Failed<S: System> {
+    /// What it said.
+    pub why: S::Error,
+    /// What had happened until then. As the search goes, this is the shortest way there.
+    pub path: Vec<Moment<S>>,
+}

@@ -1,0 +1,149 @@
+//! A counterexample of the checker as an `[[order]]` that the simulator replays.
+
+use std::sync::Arc;
+
+use peerglass_check::native::{Life, dice};
+use peerglass_check::path::{Detail, What};
+use peerglass_check::{Event, Moment, Surprise};
+use peerglass_core::{Describe, Fields, Peer, Protocol};
+use peerglass_trace::Off;
+
+use super::Small;
+use super::order::{Happens, Turn};
+use super::stage::Stage;
+use crate::plain::Plain;
+use crate::plan::PlanError;
+use crate::scenario::Scenario;
+use crate::subject::Subject;
+
+/// The run as an order that can be carried out, with words for readers.
+pub(super) fn written_down<S>(
+    study: &Arc<Plain<S>>,
+    scenario: &Scenario,
+    system: &Small<S>,
+    path: &[Moment<Small<S>>],
+    details: &[Detail],
+) -> Result<Vec<Turn>, PlanError>
+where
+    S: Subject,
+    Small<S>: peerglass_check::System<
+            State = Life<S::Protocol>,
+            Message = <S::Protocol as Protocol>::Message,
+            Timer = <S::Protocol as Protocol>::Timer,
+            Told = <S::Protocol as Protocol>::Event,
+        >,
+    <S::Protocol as Protocol>::Message: Eq,
+{
+    let seed = scenario.seed;
+    let mut stage = Stage::new(Arc::clone(study), scenario.clone(), seed, Box::new(Off))?;
+    let mut order = Vec::new();
+    for (moment, detail) in path.iter().zip(details) {
+        let (me, mut nth, mut from) = (moment.peer as u32, None, None);
+        let (what, event) = match &moment.what {
+            What::Start => {
+                nth = Some(detail.outcome as u64);
+                (Happens::Up, Some(Event::Start))
+            }
+            What::Crash => (Happens::Crash, None),
+            What::Ask(number) => (Happens::Ask, Some(Event::Ask(*number))),
+            What::Timer(timer) => {
+                nth = Some(detail.timer as u64);
+                (Happens::Timer, Some(Event::Timer(timer)))
+            }
+            What::Message { from: by, .. } if detail.is_unreachable => {
+                from = Some(*by as u32);
+                nth = Some(stage.notice(*by as u32, me));
+                (Happens::Message, Some(Event::Start))
+            }
+            What::Message { from: by, message } => {
+                from = Some(*by as u32);
+                nth = stage.message(*by as u32, me, |other| other == message);
+                let event = Event::Message { from: *by, message };
+                match moment.surprise {
+                    Some(Surprise::Lost) => (Happens::Loss, None),
+                    Some(Surprise::Copied) => (Happens::Copy, Some(event)),
+                    _ => (Happens::Message, Some(event)),
+                }
+            }
+        };
+        let thrown = |event| dice::<Small<S>>(moment.peer, moment.before.as_ref(), &event);
+        let turn = Turn {
+            peer: me,
+            what,
+            from,
+            nth: nth.unwrap_or_default(),
+            dice: event.map_or(0, thrown),
+            says: told::<S>(moment, detail, stage.is_up(me), system),
+        };
+        let taken = stage.take(&turn);
+        debug_assert_eq!(taken, Ok(()), "{turn:?}");
+        order.push(turn);
+    }
+    Ok(order)
+}
+
+/// An event in words: what happened, and what the peer did.
+fn told<S: Subject>(
+    moment: &Moment<Small<S>>,
+    detail: &Detail,
+    is_up: bool,
+    system: &Small<S>,
+) -> String
+where
+    Small<S>: peerglass_check::System<
+            Message = <S::Protocol as Protocol>::Message,
+            Timer = <S::Protocol as Protocol>::Timer,
+            Told = <S::Protocol as Protocol>::Event,
+        >,
+{
+    let me = Peer(moment.peer as u32);
+    let what = match &moment.what {
+        What::Start if detail.outcome > 0 => format!("{me} comes up with its memory"),
+        What::Start => format!("{me} comes up"),
+        What::Crash => format!("{me} crashes"),
+        What::Ask(number) => {
+            let ask = in_words(&system.asks[moment.peer][*number]);
+            match is_up {
+                true => format!("{me} is asked: {ask}"),
+                false => format!("{me} is down and misses the ask {ask}"),
+            }
+        }
+        What::Message { from, .. } if detail.is_unreachable => match is_up {
+            true => format!("{me} learns that p{from} is unreachable"),
+            false => format!("{me} is down and misses the notice that p{from} is unreachable"),
+        },
+        What::Timer(timer) => format!("{me}'s timer fires: {}", in_words(timer)),
+        What::Message { from, message } => {
+            let (from, message) = (Peer(*from as u32), in_words(message));
+            match moment.surprise {
+                Some(Surprise::Lost) => format!("{message} from {from} to {me} is lost"),
+                _ if !is_up => format!("{message} from {from} is lost: {me} is down"),
+                Some(Surprise::Copied) => {
+                    format!("{me} gets {message} from {from}; a copy remains")
+                }
+                _ => format!("{me} gets {message} from {from}"),
+            }
+        }
+    };
+    let sent = moment.sent.iter();
+    let sent = sent.map(|(to, message)| format!("sends {} to p{to}", in_words(message)));
+    let heard = moment
+        .told
+        .iter()
+        .map(|event| format!("tells {}", in_words(event)));
+    let did: Vec<String> = sent.chain(heard).collect();
+    match &did[..] {
+        [] => what,
+        did => format!("{what}: {}", did.join(", ")),
+    }
+}
+
+/// A thing in a line: its name, and what it holds.
+pub(super) fn in_words(thing: &impl Describe) -> String {
+    let mut fields = Fields::default();
+    thing.fields(&mut fields);
+    let fields = fields.iter();
+    fields.fold(thing.name().to_owned(), |words, field| {
+        format!("{words} {}={}", field.name, field.value)
+    })
+}

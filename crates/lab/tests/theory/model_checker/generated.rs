@@ -1,0 +1,214 @@
+//! Small protocols generated from a seed, and their adapter for scenarios.
+
+use std::time::Duration;
+
+use peerglass_core::{Cx, Describe, Peer, Protocol, Rng, Saved, Time};
+use peerglass_lab::Scenario;
+use peerglass_lab::search::{self, Searcher};
+use peerglass_lab::subject::{Heard, Operation, Subject};
+use peerglass_sim::Frames;
+use peerglass_sim::laws::{Breach, Law, Shown, Verdict};
+use serde::Deserialize;
+
+/// A protocol: a pseudo-random table from peer, phase and input to a reaction.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Program {
+    pub(super) seed: u64,
+    pub(super) peers: u32,
+    /// Whether reactions depend on the time.
+    pub(super) reads_clock: bool,
+    /// Whether reactions depend on the RNG.
+    pub(super) is_random: bool,
+    /// Whether peers save their state.
+    pub(super) is_durable: bool,
+}
+
+impl Program {
+    pub(super) fn new(seed: u64) -> Self {
+        let mut rng = Rng::new(seed);
+        Self {
+            seed,
+            peers: if rng.chance(0.2) { 3 } else { 2 },
+            reads_clock: rng.chance(0.1),
+            is_random: rng.chance(0.1),
+            is_durable: rng.chance(0.5),
+        }
+    }
+}
+
+/// A message, a timer or a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Tag(pub(super) u8);
+
+/// What happens to a peer. It emits each, so that its events show the order of all its inputs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Input {
+    Start,
+    Message(Peer, Tag),
+    Timer(Tag),
+    Command(Tag),
+    Unreachable(Peer),
+}
+
+impl Describe for Tag {
+    fn name(&self) -> &'static str {
+        "tag"
+    }
+}
+
+impl Describe for Input {
+    fn name(&self) -> &'static str {
+        "input"
+    }
+}
+
+/// One peer of a [`Program`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Machine {
+    phase: u8,
+    /// Only the first few inputs have a reaction, so that every run ends.
+    reactions: u8,
+}
+
+const MAX_REACTIONS: u8 = 3;
+
+impl Machine {
+    fn react(&mut self, input: Input, cx: &mut Cx<'_, Self>) {
+        cx.emit(input);
+        if self.reactions == MAX_REACTIONS {
+            return;
+        }
+        let program = *cx.config();
+        let is_late = program.reads_clock && cx.now() > Time::from_secs(2);
+        let is_heads = program.is_random && cx.rng().chance(0.5);
+        let row = format!("{:?}", (cx.me(), self.phase, input, is_late, is_heads));
+        let mix = |seed, byte| Rng::new(seed ^ u64::from(byte)).bits();
+        let mut table = Rng::new(row.bytes().fold(program.seed, mix));
+        let tag = |table: &mut Rng| Tag(table.below(2) as u8);
+        (self.phase, self.reactions) = (table.below(3) as u8, self.reactions + 1);
+        if table.chance(if input == Input::Start { 0.1 } else { 0.45 }) {
+            let (to, tag) = (
+                Peer(table.below(program.peers.into()) as u32),
+                tag(&mut table),
+            );
+            for _ in 0..if table.chance(0.12) { 3 } else { 1 } {
+                cx.send(to, tag);
+            }
+        }
+        for _ in 0..[0, 0, 0, 0, 1, 1, 1, 2][table.index(8)] {
+            let delay = Duration::from_secs([1, 2, 5, 6][table.index(4)]);
+            cx.wake_in(delay, tag(&mut table));
+        }
+        if program.is_durable && table.chance(0.7) {
+            cx.save("state", [self.phase, self.reactions]);
+        }
+    }
+}
+
+impl Protocol for Machine {
+    type Config = Program;
+    type Message = Tag;
+    type Timer = Tag;
+    type Command = Tag;
+    type Event = Input;
+
+    fn start(&mut self, cx: &mut Cx<'_, Self>) {
+        self.react(Input::Start, cx);
+    }
+
+    fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
+        cx.config().is_durable.then(|| {
+            let mut machine = match saved.get("state") {
+                Some(&[phase, reactions]) => Self { phase, reactions },
+                _ => Self::default(),
+            };
+            machine.start(cx);
+            machine
+        })
+    }
+
+    fn on_message(&mut self, from: Peer, tag: Tag, cx: &mut Cx<'_, Self>) {
+        self.react(Input::Message(from, tag), cx);
+    }
+
+    fn on_timer(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
+        self.react(Input::Timer(tag), cx);
+    }
+
+    fn on_command(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
+        self.react(Input::Command(tag), cx);
+    }
+
+    fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
+        self.react(Input::Unreachable(peer), cx);
+    }
+
+    fn peers(&self, _: &mut dyn FnMut(Peer)) {}
+}
+
+/// All that an invariant can see: of each peer its state while it is up, and its events.
+pub(super) type Snapshot = Vec<(Option<Machine>, Vec<Input>)>;
+
+/// The table `[generated]` of a scenario, and its invariant: one snapshot never occurs.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Generated {
+    program: u64,
+    forbidden: String,
+}
+
+impl Subject for Generated {
+    type Protocol = Machine;
+
+    const NAME: &'static str = "generated";
+    const OPERATIONS: &'static [Operation<Tag>] = &[
+        Operation {
+            kind: "first",
+            ask: |_| Tag(0),
+        },
+        Operation {
+            kind: "second",
+            ask: |_| Tag(1),
+        },
+    ];
+    const LAWS: &'static [&'static str] = &["avoids"];
+    const SEARCH: Option<Searcher> = Some(search::of::<Self>);
+
+    fn config(&self, _: &Scenario) -> Program {
+        Program::new(self.program)
+    }
+
+    fn frames(&self) -> Frames<Tag> {
+        Frames::Sizes(|_| 1)
+    }
+
+    fn peer(&self, _: &Program, _: Peer) -> Machine {
+        Machine::default()
+    }
+
+    fn law(&self, _: &str) -> Option<Box<dyn Law<Machine, Heard<Machine>>>> {
+        Some(Box::new(self.clone()))
+    }
+}
+
+impl Law<Machine, Heard<Machine>> for Generated {
+    fn name(&self) -> &'static str {
+        "avoids"
+    }
+
+    fn says(&self) -> &'static str {
+        "the forbidden snapshot never occurs"
+    }
+
+    fn on_peers(&mut self, peers: &[Shown<'_, Machine, Heard<Machine>>]) -> Verdict {
+        let peers = peers.iter().map(|peer| {
+            let events = peer.host.events().iter().map(|(_, event)| *event);
+            (peer.is_up.then_some(*peer.protocol), events.collect())
+        });
+        let snapshot = format!("{:?}", peers.collect::<Snapshot>());
+        if snapshot == self.forbidden {
+            return Err(Breach::new("another snapshot", snapshot));
+        }
+        Ok(())
+    }
+}

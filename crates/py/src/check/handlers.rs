@@ -1,0 +1,328 @@
+//! A Python class as a [`System`]: calls its handlers in the states that the checker chooses.
+
+use std::cell::RefCell;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
+
+use peerglass_check::{Event, Gap, Gaps, Outcome, System};
+use peerglass_core::Rng;
+use pyo3::prelude::*;
+use pyo3::types::PyDict;
+
+use super::{Students, probes};
+use crate::context::{Context, Deed, Dice};
+use crate::data::Data;
+use crate::error::PeerglassError;
+use crate::peer::Peer;
+
+/// The arguments of a handler call.
+pub(super) struct Call<'a> {
+    peer: usize,
+    state: Option<&'a Data>,
+    now: Duration,
+    input: Input<'a>,
+    /// The gaps that the call causes.
+    gaps: RefCell<&'a mut Gaps>,
+}
+
+enum Input<'a> {
+    Event(Event<'a, Students>),
+    Unreachable(usize),
+}
+
+/// What a peer told, as a value that can be compared.
+type Said = (String, Vec<(String, Data)>);
+
+impl Students {
+    /// Returns the outcomes of a call, after testing that they depend on nothing else.
+    fn call(&self, call: &Call<'_>) -> PyResult<Vec<Outcome<Self>>> {
+        let outcomes = self.outcomes(call, false)?;
+        self.repeat(call, &outcomes)?;
+        Ok(outcomes)
+    }
+
+    /// Runs a handler once for each sequence of choices that it can make.
+    pub(super) fn outcomes(
+        &self,
+        call: &Call<'_>,
+        reverses_sets: bool,
+    ) -> PyResult<Vec<Outcome<Self>>> {
+        let (mut outcomes, mut plan) = (Vec::new(), Vec::new());
+        loop {
+            let tried = Python::attach(|py| self.try_once(py, call, plan.clone(), reverses_sets));
+            let (outcome, among) = tried?;
+            outcomes.push(outcome);
+            // The next choices, as an odometer counts: the last that has another goes on.
+            plan.resize(among.len(), 0);
+            let Some(last) = (0..among.len()).rev().find(|at| plan[*at] + 1 < among[*at]) else {
+                return Ok(outcomes);
+            };
+            plan[last] += 1;
+            plan.truncate(last + 1);
+        }
+    }
+
+    /// Runs a handler with the choices of `plan`, and then the first option each time. Returns the
+    /// outcome, and the number of options of each choice.
+    fn try_once(
+        &self,
+        py: Python<'_>,
+        call: &Call<'_>,
+        plan: Vec<usize>,
+        reverses_sets: bool,
+    ) -> PyResult<(Outcome<Self>, Vec<usize>)> {
+        // As in the simulator, a peer restarts as a new object.
+        let starts = matches!(call.input, Input::Event(Event::Start));
+        let object = self.class.object(py, call.state.filter(|_| !starts))?;
+        let dice = Dice::Tried {
+            plan,
+            among: Vec::new(),
+            rest: Rng::new(throw(call)),
+            has_thrown: false,
+        };
+        let context = Bound::new(py, Context::new(call.peer as u32, call.now, dice))?;
+        if reverses_sets {
+            probes::module(py)?.call_method1("reverse_sets", (&object,))?;
+        }
+        self.invoke(&object, call, &context)
+            .map_err(|why| noted(py, why, call))?;
+        if reverses_sets {
+            probes::module(py)?.call_method1("restore_sets", (&object,))?;
+        }
+        let mut context = context.borrow_mut();
+        context.is_over = true;
+        let outcome = self.outcome(&object, call, std::mem::take(&mut context.deeds))?;
+        let mut gaps = call.gaps.borrow_mut();
+        gaps.extend(context.has_read_clock.then_some(Gap::Clock));
+        let among = match &mut context.dice {
+            Dice::Tried {
+                among, has_thrown, ..
+            } => {
+                gaps.extend(has_thrown.then_some(Gap::Random));
+                std::mem::take(among)
+            }
+            Dice::Thrown(_) => Vec::new(),
+        };
+        Ok((outcome, among))
+    }
+
+    fn invoke(
+        &self,
+        object: &Bound<'_, PyAny>,
+        call: &Call<'_>,
+        cx: &Bound<'_, Context>,
+    ) -> PyResult<()> {
+        let py = object.py();
+        match &call.input {
+            Input::Event(Event::Start) => {
+                object.call_method1("start", (cx,))?;
+                // What survived a crash is put back over what `start` made anew.
+                let Some(state) = call.state else {
+                    return Ok(());
+                };
+                object
+                    .getattr("__dict__")?
+                    .call_method1("update", (state.to_python(py)?,))?;
+                object.call_method1("restart", (cx,))
+            }
+            Input::Event(Event::Message { from, message }) => {
+                let from = Peer(*from as u32);
+                object.call_method1("on_message", (from, message.to_python(py)?, cx))
+            }
+            Input::Event(Event::Timer(timer)) => {
+                object.call_method1("on_timer", (timer.to_python(py)?, cx))
+            }
+            Input::Event(Event::Ask(number)) => {
+                let ask = self.class.asks[self.asks[call.peer][*number]].bind(py);
+                let is_fixed = Data::of(ask, "").is_ok_and(|ask| ask.is_fixed());
+                // What a handler does to it must not reach the next.
+                let ask = match is_fixed {
+                    true => ask.clone(),
+                    false => py.import("copy")?.call_method1("deepcopy", (ask,))?,
+                };
+                object.call_method1("on_command", (ask, cx))
+            }
+            Input::Unreachable(other) => {
+                object.call_method1("on_unreachable", (Peer(*other as u32), cx))
+            }
+        }
+        .map(drop)
+    }
+
+    /// Returns the state of `object` after a call, with what the call wants done.
+    fn outcome(
+        &self,
+        object: &Bound<'_, PyAny>,
+        call: &Call<'_>,
+        deeds: Vec<Deed>,
+    ) -> PyResult<Outcome<Self>> {
+        let py = object.py();
+        let mut outcome = Outcome {
+            state: state_of(object, call.peer)?,
+            sent: Vec::new(),
+            timers: Vec::new(),
+            told: Vec::new(),
+        };
+        for deed in deeds {
+            match deed {
+                Deed::Send(to, data, _) if (to as usize) < self.asks.len() => {
+                    outcome.sent.push((to as usize, data));
+                }
+                Deed::Send(to, ..) => {
+                    let last = self.asks.len() - 1;
+                    let why = format!("cannot send to p{to}: the peers are p0 to p{last}");
+                    return Err(noted(py, PeerglassError::new_err(why), call));
+                }
+                Deed::Wake(delay, timer) => {
+                    // A timer never leaves its peer, so it may hold whatever a state may.
+                    let data = Data::of_state(timer.bind(py), "a timer")?;
+                    if !data.is_fixed() {
+                        self.check_timer(object, &timer)?;
+                    }
+                    outcome.timers.push((delay, data));
+                }
+                Deed::Tell(name, fields) => outcome.told.push((name, fields)),
+            }
+        }
+        Ok(outcome)
+    }
+}
+
+/// Adds to an exception the call that raised it.
+fn noted(py: Python<'_>, why: PyErr, call: &Call<'_>) -> PyErr {
+    let note = format!("raised in {} of p{}", told(&call.input), call.peer);
+    // An exception that takes no notes is raised all the same.
+    let _ = why.value(py).call_method1("add_note", (note,));
+    why
+}
+
+/// The state of a peer: its attributes.
+fn state_of(object: &Bound<'_, PyAny>, peer: usize) -> PyResult<Data> {
+    let attributes = object.getattr("__dict__")?;
+    let what = format!("the state of p{peer}");
+    Data::of_state(&attributes, &what).map_err(|why| {
+        // Which of them it is helps more.
+        let mut each = attributes.cast::<PyDict>().into_iter().flatten();
+        let named = each.find_map(|(name, value)| {
+            Data::of_state(&value, &format!("`{name}` of p{peer}")).err()
+        });
+        named.unwrap_or(why)
+    })
+}
+
+/// A number for the dice of a handler call: another one for each state and event, and the same for the
+/// same.
+fn throw(call: &Call<'_>) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (call.peer, call.state).hash(&mut hasher);
+    match &call.input {
+        Input::Event(Event::Start) => {}
+        Input::Event(Event::Message { from, message }) => (from, message).hash(&mut hasher),
+        Input::Event(Event::Timer(timer)) => timer.hash(&mut hasher),
+        Input::Event(Event::Ask(number)) | Input::Unreachable(number) => number.hash(&mut hasher),
+    }
+    hasher.finish()
+}
+
+/// A handler, and what it was given.
+fn told(input: &Input<'_>) -> String {
+    let shown = |data: &Data| {
+        let shown = Python::attach(|py| data.to_python(py)?.repr().map(|text| text.to_string()));
+        shown.unwrap_or_default()
+    };
+    let event = match input {
+        Input::Event(event) => event,
+        Input::Unreachable(other) => return format!("on_unreachable(p{other}, cx)"),
+    };
+    match event {
+        Event::Start => "start".to_owned(),
+        Event::Message { from, message } => format!("on_message(p{from}, {}, cx)", shown(message)),
+        Event::Timer(timer) => format!("on_timer({}, cx)", shown(timer)),
+        Event::Ask(number) => format!("on_command, question {},", number + 1),
+    }
+}
+
+impl System for Students {
+    type State = Data;
+    type Message = Data;
+    type Timer = Data;
+    type Told = Said;
+    type Error = PyErr;
+
+    fn peers(&self) -> usize {
+        self.asks.len()
+    }
+
+    fn asks(&self, peer: usize) -> usize {
+        self.asks[peer].len()
+    }
+
+    fn reads_clock(&self) -> bool {
+        self.reads_clock
+    }
+
+    fn handle(
+        &self,
+        peer: usize,
+        state: Option<&Data>,
+        now: Duration,
+        event: Event<'_, Self>,
+    ) -> PyResult<Vec<Outcome<Self>>> {
+        self.handle_with_gaps(peer, state, now, event, &mut Gaps::new())
+    }
+
+    fn handle_with_gaps(
+        &self,
+        peer: usize,
+        state: Option<&Data>,
+        now: Duration,
+        event: Event<'_, Self>,
+        gaps: &mut Gaps,
+    ) -> PyResult<Vec<Outcome<Self>>> {
+        self.call(&Call {
+            peer,
+            state,
+            now,
+            input: Input::Event(event),
+            gaps: RefCell::new(gaps),
+        })
+    }
+
+    fn handles_unreachable(&self) -> bool {
+        self.handles_unreachable
+    }
+
+    fn unreachable(
+        &self,
+        peer: usize,
+        state: &Data,
+        now: Duration,
+        other: usize,
+        gaps: &mut Gaps,
+    ) -> PyResult<Vec<Outcome<Self>>> {
+        self.call(&Call {
+            peer,
+            state: Some(state),
+            now,
+            input: Input::Unreachable(other),
+            gaps: RefCell::new(gaps),
+        })
+    }
+
+    fn survivor(&self, _: usize, state: &Data) -> PyResult<Option<Data>> {
+        let Data::Map(attributes) = state else {
+            return Ok(None);
+        };
+        let survives = |(name, _): &&(Data, Data)| match name {
+            Data::Text(name) => self.class.survives.contains(name),
+            _ => false,
+        };
+        // A value comes back in the form in which the simulator saves it, if it has such a form.
+        let saved = |(name, value): &(Data, Data)| {
+            let saved = Python::attach(|py| Data::of(&value.to_python(py)?, "what survives"));
+            (name.clone(), saved.unwrap_or_else(|_| value.clone()))
+        };
+        let survivors = attributes.iter().filter(survives).map(saved);
+        Ok(Some(Data::Map(survivors.collect())))
+    }
+}

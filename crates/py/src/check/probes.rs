@@ -1,0 +1,105 @@
+//! Detects Python code that depends on more than the checker's states hold.
+//!
+//! The checker treats a handler as a function of state and event, and a law as a function of the
+//! peers. Python enforces neither, so the search tests both. `peerglass._probes` is the Python half.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use peerglass_check::Outcome;
+use pyo3::prelude::*;
+
+use super::Students;
+use super::handlers::Call;
+use crate::data::Data;
+
+const SET_ORDER: &str =
+    "a handler depends on the iteration order of a set: iterate over sorted(...) instead";
+const NONDETERMINISM: &str = "a handler behaves differently when it is called again in the same \
+                              state: use only `self`, its arguments and `cx`";
+const SHARED_TIMER: &str =
+    "a timer holds a mutable object of the peer's state: give the timer a key or a copy";
+
+/// Returns the module `peerglass._probes`.
+pub(super) fn module(py: Python<'_>) -> PyResult<Bound<'_, PyModule>> {
+    py.import("peerglass._probes")
+}
+
+impl Students {
+    /// Repeats a call with its sets reversed, and notes a gap unless it has the same `outcomes`.
+    pub(super) fn repeat(&self, call: &Call<'_>, outcomes: &[Outcome<Self>]) -> PyResult<()> {
+        let agrees = |reverses_sets| match self.outcomes(call, reverses_sets) {
+            Ok(again) => Ok(covers(outcomes, &again) && covers(&again, outcomes)),
+            Err(why) if is_interrupt(&why) => Err(why),
+            Err(_) => Ok(false),
+        };
+        if !agrees(true)? {
+            self.note(if agrees(false)? {
+                SET_ORDER
+            } else {
+                NONDETERMINISM
+            });
+        }
+        Ok(())
+    }
+
+    /// Notes a gap if a timer shares an object with the state. In a simulation the timer would see
+    /// later changes of that object, and here it holds a copy.
+    pub(super) fn check_timer(&self, object: &Bound<'_, PyAny>, timer: &Py<PyAny>) -> PyResult<()> {
+        let both = (object.getattr("__dict__")?, timer).into_pyobject(object.py())?;
+        if Data::of_state(&both, "a timer").is_err() {
+            self.note(SHARED_TIMER);
+        }
+        Ok(())
+    }
+
+    /// Notes a gap if variables outside the peers differ from the `snapshot` of `shared_state`.
+    pub(super) fn check_shared(&self, snapshot: &Bound<'_, PyAny>) -> PyResult<()> {
+        let arguments = (snapshot, &self.class.class);
+        let changed = module(snapshot.py())?.call_method1("changed_since", arguments)?;
+        for name in changed.extract::<Vec<String>>()? {
+            self.note(&format!(
+                "`{name}` changed during the search, and is no part of a peer's state: keep state \
+                 in `self`, and draw random numbers from `cx`"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns whether a law has changed a cached peer, which later evaluations then saw.
+    pub(super) fn are_views_changed(&self, py: Python<'_>) -> bool {
+        let shown = self.shown.borrow();
+        let mut views = shown.iter().flatten();
+        views.any(|(_, (view, before))| digest(view.bind(py)) != *before)
+    }
+
+    fn note(&self, gap: &str) {
+        self.gaps.borrow_mut().insert(gap.to_owned());
+    }
+}
+
+/// Returns a hash of all that `value` holds, or `None` if it cannot be taken apart.
+pub(super) fn digest(value: &Bound<'_, PyAny>) -> Option<u64> {
+    let mut hasher = DefaultHasher::new();
+    Data::of_state(value, "a peer").ok()?.hash(&mut hasher);
+    Some(hasher.finish())
+}
+
+/// Returns whether an exception stops the program, as Ctrl-C does.
+pub(super) fn is_interrupt(error: &PyErr) -> bool {
+    Python::attach(|py| !error.is_instance_of::<pyo3::exceptions::PyException>(py))
+}
+
+/// Returns whether each of `some` is among `all`. The network reorders messages, so the order in
+/// which they were sent does not count.
+fn covers(all: &[Outcome<Students>], some: &[Outcome<Students>]) -> bool {
+    let sent = |outcome: &Outcome<Students>| {
+        let mut sent = outcome.sent.clone();
+        sent.sort_unstable();
+        sent
+    };
+    some.iter().all(|a| {
+        all.iter().any(|b| {
+            (&a.state, &a.timers, &a.told) == (&b.state, &b.timers, &b.told) && sent(a) == sent(b)
+        })
+    })
+}

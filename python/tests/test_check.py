@@ -1,0 +1,350 @@
+"""The model checker finds what a simulation finds, or says that its search is incomplete."""
+
+from __future__ import annotations
+
+import random
+import uuid
+from collections import defaultdict
+from typing import Any
+
+import peerglass as pg
+import pytest
+from pingpong import PingPong
+
+GO = pg.ask(0, "go")
+
+
+def silent(world: pg.World) -> None:
+    assert not any(peer.events for peer in world.peers)
+
+
+def answered(world: pg.World) -> None:
+    assert world.peers[0].events
+
+
+def gaps(lab: pg.Scenario, **limits: Any) -> str:
+    """Returns the gaps of a search, after asserting that it neither passes nor claims a proof."""
+    with pytest.warns(pg.IncompleteSearchWarning):
+        found = lab.check(0, **limits)
+    assert found and found.broken is None and not found.complete
+    assert not found.covered.startswith(("all", "every"))
+    assert all(gap in str(found) for gap in found.gaps)
+    return " ".join(found.gaps)
+
+
+def both_find(lab: pg.Scenario, *faults: dict[str, Any]) -> pg.Found:
+    """Asserts that a simulation and the checker both break `silent`, with as many faults."""
+    assert lab.simulate(faults=faults).count("kind == event")
+    found = lab.but(laws=[silent]).check(len(faults))
+    assert found.broken, found
+    assert found.run.count("kind == event")
+    return found
+
+
+class Burst(pg.Protocol):
+    """Sends itself equal messages, and tells when all have arrived."""
+
+    def on_command(self, count: int, cx: pg.Context) -> None:
+        self.missing = count
+        for _ in range(count):
+            cx.send(cx.me, "coin")
+
+    def on_message(self, sender: pg.Peer, message: str, cx: pg.Context) -> None:
+        self.missing -= 1
+        if not self.missing:
+            cx.emit("paid")
+
+
+def test_equal_messages_all_arrive_or_the_cut_is_reported() -> None:
+    lab = pg.Scenario(Burst, peers=1, asks=pg.ask(0, 5))
+    both_find(lab)
+    assert not lab.but(at_rest=answered).check(0)
+    assert "32 equal messages" in gaps(lab.but(asks=pg.ask(0, 33), at_rest=answered))
+
+
+def test_a_search_that_reaches_its_state_limit_does_not_pass() -> None:
+    lab = pg.Scenario(Burst, peers=1, asks=pg.ask(0, 30), laws=silent)
+    assert "raise `states`" in gaps(lab, states=20)
+
+
+class Ticks(pg.Protocol):
+    def start(self, cx: pg.Context) -> None:
+        cx.wake_in("1 s")
+
+    def on_timer(self, timer: None, cx: pg.Context) -> None:
+        cx.emit("tick")
+        cx.wake_in("1 s")
+
+
+class Snowball(Ticks):
+    def on_timer(self, timer: None, cx: pg.Context) -> None:
+        for _ in range(40):
+            cx.wake_in("1 s")
+
+
+def test_unbounded_growth_ends_the_search_before_memory_does() -> None:
+    assert "events emitted" in gaps(pg.Scenario(Ticks, peers=1))
+    assert "pending timers" in gaps(pg.Scenario(Snowball, peers=1))
+
+
+class Overtakes(pg.Protocol):
+    """Asked at 4 s, `long` is due at 10 s. `tick` at 5 s sets `short`, which is due at 7 s."""
+
+    def start(self, cx: pg.Context) -> None:
+        self.log: tuple[str, ...] = ()
+        cx.wake_in("5 s", "tick")
+
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        self.log += (command,)
+        cx.wake_in("6 s", "long")
+
+    def on_timer(self, timer: str, cx: pg.Context) -> None:
+        self.log += (timer,)
+        if timer == "tick":
+            cx.wake_in("2 s", "short")
+        if self.log == ("go", "tick", "short"):
+            cx.emit("overtaken")
+
+
+def test_a_timer_overtakes_a_longer_one_that_was_set_at_an_unknown_time() -> None:
+    both_find(pg.Scenario(Overtakes, peers=1, asks=pg.ask(0, "go", at="4 s")))
+
+
+class Expires(pg.Protocol):
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        if cx.now > 0.5:
+            cx.emit("expired")
+
+
+def test_reading_the_clock_is_a_gap() -> None:
+    lab = pg.Scenario(Expires, peers=1, asks=GO)
+    assert lab.simulate().count("type == expired")
+    assert "clock" in gaps(lab.but(laws=silent))
+
+
+class FirstOffer(pg.Protocol):
+    """Tells if the first of two offers came from the peer that it was told to watch."""
+
+    def start(self, cx: pg.Context) -> None:
+        self.offers: Any = {}
+
+    def on_command(self, watched: int, cx: pg.Context) -> None:
+        cx.send(pg.Peer(0), watched)
+
+    def on_message(self, sender: pg.Peer, watched: int, cx: pg.Context) -> None:
+        self.offers[sender] = watched
+        if len(self.offers) == 2:
+            cx.wake_in("1 s", pg.Peer(watched))
+
+    def on_timer(self, watched: pg.Peer, cx: pg.Context) -> None:
+        if next(iter(self.offers)) == watched:
+            cx.emit("first")
+
+
+@pytest.mark.parametrize("watched", [1, 2])
+def test_each_order_of_a_dict_is_a_state(watched: int) -> None:
+    asks = [pg.ask(watched, watched, at="1 s"), pg.ask(3 - watched, watched, at="2 s")]
+    both_find(pg.Scenario(FirstOffer, peers=3, asks=asks))
+
+
+class Members(pg.Protocol):
+    def start(self, cx: pg.Context) -> None:
+        self.groups = {"all": [{pg.Peer(0), pg.Peer(1)}]}
+
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        members = self.groups["all"][0]
+        for peer in members:
+            cx.send(peer, members)
+        cx.emit("leader", peer=members.pop() if command == "any" else min(members))
+
+
+def test_the_order_of_a_set_is_a_gap_only_where_it_matters() -> None:
+    assert "order of a set" in gaps(pg.Scenario(Members, peers=2, asks=pg.ask(0, "any")))
+    assert not pg.Scenario(Members, peers=2, asks=pg.ask(0, "least")).check(0)
+
+
+class FailsOver(pg.Protocol):
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        cx.send(pg.Peer(1), command)
+
+    def on_unreachable(self, peer: pg.Peer, cx: pg.Context) -> None:
+        cx.emit("failover")
+
+
+def test_a_sender_learns_that_a_crashed_peer_is_unreachable() -> None:
+    found = both_find(pg.Scenario(FailsOver, peers=2, asks=GO), pg.crash(1, at="0.5 s"))
+    assert "p0 learns that p1 is unreachable" in str(found)
+    assert found.run.count("kind == unreachable") == 1
+
+
+class Steps(pg.Protocol):
+    survives = ("is_ready",)
+
+    def __init__(self) -> None:
+        self.is_ready, self.step = False, "use"
+
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        if command == self.step and not self.is_ready:
+            cx.emit("unprepared")
+        self.is_ready = True
+
+
+def test_a_peer_misses_asks_while_it_is_down_and_restarts_as_a_new_object() -> None:
+    lab = pg.Scenario(Steps, peers=1, asks=[pg.ask(0, "prepare"), pg.ask(0, "use", at="5 s")])
+    found = both_find(lab, pg.crash(0, at="0.5 s", back="2 s"))
+    assert "p0 misses 'prepare'" in str(found)
+
+
+class AnswersOnce(PingPong):
+    """Answers a question only the first time, so a lost answer is requested for ever."""
+
+    has_answered = False
+
+    def on_message(self, sender: pg.Peer, message: Any, cx: pg.Context) -> None:
+        if not self.has_answered:
+            self.has_answered = True
+            super().on_message(sender, message, cx)
+
+
+def test_retransmitting_for_ever_violates_an_at_rest_law() -> None:
+    lab = pg.Scenario(AnswersOnce, peers=2, asks=pg.ask(0, pg.Peer(1)), at_rest=answered)
+    assert not lab.check(0)
+    found = lab.check(1, kinds=["lost"])
+    assert found.broken and found.cycle is not None
+    assert [event["what"] for event in found.path[found.cycle :]] == ["timer", "message"]
+    assert "repeat for ever" in str(found)
+
+
+class Guesses(pg.Protocol):
+    """Asks a random peer until p1 answers."""
+
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        cx.send(cx.choose([pg.Peer(1), pg.Peer(2)]), "question")
+
+    def on_message(self, sender: pg.Peer, message: str, cx: pg.Context) -> None:
+        if message == "question":
+            cx.send(sender, "answer")
+        elif sender == pg.Peer(1):
+            cx.emit("answered")
+        else:
+            self.on_command("again", cx)
+
+
+class Durable(PingPong):
+    """Saves its questions, and asks them again after a crash."""
+
+    survives = ("waiting",)
+
+    def restart(self, cx: pg.Context) -> None:
+        for number in self.waiting:
+            self.on_timer(number, cx)
+
+
+def test_cycles_that_a_fair_run_leaves_are_no_livelock() -> None:
+    assert not pg.Scenario(Guesses, peers=3, asks=GO, at_rest=answered).check(0)
+    lab = pg.Scenario(Durable, peers=2, asks=pg.ask(0, pg.Peer(1)), at_rest=answered)
+    assert not lab.check(2, kinds=["crash", "lost"])
+
+
+class Blinks(Ticks):
+    is_on = False
+
+    def on_timer(self, timer: None, cx: pg.Context) -> None:
+        self.is_on = not self.is_on
+        cx.wake_in("1 s")
+
+
+def test_a_law_that_holds_only_intermittently_is_undecided() -> None:
+    lab = pg.Scenario(Blinks, peers=1, at_rest=lambda world: world.peers[0].state.is_on)
+    assert "never comes to rest" in gaps(lab)
+
+
+CALLS = [0]
+
+
+class Global(pg.Protocol):
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        CALLS[0] += 1
+
+
+class Shared(pg.Protocol):
+    calls = 0
+
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        Shared.calls += 1
+
+
+class Rare(pg.Protocol):
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        self.is_hit = random.random() < 1e-12
+
+
+class Unique(pg.Protocol):
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        self.name = uuid.uuid4().hex
+
+
+class Aliased(pg.Protocol):
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        self.acks: list[int] = []
+        cx.wake_in("1 s", self.acks)
+
+
+@pytest.mark.parametrize(
+    ("protocol", "reason"),
+    [
+        (Global, "`CALLS` changed"),
+        (Shared, "`Shared.calls` changed"),
+        (Rare, "`random` changed"),
+        (Unique, "called again"),
+        (Aliased, "a timer holds"),
+    ],
+)
+def test_state_outside_self_is_a_gap(protocol: type[pg.Protocol], reason: str) -> None:
+    assert reason in gaps(pg.Scenario(protocol, peers=1, asks=GO))
+
+
+class Defaults(pg.Protocol):
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        default = cx.choose([0, 1])
+        self.table: defaultdict[str, int] = defaultdict(lambda: default)
+        cx.wake_in("1 s")
+
+    def on_timer(self, timer: None, cx: pg.Context) -> None:
+        if self.table["key"]:
+            cx.emit("one")
+
+
+class Phases(pg.Protocol):
+    def start(self, cx: pg.Context) -> None:
+        self.phase = self.start
+
+
+class Slotted(pg.Protocol):
+    __slots__ = ("count",)
+
+
+def test_functions_in_a_state_are_told_apart_or_refused() -> None:
+    assert pg.Scenario(Defaults, peers=1, asks=GO, laws=silent).check(0).broken
+    with pytest.raises(pg.PeerglassError, match="`phase` of p0 holds <bound method"):
+        pg.Scenario(Phases, peers=1).check()
+    with pytest.raises(pg.PeerglassError, match="__slots__"):
+        pg.Scenario(Slotted, peers=1).check()
+
+
+class Announces(pg.Protocol):
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        cx.emit("asked")
+        cx.send(pg.Peer(1), command)
+
+    def on_message(self, sender: pg.Peer, message: str, cx: pg.Context) -> None:
+        cx.emit("heard")
+
+
+def test_a_law_that_changes_its_argument_does_not_hide_a_violation() -> None:
+    def drains(world: pg.World) -> None:
+        first, second = (peer.events for peer in world.peers)
+        assert not (first and second)
+        del first[:]
+
+    assert pg.Scenario(Announces, peers=2, asks=GO, laws=drains).check(0).broken
