@@ -21,7 +21,7 @@ class _ReversedSet(set[Any]):
     """A set that iterates in the opposite order."""
 
     def __iter__(self) -> Iterator[Any]:
-        return reversed(list(super().__iter__()))
+        yield from reversed(list(super().__iter__()))
 
     def __repr__(self) -> str:
         return repr(set(self))
@@ -35,26 +35,28 @@ class _ReversedSet(set[Any]):
 
 def reverse_sets(peer: Protocol) -> None:
     """Makes every set in the state of `peer` iterate in the opposite order."""
-    _convert(vars(peer), set, _ReversedSet)
+    _convert(vars(peer), set, _ReversedSet, set())
 
 
 def restore_sets(peer: Protocol) -> None:
     """Undoes `reverse_sets`."""
-    _convert(vars(peer), _ReversedSet, set)
+    _convert(vars(peer), _ReversedSet, set, set())
 
 
-def _convert(value: Any, old: type, new: type) -> Any:
+def _convert(value: Any, old: type, new: type, seen: set[int]) -> Any:
     """Returns `value` with each container of type `old` in it replaced, in place if possible."""
     if type(value) is old:
         return new(value)
     if type(value) is tuple:
-        return tuple(_convert(item, old, new) for item in value)
-    if isinstance(value, dict | list | deque):
+        return tuple(_convert(item, old, new, seen) for item in value)
+    if isinstance(value, dict | list | deque) and id(value) not in seen:
+        seen.add(id(value))
         items: Any = value
         for key in list(value) if isinstance(value, dict) else range(len(value)):
-            items[key] = _convert(items[key], old, new)
+            if (converted := _convert(items[key], old, new, seen)) is not items[key]:
+                items[key] = converted
     elif hasattr(value, "__dict__") and not callable(value) and not isinstance(value, Enum):
-        _convert(vars(value), old, new)
+        _convert(vars(value), old, new, seen)
     return value
 
 
@@ -71,7 +73,7 @@ def shared_state(protocol: type[Protocol]) -> dict[str, str]:
             "`__slots__`"
         )
     modules = {of.__module__ for of in own}
-    snapshot = {"random": repr(random.getstate())}
+    snapshot = {"random.getstate()": repr(random.getstate())}
     pending: list[Any] = [*own]
     for owner in pending:
         for name, value in _variables(owner).items():
@@ -80,8 +82,11 @@ def shared_state(protocol: type[Protocol]) -> dict[str, str]:
                 if value.__module__ in modules and value not in pending:
                     pending.append(value)
             elif not isinstance(value, ModuleType):
-                inside = value.getstate() if type(value) is random.Random else None
-                snapshot[name] = repr((value, inside, getattr(value, "__dict__", None)))
+                # The attributes of a library's objects, such as loggers, are its caches.
+                is_own = type(value).__module__ in modules
+                attributes = getattr(value, "__dict__", None) if is_own else None
+                rng = value.getstate() if type(value) is random.Random else None
+                snapshot[name] = repr((value, attributes, rng))
     return snapshot
 
 

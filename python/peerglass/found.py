@@ -71,7 +71,8 @@ class Found:
                 lines.append(f"     livelock {repeated}")
             lines += [f"     again    {self._answer['again']}", f"     covered  {covered}"]
             return "\n".join(lines)
-        lines = [f"no law is broken in {covered}"]
+        verdict = "no violation found; searched only" if self.gaps else "no law is broken in"
+        lines = [f"{verdict} {covered}"]
         lines += [f"the search is incomplete: {gap}" for gap in self.gaps]
         if self._is_untried:
             lines.append("the `at_rest` laws were never tried at rest: no run comes to rest")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import random
 import uuid
 from collections import defaultdict
@@ -295,13 +296,27 @@ class Aliased(pg.Protocol):
     [
         (Global, "`CALLS` changed"),
         (Shared, "`Shared.calls` changed"),
-        (Rare, "`random` changed"),
+        (Rare, "`random.getstate()` changed"),
         (Unique, "called again"),
         (Aliased, "a timer holds"),
     ],
 )
 def test_state_outside_self_is_a_gap(protocol: type[pg.Protocol], reason: str) -> None:
     assert reason in gaps(pg.Scenario(protocol, peers=1, asks=GO))
+
+
+LOG = logging.getLogger(__name__)
+
+
+class Logs(pg.Protocol):
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        self.log = LOG.getChild(str(cx.me))
+        LOG.debug("asked")
+        cx.send(cx.me, command)
+
+
+def test_logging_is_no_gap() -> None:
+    assert not pg.Scenario(Logs, peers=1, asks=GO).check(0)
 
 
 class Defaults(pg.Protocol):
@@ -326,7 +341,9 @@ class Slotted(pg.Protocol):
 
 def test_functions_in_a_state_are_told_apart_or_refused() -> None:
     assert pg.Scenario(Defaults, peers=1, asks=GO, laws=silent).check(0).broken
-    with pytest.raises(pg.PeerglassError, match="`phase` of p0 holds <bound method"):
+    with pytest.raises(
+        pg.PeerglassError, match=r"`phase` of p0 holds <bound method.*store its name"
+    ):
         pg.Scenario(Phases, peers=1).check()
     with pytest.raises(pg.PeerglassError, match="__slots__"):
         pg.Scenario(Slotted, peers=1).check()

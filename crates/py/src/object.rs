@@ -8,6 +8,7 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use pyo3::exceptions::PyTypeError;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyTuple, PyType};
@@ -60,20 +61,11 @@ fn variant(function: &Bound<'_, PyAny>) -> Option<String> {
     let Some(code) = part("__code__").filter(|_| !function.is_instance_of::<PyType>()) else {
         return constants(&captured);
     };
-    for cell in part("__closure__")
-        .iter()
-        .flat_map(|cells| cells.try_iter())
-        .flatten()
-    {
-        captured.push(cell.ok()?.getattr("cell_contents").ok()?);
+    let items = |name| part(name).and_then(|all| all.extract::<Vec<Bound<'_, PyAny>>>().ok());
+    for cell in items("__closure__").unwrap_or_default() {
+        captured.push(cell.getattr("cell_contents").ok()?);
     }
-    captured.extend(
-        part("__defaults__")
-            .iter()
-            .flat_map(|all| all.try_iter())
-            .flatten()
-            .flatten(),
-    );
+    captured.extend(items("__defaults__").unwrap_or_default());
     let code =
         ["co_firstlineno", "co_code", "co_names", "co_consts"].map(|name| code.getattr(name).ok());
     Some(format!("{code:?}{}", constants(&captured)?))
@@ -82,7 +74,9 @@ fn variant(function: &Bound<'_, PyAny>) -> Option<String> {
 /// Returns the text of values that no handler can change, or `None` if it can change one.
 fn constants(values: &[Bound<'_, PyAny>]) -> Option<String> {
     let text = |value: &Bound<'_, PyAny>| {
-        let is_code = value.is_instance_of::<PyType>() || value.is_instance_of::<PyModule>();
+        let is_function = value.get_type().name().is_ok_and(|name| name == "function");
+        let is_code =
+            is_function || value.is_instance_of::<PyType>() || value.is_instance_of::<PyModule>();
         let is_constant = is_code || Data::of(value, "").is_ok_and(|data| data.is_fixed());
         is_constant.then(|| format!(" {value:?}"))
     };
@@ -93,6 +87,10 @@ fn constants(values: &[Bound<'_, PyAny>]) -> Option<String> {
 /// `None`.
 pub(crate) fn parts<'py>(value: &Bound<'py, PyAny>) -> PyResult<Vec<Bound<'py, PyAny>>> {
     let py = value.py();
+    if value.is_callable() && value.hasattr(intern!(py, "__self__"))? {
+        let why = "a method holds the object that it is bound to, so store its name";
+        return Err(PyTypeError::new_err(why));
+    }
     let taken = value.call_method1(intern!(py, "__reduce_ex__"), (4,))?;
     let taken = taken.cast_into::<PyTuple>()?;
     let mut parts: Vec<Bound<'py, PyAny>> = taken.iter().take(5).collect();

@@ -319,7 +319,7 @@ impl System for Students {
         };
         // A value comes back in the form in which the simulator saves it, if it has such a form.
         let saved = |(name, value): &(Data, Data)| {
-            let saved = Python::attach(|py| Data::of(&value.to_python(py)?, "what survives"));
+            let saved = Python::attach(|py| Data::of(&value.to_python(py)?, ""));
             (name.clone(), saved.unwrap_or_else(|_| value.clone()))
         };
         let survivors = attributes.iter().filter(survives).map(saved);

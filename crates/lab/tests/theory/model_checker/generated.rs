@@ -1,5 +1,6 @@
 //! Small protocols generated from a seed, and their adapter for scenarios.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use peerglass_core::{Cx, Describe, Peer, Protocol, Rng, Saved, Time};
@@ -81,9 +82,8 @@ impl Machine {
         let program = *cx.config();
         let is_late = program.reads_clock && cx.now() > Time::from_secs(2);
         let is_heads = program.is_random && cx.rng().chance(0.5);
-        let row = format!("{:?}", (cx.me(), self.phase, input, is_late, is_heads));
-        let mix = |seed, byte| Rng::new(seed ^ u64::from(byte)).bits();
-        let mut table = Rng::new(row.bytes().fold(program.seed, mix));
+        let row = (program.seed, cx.me(), self.phase, input, is_late, is_heads);
+        let mut table = Rng::new(digest(&row));
         let tag = |table: &mut Rng| Tag(table.below(2) as u8);
         (self.phase, self.reactions) = (table.below(3) as u8, self.reactions + 1);
         if table.chance(if input == Input::Start { 0.1 } else { 0.45 }) {
@@ -154,7 +154,8 @@ pub(super) type Snapshot = Vec<(Option<Machine>, Vec<Input>)>;
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Generated {
     program: u64,
-    forbidden: String,
+    /// The [`digest`] of that snapshot.
+    forbidden: u64,
 }
 
 impl Subject for Generated {
@@ -205,10 +206,17 @@ impl Law<Machine, Heard<Machine>> for Generated {
             let events = peer.host.events().iter().map(|(_, event)| *event);
             (peer.is_up.then_some(*peer.protocol), events.collect())
         });
-        let snapshot = format!("{:?}", peers.collect::<Snapshot>());
-        if snapshot == self.forbidden {
-            return Err(Breach::new("another snapshot", snapshot));
+        let snapshot: Snapshot = peers.collect();
+        if digest(&snapshot) == self.forbidden {
+            return Err(Breach::new("another snapshot", format!("{snapshot:?}")));
         }
         Ok(())
     }
+}
+
+/// Returns a hash of 63 bits, which fits an integer of TOML.
+pub(super) fn digest(value: &impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish() >> 1
 }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
-use generated::{Generated, Input, Machine, Program, Snapshot, Tag};
+use generated::{Generated, Input, Machine, Program, Snapshot, Tag, digest};
 use peerglass_check::{Gap, Gaps, Limits, Native, View, explore};
 use peerglass_core::{Peer, Rng, Time};
 use peerglass_lab::Scenario;
@@ -218,12 +218,13 @@ fn find_and_replay(program: Program, forbidden: &Snapshot) {
         scenario.expect("the scenario is valid")
     };
     let Program { seed, peers, .. } = program;
+    let hash = digest(forbidden);
     let scenario = parse(&format!(
         r#"title = "generated"
         protocol = "generated"
         peers = {peers}
         duration = "60 s"
-        generated = {{ program = {seed}, forbidden = "{forbidden:?}" }}
+        generated = {{ program = {seed}, forbidden = {hash} }}
         workload = [
             {{ kind = "first", count = 1, from = "20 s", until = "21 s", who = {{ peers = [0] }} }},
             {{ kind = "second", count = 1, from = "30 s", until = "31 s", who = {{ peers = [0] }} }},
