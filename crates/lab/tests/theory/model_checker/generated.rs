@@ -29,7 +29,7 @@ impl Program {
         let mut rng = Rng::new(seed);
         Self {
             seed,
-            peers: if rng.chance(0.2) { 3 } else { 2 },
+            peers: if rng.chance(0.1) { 3 } else { 2 },
             reads_clock: rng.chance(0.1),
             is_random: rng.chance(0.1),
             is_durable: rng.chance(0.5),
@@ -71,12 +71,11 @@ pub(super) struct Machine {
     reactions: u8,
 }
 
-const MAX_REACTIONS: u8 = 3;
-
 impl Machine {
     fn react(&mut self, input: Input, cx: &mut Cx<'_, Self>) {
         cx.emit(input);
-        if self.reactions == MAX_REACTIONS {
+        let max_reactions = if cx.me() == Peer(0) { 3 } else { 2 };
+        if self.reactions == max_reactions {
             return;
         }
         let program = *cx.config();
@@ -91,11 +90,11 @@ impl Machine {
                 Peer(table.below(program.peers.into()) as u32),
                 tag(&mut table),
             );
-            for _ in 0..if table.chance(0.12) { 3 } else { 1 } {
+            for _ in 0..if table.chance(0.08) { 3 } else { 1 } {
                 cx.send(to, tag);
             }
         }
-        for _ in 0..[0, 0, 0, 0, 1, 1, 1, 2][table.index(8)] {
+        for _ in 0..[2, 1, 1, 1, 0, 0, 0, 0, 0, 0, 0, 0][table.index(12)] {
             let delay = Duration::from_secs([1, 2, 5, 6][table.index(4)]);
             cx.wake_in(delay, tag(&mut table));
         }

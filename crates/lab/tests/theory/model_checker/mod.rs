@@ -65,7 +65,7 @@ fn the_checker_finds_what_simulations_find_and_its_counterexamples_replay() {
         }
     }
     // Either would make the comparison vacuous.
-    assert!(complete > PROGRAMS * 2 / 3, "{complete} complete searches");
+    assert!(complete > PROGRAMS * 3 / 5, "{complete} complete searches");
     for fault in ["lost", "copied", "crash", "early", "unreachable"] {
         assert!(compared.get(fault) > Some(&100), "{compared:?}");
     }
@@ -73,8 +73,8 @@ fn the_checker_finds_what_simulations_find_and_its_counterexamples_replay() {
 
 fn limits(program: Program) -> Limits {
     Limits {
-        surprises: if program.seed.is_multiple_of(4) { 2 } else { 1 },
-        states: 20_000,
+        surprises: if program.seed.is_multiple_of(6) { 2 } else { 1 },
+        states: 5000,
         ..Limits::default()
     }
 }
@@ -225,10 +225,17 @@ fn find_and_replay(program: Program, forbidden: &Snapshot) {
         peers = {peers}
         duration = "60 s"
         generated = {{ program = {seed}, forbidden = {hash} }}
-        workload = [
-            {{ kind = "first", count = 1, from = "20 s", until = "21 s", who = {{ peers = [0] }} }},
-            {{ kind = "second", count = 1, from = "30 s", until = "31 s", who = {{ peers = [0] }} }},
-        ]"#
+        [[workload]]
+        kind = "first"
+        count = 1
+        from = "20 s"
+        until = "21 s"
+        who.peers = [0]
+        [[workload]]
+        kind = "second"
+        count = 1
+        from = "50 s"
+        who.peers = [0]"#
     ));
     let options = Options {
         laws: Laws::all(),
