@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 pub type Gaps = BTreeSet<Gap>;
 
 /// A state with more equal messages than this on one link is not expanded. The three size limits
-/// keep a protocol that grows without bound from exhausting memory before the state limit is reached.
+/// keep a protocol that grows without bound from exhausting memory before the state limit is
+/// reached.
 pub(crate) const MAX_EQUAL_MESSAGES: usize = 32;
 /// A state in which one peer has more pending timers than this is not expanded.
 pub(crate) const MAX_TIMERS: usize = 32;
@@ -34,7 +35,8 @@ pub enum Gap {
     Random,
     /// A handler reads the keys of peers, which depend on the seed of a simulation.
     Keys,
-    /// A handler sends to a peer that does not exist, and the search does not report it unreachable.
+    /// A handler sends to a peer that does not exist, and the search does not report it
+    /// unreachable.
     UnknownPeer,
     /// A handler panicked, and the search does not restart that peer.
     Panic,

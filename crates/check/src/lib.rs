@@ -1,5 +1,5 @@
-//! A bounded model checker: searches the orders of events of a small system for one that violates an
-//! invariant (a *law*). A *surprise* is an injected fault.
+//! A bounded model checker: searches the orders of events of a small system for one that violates
+//! an invariant (a *law*). A *surprise* is an injected fault.
 //!
 //! A simulation is one run, and a thousand simulations are a thousand runs. A system of a few peers
 //! has only so many states, though, and a computer can look at all of them. This finds the mistake

@@ -1,8 +1,8 @@
 //! [`Native`]: a protocol of ours as a system that can be checked.
 //!
 //! A [`Life`] is a peer with its disk. After a crash the peer is restored from the disk, as in the
-//! simulator. A protocol that restores nothing restarts in both ways that the simulator has: as a new
-//! peer, and with its memory.
+//! simulator. A protocol that restores nothing restarts in both ways that the simulator has: as a
+//! new peer, and with its memory.
 
 use core::cell::Cell;
 use core::fmt::{self, Debug};
@@ -71,7 +71,8 @@ impl<P: Protocol> Life<P> {
         }
     }
 
-    /// Calls the handler for `input`. Writes what it saves to the disk, and returns its other effects.
+    /// Calls the handler for `input`. Writes what it saves to the disk, and returns its other
+    /// effects.
     pub fn befall(&mut self, input: Input<P>, place: &Place<'_, P>) -> Vec<Effect<P>> {
         self.run(place, |protocol, disk, cx| input.apply(protocol, disk, cx))
     }
@@ -155,6 +156,7 @@ impl<P: Protocol> Place<'_, P> {
         let known = Acquaintances::Known(&keys);
         let mut cx = Cx::new(self.now, self.me, self.config, known, &mut rng, &mut wanted);
         let result = handler(&mut cx);
+        gaps.extend(cx.has_read_clock().then_some(Gap::Clock));
         gaps.extend(keys.were_read.get().then_some(Gap::Keys));
         gaps.extend((rng.bits() != Rng::new(self.dice).bits()).then_some(Gap::Random));
         (result, wanted)
@@ -179,8 +181,8 @@ impl Known for Keys {
 /// The protocol derives `Clone`, `PartialEq`, `Eq` and `Hash`, and so do its messages, timers and
 /// events. A `HashMap` has no `Hash`, so the compiler sees to it that no order of a hasher matters.
 ///
-/// A handler's RNG gets one seed, which follows from the peer, its state and the event ([`dice`]). A
-/// handler that uses it makes the search incomplete ([`Gap::Random`]).
+/// A handler's RNG gets one seed, which follows from the peer, its state and the event ([`dice`]).
+/// A handler that uses it makes the search incomplete ([`Gap::Random`]).
 pub struct Native<P: Protocol, F> {
     /// Its parameters.
     pub config: P::Config,
@@ -188,7 +190,8 @@ pub struct Native<P: Protocol, F> {
     pub fresh: F,
     /// What the application of each peer asks for, one after the other. There are as many peers.
     pub asks: Vec<Vec<P::Command>>,
-    /// Whether the protocol looks at its clock.
+    /// Whether the clock is part of the state. A handler that reads it causes [`Gap::Clock`] either
+    /// way.
     pub reads_clock: bool,
 }
 

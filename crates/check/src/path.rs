@@ -49,7 +49,7 @@ pub struct Detail {
     pub outcome: usize,
     /// For a timer, its index among the peer's pending timers, in the order in which they were set.
     pub timer: usize,
-    /// For a message, whether it is the peer's own, returned because `from` is unreachable. The peer
-    /// handled it with [`System::unreachable`].
+    /// For a message, whether it is the peer's own, returned because `from` is unreachable. The
+    /// peer handled it with [`System::unreachable`].
     pub is_unreachable: bool,
 }

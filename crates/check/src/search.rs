@@ -54,9 +54,9 @@ pub struct Laws<'a, S: System, E> {
         reason = "a name would only hide the one signature there is"
     )]
     pub always: &'a mut dyn FnMut(&[View<'_, S>]) -> Result<Option<String>, E>,
-    /// Whenever no message is in flight and no timer changes anything. A run that never comes to rest
-    /// violates it by staying in a fair cycle of states that all break it. It is not evaluated after
-    /// a peer has missed an ask.
+    /// Whenever no message is in flight and no timer changes anything. A run that never comes to
+    /// rest violates it by staying in a fair cycle of states that all break it. It is not evaluated
+    /// after a peer has missed an ask.
     #[allow(clippy::type_complexity, reason = "the same")]
     pub at_rest: &'a mut dyn FnMut(&[View<'_, S>]) -> Result<Option<String>, E>,
 }
@@ -280,9 +280,9 @@ impl<S: System> Search<'_, '_, S> {
         Ok(first.collect())
     }
 
-    /// All runs with one more surprise, those with the fewest events first: from the `first` states,
-    /// and from what one more surprise makes of the states `looked` at in the round before. Those of
-    /// this round are left in their place.
+    /// All runs with one more surprise, those with the fewest events first: from the `first`
+    /// states, and from what one more surprise makes of the states `looked` at in the round before.
+    /// Those of this round are left in their place.
     fn round(
         &mut self,
         first: Vec<Waiting>,
@@ -349,7 +349,8 @@ impl<S: System> Search<'_, '_, S> {
         Ok((visited.is_multiple_of(4096) && !go_on(visited)?).then_some(Gap::Interrupted))
     }
 
-    /// Evaluates the laws in a state and puts its successors into `next`. Returns how a law is broken.
+    /// Evaluates the laws in a state and puts its successors into `next`. Returns how a law is
+    /// broken.
     fn visit(
         &mut self,
         row: &Row,

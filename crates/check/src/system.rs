@@ -27,7 +27,8 @@ pub trait System {
     fn asks(&self, peer: usize) -> usize;
 
     /// Returns whether handlers read the clock. The clock is then part of the state, and advances
-    /// only when a timer fires, to its deadline. The search reports [`Gap::Clock`](crate::Gap::Clock).
+    /// only when a timer fires, to its deadline. The search reports
+    /// [`Gap::Clock`](crate::Gap::Clock).
     fn reads_clock(&self) -> bool {
         false
     }
@@ -43,8 +44,8 @@ pub trait System {
         event: Event<'_, Self>,
     ) -> Result<Vec<Outcome<Self>>, Self::Error>;
 
-    /// Does the same as [`System::handle`], and adds to `gaps` why the outcomes are not all that are
-    /// possible. The search calls this method.
+    /// Does the same as [`System::handle`], and adds to `gaps` why the outcomes are not all that
+    /// are possible. The search calls this method.
     fn handle_with_gaps(
         &self,
         peer: usize,
@@ -56,8 +57,8 @@ pub trait System {
         self.handle(peer, state, now, event)
     }
 
-    /// Returns whether peers react to [`System::unreachable`]. If so, the search tries both that the
-    /// sender of a message to a crashed peer is notified, and that it is not.
+    /// Returns whether peers react to [`System::unreachable`]. If so, the search tries both that
+    /// the sender of a message to a crashed peer is notified, and that it is not.
     fn handles_unreachable(&self) -> bool {
         false
     }

@@ -2,8 +2,8 @@
 //!
 //! Timers fire in the order of their deadlines, and on a tie in the order in which they were set.
 //! Any amount of time may pass between two events, so a timer may be late. The search knows no
-//! times, only bounds on the differences between deadlines: a difference bound matrix (Dill, *Timing
-//! Assumptions and Verification of Finite-State Concurrent Systems*, 1989).
+//! times, only bounds on the differences between deadlines: a difference bound matrix (Dill,
+//! *Timing Assumptions and Verification of Finite-State Concurrent Systems*, 1989).
 //!
 //! ```text
 //!   start:  set tick (5 s)      tick − now ≤ 5
@@ -128,12 +128,13 @@ fn sum(a: i128, b: i128) -> i128 {
 mod tests {
     use std::collections::BTreeSet;
 
+    use proptest::collection::vec;
     use proptest::prelude::*;
 
     use super::*;
 
-    /// The delays that each handler call sets, in seconds. A call is a timer's if it says `true` and
-    /// a timer is pending. Timers are numbered in the order in which they are set.
+    /// The delays that each handler call sets, in seconds. A call is a timer's if it says `true`
+    /// and a timer is pending. Timers are numbered in the order in which they are set.
     type Script = [(bool, Vec<u64>)];
 
     /// The orders of firing that [`Timers`] allows.
@@ -177,7 +178,7 @@ mod tests {
     proptest! {
         #[test]
         fn every_order_of_a_real_clock_is_enabled(
-            script in prop::collection::vec((any::<bool>(), prop::collection::vec(0..4u64, 0..3)), 1..6),
+            script in vec((any::<bool>(), vec(0..4u64, 0..3)), 1..6),
         ) {
             let enabled = symbolic(&script, &Timers::new(), 0);
             prop_assert!(timed(&script, 0, &[], 0).is_subset(&enabled));

@@ -192,8 +192,8 @@ impl<'s, S: System> World<'s, S> {
         })
     }
 
-    /// Returns the events that a fair run cannot postpone for ever. A peer's oldest timer stands for
-    /// all its timers, because each becomes the oldest in turn.
+    /// Returns the events that a fair run cannot postpone for ever. A peer's oldest timer stands
+    /// for all its timers, because each becomes the oldest in turn.
     pub(crate) fn pending(&self, row: &Row) -> Vec<Happening> {
         let mut all = self.happenings(row, &[]);
         all.retain(|what| !matches!(what, Happening::Fire { .. }));

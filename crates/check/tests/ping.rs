@@ -17,6 +17,8 @@ enum Slip {
     NeverRetries,
     /// As the server, it answers only the first ping.
     AnswersOnce,
+    /// It does not ask between its second and its fourth second.
+    Pauses,
     /// It draws a random number.
     Jitters,
     /// It reads its own key.
@@ -80,6 +82,7 @@ impl Protocol for Ping {
 
     fn on_command(&mut self, Ask(to): Ask, cx: &mut Cx<'_, Self>) {
         match self.slip {
+            Slip::Pauses if (2..4).contains(&cx.now().as_secs()) => return,
             Slip::Jitters => _ = cx.rng().bits(),
             Slip::ReadsKey => _ = cx.key(cx.me()),
             Slip::Strays => cx.send(Peer(9), Message::Ping(0)),
@@ -258,6 +261,7 @@ fn asking_for_ever_after_a_lost_answer_violates_the_at_rest_law() {
 #[test]
 fn what_a_search_skips_is_named_and_nothing_is_claimed() {
     for (slip, gap) in [
+        (Slip::Pauses, Gap::Clock),
         (Slip::Jitters, Gap::Random),
         (Slip::ReadsKey, Gap::Keys),
         (Slip::Strays, Gap::UnknownPeer),

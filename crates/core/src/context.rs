@@ -19,6 +19,7 @@
 //!
 //! Nothing is stored: the translation lives on the stack of the call.
 
+use core::cell::Cell;
 use core::time::Duration;
 
 use crate::describe::Step;
@@ -28,6 +29,7 @@ use crate::{Effect, Key, KeySeed, Name, Operation, Peer, Protocol, Rng, Save, Si
 /// What a handler may see and do.
 pub struct Cx<'a, P: Protocol> {
     now: Time,
+    has_read_clock: Cell<bool>,
     me: Peer,
     config: &'a P::Config,
     acquaintances: Acquaintances<'a>,
@@ -47,6 +49,7 @@ impl<'a, P: Protocol> Cx<'a, P> {
     ) -> Self {
         Self {
             now,
+            has_read_clock: Cell::new(false),
             me,
             config,
             acquaintances,
@@ -58,7 +61,15 @@ impl<'a, P: Protocol> Cx<'a, P> {
     /// This peer's clock. It never goes back, and may drift from others'.
     #[must_use]
     pub fn now(&self) -> Time {
+        self.has_read_clock.set(true);
         self.now
+    }
+
+    /// Returns whether the handler has called [`Cx::now`]. The model checker asks, because it does
+    /// not try every time at which a handler can run.
+    #[must_use]
+    pub fn has_read_clock(&self) -> bool {
+        self.has_read_clock.get()
     }
 
     /// This peer's own handle.
@@ -181,13 +192,16 @@ impl<'a, P: Protocol> Cx<'a, P> {
         };
         let mut cx = Cx {
             now: self.now,
+            has_read_clock: self.has_read_clock.clone(),
             me: self.me,
             config: P::config(self.config),
             acquaintances: self.acquaintances,
             rng: self.rng,
             sink: &mut lift,
         };
-        run(&mut cx)
+        let result = run(&mut cx);
+        self.has_read_clock = cx.has_read_clock;
+        result
     }
 }
 
@@ -443,6 +457,17 @@ mod tests {
         assert!(
             matches!(effects[..], [Effect::Wake { delay, timer: ParentWord::Child(Word(5)) }] if delay == Duration::from_secs(1))
         );
+    }
+
+    #[test]
+    fn a_parent_has_read_the_clock_once_a_child_has() {
+        run(&mut Parent::default(), |parent, cx| {
+            parent.start(cx);
+            assert!(!cx.has_read_clock());
+            cx.child::<Counter, _>(&mut Vec::new(), |cx| cx.now());
+            parent.start(cx);
+            assert!(cx.has_read_clock());
+        });
     }
 
     #[test]

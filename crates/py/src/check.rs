@@ -34,8 +34,8 @@ pub(crate) struct Students {
     gaps: RefCell<BTreeSet<String>>,
 }
 
-/// Peers with their digests, by number and by the addresses of their state and events. Many states of
-/// the system share each.
+/// Peers with their digests, by number and by the addresses of their state and events. Many states
+/// of the system share each.
 type Shown = BTreeMap<(u32, usize, usize), (Py<PyAny>, Option<u64>)>;
 
 /// Searches every order of events. Gives what was found as a dict, or the exception that ended the

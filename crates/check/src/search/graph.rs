@@ -35,8 +35,8 @@ impl Graph {
         &self.edges[start..self.ends[state as usize]]
     }
 
-    /// Returns the edges of those events that stay `within` a set whatever their outcome. A run that
-    /// repeats any other event leaves the set with probability 1.
+    /// Returns the edges of those events that stay `within` a set whatever their outcome. A run
+    /// that repeats any other event leaves the set with probability 1.
     pub(super) fn inner<'a>(
         &'a self,
         state: u32,
@@ -49,8 +49,9 @@ impl Graph {
             .flatten()
     }
 
-    /// Returns the largest subsets of `states` in which a run can stay for ever, by their first state:
-    /// the maximal end components (de Alfaro, *Formal Verification of Probabilistic Systems*, 1997).
+    /// Returns the largest subsets of `states` in which a run can stay for ever, by their first
+    /// state: the maximal end components (de Alfaro, *Formal Verification of Probabilistic
+    /// Systems*, 1997).
     pub(super) fn end_components(&self, states: Vec<u32>) -> Vec<Vec<u32>> {
         let (mut open, mut found) = (vec![states], Vec::new());
         while let Some(states) = open.pop() {
@@ -168,7 +169,7 @@ mod tests {
         ) {
             let mut graph = Graph::default();
             for own in &targets {
-                let edge = |(peer, to): (u32, &u32)| Edge { what: Happening::Ask { peer }, outcome: 0, to: *to };
+                let edge = |(peer, &to)| Edge { what: Happening::Ask { peer }, outcome: 0, to };
                 graph.push((0..).zip(own).map(edge).collect());
             }
             let components = graph.end_components((0..8).collect());

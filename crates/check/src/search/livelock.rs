@@ -1,8 +1,8 @@
 //! At-rest laws for runs that never come to rest.
 //!
 //! A peer that retransmits for ever keeps the system in a cycle of states. Such a run violates an
-//! at-rest law if the law is broken in every state of the cycle, and the cycle is *fair*: it delivers
-//! every message, fires every timer, makes every ask and restarts every peer that is down.
+//! at-rest law if the law is broken in every state of the cycle, and the cycle is *fair*: it
+//! delivers every message, fires every timer, makes every ask and restarts every peer that is down.
 //!
 //! A cycle contains no surprise, because a run has only finitely many. Earlier rounds are closed
 //! under all other events, so a cycle lies within one round.
@@ -75,8 +75,8 @@ impl<S: System> Search<'_, '_, S> {
         Ok(graph)
     }
 
-    /// Returns a fair cycle through the first state of an end component, if there is one. Whatever a
-    /// cycle postpones for ever is pending in each of its states, so one state decides.
+    /// Returns a fair cycle through the first state of an end component, if there is one. Whatever
+    /// a cycle postpones for ever is pending in each of its states, so one state decides.
     fn fair_cycle(&self, round: &[Looked], graph: &Graph, states: &[u32]) -> Option<Vec<Edge>> {
         let first = states[0];
         let mut cycle: Vec<Edge> = Vec::new();

@@ -110,8 +110,8 @@ impl Searched {
         self.covered.split(GAP).next().unwrap_or_default()
     }
 
-    /// Returns why runs within the limits were skipped. Only a search without gaps shows that the laws
-    /// hold within its limits.
+    /// Returns why runs within the limits were skipped. Only a search without gaps shows that the
+    /// laws hold within its limits.
     pub fn gaps(&self) -> impl Iterator<Item = &str> {
         self.covered.split(GAP).skip(1)
     }

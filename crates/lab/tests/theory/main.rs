@@ -10,7 +10,8 @@
 //!
 //! Which formula, from where, why with this tolerance, and what was measured: `docs/theory.md`.
 //! Seeds are fixed, so the verdict is the same every time. Toy protocols are in
-//! `crates/sim/tests/theory`. `model_checker` compares the simulator with the model checker instead.
+//! `crates/sim/tests/theory`. `model_checker` compares the simulator with the model checker
+//! instead.
 
 mod churn;
 mod joined;

@@ -1,7 +1,8 @@
 //! Detects Python code that depends on more than the checker's states hold.
 //!
 //! The checker treats a handler as a function of state and event, and a law as a function of the
-//! peers. Python enforces neither, so the search tests both. `peerglass._probes` is the Python half.
+//! peers. Python enforces neither, so the search tests both. `peerglass._probes` is the Python
+//! half.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 

@@ -49,6 +49,8 @@ pub(super) enum Input {
     Timer(Tag),
     Command(Tag),
     Unreachable(Peer),
+    /// No input: it follows a command, so that one handler emits two events.
+    Accepted,
 }
 
 impl Describe for Tag {
@@ -59,7 +61,10 @@ impl Describe for Tag {
 
 impl Describe for Input {
     fn name(&self) -> &'static str {
-        "input"
+        match self {
+            Input::Command(_) => "command",
+            _ => "input",
+        }
     }
 }
 
@@ -136,6 +141,7 @@ impl Protocol for Machine {
 
     fn on_command(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
         self.react(Input::Command(tag), cx);
+        cx.emit(Input::Accepted);
     }
 
     fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {

@@ -1,8 +1,8 @@
 //! The model checker against the simulator, on generated protocols.
 //!
 //! An invariant is violated where the peers reach a snapshot that it forbids. So the checker finds
-//! every violation of every invariant exactly if it reaches every snapshot that a simulation reaches
-//! within the same fault budget. Conversely, its way to a snapshot must replay.
+//! every violation of every invariant exactly if it reaches every snapshot that a simulation
+//! reaches within the same fault budget. Conversely, its way to a snapshot must replay.
 
 mod generated;
 
@@ -71,6 +71,20 @@ fn the_checker_finds_what_simulations_find_and_its_counterexamples_replay() {
     }
 }
 
+#[test]
+fn an_event_is_reached_although_its_handler_emits_another_after_it() {
+    let program = Program::new(0);
+    let options = Options {
+        laws: Laws::all(),
+        reach: Some("command".to_owned()),
+        limits: limits(program),
+    };
+    let searched = scenario(program, 0).search(&options, &mut |_| true);
+    let found = searched.expect("the protocol can be searched").found;
+    let found = found.expect("p0 gets a command");
+    assert_eq!(found.order.len(), program.peers as usize + 1, "{found}");
+}
+
 fn limits(program: Program) -> Limits {
     Limits {
         surprises: if program.seed.is_multiple_of(6) { 2 } else { 1 },
@@ -121,7 +135,8 @@ impl Host<Machine> for Log {
     }
 }
 
-/// Returns the snapshots of one simulation until it exceeds the fault budget, and its faults so far.
+/// Returns the snapshots of one simulation until it exceeds the fault budget, and its faults so
+/// far.
 fn simulate(program: Program, seed: u64) -> (Vec<Snapshot>, Vec<&'static str>) {
     let mut sim = with_random_faults(program, seed);
     let (mut snapshots, mut faults, mut notices) = (Vec::new(), Vec::new(), 0);
@@ -210,33 +225,10 @@ fn with_random_faults(program: Program, seed: u64) -> Simulation<Machine, Log, V
     sim
 }
 
-/// Has the checker violate the invariant that forbids a snapshot, and the simulator replay its file.
+/// Has the checker violate the invariant that forbids a snapshot, and the simulator replay its
+/// file.
 fn find_and_replay(program: Program, forbidden: &Snapshot) {
-    const PROTOCOLS: &[&dyn AnyProtocol] = &[row::<Generated>()];
-    let parse = |text: &str| {
-        let scenario = Scenario::parse_about(text, Path::new("generated.toml"), PROTOCOLS);
-        scenario.expect("the scenario is valid")
-    };
-    let Program { seed, peers, .. } = program;
-    let hash = digest(forbidden);
-    let scenario = parse(&format!(
-        r#"title = "generated"
-        protocol = "generated"
-        peers = {peers}
-        duration = "60 s"
-        generated = {{ program = {seed}, forbidden = {hash} }}
-        [[workload]]
-        kind = "first"
-        count = 1
-        from = "20 s"
-        until = "21 s"
-        who.peers = [0]
-        [[workload]]
-        kind = "second"
-        count = 1
-        from = "50 s"
-        who.peers = [0]"#
-    ));
+    let scenario = scenario(program, digest(forbidden));
     let options = Options {
         laws: Laws::all(),
         reach: None,
@@ -251,4 +243,32 @@ fn find_and_replay(program: Program, forbidden: &Snapshot) {
     let violation = replay.run(1, &mut |_| true);
     let replayed = violation.map(|violation| violation.found);
     assert_eq!(replayed, Some(format!("{forbidden:?}")), "{found}");
+}
+
+fn scenario(program: Program, forbidden: u64) -> Scenario {
+    let Program { seed, peers, .. } = program;
+    parse(&format!(
+        r#"title = "generated"
+        protocol = "generated"
+        peers = {peers}
+        duration = "60 s"
+        generated = {{ program = {seed}, forbidden = {forbidden} }}
+        [[workload]]
+        kind = "first"
+        count = 1
+        from = "20 s"
+        until = "21 s"
+        who.peers = [0]
+        [[workload]]
+        kind = "second"
+        count = 1
+        from = "50 s"
+        who.peers = [0]"#
+    ))
+}
+
+fn parse(text: &str) -> Scenario {
+    const PROTOCOLS: &[&dyn AnyProtocol] = &[row::<Generated>()];
+    let scenario = Scenario::parse_about(text, Path::new("generated.toml"), PROTOCOLS);
+    scenario.expect("the scenario is valid")
 }
