@@ -8,6 +8,7 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use pyo3::exceptions::PyTypeError;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyTuple, PyType};
@@ -35,7 +36,7 @@ impl Held {
     }
 }
 
-/// What a class or function is called, if `value` is one.
+/// What a class or function is called, if `value` is one that holds no mutable state.
 pub(crate) fn named(value: &Bound<'_, PyAny>) -> Option<Arc<Named>> {
     let py = value.py();
     let is_named = value.is_instance_of::<PyType>() || value.is_callable();
@@ -47,15 +48,49 @@ pub(crate) fn named(value: &Bound<'_, PyAny>) -> Option<Arc<Named>> {
     let module = value.getattr(intern!(py, "__module__"));
     let module: String = module.and_then(|name| name.extract()).unwrap_or_default();
     Some(Arc::new(Named {
-        name: format!("{module}.{name}"),
+        name: format!("{module}.{name}{}", variant(value)?),
         object: value.clone().unbind(),
     }))
+}
+
+/// Returns what tells functions of one name apart, such as two lambdas: their code and the values
+/// that they captured. Returns `None` for one that captured something mutable, or is bound to it.
+fn variant(function: &Bound<'_, PyAny>) -> Option<String> {
+    let part = |name: &str| function.getattr(name).ok().filter(|part| !part.is_none());
+    let mut captured: Vec<_> = part("__self__").into_iter().collect();
+    let Some(code) = part("__code__").filter(|_| !function.is_instance_of::<PyType>()) else {
+        return constants(&captured);
+    };
+    let items = |name| part(name).and_then(|all| all.extract::<Vec<Bound<'_, PyAny>>>().ok());
+    for cell in items("__closure__").unwrap_or_default() {
+        captured.push(cell.getattr("cell_contents").ok()?);
+    }
+    captured.extend(items("__defaults__").unwrap_or_default());
+    let code =
+        ["co_firstlineno", "co_code", "co_names", "co_consts"].map(|name| code.getattr(name).ok());
+    Some(format!("{code:?}{}", constants(&captured)?))
+}
+
+/// Returns the text of values that no handler can change, or `None` if it can change one.
+fn constants(values: &[Bound<'_, PyAny>]) -> Option<String> {
+    let text = |value: &Bound<'_, PyAny>| {
+        let is_function = value.get_type().name().is_ok_and(|name| name == "function");
+        let is_code =
+            is_function || value.is_instance_of::<PyType>() || value.is_instance_of::<PyModule>();
+        let is_constant = is_code || Data::of(value, "").is_ok_and(|data| data.is_fixed());
+        is_constant.then(|| format!(" {value:?}"))
+    };
+    values.iter().map(text).collect()
 }
 
 /// The parts of an object: what makes it, from what, its attributes, its items, and its entries. Some are
 /// `None`.
 pub(crate) fn parts<'py>(value: &Bound<'py, PyAny>) -> PyResult<Vec<Bound<'py, PyAny>>> {
     let py = value.py();
+    if value.is_callable() && value.hasattr(intern!(py, "__self__"))? {
+        let why = "a method holds the object that it is bound to, so store its name";
+        return Err(PyTypeError::new_err(why));
+    }
     let taken = value.call_method1(intern!(py, "__reduce_ex__"), (4,))?;
     let taken = taken.cast_into::<PyTuple>()?;
     let mut parts: Vec<Bound<'py, PyAny>> = taken.iter().take(5).collect();
