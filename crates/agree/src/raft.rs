@@ -82,7 +82,8 @@ pub struct Config {
     pub heartbeat: Duration,
     /// One message has at most so many entries.
     pub batch: usize,
-    /// The log has at most so many entries since the last snapshot: then a leader takes no more.
+    /// A leader refuses proposals while its log has this many entries since its last snapshot.
+    /// Followers take all that the leader sends, so every server's application must take snapshots.
     pub log: usize,
     /// A command, a snapshot, or the entries of one message have at most so many bytes.
     pub bytes: usize,

@@ -112,7 +112,7 @@ impl Raft {
             progress.has = progress.has.min(index);
             progress.next = index + 1;
         }
-        // A follower whose log is full has no use for the same entries again.
+        // A duplicate acknowledgement must not start a second stream of entries.
         let goes_on = !agreed || progress.has > before.has;
         if goes_on && progress.next <= last {
             self.replicate(from, cx);
@@ -167,6 +167,10 @@ impl Raft {
 /// The follower's side.
 impl Raft {
     /// The leader has `entries`, which follow the one at `before`.
+    ///
+    /// A follower takes them even if its log is full. A new leader commits earlier entries only
+    /// through one of its own term, so refusing that entry would block commits, and with them the
+    /// snapshot that makes room, for ever.
     pub(super) fn on_append(
         &mut self,
         leader: Peer,
@@ -199,9 +203,6 @@ impl Raft {
             if !is_there {
                 if self.log.last().index > index {
                     self.cut(index + 1, cx);
-                }
-                if self.log.entries().len() >= cx.config().log {
-                    break;
                 }
                 self.push(entry, cx);
             }
@@ -244,6 +245,9 @@ impl Raft {
         if let Some(term) = self.log.term(index).filter(|_| is_new)
             && state.len() <= cx.config().bytes
         {
+            cx.step(of_term(self.term), |step| {
+                step.named("compact").with("index", index)
+            });
             self.compact(Position { term, index }, state, cx);
         }
     }

@@ -18,6 +18,7 @@ use peerglass_core::{Peer, Value};
 use peerglass_record::What;
 use world::{
     Forgetful, Server, World, bad_day, crash, cut_off, leader, propose, restart, run, text, world,
+    world_with_log,
 };
 
 /// So many days are tried: enough for the planted bug to show several times.
@@ -108,6 +109,30 @@ fn a_log_that_is_full_takes_no_more_until_there_is_a_snapshot() {
     run(&mut sim, 1);
     let notes = sim.host(Peer(0)).unwrap();
     assert_eq!((notes.text.len(), notes.refused), (full, 5));
+}
+
+#[test]
+fn a_full_log_of_an_earlier_term_is_committed_once_a_majority_is_back() {
+    let mut sim = world_with_log::<Raft>(3, 7, 5, 20);
+    run(&mut sim, 1_000);
+    let old = leader(&sim).unwrap();
+    let [follower, absent] = [1, 2].map(|step| Peer((old.0 + step) % 3));
+    crash(&mut sim, follower);
+    crash(&mut sim, absent);
+    propose(&mut sim, old, &[b'x'; 30]);
+    run(&mut sim, 100);
+    assert_eq!(sim.host(old).unwrap().refused, 11);
+
+    // Only the server with the full log can win, and its first entry exceeds the limit.
+    crash(&mut sim, old);
+    restart(&mut sim, old);
+    restart(&mut sim, follower);
+    run(&mut sim, 3_000);
+    restart(&mut sim, absent);
+    propose(&mut sim, old, b"!");
+    run(&mut sim, 3_000);
+    let all = "x".repeat(19) + "!";
+    (0..3).for_each(|peer| assert_eq!(text(&sim, Peer(peer)), all));
 }
 
 /// What is promised, on days on which everything goes wrong; and, once all is well again, that

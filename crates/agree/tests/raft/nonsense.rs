@@ -73,10 +73,19 @@ fn no_message_whatever_it_claims_makes_a_server_panic() {
             if dice.chance(0.2) {
                 raft.on_timer(Timer::Election, &mut cx);
             } else {
-                let from = Peer(dice.below(4) as u32);
-                raft.on_message(from, message(&mut dice), &mut cx);
+                let (from, before) = (Peer(dice.below(4) as u32), raft.log().entries().len());
+                let message = message(&mut dice);
+                // Only another server's entries may take a log beyond its limit.
+                let most = match &message.body {
+                    Body::Append { entries, .. } if config.servers.contains(&from) => {
+                        before + entries.len()
+                    }
+                    Body::Vote { .. } => before + 1,
+                    _ => before.max(config.log),
+                };
+                raft.on_message(from, message, &mut cx);
+                assert!(raft.log().entries().len() <= most);
             }
-            assert!(raft.log().entries().len() <= config.log + 1);
         }
     }
 }

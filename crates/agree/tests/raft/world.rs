@@ -135,12 +135,23 @@ pub(crate) type World<P = Raft> = Simulation<P, Notes, Vec<Record>>;
 
 /// Servers `p0` to `p(count - 1)`, 10 to 40 ms apart.
 pub(crate) fn world<P: Server>(count: u32, seed: u64, snapshot_every: usize) -> World<P> {
+    world_with_log(count, seed, snapshot_every, Config::default().log)
+}
+
+/// The same with logs that are full at `log` entries.
+pub(crate) fn world_with_log<P: Server>(
+    count: u32,
+    seed: u64,
+    snapshot_every: usize,
+    log: usize,
+) -> World<P> {
     let servers: Vec<Peer> = (0..count).map(Peer).collect();
     let config = Config {
         servers: servers.clone(),
         election: Duration::from_millis(200),
         heartbeat: Duration::from_millis(50),
         batch: 8,
+        log,
         ..Config::default()
     };
     let network = Network {
