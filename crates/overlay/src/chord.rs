@@ -28,10 +28,15 @@
 //!
 //! Right fingers make searches fast; right successors make them right. So only these are looked
 //! after with care. In each period a peer asks the next one who comes before *that*: if it is
-//! somebody else, who must have come in between, this is the next peer from now on. This one step,
-//! *stabilisation*, closes the ring again after whatever has happened. Who crashes says nothing, so
-//! a peer knows several that come after it, and so do the things: several peers in a row note who
-//! has one, and whoever has it says so again and again.
+//! somebody else, who must have come in between, this is the next peer from now on. This step,
+//! *stabilisation*, links in peers that have joined. Peers crash without notice, so each keeps a
+//! list of successors, several consecutive peers store each record, and holders republish theirs.
+//!
+//! Stabilisation can repair the ring only while every peer has a live successor in its list, and
+//! that alone is not sufficient. Zave (*Reasoning about Identifier Spaces: How to Make Chord
+//! Correct*, IEEE TSE 2017, arXiv:1610.01140) shows that the original maintenance protocol is
+//! incorrect under its own assumptions, and proves a version with corrected operations and
+//! initialisation. This module is not that version: its recovery is tested, not proved.
 //!
 //! What stabilisation cannot do is to make one ring of two, which come about when a network was cut
 //! in half. For this a peer now and then asks one that it knew when it came in who it thinks comes
