@@ -5,7 +5,7 @@
 //! | the separator | tabs; else semicolons; else commas |
 //! | decimals | points; and commas, where columns are separated by something else, or where a row of names tells how many columns there are |
 //! | quotes | `"12.5"` is 12.5, and `"12,5"` too |
-//! | names | a first row and a first column without a number are names, and left out; so are numbered ones, where only the corner between them is empty |
+//! | names | a first row and a first column without a number are names, and left out; so are ones numbered from 0 or 1, where only the corner between them is empty |
 //! | `sep=;` | Excel's first line, which names the separator |
 //! | remarks | empty lines, and those that begin with `#`, but for what spreadsheets write where a formula failed |
 //! | what is empty | rows and last columns without anything in them are left out |
@@ -13,10 +13,14 @@
 //! `1,9` in a table without semicolons is 1.9 for some and two columns for others. Where nothing
 //! tells which it is, nothing is guessed ([`Table::ambiguity`]).
 
+mod names;
+
 use std::io;
 use std::path::Path;
 
 use peerglass_core::text;
+
+pub(crate) use names::is_title;
 
 /// A table of a file.
 #[derive(Clone, Debug, PartialEq)]
@@ -24,7 +28,9 @@ pub(crate) struct Table {
     /// The rows, names left out.
     pub(crate) rows: Vec<Row>,
     /// What stood in the first row, if it was one of names.
-    titles: Option<Vec<String>>,
+    titles: Option<Row>,
+    /// The first column, if it was one of names.
+    names: Vec<String>,
     separator: char,
 }
 
@@ -39,10 +45,6 @@ pub(crate) struct Row {
 
 /// How Excel's and LibreOffice's own files begin: they are archives.
 const WORKBOOK: &str = "PK\u{3}\u{4}";
-/// What spreadsheets write in the place of a number that they could not compute.
-const FAILED: [&str; 7] = [
-    "#N/A", "#DIV/0!", "#REF!", "#VALUE!", "#NAME?", "#NUM!", "#NULL!",
-];
 
 impl Table {
     /// The table of a file.
@@ -61,8 +63,7 @@ impl Table {
     pub(crate) fn parse(text: &str) -> Self {
         let is_data = |(_, line): &(usize, &str)| {
             let line = line.trim();
-            let has_failed = FAILED.iter().any(|failed| line.starts_with(failed));
-            !line.is_empty() && (has_failed || !line.starts_with('#'))
+            !line.is_empty() && (names::is_failed_formula(line) || !line.starts_with('#'))
         };
         let mut lines: Vec<(usize, &str)> = (1..).zip(text.lines()).filter(is_data).collect();
         let first = lines.first().map(|(_, line)| line.trim());
@@ -84,6 +85,7 @@ impl Table {
         let mut table = Self {
             rows: lines.iter().map(row).collect(),
             titles: None,
+            names: Vec::new(),
             separator,
         };
         table.leave_nothing_out();
@@ -126,8 +128,8 @@ impl Table {
 
     fn leave_names_out(&mut self) {
         let is_name = |cell: &String| number(cell).is_none() && !has_thousands(cell);
-        if self.has_empty_corner() {
-            self.titles = Some(self.rows.remove(0).cells);
+        if self.has_empty_corner() && names::are_labels(&self.rows[0].cells[1..]) {
+            self.titles = Some(self.rows.remove(0));
             self.rows
                 .iter_mut()
                 .for_each(|row| drop(row.cells.remove(0)));
@@ -141,19 +143,20 @@ impl Table {
         };
         let has_titles = match &self.rows[..] {
             [first] => !has_number(first),
-            [first, second, ..] => !has_number(first) && (has_number(second) || has_digit(second)),
+            [first, rest @ ..] => {
+                !has_number(first) && rest.iter().any(|row| has_number(row) || has_digit(row))
+            }
             [] => false,
         };
         if has_titles {
-            let titles = self.rows.remove(0).cells;
-            self.join_decimals(titles.len());
+            let titles = self.rows.remove(0);
+            self.join_decimals(titles.cells.len());
             self.titles = Some(titles);
         }
         let named = |row: &Row| row.cells.len() > 1 && is_name(&row.cells[0]);
         if !self.rows.is_empty() && self.rows.iter().all(named) {
-            for row in &mut self.rows {
-                row.cells.remove(0);
-            }
+            let names = self.rows.iter_mut().map(|row| row.cells.remove(0));
+            self.names = names.collect();
         }
     }
 
@@ -175,18 +178,27 @@ impl Table {
         meant.next().filter(|_| meant.next().is_none())
     }
 
-    /// The words in the title of a column, in small letters.
-    pub(crate) fn words_of(&self, column: usize) -> Vec<String> {
-        let titles = self.titles.as_deref().unwrap_or_default();
+    /// Returns the line of the header and the title of a column, if the table has a header.
+    pub(crate) fn title(&self, column: usize) -> Option<(usize, &str)> {
+        let titles = self.titles.as_ref()?;
         // Titles of names that were left out stand before the others.
         let columns = self.rows.first().map_or(0, |row| row.cells.len());
-        let title = titles.get(titles.len().saturating_sub(columns) + column);
-        let title = title.map_or_else(String::new, |title| title.to_lowercase());
-        let words = title.split(|c: char| !c.is_alphabetic());
-        words
-            .filter(|word| !word.is_empty())
-            .map(str::to_owned)
-            .collect()
+        let at = titles.cells.len().saturating_sub(columns) + column;
+        Some((titles.line, titles.cells.get(at)?))
+    }
+
+    /// The words in the title of a column, in small letters.
+    pub(crate) fn words_of(&self, column: usize) -> Vec<String> {
+        words(self.title(column).map_or("", |(_, title)| title))
+    }
+
+    /// Returns the first cell of the column that was left out as names, if its title has one of
+    /// the `wanted` words and the cell begins like a number.
+    pub(crate) fn damaged_column(&self, wanted: &[&str]) -> Option<&str> {
+        let title = words(self.titles.as_ref()?.cells.first()?);
+        let is_meant = title.iter().any(|word| wanted.contains(&&word[..]));
+        let cell = self.names.first()?;
+        (is_meant && cell.starts_with(|c: char| c.is_ascii_digit())).then_some(cell)
     }
 
     /// Why it is not clear what the numbers are, if it is not. A table of so many columns may be one
@@ -194,6 +206,21 @@ impl Table {
     /// well.
     pub(crate) fn ambiguity(&self, columns: usize) -> Option<io::Error> {
         let unclear = |why: String| io::Error::new(io::ErrorKind::InvalidData, why);
+        if let Some((name, row)) = self.names.last().zip(self.rows.last())
+            && names::is_aggregate(name)
+        {
+            return Some(unclear(format!(
+                "line {}, `{name}`, sums up other rows and is not a measurement: delete it",
+                row.line
+            )));
+        }
+        if self.titles.is_none() && self.has_empty_corner() {
+            return Some(unclear(format!(
+                "line {} begins with an empty cell: fill in the number or, if this is a header, \
+                 name the columns with letters or number them from 0",
+                self.rows[0].line
+            )));
+        }
         for row in &self.rows {
             if let Some(cell) = row.cells.iter().find(|cell| has_thousands(cell)) {
                 return Some(unclear(format!(
@@ -211,7 +238,10 @@ impl Table {
             )));
         }
         if let Some(titles) = &self.titles
-            && let Some(row) = self.rows.iter().find(|row| row.cells.len() > titles.len())
+            && let Some(row) = self
+                .rows
+                .iter()
+                .find(|row| row.cells.len() > titles.cells.len())
         {
             return Some(unclear(format!(
                 "line {}, `{}`, has more columns than the first line names: write decimal points, or \
@@ -300,11 +330,23 @@ impl Table {
         for row in &self.rows {
             (line..row.line).for_each(|_| csv.push('\n'));
             line = row.line;
-            let cell = |cell: &String| number(cell).map_or_else(|| cell.clone(), |n| n.to_string());
+            let cell = |cell: &String| match number(cell) {
+                Some(number) => number.to_string(),
+                // Unquoted, it would turn its row into a comment.
+                None if cell.starts_with('#') => format!("\"{cell}\""),
+                None => cell.clone(),
+            };
             csv.push_str(&row.cells.iter().map(cell).collect::<Vec<_>>().join(","));
         }
         csv
     }
+}
+
+/// The words of a title, in lower case.
+fn words(title: &str) -> Vec<String> {
+    let words = title.split(|c: char| !c.is_alphabetic());
+    let words = words.filter(|word| !word.is_empty());
+    words.map(str::to_lowercase).collect()
 }
 
 /// The number in a cell, with a decimal point or a decimal comma.
@@ -431,6 +473,16 @@ mod tests {
         ] {
             assert_eq!(unclear(clear), None, "{clear}");
         }
+    }
+
+    #[test]
+    fn a_matrix_whose_first_cell_is_missing_does_not_lose_a_row_and_a_column() {
+        let table = Table::parse("# ms\n,23.5,5\n23.5,0,7\n5,7,0\n");
+        let why = table.ambiguity(6).unwrap().to_string();
+        assert!(why.contains("line 2 begins with an empty cell"), "{why}");
+        assert_eq!(Table::parse("#REF!,5\n5,0").to_csv(), "\"#REF!\",5\n5,0");
+        let numbered = Table::parse(",1,2\n1,0,7.5\n2,7.5,0\n");
+        assert_eq!(numbered.to_csv(), "\n0,7.5\n7.5,0");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 use crate::distribution::Trace;
-use crate::table::{Row, Table, number};
+use crate::table::{Table, is_title, number};
 
 /// Why a trace cannot be used.
 #[derive(Debug, Error)]
@@ -81,10 +81,10 @@ pub(super) fn read(file: &Path) -> Result<Trace, TraceError> {
         file: file.to_owned(),
         source,
     })?;
-    let refuse = |row: &Row, text: String| TraceError::Line {
+    let refuse = |line: usize, text: &str| TraceError::Line {
         file: file.to_owned(),
-        line: row.line,
-        text,
+        line,
+        text: text.to_owned(),
     };
     if let Some(source) = table.ambiguity(2) {
         return Err(TraceError::Read {
@@ -98,8 +98,22 @@ pub(super) fn read(file: &Path) -> Result<Trace, TraceError> {
         .copied()
         .collect();
     let column = table.column(&units).or_else(|| table.column(&LENGTHS));
+    if column.is_none()
+        && let Some(cell) = table.damaged_column(&[&units[..], &LENGTHS].concat())
+    {
+        return Err(refuse(table.rows[0].line, cell));
+    }
     let column = column.unwrap_or(0);
     let words = table.words_of(column);
+    if let Some((line, title)) = table.title(column) {
+        // `about 12` is a damaged value, `sessions 2024` is a title.
+        let has_value = title.split(' ').any(|word| number(word).is_some())
+            && !words.iter().any(|word| LENGTHS.contains(&&word[..]));
+        let is_index = number(title).is_some();
+        if !is_index && (has_value || !is_title(title)) {
+            return Err(refuse(line, title));
+        }
+    }
     let is_named =
         |(names, _): &&(&[&str], f64)| words.iter().any(|word| names.contains(&&word[..]));
     let unit = UNITS.iter().chain(&SHORT_UNITS).find(is_named);
@@ -109,9 +123,9 @@ pub(super) fn read(file: &Path) -> Result<Trace, TraceError> {
         match row.cells.get(column) {
             Some(cell) => match number(cell).filter(|length| *length > 0.0) {
                 Some(length) => lengths.push(length * unit),
-                None => return Err(refuse(row, cell.clone())),
+                None => return Err(refuse(row.line, cell)),
             },
-            None => return Err(refuse(row, String::new())),
+            None => return Err(refuse(row.line, "")),
         }
     }
     Trace::new(lengths).ok_or_else(|| TraceError::Empty {
@@ -151,6 +165,7 @@ mod tests {
             "Dauer (Minuten)\n0.175\n0.341666666666666666\n",
             "duration_us\n10500000\n20500000\n",
             "peer,session (days)\n1,0.000121527777777778\n2,0.000237268518518519\n",
+            ",0\n0,10.5\n1,20.5\n",
             "peer,session_length\n1,10.5\n2,20.5\n",
             "peer,Session Length (s)\n1,11\n2,20\n",
         ] {
@@ -163,11 +178,48 @@ mod tests {
     }
 
     #[test]
+    fn a_damaged_first_value_is_not_taken_for_a_header() {
+        for first in [
+            "12.5s",
+            "1O.5",
+            "O.5",
+            "l2",
+            "12..5",
+            "1 200",
+            "'12",
+            "NaN",
+            "n/a",
+            "-inf",
+            "#N/A",
+            "#NV",
+            "about 1.5",
+            "?",
+            "-",
+        ] {
+            for text in [
+                format!("# lengths\n{first}\n20\n30\n"),
+                format!("# lengths\n{first};a\n20;b\n"),
+                format!("# lengths\na;{first}\nb;20\n"),
+            ] {
+                let error = read_text(&text).unwrap_err().to_string();
+                assert!(error.contains(&format!(":2: `{first}`")), "{error}");
+            }
+        }
+        for title in ["x", "V1", "länge", "(s)", "sessions 2024"] {
+            let trace = read_text(&format!("{title}\n20\n")).unwrap();
+            assert_eq!(Distribution::Trace(trace).mean(), 20.0, "{title}");
+        }
+    }
+
+    #[test]
     fn a_line_that_is_no_length_is_named() {
         for (text, expected) in [
             ("10\n-3\n", "sessions.csv:2: `-3`"),
             ("10\nx\n", ":2: `x`"),
             ("seconds\n00:00:05\n", ":2: `00:00:05`"),
+            ("seconds;peer\n12s;3\n15s;4\n", ":2: `12s`"),
+            ("peer,seconds\na,n/a\nb,3\n", ":2: `n/a`"),
+            ("peer,seconds\na,2\nb,3\nTotal,5\n", "line 4, `Total`"),
             ("10\n#N/A\n7\n", ":2: `#N/A`"),
             ("PK\u{3}\u{4}", "workbook"),
             ("0\n", ":1: `0`"),
