@@ -19,7 +19,9 @@ use crate::runner::Runner;
 use crate::scenario::{Located, Operation, Scenario, ScenarioError, Table};
 use crate::search::{Replay, Searcher};
 use crate::study::Study;
-use crate::subject::{Ask, Asked, Command, Config, Ended, Heard, Message, Seen, SeenPeer, Subject};
+use crate::subject::{
+    Ask, Asked, Command, Config, Ended, Feature, Heard, Message, Seen, SeenPeer, Subject,
+};
 use crate::summary::{Findings, OperationReport, Quantiles, Report, Traffic, dropped, messages};
 
 /// A subject with its parameters.
@@ -81,6 +83,10 @@ impl<S: Subject> Study for Plain<S> {
             }
         }
         Ok(())
+    }
+
+    fn ignores(scenario: &Scenario, feature: Feature) -> bool {
+        Self::of(scenario).0.ignores(feature)
     }
 
     fn prepare(scenario: &Scenario) -> Result<Self, ContentError> {

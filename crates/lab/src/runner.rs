@@ -35,6 +35,7 @@ use crate::run::{Run, RunError};
 use crate::scenario::{Located, ProtocolSpec, Scenario, ScenarioError};
 use crate::search::Searcher;
 use crate::study::Study;
+use crate::subject::Feature;
 use crate::summary::Findings;
 use crate::watch;
 
@@ -59,6 +60,11 @@ pub trait AnyProtocol: Sync + RefUnwindSafe {
     /// # Errors
     /// The first mistake.
     fn check(&self, scenario: &Scenario) -> Result<(), ScenarioError>;
+
+    /// Returns whether the protocol makes no use of `feature` in `scenario`.
+    fn ignores(&self, _scenario: &Scenario, _feature: Feature) -> bool {
+        false
+    }
 
     /// The fields that its messages have on the wire, by protocol.
     fn formats(&self) -> &'static [(&'static str, &'static Format)];
@@ -191,6 +197,10 @@ impl<S: Study> AnyProtocol for Row<S> {
 
     fn check(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
         S::check(scenario)
+    }
+
+    fn ignores(&self, scenario: &Scenario, feature: Feature) -> bool {
+        S::ignores(scenario, feature)
     }
 
     fn formats(&self) -> &'static [(&'static str, &'static Format)] {

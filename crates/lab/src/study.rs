@@ -26,6 +26,7 @@ use crate::run::{Run, RunError};
 use crate::runner::Runner;
 use crate::scenario::{Behaviour, Located, Scenario, ScenarioError};
 use crate::search::Searcher;
+use crate::subject::Feature;
 use crate::summary::Findings;
 
 /// What peers of a study are asked.
@@ -71,6 +72,11 @@ pub trait Study: Sized + Send + Sync + 'static {
     /// # Errors
     /// The first mistake.
     fn check(scenario: &Scenario) -> Result<(), ScenarioError>;
+
+    /// Returns whether the protocol makes no use of `feature` in `scenario`.
+    fn ignores(_scenario: &Scenario, _feature: Feature) -> bool {
+        false
+    }
 
     /// Gets ready for runs of `scenario`: reads what it shares.
     ///

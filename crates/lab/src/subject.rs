@@ -92,6 +92,12 @@ pub trait Subject: Default + DeserializeOwned + Send + Sync + 'static {
         None
     }
 
+    /// Returns whether the protocol makes no use of `feature`. Scenarios that configure it get a
+    /// warning ([`Scenario::warnings`]).
+    fn ignores(&self, feature: Feature) -> bool {
+        feature == Feature::Contacts && self.join(vec![Peer(0)]).is_none()
+    }
+
     /// Whether an event tells the end of an operation.
     fn ended(_event: &Event<Self>) -> Option<Ended> {
         None
@@ -111,6 +117,16 @@ pub trait Subject: Default + DeserializeOwned + Send + Sync + 'static {
     fn law(&self, _name: &str) -> Option<Box<dyn Law<Self::Protocol, Heard<Self::Protocol>>>> {
         None
     }
+}
+
+/// Something that every scenario can configure, and that not every protocol uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Feature {
+    /// The contacts that a newcomer is given: `[join] contacts` and `random`.
+    Contacts,
+    /// A peer's disk, which faults of the kind `disk` affect.
+    Disk,
 }
 
 /// Something that a workload can have peers do.

@@ -1,4 +1,5 @@
-//! The labs about protocols other than file sharing show what their lessons say.
+//! The labs about protocols other than file sharing show what their lessons say, and those
+//! protocols use the keys of a scenario or warn that they do not.
 
 use std::path::Path;
 
@@ -13,8 +14,12 @@ fn lab(name: &str, seed: u64, (from, to): (&str, &str)) -> (Report, Option<Strin
     let text = std::fs::read_to_string(&file).expect("the lab is there");
     assert!(text.contains(from), "{from}");
     let scenario = Scenario::parse(&text.replacen(from, to, 1), &file).expect("the lab is right");
+    under_laws(scenario, seed, Laws::all())
+}
+
+fn under_laws(scenario: Scenario, seed: u64, laws: Laws) -> (Report, Option<String>) {
     let mut run = scenario
-        .start(seed, Box::new(Off), Some(&Laws::all()))
+        .start(seed, Box::new(Off), Some(&laws))
         .expect("it can be run");
     let violation = run.run(1, &mut |_| true);
     let Findings::Other(report) = run.findings() else {
@@ -90,4 +95,99 @@ fn messages_arrive_once_though_half_of_all_programs_are_killed() {
     let (report, violation) = lab("messages", 1, AS_IT_IS);
     assert_eq!(violation, None);
     assert!(count(&report, "arrived") > 800, "{report}");
+}
+
+/// Three servers get more proposals than a log holds, while one of them is down.
+fn busy_raft(table: &str) -> (Report, Option<String>) {
+    let text = format!(
+        r#"
+        title = "busy"
+        protocol = "raft"
+        peers = 3
+        duration = "20 s"
+        join = {{ within = "0 s" }}
+        network = {{ latency = {{ kind = "constant", mean = "1 ms" }} }}
+        raft = {{ {table} }}
+        fault = [{{ kind = "crash", at = "1 ms", for = "17 s", who = {{ peers = [2] }} }}]
+
+        [[workload]]
+        kind = "propose"
+        count = 10500
+        from = "4 s"
+        until = "15 s"
+        who = {{ peers = [0] }}
+        "#
+    );
+    let scenario = Scenario::parse(&text, "busy.toml".as_ref()).expect("it is valid");
+    under_laws(scenario, 1, "state-machine-safety".parse().expect("a law"))
+}
+
+#[test]
+fn raft_takes_snapshots_and_so_commits_more_than_its_log_holds() {
+    let (report, violation) = busy_raft("");
+    assert_eq!(violation, None);
+    assert_eq!(report.operations["propose"].succeeded, 10_500, "{report}");
+    assert!(report.messages["SNAPSHOT"].delivered > 0, "{report}");
+
+    let (never, _) = busy_raft("snapshot = 0");
+    assert_eq!(count(&never, "committed"), 10_000, "{never}");
+}
+
+fn with_keys(keys: &str) -> Scenario {
+    let text = format!("title = \"t\"\npeers = 5\nduration = \"30 s\"\n{keys}");
+    Scenario::parse(&text, "t.toml".as_ref()).expect("it is valid")
+}
+
+fn summary(scenario: Scenario) -> String {
+    let mut run = scenario.start(1, Box::new(Off), None).expect("it starts");
+    run.run(1, &mut |_| true);
+    run.findings().to_string()
+}
+
+#[test]
+fn keys_are_reported_exactly_where_they_change_nothing() {
+    const CONTACTS: &str = "join = { contacts = 0 }";
+    const DISK: &str = r#"fault = [{ kind = "disk", at = "0 s", state = "broken" }]"#;
+    const FLOWS: &str = r#"network.bandwidth = "max-min""#;
+    const SPREAD: &str = r#"network.spread = "per-packet""#;
+    const FINDS: &str = r#"workload = [{ kind = "announce", count = 3, from = "11 s" }]"#;
+    const RANDOM: &str = r#"network.latency = { kind = "uniform", min = "1 ms", max = "2 s" }"#;
+    for (protocol, base, key, is_unused) in [
+        ("raft", "", CONTACTS, true),
+        ("tracker", FINDS, CONTACTS, true),
+        ("lan", FINDS, CONTACTS, true),
+        ("chord", FINDS, CONTACTS, false),
+        ("tracker", FINDS, DISK, true),
+        ("raft", "", DISK, false),
+        ("raft", "", FLOWS, true),
+        ("raft", "", SPREAD, true),
+        ("raft", RANDOM, SPREAD, false),
+    ] {
+        let without = with_keys(&format!("protocol = \"{protocol}\"\n{base}\n"));
+        let with = with_keys(&format!("protocol = \"{protocol}\"\n{base}\n{key}"));
+        let warnings = with.warnings();
+        assert_eq!(warnings.len(), usize::from(is_unused), "{protocol}: {key}");
+        assert!(warnings.iter().all(|text| text.starts_with("t.toml:6: `")));
+        let is_same = summary(with) == summary(without);
+        assert_eq!(is_same, is_unused, "{protocol}: {key}");
+    }
+}
+
+#[test]
+fn keys_that_need_fetchers_or_a_simulated_network_are_reported() {
+    let content = "[[content]]\nname = \"f\"\nsize = \"1 KiB\"\npublishers = 1\n\
+                   publish_at = \"11 s\"\nfetch_at = \"20 s\"\n";
+    assert_eq!(
+        with_keys(content).warnings(),
+        ["t.toml:9: `fetch_at` has no effect: the content has no `fetchers`"]
+    );
+    let fetched = with_keys(&format!("{content}fetchers = 1"));
+    assert!(fetched.warnings().is_empty());
+
+    let lossy = with_keys("protocol = \"raft\"\nnetwork = { loss = 0.1, duplicate = 0.1 }");
+    assert!(lossy.warnings().is_empty());
+    assert_eq!(
+        lossy.live_warnings(),
+        ["t.toml:5: `duplicate` has no effect: between real peers only `loss` is simulated"]
+    );
 }

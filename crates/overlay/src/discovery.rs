@@ -48,6 +48,9 @@ pub trait Discovery:
     /// joining, announcing, noticing who has gone.
     const FINDING: &'static [&'static str];
 
+    /// Whether a newcomer needs the contacts of [`Command::Join`].
+    const USES_CONTACTS: bool = true;
+
     /// What its messages are on the wire.
     type Wire: Codec<Message = Self::Message> + Default + 'static;
 

@@ -121,6 +121,7 @@ pub enum Timer {
 
 impl Discovery for Lan {
     const NAME: &'static str = "lan";
+    const USES_CONTACTS: bool = false;
     const FINDING: &'static [&'static str] = &["WANTED", "ANSWER"];
     type Wire = Wire;
 

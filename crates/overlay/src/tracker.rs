@@ -133,6 +133,7 @@ pub enum Timer {
 
 impl Discovery for Tracker {
     const NAME: &'static str = "tracker";
+    const USES_CONTACTS: bool = false;
     const FINDING: &'static [&'static str] = &["ASK", "ANSWER"];
     type Wire = Wire;
 

@@ -27,7 +27,11 @@ pub(crate) fn run(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
         threads: args.threads.into(),
         force: args.force,
     };
-    let outcome = simulate(load(&args.scenario, None)?, &options, output)?;
+    let scenario = load(&args.scenario, None)?;
+    for warning in scenario.warnings() {
+        output.warn(warning);
+    }
+    let outcome = simulate(scenario, &options, output)?;
     if args.check.is_none() {
         warn_of_panics(&outcome, output);
     }
@@ -73,6 +77,9 @@ pub(crate) fn run(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
 /// Has real peers carry the scenario out.
 fn run_real(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
     let scenario = load(&args.scenario, args.peers)?;
+    for warning in scenario.live_warnings() {
+        output.warn(warning);
+    }
     let seed = args.seed.unwrap_or(scenario.seed);
     let total = scenario.duration.0.as_nanos() as u64;
     let bar = output.bar("in real time", Units::Percent, total);

@@ -14,6 +14,7 @@ mod read;
 mod spelling;
 #[cfg(test)]
 mod tests;
+mod unused;
 mod workload;
 
 use std::path::Path;

@@ -41,7 +41,7 @@ use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
 use crate::scenario::{self, Scenario};
-use crate::subject::{Ask, Asked, Ended, Operation, Seen, Subject};
+use crate::subject::{Ask, Asked, Ended, Feature, Operation, Seen, Subject};
 use crate::summary::{Amount, Measure, MessageSummary, Quantiles, mean};
 use crate::units::Span;
 
@@ -126,6 +126,13 @@ where
 
     fn join(&self, contacts: Vec<Peer>) -> Option<Command> {
         Some(Command::Join { contacts })
+    }
+
+    fn ignores(&self, feature: Feature) -> bool {
+        match feature {
+            Feature::Contacts => !D::USES_CONTACTS,
+            Feature::Disk => true,
+        }
     }
 
     fn ended(event: &Event) -> Option<Ended> {

@@ -1,8 +1,9 @@
 //! Raft in scenario files: `protocol = "raft"`, with its five safety properties as laws.
 
+mod server;
+
 use std::collections::{BTreeMap, BTreeSet};
 
-use peerglass_agree::Raft;
 use peerglass_agree::raft::laws::{Broken, Property, Safety};
 use peerglass_agree::raft::{Command, Config, Event, Message, Wire};
 use peerglass_core::{Peer, Time};
@@ -15,6 +16,7 @@ use crate::search::{self, Searcher};
 use crate::subject::{Ask, Ended, Heard, Operation, Seen, Subject};
 use crate::summary::{Amount, Measure, Quantiles};
 use crate::units::Span;
+use server::Server;
 
 /// `[raft]`: see [`Config`].
 #[derive(Clone, Debug, Deserialize)]
@@ -22,6 +24,8 @@ use crate::units::Span;
 pub(crate) struct Servers {
     election: Span,
     heartbeat: Span,
+    /// Number of committed entries between snapshots. Zero: none is taken.
+    snapshot: u64,
 }
 
 impl Default for Servers {
@@ -30,12 +34,13 @@ impl Default for Servers {
         Self {
             election: Span(config.election),
             heartbeat: Span(config.heartbeat),
+            snapshot: 1_000,
         }
     }
 }
 
 impl Subject for Servers {
-    type Protocol = Raft;
+    type Protocol = Server;
 
     const NAME: &'static str = "raft";
     const SEARCH: Option<Searcher> = Some(search::of::<Self>);
@@ -57,26 +62,33 @@ impl Subject for Servers {
     ];
 
     fn mistake(&self, _: &Scenario) -> Option<(&'static str, String)> {
+        let full = Config::default().log as u64;
+        if self.snapshot > full {
+            let why = format!("snapshot must be 0 (never) to {full}, at which the log is full");
+            return Some(("snapshot", why));
+        }
         let fits = !self.heartbeat.0.is_zero() && self.heartbeat.0 < self.election.0;
         let why = "heartbeat must be more than nothing and less than election";
         (!fits).then(|| ("heartbeat", why.to_owned()))
     }
 
-    fn config(&self, scenario: &Scenario) -> Config {
-        Config {
+    fn config(&self, scenario: &Scenario) -> server::Config {
+        let raft = Config {
             servers: (0..scenario.peers).map(Peer).collect(),
             election: self.election.0,
             heartbeat: self.heartbeat.0,
             ..Config::default()
-        }
+        };
+        let snapshot = self.snapshot;
+        server::Config { raft, snapshot }
     }
 
     fn frames(&self) -> Frames<Message> {
         Frames::of(Wire)
     }
 
-    fn peer(&self, _: &Config, _: Peer) -> Raft {
-        Raft::default()
+    fn peer(&self, _: &server::Config, _: Peer) -> Server {
+        Server::default()
     }
 
     fn ended(event: &Event) -> Option<Ended> {
@@ -109,7 +121,11 @@ impl Subject for Servers {
                 *gap = gap.max(next.since(absence.from).as_secs_f64());
             }
         }
-        let logs: BTreeSet<u64> = seen.peers.iter().map(|peer| peer.state.commit()).collect();
+        let logs: BTreeSet<u64> = seen
+            .peers
+            .iter()
+            .map(|peer| peer.state.raft.commit())
+            .collect();
         vec![
             Measure {
                 name: "elections",
@@ -129,7 +145,7 @@ impl Subject for Servers {
         ]
     }
 
-    fn law(&self, name: &str) -> Option<Box<dyn Law<Raft, Heard<Raft>>>> {
+    fn law(&self, name: &str) -> Option<Box<dyn Law<Server, Heard<Server>>>> {
         let property = Property::ALL
             .into_iter()
             .find(|known| known.name() == name)?;
@@ -137,6 +153,7 @@ impl Subject for Servers {
             property,
             safety: Safety::of(property),
             heard: Vec::new(),
+            digests: BTreeMap::new(),
         }))
     }
 }
@@ -160,9 +177,23 @@ struct Holds {
     safety: Safety,
     /// How many events of each server were held against it, by the server's number.
     heard: Vec<usize>,
+    /// The application's state at each commit index at which one was seen.
+    digests: BTreeMap<u64, [u8; 32]>,
 }
 
-impl Law<Raft, Heard<Raft>> for Holds {
+impl Holds {
+    /// Compares application states, which also covers the commands that a snapshot replaced.
+    fn compare_state(&mut self, peer: Peer, server: &Server) -> Verdict {
+        let index = server.raft.commit();
+        if *self.digests.entry(index).or_insert(server.digest) == server.digest {
+            return Ok(());
+        }
+        let expected = format!("the same state after entry {index} as on other servers");
+        Err(Breach::new(expected, "a different state".to_owned()).of(peer))
+    }
+}
+
+impl Law<Server, Heard<Server>> for Holds {
     fn name(&self) -> &'static str {
         self.property.name()
     }
@@ -171,7 +202,7 @@ impl Law<Raft, Heard<Raft>> for Holds {
         self.property.says()
     }
 
-    fn on_peers(&mut self, peers: &[Shown<'_, Raft, Heard<Raft>>]) -> Verdict {
+    fn on_peers(&mut self, peers: &[Shown<'_, Server, Heard<Server>>]) -> Verdict {
         let most = peers.iter().map(|shown| shown.peer.index() + 1);
         self.heard
             .resize(most.fold(self.heard.len(), usize::max), 0);
@@ -182,8 +213,14 @@ impl Law<Raft, Heard<Raft>> for Holds {
                 self.safety.hear(shown.peer, event).map_err(breach)?;
             }
         }
-        let servers = peers.iter().map(|shown| (shown.peer, shown.protocol));
-        self.safety.look(servers).map_err(breach)
+        let servers = peers.iter().map(|shown| (shown.peer, &shown.protocol.raft));
+        self.safety.look(servers).map_err(breach)?;
+        if self.property == Property::StateMachineSafety {
+            for shown in peers {
+                self.compare_state(shown.peer, shown.protocol)?;
+            }
+        }
+        Ok(())
     }
 }
 

@@ -1,0 +1,150 @@
+//! Keys that are valid, but have no effect in the scenario that sets them.
+//!
+//! They give warnings and not errors, because the variants of an experiment share one file: the
+//! `[join] contacts` that a tracker ignores are needed by the DHT that it is compared with.
+
+use crate::scenario::{
+    BandwidthSpec, BlockOrder, Fault, Item, JoinSpec, LatencySpec, NetworkSpec, Operation,
+    PeerTrouble, Scenario, SpreadSpec, Table,
+};
+use crate::subject::Feature;
+
+impl Scenario {
+    /// Returns a warning, with file and line, for each key that is set and has no effect in a
+    /// simulation.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let mut unused = Unused::of(self);
+        unused.by_protocol();
+        unused.in_network();
+        unused.in_contents();
+        unused.warnings
+    }
+
+    /// Returns the same for a run by real peers ([`Scenario::live`]), whose network is not
+    /// simulated.
+    #[must_use]
+    pub fn live_warnings(&self) -> Vec<String> {
+        let (network, default) = (&self.network, NetworkSpec::default());
+        let mut unused = Unused::of(self);
+        unused.by_protocol();
+        unused.report(
+            Table::only("network"),
+            &[
+                ("latency", network.latency != default.latency),
+                ("spread", network.spread != default.spread),
+                ("jitter", network.jitter.is_some()),
+                ("duplicate", network.duplicate != default.duplicate),
+                ("reorder", network.reorder.is_some()),
+                ("corrupt", network.corrupt != default.corrupt),
+                ("up", network.up.is_some()),
+                ("down", network.down.is_some()),
+                ("buffer", network.buffer != default.buffer),
+                ("bandwidth", network.bandwidth != default.bandwidth),
+            ],
+            "between real peers only `loss` is simulated",
+        );
+        let order = ("order", !self.order().is_empty());
+        let why = "the real network decides the order of events";
+        unused.report(Table::TOP, &[order], why);
+        unused.warnings
+    }
+}
+
+/// Collects the warnings of one scenario.
+struct Unused<'a> {
+    scenario: &'a Scenario,
+    warnings: Vec<String>,
+}
+
+impl<'a> Unused<'a> {
+    fn of(scenario: &'a Scenario) -> Self {
+        let warnings = Vec::new();
+        Self { scenario, warnings }
+    }
+
+    fn by_protocol(&mut self) {
+        let (scenario, protocol) = (self.scenario, self.scenario.about());
+        let name = protocol.name();
+        if protocol.ignores(scenario, Feature::Contacts) {
+            let (join, default) = (&scenario.join, JoinSpec::default());
+            let keys = [
+                ("contacts", join.contacts != default.contacts),
+                ("random", join.random != default.random),
+            ];
+            let why = format!("peers of `{name}` join without contacts");
+            self.report(Table::only("join"), &keys, &why);
+        }
+        if protocol.ignores(scenario, Feature::Disk) {
+            let why = format!("peers of `{name}` save nothing to disk");
+            for (table, fault) in scenario.faults() {
+                let is_disk = matches!(trouble(&fault.what), Some(PeerTrouble::Disk { .. }));
+                self.report(table, &[("state", is_disk)], &why);
+            }
+        }
+    }
+
+    fn in_network(&mut self) {
+        let (network, default) = (&self.scenario.network, NetworkSpec::default());
+        let table = Table::only("network");
+        let mut faults = self.scenario.faults();
+        let is_throttled = faults
+            .any(|(_, fault)| matches!(trouble(&fault.what), Some(PeerTrouble::Throttle { .. })));
+        if network.up.is_none() && network.down.is_none() && !is_throttled {
+            let keys = [
+                ("buffer", network.buffer != default.buffer),
+                ("bandwidth", network.bandwidth == BandwidthSpec::MaxMin),
+            ];
+            self.report(table, &keys, "links are unlimited; set `up` or `down`");
+        }
+        let is_random = matches!(
+            network.latency,
+            LatencySpec::Uniform { .. }
+                | LatencySpec::Normal { .. }
+                | LatencySpec::LogNormal { .. }
+        );
+        let spread = ("spread", network.spread == SpreadSpec::PerPacket);
+        if !is_random {
+            let why = "this kind of latency is fixed for each pair of peers; set `jitter`";
+            self.report(table, &[spread], why);
+        }
+    }
+
+    fn in_contents(&mut self) {
+        let scenario = self.scenario;
+        for (i, content) in scenario.content.iter().enumerate() {
+            if content.fetchers > 0 {
+                continue;
+            }
+            let fetch = Operation::Fetch(Item::Content(content.name.clone()));
+            let is_fetched = scenario.workload.iter().any(|it| it.what == fetch);
+            let is_rarest_first = content.order == BlockOrder::RarestFirst;
+            let keys = [
+                ("fetchers_from", !content.fetchers_from.is_all()),
+                ("fetch_at", !content.fetch_at.is_zero()),
+                ("fetch_within", !content.fetch_within.is_zero()),
+                ("reshare", content.reshare && !is_fetched),
+                ("swarm", content.swarm && !is_fetched),
+                ("order", is_rarest_first && !is_fetched),
+            ];
+            let why = "the content has no `fetchers`";
+            self.report(Table::nth("content", i), &keys, why);
+        }
+    }
+
+    /// Adds a warning for each of `keys` that is set.
+    fn report(&mut self, table: Table<'_>, keys: &[(&str, bool)], why: &str) {
+        for (key, _) in keys.iter().filter(|(_, is_set)| *is_set) {
+            let message = format!("`{key}` has no effect: {why}");
+            let located = self.scenario.origin.error(table, key, message);
+            self.warnings.push(located.to_string());
+        }
+    }
+}
+
+fn trouble(fault: &Fault) -> Option<PeerTrouble> {
+    match fault {
+        Fault::Peers { what, .. } => Some(*what),
+        _ => None,
+    }
+}
