@@ -1,5 +1,7 @@
 //! Recorded runs, looked at as a user does.
 
+#[path = "inspect/packets.rs"]
+mod packets;
 mod support;
 
 use support::{ALONE, Home, field};

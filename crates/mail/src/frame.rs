@@ -182,6 +182,10 @@ impl Describe for Message {
         }
     }
 
+    fn protocol(&self) -> &'static str {
+        "mail"
+    }
+
     fn fields(&self, fields: &mut Fields) {
         fields.add("carrier", self.carrier);
         match &self.frame {

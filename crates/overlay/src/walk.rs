@@ -383,7 +383,7 @@ impl Describe for Timer {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Wire;
 
-static FORMATS: &[(&str, &Format)] = &[(Walk::NAME, &FORMAT)];
+static FORMATS: &[(&str, &Format)] = &[(Walk::NAME, &FORMAT), ("neighbours", &FORMAT)];
 
 static FORMAT: Format = Format(&[
     Known(1, "neighbours", Holds::Message(&neighbours::FORMAT)),

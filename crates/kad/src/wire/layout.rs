@@ -3,7 +3,7 @@
 use peerglass_core::layout::{Format, Holds, Kind, Known};
 
 /// The fields of libp2p's Kademlia message (libp2p/specs, kad-dht, "RPC messages"), those that we
-/// neither send nor heed included.
+/// neither send nor heed included, and the two that [`Alone`](super::Alone) adds.
 pub const FORMAT: Format = Format(&[
     Known(
         1,
@@ -22,6 +22,8 @@ pub const FORMAT: Format = Format(&[
     Known(8, "closer", Holds::Message(&PEER)),
     Known(9, "provider", Holds::Message(&PEER)),
     Known(10, "cluster_level", Holds::Number),
+    Known(14, "number", Holds::Number),
+    Known(15, "role", Holds::Choice(&["ASKS", "ANSWERS", "REFUSES"])),
 ]);
 
 // One address for both fields that hold it.

@@ -140,7 +140,7 @@ impl Describe for Message {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Wire;
 
-static FORMATS: &[(&str, &Format)] = &[(Plumtree::NAME, &FORMAT)];
+static FORMATS: &[(&str, &Format)] = &[(Plumtree::NAME, &FORMAT), ("hyparview", &FORMAT)];
 
 static FORMAT: Format = Format(&[
     Known(1, "hyparview", Holds::Message(&VIEW)),

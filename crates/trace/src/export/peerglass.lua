@@ -37,6 +37,8 @@ local messages = {
     [8] = { "closer", { message = 3 } },
     [9] = { "provider", { message = 3 } },
     [10] = { "cluster_level", "number" },
+    [14] = { "number", "number" },
+    [15] = { "role", { names = { [0] = "ASKS", [1] = "ANSWERS", [2] = "REFUSES" } } },
   } },
   { protocol = "kad", fields = {
     [1] = { "record_key", "bytes" },

@@ -3,6 +3,7 @@
 mod causes;
 mod exchanges;
 mod packet;
+mod python;
 mod standing;
 
 use std::collections::BTreeMap;
@@ -11,7 +12,6 @@ use std::path::Path;
 use peerglass_archive::{Recorded as Kept, State};
 use peerglass_core::Time;
 use peerglass_core::plain::one_line;
-use peerglass_lab::registry::formats;
 use peerglass_trace::export::{self, Format, Options};
 use peerglass_trace::{By, Filter, RunHeader, Tallies, Tally};
 use serde::Serialize;
@@ -155,7 +155,10 @@ fn write(
             format!("{}.about.json", file_name(path)),
             &export::about(header, filter, &options),
         )?,
-        Format::Pcapng => beside("peerglass.lua".to_owned(), &export::dissector(&formats()))?,
+        Format::Pcapng => beside(
+            "peerglass.lua".to_owned(),
+            &export::dissector(&packet::formats()),
+        )?,
         _ => {}
     }
     output.say(format_args!("{} in {}", count(kept, "record"), name(path)));

@@ -1,15 +1,22 @@
 //! The bytes of one message, and which of them are which field.
+//!
+//! Built-in protocols describe their fields in a [`Format`], and messages of Python classes
+//! describe themselves. Anything else is shown as text, as unnamed protobuf fields or as bytes.
 
 use std::fmt::{self, Display};
+use std::ops::Range;
 
-use peerglass_core::codec::SimulatedPeers;
-use peerglass_core::layout::{Holding, Kind, Name, Part, own, parts};
-use peerglass_lab::registry::formats;
+use peerglass_core::codec::{Codec, SimulatedPeers};
+use peerglass_core::layout::{Format, Holding, Kind, Name, Part, own, parts};
+use peerglass_core::wire::take_varint;
+use peerglass_lab::registry;
+use peerglass_offers::{handover, listing};
 use peerglass_store::Cid;
 use peerglass_trace::Row;
 use serde::Serialize;
 
 use super::causes::{missing, row};
+use super::python;
 use crate::failure::{Code, Failure};
 use crate::output::Output;
 use crate::recording::Recorded;
@@ -17,27 +24,70 @@ use crate::recording::Recorded;
 /// Bytes of a field that are shown.
 const BYTES: usize = 12;
 /// Bytes of a value that are shown where they mean nothing else.
-const VALUE: usize = 32;
+pub(super) const VALUE: usize = 32;
 
 /// Shows the bytes of the message that record `seq` tells of, field by field.
 pub(super) fn show(recorded: &Recorded, seq: u64, output: Output) -> Result<(), Failure> {
     let told = row(recorded, seq)?.ok_or_else(|| missing(seq))?;
     let (told, wire) = bytes_of(recorded, told)?;
-    let protocol = told.protocol.as_deref().unwrap_or_default();
-    let mut formats = formats().into_iter();
-    let (_, format) = formats.find(|(name, _)| *name == protocol).ok_or_else(|| {
-        failure(
-            &told,
-            &format!("the wire format of the protocol `{protocol}` is not known to this version"),
-        )
-    })?;
-    let parts = parts(&wire, told.bytes.unwrap_or_default(), format);
+    let fields = fields_of(recorded, &told, &wire);
     let shown = Shown {
         row: &told,
         wire: &wire,
-        parts: &parts,
+        fields: &fields,
     };
-    output.result(&shown.fields(), &shown)
+    output.result(&fields, &shown)
+}
+
+/// Returns the wire formats of all built-in protocols, by their names in records.
+pub(super) fn formats() -> Vec<(&'static str, &'static Format)> {
+    let mut formats = registry::formats();
+    formats.extend(handover::Wire.formats());
+    formats.extend(listing::Wire.formats());
+    formats
+}
+
+fn fields_of(recorded: &Recorded, told: &Row, wire: &[u8]) -> Vec<Field> {
+    // Records need not name their protocol if the run has only one.
+    let protocol = told.protocol.clone().or_else(|| {
+        let scenario = peerglass_runs::scenario_of(recorded.path()?)?;
+        Some(scenario.protocol?.name().to_owned())
+    });
+    let whole = told.bytes.unwrap_or_default();
+    let mut formats = formats().into_iter();
+    if let Some((_, format)) = formats.find(|(name, _)| Some(*name) == protocol.as_deref()) {
+        return Field::all(wire, &parts(wire, whole, format));
+    }
+    python::fields(wire, told.name.as_deref().unwrap_or_default())
+        .unwrap_or_else(|| without_format(wire, whole))
+}
+
+/// Splits a frame of an unknown protocol.
+fn without_format(wire: &[u8], whole: u64) -> Vec<Field> {
+    let mut body = wire;
+    let length = take_varint(&mut body).unwrap_or_default();
+    let is_readable = |c: char| !c.is_control() || c.is_ascii_whitespace();
+    let is_text = str::from_utf8(body).is_ok_and(|text| text.chars().all(is_readable));
+    let unnamed = parts(wire, whole, &Format(&[]));
+    if !is_text && unnamed.iter().all(|part| part.name != Name::Malformed) {
+        return Field::all(wire, &unnamed);
+    }
+    let pieces: Vec<&[u8]> = if is_text {
+        body.split_inclusive(|byte| *byte == b'\n').collect()
+    } else {
+        body.chunks(BYTES).collect()
+    };
+    let mut start = wire.len() - body.len();
+    let mut fields = vec![Field::new(wire, 0..start, 0, "length", length.to_string())];
+    for piece in pieces {
+        let (name, value) = match is_text {
+            true => ("line", format!("{:?}", String::from_utf8_lossy(piece))),
+            false => ("bytes", String::new()),
+        };
+        fields.push(Field::new(wire, start..start + piece.len(), 0, name, value));
+        start += piece.len();
+    }
+    fields
 }
 
 /// The record that holds the bytes: of a message that was received in a simulation that is the
@@ -84,49 +134,61 @@ fn failure(told: &Row, why: &str) -> Failure {
 struct Shown<'a> {
     row: &'a Row,
     wire: &'a [u8],
-    parts: &'a [Part<'a>],
+    fields: &'a [Field],
 }
 
-/// A part for scripts.
+/// One line of the output.
 #[derive(Serialize)]
-struct Field {
+pub(super) struct Field {
     start: usize,
-    end: usize,
+    /// Where it ends, together with the deeper fields that follow it.
+    pub(super) end: usize,
     depth: usize,
     name: String,
     value: String,
+    /// Its own bytes, without those of deeper fields, in hexadecimal.
     bytes: String,
 }
 
-impl Shown<'_> {
-    /// The bytes that are the part's own.
-    fn own(&self, at: usize) -> &[u8] {
-        &self.wire[own(self.parts, at)]
+impl Field {
+    /// Returns the field whose own bytes are at `own` in `wire`.
+    pub(super) fn new(
+        wire: &[u8],
+        own: Range<usize>,
+        depth: usize,
+        name: impl Display,
+        value: String,
+    ) -> Self {
+        Self {
+            start: own.start,
+            end: own.end,
+            depth,
+            name: name.to_string(),
+            value,
+            bytes: hex(&wire[own], usize::MAX, ""),
+        }
     }
 
-    fn fields(&self) -> Vec<Field> {
-        let field = |(at, part): (usize, &Part<'_>)| Field {
-            start: part.range.start,
+    fn all(wire: &[u8], parts: &[Part<'_>]) -> Vec<Self> {
+        let field = |(at, part): (usize, &Part<'_>)| Self {
             end: part.range.end,
-            depth: part.depth,
-            name: part.name.to_string(),
-            value: value(part),
-            bytes: hex(self.own(at), usize::MAX, ""),
+            ..Self::new(wire, own(parts, at), part.depth, part.name, value(part))
         };
-        self.parts.iter().enumerate().map(field).collect()
+        parts.iter().enumerate().map(field).collect()
     }
 }
 
 impl Display for Shown<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.row)?;
-        for (at, part) in self.parts.iter().enumerate() {
-            let name = format!("{:indent$}{}", "", part.name, indent = 2 * part.depth);
+        for field in self.fields {
+            let name = format!("{:indent$}{}", "", field.name, indent = 2 * field.depth);
+            let own = &self.wire[field.start..][..field.bytes.len() / 2];
             let line = format!(
                 "{:04x}  {:<37}  {name:<20}  {}",
-                part.range.start,
-                hex(self.own(at), BYTES, " "),
-                value(part)
+                field.start,
+                hex(own, BYTES, " "),
+                field.value
             );
             write!(f, "\n{}", line.trim_end())?;
         }
@@ -150,7 +212,7 @@ fn value(part: &Part<'_>) -> String {
 }
 
 /// Ids and addresses as people write them, if they are any.
-fn in_words(bytes: &[u8], kind: Kind) -> Option<String> {
+pub(super) fn in_words(bytes: &[u8], kind: Kind) -> Option<String> {
     match kind {
         Kind::PeerId => match SimulatedPeers::whose(bytes) {
             Some(peer) => Some(format!("the made-up id of {peer}")),
@@ -176,7 +238,7 @@ fn plain(bytes: &[u8], name: Name) -> String {
     }
 }
 
-fn hex(bytes: &[u8], most: usize, between: &str) -> String {
+pub(super) fn hex(bytes: &[u8], most: usize, between: &str) -> String {
     let shown: Vec<String> = bytes
         .iter()
         .take(most)
