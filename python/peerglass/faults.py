@@ -5,13 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, cast
 
+from peerglass._native import PeerglassError
+from peerglass.arguments import peer_number
+from peerglass.units import as_text, nanoseconds
+
 Fault = dict[str, Any]
 Time = str | float
 
 
 def crash(*peers: int, at: Time, back: Time | None = None) -> Fault:
     """These peers go down, and come back at a later time if one is given."""
-    fault = {"kind": "crash", "at": at, "who": {"peers": [int(peer) for peer in peers]}}
+    fault = {"kind": "crash", "at": at, "who": {"peers": [peer_number(peer) for peer in peers]}}
     return fault if back is None else fault | {"until": back}
 
 
@@ -27,15 +31,28 @@ def copies(share: float, at: Time = 0, until: Time | None = None) -> Fault:
 
 def delay(extra: Time, at: Time = 0, until: Time | None = None) -> Fault:
     """Every message takes so much longer."""
-    return _link("delay", at, until, extra=extra)
+    return _link("delay", at, until, extra=as_text(extra))
 
 
 def partition(*sides: Iterable[int], at: Time, until: Time | None = None) -> Fault:
     """Peers of different sides cannot reach each other; one side is cut off from all others."""
     if len(sides) == 1 and all(isinstance(side, Iterable) for side in sides[0]):
         sides = cast("tuple[Iterable[int], ...]", tuple(sides[0]))  # a list of sides
-    scopes = [{"peers": [int(peer) for peer in side]} for side in sides]
+    scopes = [{"peers": [peer_number(peer) for peer in side]} for side in sides]
     return _link("partition", at, until, sides=scopes)
+
+
+def as_table(fault: Fault) -> Fault:
+    """Returns a fault as scenario files say it: how long it lasts, not when it ends."""
+    fault = {**fault, "at": as_text(fault["at"])}
+    if (until := fault.pop("until", None)) is not None:
+        if "for" in fault:
+            raise PeerglassError(f"{fault['kind']}: it has both `until` and `for`; remove one")
+        lasts = nanoseconds(until) - nanoseconds(fault["at"])
+        if lasts <= 0:
+            raise PeerglassError(f"{fault['kind']}: it would end at {until}, before it begins")
+        fault["for"] = f"{lasts} ns"
+    return fault
 
 
 def _link(kind: str, at: Time, until: Time | None, **keys: Any) -> Fault:

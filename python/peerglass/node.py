@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import atexit
-import dataclasses
+import enum
+import operator
+import re
 import tempfile
 import weakref
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Callable, Iterable
 from pathlib import Path
 from typing import Any, Self, TypeVar
 
-from peerglass import _native, slips
+from peerglass import _native, slips, values
 from peerglass._native import Peer, PeerglassError
 from peerglass.protocol import Event, Protocol, survivors
 
@@ -19,6 +21,9 @@ T = TypeVar("T")
 
 HERE = ("/ip4/127.0.0.1/udp/0/quic-v1", "/ip4/127.0.0.1/tcp/0")
 """Any port, for programs on this machine only."""
+
+ADDRESS = re.compile(r"\s*/(ip[46]|dns[46]?|dnsaddr)/")
+"""How the address of a node begins. `/ipfs/…` is ordinary text."""
 
 
 class Address(str):
@@ -67,7 +72,7 @@ class Node:
         self._protocol = protocol
         self._folder, self._record = folder, record
         self._listen = addresses or ([] if lan else list(HERE))
-        self._lan, self._group = lan, list(group)
+        self._lan, self._group = lan, [group] if isinstance(group, str) else list(group)
         self._holder: tempfile.TemporaryDirectory[str] | None = None
         self._native: _native.Node | None = None
         self._events: asyncio.Queue[Event | None] = asyncio.Queue()
@@ -139,17 +144,26 @@ class Node:
         await asyncio.to_thread(self._running.ask, await self._named(command))
 
     async def _named(self, value: Any) -> Any:
-        if isinstance(value, str) and value.strip().startswith(("/ip", "/dns")):
-            return await self.meet(value.strip())
-        if isinstance(value, list | tuple | set | frozenset):
-            return type(value)([await self._named(inner) for inner in value])
-        if isinstance(value, dict):
-            return {await self._named(key): await self._named(of) for key, of in value.items()}
-        if hasattr(type(value), "__peerglass_message__"):
-            fields = type(value).__peerglass_message__.fields
-            named = {name: await self._named(getattr(value, name)) for name in fields}
-            return dataclasses.replace(value, **named)
-        return value
+        """Returns `value` with peers in the place of addresses; without any, `value` itself."""
+        parts: Iterable[Any]
+        join: Callable[[Any], Any]
+        if isinstance(value, enum.Enum):
+            return value
+        if shape := values.shape_of(value.__class__):
+            try:
+                parts, join = shape.split(value), shape.join
+            except ValueError:
+                return value
+        elif isinstance(value, str):
+            return await self.meet(value.strip()) if ADDRESS.match(value) else value
+        elif isinstance(value, dict):
+            parts, join = list(value.items()), dict
+        elif isinstance(value, list | tuple | set | frozenset):
+            parts, join = list(value), type(value)
+        else:
+            return value
+        named = tuple([await self._named(part) for part in parts])
+        return value if all(map(operator.is_, named, parts)) else join(named)
 
     async def events(self) -> AsyncIterator[Event]:
         """What the protocol tells with `cx.emit`, from the start, each once. A handler that raises

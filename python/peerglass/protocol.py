@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import dataclasses
-import sys
+import inspect
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, dataclass_transform
 
-from peerglass import _native
+from peerglass import _native, values
 from peerglass._native import Context, Peer, PeerglassError
+from peerglass.arguments import peer_number
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -33,24 +34,21 @@ def message(cls: type[T]) -> type[T]:
     """
     made = dataclasses.dataclass(frozen=True)(cls)
     fields = tuple(field.name for field in dataclasses.fields(made))  # type: ignore[arg-type]
-    made.__peerglass_message__ = _native.Message(made, fields)  # type: ignore[attr-defined]
+    parameters = inspect.signature(made).parameters.values()
+    positional = tuple(p.name for p in parameters if p.kind is p.POSITIONAL_OR_KEYWORD)
+    is_plain = positional == fields and not hasattr(made, "__post_init__")
+    codec = None if is_plain else values.MessageCodec(made, fields)
+    made.__peerglass_message__ = _native.Message(made, fields, codec)  # type: ignore[attr-defined]
     MESSAGES[made.__name__] = made
     return made
 
 
-def messages_of(protocol: type[Protocol]) -> dict[str, _native.Message]:
-    """What names of messages mean to a protocol: what its own modules know by them.
+def messages_of(protocol: type[Protocol]) -> list[_native.Message]:
+    """Returns the classes that names on the wire mean to a protocol.
 
     Only names cross networks, and other protocols of this process may have the same.
     """
-    known = list(MESSAGES.values())
-    for of in reversed(protocol.__mro__):
-        known += vars(sys.modules.get(of.__module__, object)).values()
-    return {
-        value.__name__: vars(value)["__peerglass_message__"]
-        for value in known
-        if isinstance(value, type) and "__peerglass_message__" in vars(value)
-    }
+    return values.visible_to(protocol, MESSAGES.values())
 
 
 class Protocol:
@@ -91,7 +89,7 @@ class Ask(NamedTuple):
 
 def ask(peer: int, command: Any, at: str | float = "1 s") -> Ask:
     """Has the application of a peer ask for something: `on_command(command)` is called."""
-    return Ask(int(peer), command, at)
+    return Ask(peer_number(peer), command, at)
 
 
 class Event:

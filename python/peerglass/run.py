@@ -55,6 +55,11 @@ class Run:
         file = self.folder / "summary.json"
         return json.loads(file.read_text(encoding="utf-8")) if file.exists() else {}
 
+    @property
+    def unmet(self) -> list[dict[str, Any]]:
+        """The scenario's expectations that were not met: `that`, what was `found`, the `hint`."""
+        return list(self.summary.get("unmet", []))
+
     def __len__(self) -> int:
         """How many records there are."""
         return len(self._native)
@@ -150,13 +155,16 @@ class Run:
         return file
 
     def save(self, folder: str | Path) -> Path:
-        """Keeps the records in a folder, which must not be there yet."""
+        """Keeps the records in a folder, which must not be there yet. A run of a built-in protocol
+        includes its `scenario.toml`.
+        """
         folder = Path(folder)
         if folder.exists():
             raise PeerglassError(
                 f"cannot save the run into {folder}: it exists already; choose another name"
             )
         shutil.copytree(self.folder, folder)
+        _native.move_scenario(self.folder, folder)
         return folder
 
     def __reduce__(self) -> NoReturn:
@@ -167,7 +175,8 @@ class Run:
 
     def __repr__(self) -> str:
         seed = f", seed {self.header['seed']}" if "seed" in self.header else ""
-        return f"<Run: {self.header.get('scenario', '')}{seed}, {len(self):,} records>"
+        unmet = "".join(f", not met: {expected['that']}" for expected in self.unmet)
+        return f"<Run: {self.header.get('scenario', '')}{seed}, {len(self):,} records{unmet}>"
 
     def _repr_html_(self) -> str:
         return pictures.overview(repr(self)[1:-1], self.topology(), self.summary)

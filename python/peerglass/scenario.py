@@ -11,14 +11,14 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Self
 
-from peerglass import _native, slips
+from peerglass import _native, arguments, slips
 from peerglass._native import PeerglassError
-from peerglass.faults import Fault
+from peerglass.faults import Fault, as_table
 from peerglass.found import Found, in_lines
 from peerglass.progress import Progress, shown
 from peerglass.protocol import Ask, Law, LawBroken, Protocol, survivors
 from peerglass.run import Run
-from peerglass.units import nanoseconds
+from peerglass.units import as_text, nanoseconds
 
 KINDS = ("lost", "copied", "crash", "early")
 """Surprises that the checker knows."""
@@ -53,11 +53,12 @@ class Scenario:
         title = about if isinstance(about, str) else about.__name__
         self._keys: dict[str, Any] = {"title": title, **copy.deepcopy(keys)}
         if faults := _several(faults, dict):
-            self._keys["fault"] = [*self._keys.get("fault", []), *map(_fault, faults)]
+            self._keys["fault"] = [*self._keys.get("fault", []), *map(as_table, faults)]
         self._asks = _several(asks, Ask)
         self._laws, self._at_rest = _several(laws, Callable), _several(at_rest, Callable)
         self._text: str | None = None
         self._file = Path("scenario.toml")
+        self._is_from_file = False
         if self._protocol is not None:
             self._keys.setdefault("join", {"within": "0 s"})
         elif self._asks or self._laws or self._at_rest:
@@ -79,7 +80,7 @@ class Scenario:
     def from_text(cls, text: str, file: str | Path = "scenario.toml") -> Self:
         """The scenario of a text; `file` is named in errors, and paths inside start there."""
         new = cls()
-        new._text, new._file = text, Path(file)
+        new._text, new._file, new._is_from_file = text, Path(file), True
         try:
             new._keys = tomllib.loads(text)
         except tomllib.TOMLDecodeError as why:
@@ -114,7 +115,7 @@ class Scenario:
             if key in ("asks", "laws", "at_rest") and self._protocol is not None:
                 setattr(new, f"_{key}", _several(value, Ask if key == "asks" else Callable))
             elif key == "faults":
-                new._keys["fault"] = [*map(_fault, _several(value, dict))]
+                new._keys["fault"] = [*map(as_table, _several(value, dict))]
             else:
                 new._set(key.split("."), copy.deepcopy(value))
         return new
@@ -134,8 +135,9 @@ class Scenario:
             return self._text
         keys = self._keys
         if self._protocol is not None:
+            arguments.refuse_for_own_protocol(keys, self._laws + self._at_rest)
             asked = [
-                {"kind": "ask", "count": 1, "from": _time(ask.at), "who": {"peers": [ask.peer]}}
+                {"kind": "ask", "count": 1, "from": as_text(ask.at), "who": {"peers": [ask.peer]}}
                 for ask in self._asks
             ]
             last = max((nanoseconds(ask.at) for ask in self._asks), default=0)
@@ -163,16 +165,21 @@ class Scenario:
         there is. `faults` come on top of those of the scenario.
 
         A handler that raises ends the run with its own traceback; a broken law raises `LawBroken`.
+        An expectation (`expect`) that is not met gives a warning, and is listed in `Run.unmet`.
         """
+        scenario = self
         if faults := _several(faults, dict):
-            more = [*self._keys.get("fault", []), *map(_fault, faults)]
-            return self.but(fault=more).simulate(
-                seed, folder=folder, capture=capture, progress=progress, force=force
-            )
+            scenario = self.but(fault=[*self._keys.get("fault", []), *map(as_table, faults)])
+        # A file is also simulated as it is, without its variants.
+        if not self._is_from_file:
+            why = "one run has no variants; use pg.Experiment"
+            arguments.warn_of_unused(self._keys, arguments.NOT_SIMULATED, why)
+        if self._keys.get("expect"):
+            _native.check_expected(*scenario.told())
         holder = None if folder else tempfile.TemporaryDirectory(prefix="peerglass-")
         where = Path(folder) if folder else Path(holder.name if holder else ".")
         with shown("simulating", progress) as tell:
-            text, file, protocol = self.told()
+            text, file, protocol = scenario.told()
             try:
                 broken = _native.simulate(
                     text,
@@ -218,6 +225,8 @@ class Scenario:
             hint = f"did you mean `{near[0]}`?" if near else f"there are {', '.join(KINDS)}"
             raise PeerglassError(f"there is no surprise of the kind `{unknown}`: {hint}")
         _native.check_scenario(*self.told())
+        why = "`check` chooses its own faults and measures nothing; `simulate` uses this key"
+        arguments.warn_of_unused(self._keys, arguments.NOT_CHECKED, why)
         order = sorted(self._asks, key=lambda ask: nanoseconds(ask.at))
         holder = tempfile.TemporaryDirectory(prefix="peerglass-")
         answer = _native.search(
@@ -267,21 +276,6 @@ class Scenario:
 def _several(given: Any, one: Any) -> tuple[Any, ...]:
     """What was given, also where one thing stands in place of a list of one."""
     return (given,) if isinstance(given, one) else tuple(given)
-
-
-def _time(time: str | float) -> str:
-    return time if isinstance(time, str) else f"{nanoseconds(time)} ns"
-
-
-def _fault(fault: Fault) -> Fault:
-    """A fault as scenario files say it: how long it lasts, not when it ends."""
-    fault = {**fault, "at": _time(fault["at"])}
-    if until := fault.pop("until", None):
-        lasts = nanoseconds(until) - nanoseconds(fault["at"])
-        if lasts <= 0:
-            raise PeerglassError(f"{fault['kind']}: it would end at {until}, before it begins")
-        fault["for"] = f"{lasts} ns"
-    return fault
 
 
 def _json(keys: Mapping[str, Any]) -> str:

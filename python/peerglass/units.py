@@ -29,3 +29,8 @@ def nanoseconds(time: str | float) -> int:
     if not found or found[2] not in UNITS:
         raise PeerglassError(f"`{time}` is no time: write 30 s, 250 ms or 1.5 min")
     return round(float(found[1]) * UNITS[found[2]])
+
+
+def as_text(time: str | float) -> str:
+    """Returns a time as scenario files write it; a number is one of seconds."""
+    return time if isinstance(time, str) else f"{nanoseconds(time)} ns"

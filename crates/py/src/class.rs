@@ -8,6 +8,7 @@ use pyo3::exceptions::PyException;
 use pyo3::prelude::*;
 
 use crate::data::{Data, lasting};
+use crate::error::PeerglassError;
 use crate::message::Known;
 
 /// A protocol of somebody's, and what goes with it in one scenario or on one node.
@@ -139,9 +140,46 @@ impl Class {
         Ok(object)
     }
 
-    /// Whether a peer's number would mean another peer after a restart.
-    pub(crate) fn forgets(&self, peer: u32) -> bool {
-        self.real.as_ref().is_some_and(|real| peer >= real.group)
+    /// Checks that the receiver can rebuild a message. Only between nodes does it become bytes.
+    pub(crate) fn check_sent(&self, message: &Data) -> PyResult<()> {
+        match self.real {
+            Some(_) => self.check_classes(message, "the message"),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks that a saved value will be the same after a restart; `what` names it in errors.
+    pub(crate) fn check_saved(&self, value: &Data, what: &str) -> PyResult<()> {
+        if let Some(real) = &self.real
+            && let Some(Data::Peer(peer)) =
+                value.find(&mut |data| matches!(data, Data::Peer(peer) if *peer >= real.group))
+        {
+            return Err(PeerglassError::new_err(format!(
+                "{what} holds p{peer}, whose number is another's after a restart: give all nodes \
+                 the same `group`"
+            )));
+        }
+        self.check_classes(value, what)
+    }
+
+    /// Checks that the name of each class in `value` leads back to that class.
+    fn check_classes(&self, value: &Data, what: &str) -> PyResult<()> {
+        let lost = value.find(&mut |data| match (data, &self.real) {
+            (Data::Message(shape, _), Some(_)) => !self.messages.is_visible(shape),
+            (Data::Message(shape, _), None) => !self.messages.learn(shape),
+            _ => false,
+        });
+        let Some(Data::Message(shape, _)) = lost else {
+            return Ok(());
+        };
+        let why = match self.real {
+            Some(_) => "define or import that class in the protocol's module, with a unique name",
+            None => "another class has the same name; rename one of them",
+        };
+        Err(PeerglassError::new_err(format!(
+            "{what} holds a `{}`, which could not be rebuilt from its name: {why}",
+            shape.name
+        )))
     }
 
     pub(crate) fn has_raised(&self) -> bool {

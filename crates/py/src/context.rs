@@ -5,7 +5,7 @@ use std::time::Duration;
 use peerglass_core::Rng;
 use pyo3::exceptions::PyTypeError;
 use pyo3::prelude::*;
-use pyo3::types::{PyDict, PyFloat, PyInt, PyString};
+use pyo3::types::{PyDict, PyFloat, PyFrozenSet, PyInt, PySet, PyString};
 
 use crate::data::Data;
 use crate::error::PeerglassError;
@@ -140,7 +140,7 @@ impl Context {
 
     /// One of several, chosen by the dice of the run. The checker tries each.
     fn choose<'py>(&mut self, options: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
-        let options: Vec<Bound<'py, PyAny>> = options.try_iter()?.collect::<PyResult<_>>()?;
+        let options = in_order(options)?;
         if options.is_empty() {
             return Err(PeerglassError::new_err(
                 "there is nothing to choose from: choose(options) wants one at least",
@@ -166,6 +166,21 @@ impl Context {
             }
         }
     }
+}
+
+/// Lists the options of a choice. A set is sorted, because its own order differs between processes.
+fn in_order<'py>(options: &Bound<'py, PyAny>) -> PyResult<Vec<Bound<'py, PyAny>>> {
+    let values = options.try_iter()?;
+    if !options.is_instance_of::<PySet>() && !options.is_instance_of::<PyFrozenSet>() {
+        return values.collect();
+    }
+    let mut keyed = Vec::new();
+    for value in values {
+        let value = value?;
+        keyed.push((Data::of_state(&value, "the set given to `choose`")?, value));
+    }
+    keyed.sort_by(|(one, _), (other, _)| one.cmp(other));
+    Ok(keyed.into_iter().map(|(_, value)| value).collect())
 }
 
 /// A time as people write it.

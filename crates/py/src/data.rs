@@ -1,30 +1,35 @@
 //! [`Data`]: what a value of Python says, without Python.
 //!
 //! Messages cross the network as it, states are compared as it, and what survives a crash is saved
-//! as it. Two values that are equal in Python have one form here, however they came to be: entries
-//! of dicts and sets are sorted.
+//! as it. A value comes back with the type and contents that it had. The members of a set are
+//! sorted, so that its form does not depend on Python's hash seed.
+
+mod wire;
 
 use std::cmp::Ordering;
 use std::collections::HashSet;
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, LazyLock, Mutex};
 
-use peerglass_core::codec::{SimulatedPeers, put_peer, take_peer};
-use peerglass_core::wire::{Directory, WireError, put_varint, take_bytes, take_varint, varint_len};
-use peerglass_core::{Peer as Handle, Value};
-use pyo3::intern;
+use peerglass_core::Value;
+use pyo3::exceptions::PyException;
 use pyo3::prelude::*;
+use pyo3::sync::PyOnceLock;
 use pyo3::types::{
     PyBool, PyBytes, PyDict, PyFloat, PyFrozenSet, PyInt, PyList, PySet, PyString, PyTuple,
 };
 
 use crate::error::PeerglassError;
-use crate::message::{Known, Message, Shape};
+use crate::message::{Shape, Style};
 use crate::object::{self, Held, Named};
 use crate::peer::Peer;
 
 /// Values within values at most: a list that holds itself is refused here.
 const DEPTH: usize = 64;
+
+/// What to use in the place of a value that has no form.
+const SENDABLE: &str = "use numbers, text, bytes, peers, lists, tuples, sets, dicts, enums, \
+                        dataclasses, named tuples and messages";
 
 /// A value of Python.
 #[derive(Clone, Debug)]
@@ -32,6 +37,8 @@ pub(crate) enum Data {
     None,
     Bool(bool),
     Int(i64),
+    /// An integer beyond 64 bits: whether it is negative, and its big-endian magnitude.
+    Big(bool, Vec<u8>),
     Real(f64),
     Text(String),
     Bytes(Vec<u8>),
@@ -39,8 +46,9 @@ pub(crate) enum Data {
     List(Vec<Data>),
     Tuple(Vec<Data>),
     Set(Vec<Data>),
+    FrozenSet(Vec<Data>),
     Map(Vec<(Data, Data)>),
-    /// An instance of a class made with `@message`, and its fields in order.
+    /// An instance of a message class, enum, dataclass, named tuple or container, and its parts.
     Message(Arc<Shape>, Vec<Data>),
     /// A class or a function. It and the next stand in states that are checked, and nowhere else.
     Named(Arc<Named>),
@@ -56,8 +64,23 @@ struct Form<'a> {
     state: Option<Held>,
 }
 
+impl Form<'_> {
+    /// Refuses a mutable object that a state holds twice.
+    fn alone(&self, value: &Bound<'_, PyAny>) -> PyResult<()> {
+        match &self.state {
+            Some(held) if !held.is_new(value) => Err(refused(
+                value,
+                self.what,
+                "it stands in two places, and would be two things here: put a copy into one of them",
+            )),
+            _ => Ok(()),
+        }
+    }
+}
+
 impl Data {
-    /// The form of `value`; `where_` says in errors what it is.
+    /// The form of `value`; `what` names it in errors and warnings. Without a name there are no
+    /// warnings, for callers that only look at the form.
     pub(crate) fn of(value: &Bound<'_, PyAny>, what: &str) -> PyResult<Self> {
         Self::within(value, &Form { what, state: None }, DEPTH)
     }
@@ -69,95 +92,123 @@ impl Data {
     }
 
     fn within(value: &Bound<'_, PyAny>, form: &Form<'_>, depth: usize) -> PyResult<Self> {
-        let what = form.what;
-        let is_plain = |is_exact: bool| is_exact || form.state.is_none();
-        let alone = |value: &Bound<'_, PyAny>| match &form.state {
-            Some(held) if !held.is_new(value) => Err(refused(
-                value,
-                what,
-                "it stands in two places, and would be two things here: put a copy into one of them",
-            )),
-            _ => Ok(()),
-        };
         let Some(depth) = depth.checked_sub(1) else {
-            return Err(refused(value, what, "it is nested too deeply"));
-        };
-        let each = |values: &Bound<'_, PyAny>| -> PyResult<Vec<Data>> {
-            values
-                .try_iter()?
-                .map(|value| Self::within(&value?, form, depth))
-                .collect()
+            return Err(refused(value, form.what, "it is nested too deeply"));
         };
         Ok(if value.is_none() {
             Data::None
         } else if let Ok(value) = value.cast::<PyBool>() {
             Data::Bool(value.is_true())
         } else if value.is_exact_instance_of::<PyInt>() {
-            let small = value.extract();
-            Data::Int(small.map_err(|_| refused(value, what, "it needs more than 64 bits"))?)
-        } else if let Ok(text) = value.cast::<PyString>()
-            && is_plain(value.is_exact_instance_of::<PyString>())
-        {
+            value.extract().map(Data::Int).or_else(|_| big(value))?
+        } else if let Ok(text) = value.cast_exact::<PyString>() {
             Data::Text(text.to_str()?.to_owned())
         } else if let Ok(peer) = value.cast::<Peer>() {
             Data::Peer(peer.get().0)
-        } else if let Ok(real) = value.cast::<PyFloat>() {
+        } else if let Ok(real) = value.cast_exact::<PyFloat>() {
             Data::Real(real.value())
         } else if value.is_exact_instance_of::<PyList>() {
-            alone(value)?;
-            Data::List(each(value)?)
-        } else if let Ok(values) = value.cast::<PyDict>()
-            && is_plain(value.is_exact_instance_of::<PyDict>())
-        {
-            alone(value)?;
-            let mut entries = Vec::with_capacity(values.len());
-            for (key, value) in values.iter() {
-                entries.push((
-                    Self::within(&key, form, depth)?,
-                    Self::within(&value, form, depth)?,
-                ));
-            }
-            entries.sort_unstable();
-            Data::Map(entries)
+            form.alone(value)?;
+            Data::List(Self::each(value, form, depth)?)
+        } else if let Ok(values) = value.cast_exact::<PyDict>() {
+            form.alone(value)?;
+            Self::of_dict(values, form, depth)?
         } else if value.is_exact_instance_of::<PyTuple>() {
-            Data::Tuple(each(value)?)
-        } else if value.is_instance_of::<PySet>() || value.is_instance_of::<PyFrozenSet>() {
-            if value.is_instance_of::<PySet>() {
-                alone(value)?;
-            }
-            let mut values = each(value)?;
-            values.sort_unstable();
-            Data::Set(values)
-        } else if let Ok(bytes) = value.cast::<PyBytes>() {
+            Data::Tuple(Self::each(value, form, depth)?)
+        } else if value.is_exact_instance_of::<PySet>() {
+            form.alone(value)?;
+            Data::Set(Self::sorted(value, form, depth)?)
+        } else if value.is_exact_instance_of::<PyFrozenSet>() {
+            Data::FrozenSet(Self::sorted(value, form, depth)?)
+        } else if let Ok(bytes) = value.cast_exact::<PyBytes>() {
             Data::Bytes(bytes.as_bytes().to_vec())
-        } else if let Ok(message) = value.getattr(intern!(value.py(), "__peerglass_message__")) {
-            let shape = &message.cast::<Message>()?.get().0;
-            if !value.get_type().is(&shape.class) {
-                return Err(refused(value, what, "its class needs `@message` too"));
-            }
-            let names = shape.names.bind(value.py()).iter();
-            let fields = names
-                .map(|name| Self::within(&value.getattr(name.cast::<PyString>()?)?, form, depth));
-            Data::Message(Arc::clone(shape), fields.collect::<PyResult<_>>()?)
-        } else if form.state.is_some() {
-            if let Some(named) = object::named(value) {
-                return Ok(Data::Named(named));
-            }
-            let parts = object::parts(value)
-                .map_err(|why| refused(value, what, &format!("it cannot be copied ({why})")))?;
-            // An `Enum` has no parts that could change.
-            if parts[2..].iter().any(|part| !part.is_none()) {
-                alone(value)?;
-            }
-            let parts = parts.iter().map(|part| Self::within(part, form, depth));
-            Data::Object(parts.collect::<PyResult<_>>()?)
         } else {
-            return Err(refused(
-                value,
-                what,
-                "use numbers, text, bytes, peers, lists, tuples, sets, dicts and messages",
-            ));
+            Self::of_instance(value, form, depth)?
         })
+    }
+
+    fn each(values: &Bound<'_, PyAny>, form: &Form<'_>, depth: usize) -> PyResult<Vec<Self>> {
+        let values = values.try_iter()?;
+        values
+            .map(|value| Self::within(&value?, form, depth))
+            .collect()
+    }
+
+    fn sorted(values: &Bound<'_, PyAny>, form: &Form<'_>, depth: usize) -> PyResult<Vec<Self>> {
+        let mut values = Self::each(values, form, depth)?;
+        values.sort_unstable();
+        Ok(values)
+    }
+
+    /// Entries keep their order, which handlers can observe.
+    fn of_dict(values: &Bound<'_, PyDict>, form: &Form<'_>, depth: usize) -> PyResult<Self> {
+        let mut entries = Vec::with_capacity(values.len());
+        for (key, value) in values.iter() {
+            entries.push((
+                Self::within(&key, form, depth)?,
+                Self::within(&value, form, depth)?,
+            ));
+        }
+        Ok(Data::Map(entries))
+    }
+
+    /// The form of a value whose class is not built in.
+    fn of_instance(value: &Bound<'_, PyAny>, form: &Form<'_>, depth: usize) -> PyResult<Self> {
+        let all = |parts: &[Bound<'_, PyAny>]| -> PyResult<Vec<Self>> {
+            let parts = parts.iter();
+            parts.map(|part| Self::within(part, form, depth)).collect()
+        };
+        let mut why = SENDABLE.to_owned();
+        // A mutable object in a state is copied whole, with whatever else it holds.
+        let shape = Shape::of(value)?.filter(|shape| shape.is_frozen || form.state.is_none());
+        if let Some(shape) = shape {
+            match shape.split(value) {
+                Ok(parts) => return Ok(Data::Message(shape, all(&parts)?)),
+                Err(error) if error.is_instance_of::<PyException>(value.py()) => {
+                    why = error.value(value.py()).to_string();
+                }
+                Err(interrupt) => return Err(interrupt),
+            }
+        }
+        if form.state.is_none() || value.is_instance_of::<PyFloat>() {
+            let base = Self::of_base(value, form, depth)?;
+            return base.ok_or_else(|| refused(value, form.what, &why));
+        }
+        if let Some(named) = object::named(value) {
+            return Ok(Data::Named(named));
+        }
+        let parts = object::parts(value)
+            .map_err(|why| refused(value, form.what, &format!("it cannot be copied ({why})")))?;
+        if parts[2..].iter().any(|part| !part.is_none()) || value.is_instance_of::<PySet>() {
+            form.alone(value)?;
+        }
+        Ok(Data::Object(all(&parts)?))
+    }
+
+    /// The form that an instance of a subclass has as its built-in base class, with a warning.
+    fn of_base(value: &Bound<'_, PyAny>, form: &Form<'_>, depth: usize) -> PyResult<Option<Self>> {
+        let (base, data) = if let Ok(text) = value.cast::<PyString>() {
+            ("str", Data::Text(text.to_str()?.to_owned()))
+        } else if let Ok(real) = value.cast::<PyFloat>() {
+            ("float", Data::Real(real.value()))
+        } else if let Ok(bytes) = value.cast::<PyBytes>() {
+            ("bytes", Data::Bytes(bytes.as_bytes().to_vec()))
+        } else if let Ok(values) = value.cast::<PyDict>() {
+            ("dict", Self::of_dict(values, form, depth)?)
+        } else if value.is_instance_of::<PySet>() {
+            ("set", Data::Set(Self::sorted(value, form, depth)?))
+        } else if value.is_instance_of::<PyFrozenSet>() {
+            let values = Self::sorted(value, form, depth)?;
+            ("frozenset", Data::FrozenSet(values))
+        } else {
+            return Ok(None);
+        };
+        if !form.what.is_empty() {
+            static WARN: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+            let warn = WARN.import(value.py(), "peerglass.values", "warn_of_base")?;
+            warn.call1((value, form.what, base))?;
+        }
+        Ok(Some(data))
     }
 
     /// The value of Python that it is the form of: a new one, which nobody else holds.
@@ -169,6 +220,13 @@ impl Data {
             Data::None => py.None().into_bound(py),
             Data::Bool(value) => PyBool::new(py, *value).to_owned().into_any(),
             Data::Int(value) => value.into_pyobject(py)?.into_any(),
+            Data::Big(is_negative, magnitude) => {
+                let arguments = (PyBytes::new(py, magnitude), "big");
+                let value = py
+                    .get_type::<PyInt>()
+                    .call_method1("from_bytes", arguments)?;
+                if *is_negative { value.neg()? } else { value }
+            }
             Data::Real(value) => PyFloat::new(py, *value).into_any(),
             Data::Text(value) => PyString::new(py, value).into_any(),
             Data::Bytes(value) => PyBytes::new(py, value).into_any(),
@@ -176,6 +234,7 @@ impl Data {
             Data::List(values) => PyList::new(py, each(values)?)?.into_any(),
             Data::Tuple(values) => PyTuple::new(py, each(values)?)?.into_any(),
             Data::Set(values) => PySet::new(py, each(values)?)?.into_any(),
+            Data::FrozenSet(values) => PyFrozenSet::new(py, each(values)?)?.into_any(),
             Data::Map(entries) => {
                 let dict = PyDict::new(py);
                 for (key, value) in entries {
@@ -183,10 +242,7 @@ impl Data {
                 }
                 dict.into_any()
             }
-            Data::Message(shape, fields) => {
-                let class = shape.class.bind(py);
-                class.call1(PyTuple::new(py, each(fields)?)?)?
-            }
+            Data::Message(shape, parts) => shape.join(PyTuple::new(py, each(parts)?)?)?,
             Data::Named(named) => named.to_python(py),
             Data::Object(parts) => object::whole(py, parts)?,
         })
@@ -196,244 +252,104 @@ impl Data {
     pub(crate) fn is_fixed(&self) -> bool {
         match self {
             Data::List(_) | Data::Set(_) | Data::Map(_) | Data::Object(_) => false,
-            Data::Tuple(values) | Data::Message(_, values) => values.iter().all(Data::is_fixed),
+            Data::Message(shape, parts) => shape.is_frozen && parts.iter().all(Data::is_fixed),
+            Data::Tuple(values) | Data::FrozenSet(values) => values.iter().all(Data::is_fixed),
             _ => true,
         }
     }
 
-    /// As it stands in a record.
+    /// Returns the value that records show in its place: the contents of a container, or itself.
+    pub(crate) fn shown(&self) -> &Self {
+        match self {
+            Data::Message(shape, parts) if shape.style == Style::Part => {
+                parts.last().unwrap_or(self)
+            }
+            _ => self,
+        }
+    }
+
+    /// As it stands in a record. An integer that no number there holds exactly becomes text.
     pub(crate) fn to_value(&self) -> Value {
         let list = |values: &[Data]| Value::List(values.iter().map(Data::to_value).collect());
-        match self {
+        match self.shown() {
             Data::None => Value::Text("None".to_owned()),
             Data::Bool(value) => Value::Bool(*value),
             Data::Int(value) => match u64::try_from(*value) {
                 Ok(number) => Value::Number(number),
-                Err(_) => Value::Real(*value as f64),
+                Err(_) if *value >= -(1 << f64::MANTISSA_DIGITS) => Value::Real(*value as f64),
+                Err(_) => Value::Text(value.to_string()),
             },
+            Data::Big(is_negative, magnitude) => big_value(*is_negative, magnitude),
             Data::Real(value) => Value::Real(*value),
             Data::Text(value) => Value::Text(value.clone()),
             Data::Bytes(value) => Value::Bytes(value.clone()),
             Data::Peer(peer) => Value::Peer(peerglass_core::Peer(*peer)),
-            Data::List(values) | Data::Tuple(values) | Data::Set(values) => list(values),
+            Data::List(values)
+            | Data::Tuple(values)
+            | Data::Set(values)
+            | Data::FrozenSet(values) => list(values),
             Data::Map(entries) => Value::List(
                 entries
                     .iter()
                     .map(|(key, value)| Value::List(vec![key.to_value(), value.to_value()]))
                     .collect(),
             ),
-            Data::Message(shape, fields) => Value::Text(format!(
-                "{}{:?}",
-                shape.name,
-                fields.iter().map(Data::to_value).collect::<Vec<_>>()
-            )),
+            Data::Message(shape, parts) => Value::Text(match (shape.style, &parts[..]) {
+                (Style::Member, [Data::Text(member)]) => format!("{}.{member}", shape.name),
+                (Style::Member, [Data::Int(flags)]) => format!("{}({flags})", shape.name),
+                _ => {
+                    let parts: Vec<Value> = parts.iter().map(Data::to_value).collect();
+                    format!("{}{parts:?}", shape.name)
+                }
+            }),
             Data::Named(named) => Value::Text(named.name.clone()),
             Data::Object(parts) => list(parts),
         }
     }
 
-    /// Appends its bytes. Numbers are short, and so is what most messages hold. Peers stand there with
-    /// their ids and addresses, which `peers` knows: a number means nothing to others.
-    pub(crate) fn encode(&self, peers: &dyn Directory, out: &mut Vec<u8>) {
-        let many = |kind: u8, values: &[Data], out: &mut Vec<u8>| {
-            out.push(kind);
-            put_varint(out, values.len() as u64);
-            values.iter().for_each(|value| value.encode(peers, out));
-        };
-        let text = |kind: u8, bytes: &[u8], out: &mut Vec<u8>| {
-            out.push(kind);
-            put_varint(out, bytes.len() as u64);
-            out.extend_from_slice(bytes);
-        };
+    /// Returns the first value in it, itself included, that passes `test`.
+    pub(crate) fn find(&self, test: &mut dyn FnMut(&Self) -> bool) -> Option<&Self> {
+        if test(self) {
+            return Some(self);
+        }
         match self {
-            Data::None => out.push(0),
-            Data::Bool(value) => out.push(1 + u8::from(*value)),
-            Data::Int(value) => {
-                out.push(3);
-                put_varint(out, folded(*value));
-            }
-            Data::Real(value) => {
-                out.push(4);
-                out.extend_from_slice(&value.to_le_bytes());
-            }
-            Data::Text(value) => text(5, value.as_bytes(), out),
-            Data::Bytes(value) => text(6, value, out),
-            // A protobuf field of its own: its tag is the kind.
-            Data::Peer(peer) => put_peer(out, PEER, Handle(*peer), peers),
-            Data::List(values) => many(8, values, out),
-            Data::Tuple(values) => many(9, values, out),
-            Data::Set(values) => many(11, values, out),
+            Data::List(values)
+            | Data::Tuple(values)
+            | Data::Set(values)
+            | Data::FrozenSet(values)
+            | Data::Message(_, values)
+            | Data::Object(values) => values.iter().find_map(|value| value.find(test)),
             Data::Map(entries) => {
-                out.push(12);
-                put_varint(out, entries.len() as u64);
-                for (key, value) in entries {
-                    key.encode(peers, out);
-                    value.encode(peers, out);
-                }
+                let mut values = entries.iter().flat_map(|(key, value)| [key, value]);
+                values.find_map(|value| value.find(test))
             }
-            Data::Message(shape, fields) => {
-                text(13, shape.name.as_bytes(), out);
-                put_varint(out, fields.len() as u64);
-                fields.iter().for_each(|field| field.encode(peers, out));
-            }
-            // They stay where they are.
-            Data::Named(_) | Data::Object(_) => out.push(0),
-        }
-    }
-
-    /// How many bytes it takes between simulated peers.
-    pub(crate) fn size(&self) -> usize {
-        let sum = |values: &[Data]| values.iter().map(Data::size).sum::<usize>();
-        let counted = |count: usize, inside: usize| 1 + varint_len(count as u64) + inside;
-        match self {
-            Data::None | Data::Bool(_) | Data::Named(_) | Data::Object(_) => 1,
-            Data::Int(value) => 1 + varint_len(folded(*value)),
-            Data::Real(_) => 9,
-            Data::Text(value) => counted(value.len(), value.len()),
-            Data::Bytes(value) => counted(value.len(), value.len()),
-            // An id of 38 bytes and an address of 8, each with its tag and length.
-            Data::Peer(_) => 2 + 40 + 10,
-            Data::List(values) | Data::Tuple(values) | Data::Set(values) => {
-                counted(values.len(), sum(values))
-            }
-            Data::Map(entries) => {
-                let each = entries.iter().map(|(key, value)| key.size() + value.size());
-                counted(entries.len(), each.sum())
-            }
-            Data::Message(shape, fields) => {
-                let name = shape.name.len();
-                counted(name, name) + varint_len(fields.len() as u64) + sum(fields)
-            }
-        }
-    }
-
-    /// What a peer saves for itself. Numbers of peers stand for themselves there.
-    pub(crate) fn saved(&self) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(self.size());
-        self.encode(&SimulatedPeers::default(), &mut bytes);
-        bytes
-    }
-
-    /// What [`Data::saved`] wrote.
-    pub(crate) fn of_saved(bytes: &[u8], known: &Known) -> Result<Self, WireError> {
-        Self::decode(bytes, known, &mut SimulatedPeers::default())
-    }
-
-    /// Reads a whole value. What a stranger sent may be anything.
-    pub(crate) fn decode(
-        mut bytes: &[u8],
-        known: &Known,
-        peers: &mut dyn Directory,
-    ) -> Result<Self, WireError> {
-        let value = Self::take(&mut bytes, known, peers, DEPTH)?;
-        if bytes.is_empty() {
-            Ok(value)
-        } else {
-            Err(WireError::Invalid("bytes are left over"))
-        }
-    }
-
-    fn take(
-        bytes: &mut &[u8],
-        known: &Known,
-        peers: &mut dyn Directory,
-        depth: usize,
-    ) -> Result<Self, WireError> {
-        let depth = depth
-            .checked_sub(1)
-            .ok_or(WireError::Invalid("it is nested too deeply"))?;
-        let (kind, rest) = bytes.split_first().ok_or(WireError::Truncated)?;
-        *bytes = rest;
-        let mut many = |bytes: &mut &[u8]| -> Result<Vec<Data>, WireError> {
-            let count = count(bytes)?;
-            (0..count)
-                .map(|_| Self::take(bytes, known, peers, depth))
-                .collect()
-        };
-        Ok(match kind {
-            0 => Data::None,
-            1 | 2 => Data::Bool(*kind == 2),
-            3 => {
-                let number = take_varint(bytes)?;
-                Data::Int((number >> 1) as i64 ^ -((number & 1) as i64))
-            }
-            4 => {
-                let (real, rest) = bytes.split_first_chunk().ok_or(WireError::Truncated)?;
-                *bytes = rest;
-                Data::Real(f64::from_le_bytes(*real))
-            }
-            5 => Data::Text(text(bytes)?),
-            6 => Data::Bytes(run(bytes)?.to_vec()),
-            8 => Data::List(many(bytes)?),
-            9 => Data::Tuple(many(bytes)?),
-            10 => Data::Peer(take_peer(run(bytes)?, peers)?.0),
-            11 => Data::Set(many(bytes)?),
-            12 => {
-                let entries = (0..count(bytes)?).map(|_| {
-                    let key = Self::take(bytes, known, peers, depth)?;
-                    Ok((key, Self::take(bytes, known, peers, depth)?))
-                });
-                Data::Map(entries.collect::<Result<_, WireError>>()?)
-            }
-            13 => {
-                let (name, fields) = (text(bytes)?, many(bytes)?);
-                // A stranger's message must not come as far as the student's class.
-                match known.get(&name) {
-                    Some(shape) if shape.fields.len() == fields.len() => {
-                        Data::Message(Arc::clone(shape), fields)
-                    }
-                    _ => return Err(WireError::Invalid("there is no such message here")),
-                }
-            }
-            _ => return Err(WireError::Invalid("there is no such kind of value")),
-        })
-    }
-
-    /// Shows every peer in it.
-    pub(crate) fn peers(&self, visit: &mut dyn FnMut(u32)) {
-        match self {
-            Data::Peer(peer) => visit(*peer),
-            Data::List(values) | Data::Tuple(values) | Data::Set(values) => {
-                values.iter().for_each(|value| value.peers(visit));
-            }
-            Data::Message(_, values) | Data::Object(values) => {
-                values.iter().for_each(|value| value.peers(visit));
-            }
-            Data::Map(entries) => entries.iter().for_each(|(key, value)| {
-                key.peers(visit);
-                value.peers(visit);
-            }),
-            _ => {}
+            _ => None,
         }
     }
 }
 
-/// The number of a protobuf field of bytes whose tag is 10: that is the kind of a peer.
-const PEER: u32 = 1;
-
-/// Small numbers of either sign are short.
-const fn folded(value: i64) -> u64 {
-    (value << 1 ^ value >> 63) as u64
+/// The form of an integer beyond 64 bits.
+fn big(value: &Bound<'_, PyAny>) -> PyResult<Data> {
+    let bits: usize = value.call_method0("bit_length")?.extract()?;
+    let arguments = (bits.div_ceil(8), "big");
+    let magnitude = value.abs()?.call_method1("to_bytes", arguments)?;
+    let magnitude = magnitude.cast::<PyBytes>()?.as_bytes().to_vec();
+    Ok(Data::Big(value.lt(0)?, magnitude))
 }
 
-/// How many values follow. Each takes a byte at least, so nobody can claim more than there are.
-fn count(bytes: &mut &[u8]) -> Result<usize, WireError> {
-    let count = take_varint(bytes)?;
-    if count > bytes.len() as u64 {
-        return Err(WireError::Truncated);
+/// Such an integer in a record: decimal up to 128 bits, hexadecimal beyond.
+fn big_value(is_negative: bool, magnitude: &[u8]) -> Value {
+    let sign = if is_negative { "-" } else { "" };
+    if magnitude.len() > size_of::<u128>() {
+        let digits: Vec<String> = magnitude.iter().map(|byte| format!("{byte:02x}")).collect();
+        return Value::Text(format!("{sign}0x{}", digits.concat()));
     }
-    Ok(count as usize)
-}
-
-fn run<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8], WireError> {
-    let length = take_varint(bytes)?;
-    take_bytes(bytes, length)
-}
-
-fn text(bytes: &mut &[u8]) -> Result<String, WireError> {
-    let text = core::str::from_utf8(run(bytes)?);
-    text.map(str::to_owned)
-        .map_err(|_| WireError::Invalid("a text is not UTF-8"))
+    let bytes = magnitude.iter();
+    let number = bytes.fold(0, |number, byte| number << 8 | u128::from(*byte));
+    match u64::try_from(number) {
+        Ok(number) if !is_negative => Value::Number(number),
+        _ => Value::Text(format!("{sign}{number}")),
+    }
 }
 
 fn refused(value: &Bound<'_, PyAny>, what: &str, why: &str) -> PyErr {
@@ -461,6 +377,8 @@ impl Data {
             Data::Message(..) => 12,
             Data::Named(_) => 13,
             Data::Object(_) => 14,
+            Data::Big(..) => 15,
+            Data::FrozenSet(_) => 16,
         }
     }
 }
@@ -470,6 +388,7 @@ impl Ord for Data {
         match (self, other) {
             (Data::Bool(a), Data::Bool(b)) => a.cmp(b),
             (Data::Int(a), Data::Int(b)) => a.cmp(b),
+            (Data::Big(a, x), Data::Big(b, y)) => (a, x).cmp(&(b, y)),
             (Data::Real(a), Data::Real(b)) => a.total_cmp(b),
             (Data::Text(a), Data::Text(b)) => a.cmp(b),
             (Data::Bytes(a), Data::Bytes(b)) => a.cmp(b),
@@ -477,10 +396,14 @@ impl Ord for Data {
             (Data::List(a), Data::List(b))
             | (Data::Tuple(a), Data::Tuple(b))
             | (Data::Set(a), Data::Set(b))
+            | (Data::FrozenSet(a), Data::FrozenSet(b))
             | (Data::Object(a), Data::Object(b)) => a.cmp(b),
             (Data::Named(a), Data::Named(b)) => a.name.cmp(&b.name),
             (Data::Map(a), Data::Map(b)) => a.cmp(b),
-            (Data::Message(a, x), Data::Message(b, y)) => (a.name, x).cmp(&(b.name, y)),
+            (Data::Message(a, x), Data::Message(b, y)) => {
+                // Two classes can have one name.
+                (a.name, x, a.class.as_ptr()).cmp(&(b.name, y, b.class.as_ptr()))
+            }
             _ => self.rank().cmp(&other.rank()),
         }
     }
@@ -507,13 +430,16 @@ impl Hash for Data {
             Data::None => {}
             Data::Bool(value) => value.hash(hasher),
             Data::Int(value) => value.hash(hasher),
+            Data::Big(is_negative, magnitude) => (is_negative, magnitude).hash(hasher),
             Data::Real(value) => value.to_bits().hash(hasher),
             Data::Text(value) => value.hash(hasher),
             Data::Bytes(value) => value.hash(hasher),
             Data::Peer(value) => value.hash(hasher),
-            Data::List(values) | Data::Tuple(values) | Data::Set(values) | Data::Object(values) => {
-                values.hash(hasher)
-            }
+            Data::List(values)
+            | Data::Tuple(values)
+            | Data::Set(values)
+            | Data::FrozenSet(values)
+            | Data::Object(values) => values.hash(hasher),
             Data::Named(named) => named.name.hash(hasher),
             Data::Map(entries) => entries.hash(hasher),
             Data::Message(shape, fields) => (shape.name, fields).hash(hasher),

@@ -171,8 +171,10 @@ impl Experiment {
         let Some(of) = self.experiment.variants.get(variant) else {
             return Err(PeerglassError::new_err("there is no such variant"));
         };
-        let summary =
+        let mut summary: serde_json::Value =
             serde_json::from_str(summary).map_err(|why| raise("read the summary", &why))?;
+        // Rows have the same columns, whether Python or the engine made the run.
+        summary.as_object_mut().and_then(|all| all.remove("unmet"));
         let hash = of.identity();
         let mut row = self.experiment.row(variant, seed, &hash, &summary);
         row.numbers.extend(measured);

@@ -21,6 +21,7 @@ mod peer;
 mod protocol;
 mod recorded;
 mod runtime;
+mod scenario_file;
 mod simulate;
 mod subject;
 mod table;
@@ -56,7 +57,9 @@ mod _native {
     #[pymodule_export]
     use super::recorded::Recorded;
     #[pymodule_export]
-    use super::simulate::{check_scenario, decode, scenario_to_toml, simulate};
+    use super::scenario_file::move_scenario;
+    #[pymodule_export]
+    use super::simulate::{check_expected, check_scenario, decode, scenario_to_toml, simulate};
     #[pymodule_export]
     use super::table::Table;
     #[pymodule_export]

@@ -1,72 +1,180 @@
-//! [`Shape`]: a class made with `@message`, for whoever makes its objects anew.
+//! [`Shape`]: a class whose instances are copied part by part, and [`Known`]: the classes that
+//! names on the wire can mean.
+//!
+//! A class made with `@message` is the common case and needs no call into the package. Enums,
+//! dataclasses, named tuples and containers bring a codec from `peerglass/values.py`.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
+use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{PyDict, PyString, PyTuple, PyType};
+use pyo3::sync::PyOnceLock;
+use pyo3::types::{PyString, PyTuple, PyType};
 
 use crate::data::lasting;
 
-/// A message class. Others may have the same name.
+/// A class whose instances can be sent. Others may have the same name.
 #[derive(Debug)]
 pub(crate) struct Shape {
     pub(crate) name: &'static str,
     pub(crate) fields: Vec<&'static str>,
     /// The same names, as Python takes them.
-    pub(crate) names: Py<PyTuple>,
+    names: Py<PyTuple>,
     pub(crate) class: Py<PyType>,
+    /// Splits and joins instances. Without one, the parts are attributes and constructor arguments.
+    codec: Option<Py<PyAny>>,
+    pub(crate) style: Style,
+    /// Whether an instance always keeps the same parts.
+    pub(crate) is_frozen: bool,
 }
 
-/// What a message class keeps of itself for us, as `__peerglass_message__`.
+/// How records show an instance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Style {
+    /// With the name of its class and all fields.
+    Fields,
+    /// As a member of an enum: `Color.RED`.
+    Member,
+    /// As its last part: a `Counter` like a dict.
+    Part,
+}
+
+impl Shape {
+    /// Returns the shape of `value`'s class, if it has one.
+    pub(crate) fn of(value: &Bound<'_, PyAny>) -> PyResult<Option<Arc<Self>>> {
+        static SHAPE_OF: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+        let shape_of = SHAPE_OF.import(value.py(), "peerglass.values", "shape_of")?;
+        let shape = shape_of.call1((value.get_type(),))?;
+        let shape = shape.cast::<Message>().ok();
+        Ok(shape.map(|shape| Arc::clone(&shape.get().0)))
+    }
+
+    /// Returns the parts of an instance, one for each field.
+    pub(crate) fn split<'py>(&self, value: &Bound<'py, PyAny>) -> PyResult<Vec<Bound<'py, PyAny>>> {
+        let py = value.py();
+        if let Some(codec) = &self.codec {
+            let parts = codec
+                .bind(py)
+                .call_method1(intern!(py, "split"), (value,))?;
+            return parts.try_iter()?.collect();
+        }
+        let names = self.names.bind(py).iter();
+        names
+            .map(|name| value.getattr(name.cast::<PyString>()?))
+            .collect()
+    }
+
+    /// Returns a new instance with these parts.
+    pub(crate) fn join<'py>(&self, parts: Bound<'py, PyTuple>) -> PyResult<Bound<'py, PyAny>> {
+        let py = parts.py();
+        match &self.codec {
+            Some(codec) => codec.bind(py).call_method1(intern!(py, "join"), parts),
+            None => self.class.bind(py).call1(parts),
+        }
+    }
+}
+
+/// A [`Shape`] for Python. A message class keeps its own as `__peerglass_message__`.
 #[pyclass(frozen, module = "peerglass._native")]
-pub(crate) struct Message(pub(crate) Arc<Shape>);
+pub(crate) struct Message(Arc<Shape>);
+
+/// The arguments of [`Message::new`].
+type Arguments = (Py<PyType>, Py<PyTuple>, Option<Py<PyAny>>);
 
 #[pymethods]
 impl Message {
     #[new]
-    fn new(class: &Bound<'_, PyType>, fields: &Bound<'_, PyTuple>) -> PyResult<Self> {
-        let lasting_name = |name: Bound<'_, PyAny>| Ok(lasting(name.cast::<PyString>()?.to_str()?));
-        Ok(Self(Arc::new(Shape {
+    #[pyo3(signature = (class, fields, codec = None))]
+    fn new(
+        class: &Bound<'_, PyType>,
+        fields: &Bound<'_, PyTuple>,
+        codec: Option<Bound<'_, PyAny>>,
+    ) -> PyResult<Self> {
+        let lasting_name = |name: Bound<'_, PyAny>| -> PyResult<&'static str> {
+            Ok(lasting(name.cast::<PyString>()?.to_str()?))
+        };
+        let mut shape = Shape {
             name: lasting(class.name()?.to_str()?),
             fields: fields.iter().map(lasting_name).collect::<PyResult<_>>()?,
             names: fields.clone().unbind(),
             class: class.clone().unbind(),
-        })))
+            codec: None,
+            style: Style::Fields,
+            is_frozen: true,
+        };
+        if let Some(codec) = codec {
+            shape.name = lasting_name(codec.getattr("name")?)?;
+            shape.is_frozen = codec.getattr("frozen")?.is_truthy()?;
+            shape.style = match lasting_name(codec.getattr("style")?)? {
+                "member" => Style::Member,
+                "part" => Style::Part,
+                _ => Style::Fields,
+            };
+            shape.codec = Some(codec.unbind());
+        }
+        Ok(Self(Arc::new(shape)))
     }
 
-    /// The names of its fields, in order.
-    #[getter]
-    fn fields(&self, py: Python<'_>) -> Py<PyTuple> {
-        self.0.names.clone_ref(py)
+    /// The parts of an instance.
+    fn split<'py>(&self, value: &Bound<'py, PyAny>) -> PyResult<Vec<Bound<'py, PyAny>>> {
+        self.0.split(value)
+    }
+
+    /// A new instance with these parts.
+    fn join<'py>(&self, parts: Bound<'py, PyTuple>) -> PyResult<Bound<'py, PyAny>> {
+        self.0.join(parts)
     }
 
     /// Classes of notebooks cross to other processes with all that they hold.
-    fn __reduce__(&self, py: Python<'_>) -> (Py<PyType>, (Py<PyType>, Py<PyTuple>)) {
+    fn __reduce__(&self, py: Python<'_>) -> (Py<PyType>, Arguments) {
         let shape = &self.0;
-        let arguments = (shape.class.clone_ref(py), shape.names.clone_ref(py));
+        let codec = shape.codec.as_ref().map(|codec| codec.clone_ref(py));
+        let arguments = (shape.class.clone_ref(py), shape.names.clone_ref(py), codec);
         (py.get_type::<Self>().unbind(), arguments)
     }
 }
 
-/// What the names of messages mean to a protocol, where only names cross.
+/// The classes that names mean to a protocol, where only names cross.
 #[derive(Debug, Default)]
-pub(crate) struct Known(HashMap<String, Arc<Shape>>);
+pub(crate) struct Known {
+    /// Those that its source code can see, which are the same in every process.
+    visible: HashMap<&'static str, Arc<Shape>>,
+    /// Those that simulated peers have saved, wherever they were defined.
+    learned: Mutex<HashMap<&'static str, Arc<Shape>>>,
+}
 
 impl Known {
-    /// As the modules of `protocol` have it.
+    /// Collects the classes that `protocol` can see.
     pub(crate) fn to(protocol: &Bound<'_, PyAny>) -> PyResult<Self> {
         let package = protocol.py().import("peerglass.protocol")?;
-        let classes = package.call_method1("messages_of", (protocol,))?;
-        let mut known = HashMap::new();
-        for (name, message) in classes.cast::<PyDict>()? {
-            let shape = Arc::clone(&message.cast::<Message>()?.get().0);
-            known.insert(name.extract()?, shape);
+        let shapes = package.call_method1("messages_of", (protocol,))?;
+        let mut known = Self::default();
+        for message in shapes.try_iter()? {
+            let shape = Arc::clone(&message?.cast::<Message>()?.get().0);
+            known.visible.insert(shape.name, shape);
         }
-        Ok(Self(known))
+        Ok(known)
     }
 
-    pub(crate) fn get(&self, name: &str) -> Option<&Arc<Shape>> {
-        self.0.get(name)
+    pub(crate) fn get(&self, name: &str) -> Option<Arc<Shape>> {
+        let learned = self.learned.lock().unwrap_or_else(PoisonError::into_inner);
+        let shape = learned.get(name).or_else(|| self.visible.get(name));
+        shape.cloned()
+    }
+
+    /// Returns whether another process that runs the protocol finds this class by its name. A
+    /// `@message` class is found wherever it was defined.
+    pub(crate) fn is_visible(&self, shape: &Shape) -> bool {
+        let known = self.visible.get(shape.name);
+        shape.codec.is_none() || known.is_some_and(|known| known.class.is(&shape.class))
+    }
+
+    /// Makes its name mean this class. Returns false if another class was saved under that name.
+    pub(crate) fn learn(&self, shape: &Arc<Shape>) -> bool {
+        let mut learned = self.learned.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = learned.entry(shape.name);
+        let known = known.or_insert_with(|| Arc::clone(shape));
+        known.class.is(&shape.class)
     }
 }

@@ -125,7 +125,7 @@ impl Node {
     /// Has the protocol's `on_command` called.
     fn ask(&self, py: Python<'_>, command: Py<PyAny>) -> PyResult<()> {
         // What has no form is asked all the same, and only missing in the records.
-        let shown = Data::of(command.bind(py), "the command").map_or_else(
+        let shown = Data::of(command.bind(py), "").map_or_else(
             |_| peerglass_core::Value::Text(command.to_string()),
             |data| data.to_value(),
         );

@@ -1,11 +1,12 @@
 //! [`Peer`]: a peer, as protocols in Python name it.
 
+use pyo3::basic::CompareOp;
 use pyo3::prelude::*;
-use pyo3::types::PyType;
+use pyo3::types::{PyBool, PyType};
 
-/// A peer of a run: `Peer(3)` is `p3`.
-#[pyclass(frozen, eq, ord, hash, from_py_object, module = "peerglass")]
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+/// A peer of a run: `Peer(3)` is `p3`, and compares and hashes as the number 3 does.
+#[pyclass(frozen, from_py_object, module = "peerglass")]
+#[derive(Clone, Copy)]
 pub(crate) struct Peer(pub(crate) u32);
 
 #[pymethods]
@@ -22,6 +23,25 @@ impl Peer {
     }
 
     fn __index__(&self) -> u32 {
+        self.0
+    }
+
+    /// Scenarios and `cx.send` name peers by number, so `cx.me == 0` has to mean the same.
+    fn __richcmp__(&self, other: &Bound<'_, PyAny>, op: CompareOp) -> Py<PyAny> {
+        let py = other.py();
+        let number = match other.cast::<Self>() {
+            Ok(peer) => Some(i128::from(peer.get().0)),
+            Err(_) if other.is_instance_of::<PyBool>() => None,
+            Err(_) => other.extract().ok(),
+        };
+        let Some(number) = number else {
+            return py.NotImplemented();
+        };
+        let holds = op.matches(i128::from(self.0).cmp(&number));
+        PyBool::new(py, holds).to_owned().into_any().unbind()
+    }
+
+    fn __hash__(&self) -> u32 {
         self.0
     }
 

@@ -17,7 +17,8 @@ use pyo3::types::{PyBytes, PyDict, PyFrozenSet, PyList, PySet, PyString, PyTuple
 use crate::class::Class;
 use crate::context::{Context, Deed, Dice};
 use crate::data::{Data, lasting};
-use crate::error::{PeerglassError, raise};
+use crate::error::raise;
+use crate::message::Style;
 use crate::peer::Peer;
 
 /// One peer of such a protocol.
@@ -121,6 +122,11 @@ impl Student {
             };
             // Here, where Python can let go of what it holds.
             drop(input);
+            for deed in &deeds {
+                if let Deed::Send(_, message, _) = deed {
+                    class.check_sent(message)?;
+                }
+            }
             self.save(&class, &object, cx)?;
             Ok::<_, PyErr>(deeds)
         });
@@ -140,17 +146,15 @@ impl Student {
         self.saved.resize(class.survives.len(), Vec::new());
         for (name, before) in class.survives.iter().zip(&mut self.saved) {
             let Ok(value) = object.getattr(name.as_str()) else {
+                // An attribute that was deleted must not come back.
+                if !std::mem::take(before).is_empty() {
+                    cx.unsave(lasting(name));
+                }
                 continue;
             };
-            let data = Data::of(&value, &format!("`{name}`, which survives a crash,"))?;
-            let mut lost = None;
-            data.peers(&mut |peer| lost = lost.or(class.forgets(peer).then_some(peer)));
-            if let Some(peer) = lost {
-                return Err(PeerglassError::new_err(format!(
-                    "`{name}` survives a crash and holds p{peer}, whose number is another's after \
-                     a restart: give all nodes the same `group`"
-                )));
-            }
+            let what = format!("`{name}`, which survives a crash,");
+            let data = Data::of(&value, &what)?;
+            class.check_saved(&data, &what)?;
             let bytes = data.saved();
             if *before != bytes {
                 before.clone_from(&bytes);
@@ -298,20 +302,29 @@ fn peers_in(mut open: Vec<Bound<'_, PyAny>>, visit: &mut dyn FnMut(Handle)) {
         let holds_others = value.is_instance_of::<PyList>()
             || value.is_instance_of::<PyTuple>()
             || value.is_instance_of::<PySet>()
-            || value.is_instance_of::<PyFrozenSet>();
+            || value.is_instance_of::<PyFrozenSet>()
+            || value.get_type().name().is_ok_and(|name| name == "deque");
         if let Ok(entries) = value.cast::<PyDict>() {
             open.extend(entries.iter().flat_map(|(key, value)| [key, value]));
         } else if holds_others {
             open.extend(value.try_iter().into_iter().flatten().flatten());
         } else if !value.is_instance_of::<PyType>() {
             open.extend(value.getattr("__dict__"));
+            open.extend(slots(&value).into_iter().flatten());
         }
     }
 }
 
+/// The values in the `__slots__` of an object.
+fn slots<'py>(value: &Bound<'py, PyAny>) -> PyResult<Vec<Bound<'py, PyAny>>> {
+    let names = value.get_type().getattr("__slots__")?.try_iter()?.flatten();
+    let values = names.filter_map(|name| value.getattr(name.cast::<PyString>().ok()?).ok());
+    Ok(values.collect())
+}
+
 impl Said {
     /// What somebody says whose value this is.
-    fn by(data: Data, value: Py<PyAny>) -> Self {
+    pub(crate) fn by(data: Data, value: Py<PyAny>) -> Self {
         let whole = data.is_fixed().then(|| Arc::new(value));
         Self {
             whole,
@@ -320,7 +333,7 @@ impl Said {
     }
 
     pub(crate) fn of(data: Data) -> Self {
-        let name = match &data {
+        let name = match data.shown() {
             Data::Message(shape, _) => shape.name,
             Data::Text(text) if text.len() <= 32 => lasting(text),
             _ => "value",
@@ -339,11 +352,13 @@ impl Describe for Said {
     }
 
     fn fields(&self, fields: &mut Fields) {
-        let Data::Message(shape, values) = &*self.data else {
-            return fields.add("value", self.data.to_value());
-        };
-        for (name, value) in shape.fields.iter().zip(values) {
-            fields.add(name, value.to_value());
+        match &*self.data {
+            Data::Message(shape, values) if shape.style != Style::Part => {
+                for (name, value) in shape.fields.iter().zip(values) {
+                    fields.add(name, value.to_value());
+                }
+            }
+            other => fields.add("value", other.to_value()),
         }
     }
 }

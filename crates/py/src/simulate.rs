@@ -5,14 +5,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use peerglass_archive::Recording;
+use peerglass_lab::expect::{Expectation, Unmet};
 use peerglass_lab::laws::Laws;
 use peerglass_lab::subject::row;
-use peerglass_lab::{Scenario, memory, registry};
+use peerglass_lab::{Findings, Scenario, memory, registry};
 use peerglass_trace::{Capture, RunHeader};
+use pyo3::exceptions::PyUserWarning;
 use pyo3::prelude::*;
 
 use crate::class::{Class, Registered};
 use crate::error::{PeerglassError, raise};
+use crate::scenario_file::ScenarioFile;
 use crate::subject::Students;
 
 /// So often the interpreter is asked whether the user wants to stop.
@@ -69,6 +72,25 @@ pub(crate) fn check_scenario(
     read(text, &file, class.as_ref()).map(drop)
 }
 
+/// Checks that runs of a scenario will have the numbers that it expects something of. This may
+/// simulate a few peers, so `protocol` must not be the one that is given to [`simulate`].
+#[pyfunction]
+pub(crate) fn check_expected(
+    text: String,
+    file: PathBuf,
+    protocol: Option<PythonProtocol>,
+) -> PyResult<()> {
+    let class = protocol.map(class_of).transpose()?;
+    let (scenario, _registered) = read(text, &file, class.as_ref())?;
+    let checked = scenario.check_expected();
+    // A handler's own exception is left to the real run, which tells its place and seed.
+    let raised = class.and_then(|class| class.take_raised());
+    match raised.filter(|raised| !raised.is_mistake()) {
+        Some(interrupt) => Err(interrupt.noted("")),
+        None => checked.map_err(|why| raise("use the scenario", &why)),
+    }
+}
+
 /// Runs a scenario and records it into `folder`, with its summary. Gives what broke a law;
 /// `progress` is called with the share that is done.
 #[pyfunction]
@@ -90,6 +112,7 @@ pub(crate) fn simulate(
     let holds_python = class.is_some();
     let simulated = || {
         let (scenario, _registered) = read(text, &file, class.as_ref())?;
+        scenario.warnings().iter().try_for_each(|text| warn(text))?;
         if !force {
             memory::check(&scenario).map_err(|why| raise("start the simulation", &why))?;
         }
@@ -142,14 +165,25 @@ fn run(
     let end = scenario.duration.0.as_secs_f64();
     let header = RunHeader::sim(&scenario.title, seed).with_scenario_hash(&scenario.hash());
     let doing = || format!("record into {}", folder.display());
+    let file = ScenarioFile::in_folder(folder);
+    if file.is_none() && class.is_none() {
+        warn(&format!(
+            "the scenario is not saved with the run: {} has a scenario.toml of its own",
+            folder.display()
+        ))?;
+    }
     let recording =
         Recording::create(folder, header, capture).map_err(|why| raise(&doing(), &why))?;
     let laws: Option<Laws> = class
         .filter(|class| !class.laws.is_empty())
         .map(|_| Laws::all());
+    let writable = file.as_ref().filter(|_| class.is_none());
+    let text = writable.and_then(|file| file.text(&scenario, seed));
+    let expected = scenario.expect.clone();
     let mut run = scenario
         .start(seed, Box::new(recording), laws.as_ref())
         .map_err(|why| raise("set up the scenario", &why))?;
+    file.map_or(Ok(()), |file| file.replace(text))?;
     let mut asked = Instant::now();
     let mut stopped = None;
     let violation = run.run(1, &mut |now| {
@@ -168,13 +202,43 @@ fn run(
         .err();
         stopped.is_none()
     });
-    let summary =
-        serde_json::to_string(&run.findings()).map_err(|why| raise("write the summary", &why))?;
+    let findings = run.findings();
     run.finish().map_err(|why| raise(&doing(), &why))?;
-    std::fs::write(folder.join("summary.json"), format!("{summary}\n"))
-        .map_err(|why| raise(&doing(), &why))?;
+    let is_cut_short =
+        stopped.is_some() || violation.is_some() || class.is_some_and(Class::has_raised);
+    summarise(findings, if is_cut_short { &[] } else { &expected }, folder)?;
     match stopped {
         Some(error) => Err(error),
         None => Ok(violation.map(|violation| violation.to_string())),
     }
+}
+
+/// The contents of `summary.json`.
+#[derive(serde::Serialize)]
+struct Summary {
+    #[serde(flatten)]
+    findings: Findings,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unmet: Vec<Unmet>,
+}
+
+/// Writes the summary into `folder`, and warns of each expectation that was not met.
+fn summarise(findings: Findings, expected: &[Expectation], folder: &Path) -> PyResult<()> {
+    let unmet = peerglass_runs::unmet(expected, &findings)
+        .map_err(|why| raise("compare the run with `expect`", &why))?;
+    let summary = Summary { findings, unmet };
+    let text = serde_json::to_string(&summary).map_err(|why| raise("write the summary", &why))?;
+    std::fs::write(folder.join("summary.json"), text + "\n")
+        .map_err(|why| raise(&format!("record into {}", folder.display()), &why))?;
+    let mut unmet = summary.unmet.iter();
+    unmet.try_for_each(|unmet| warn(&unmet.to_string()))
+}
+
+/// Issues a Python warning at the line that called `Scenario.simulate`.
+fn warn(text: &str) -> PyResult<()> {
+    Python::attach(|py| {
+        let warnings = py.import("warnings")?;
+        let category = py.get_type::<PyUserWarning>();
+        warnings.call_method1("warn", (text, category, 2)).map(drop)
+    })
 }

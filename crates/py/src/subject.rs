@@ -6,9 +6,10 @@ use peerglass_core::Peer as Handle;
 use peerglass_core::codec::Codec;
 use peerglass_core::wire::{Directory, WireError, varint_len};
 use peerglass_lab::Scenario;
-use peerglass_lab::subject::{Heard, Operation, Subject};
+use peerglass_lab::subject::{Feature, Heard, Operation, Subject};
 use peerglass_sim::Frames;
 use peerglass_sim::laws::Law;
+use pyo3::prelude::*;
 
 use crate::class::Class;
 use crate::data::Data;
@@ -41,7 +42,11 @@ impl Codec for Wire {
     }
 
     fn decode(&self, body: &[u8], peers: &mut dyn Directory) -> Result<Said, WireError> {
-        Data::decode(body, &self.class.messages, peers).map(Said::of)
+        let data = Data::decode(body, &self.class.messages, peers)?;
+        // Such as an enum member that does not exist: in a handler it would end the protocol.
+        let value = Python::attach(|py| data.to_python(py).map(Bound::unbind).ok());
+        let value = value.ok_or(WireError::Invalid("it is not a value of Python"))?;
+        Ok(Said::by(data, value))
     }
 
     fn wire_len(&self, message: &Said) -> u64 {
@@ -86,6 +91,13 @@ impl Subject for Students {
 
     fn peer(&self, _: &Arc<Class>, _: Handle) -> Student {
         Student::new()
+    }
+
+    fn ignores(&self, feature: Feature) -> bool {
+        match feature {
+            Feature::Disk => Class::numbered(self.class).is_some_and(|of| of.survives.is_empty()),
+            other => other == Feature::Contacts,
+        }
     }
 
     fn law(&self, _: &str) -> Option<Box<dyn Law<Student, Heard<Student>>>> {

@@ -288,8 +288,12 @@ fn check_expected(scenario: &Scenario) -> Result<(), RunError> {
         .blaming_input(|| "hold a run against its [[expect]]".to_owned())
 }
 
-/// What was expected and did not come.
-fn unmet(expected: &[Expectation], summary: &Findings) -> Result<Vec<Unmet>, FormulaError> {
+/// Returns the expectations that a run with this summary did not meet.
+///
+/// # Errors
+///
+/// When an expectation names a number that the summary does not have.
+pub fn unmet(expected: &[Expectation], summary: &Findings) -> Result<Vec<Unmet>, FormulaError> {
     if expected.is_empty() {
         return Ok(Vec::new());
     }
