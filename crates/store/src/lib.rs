@@ -14,6 +14,7 @@
 //! | [`disk`] | the store on disk: survives a kill at any moment, refers to shared files where they lie |
 //! | [`download`] | a fetch that writes straight into the final file's place, and resumes |
 //! | [`parity`] | mending what a disk lost, and telling what it is |
+//! | [`private`] | files and directories that only their owner can read |
 //! | [`saved`] | what protocols save, so that it survives a crash |
 //! | [`memory`], [`dag`] | a store in memory; a DAG of sizes and links only, for the simulator |
 
@@ -29,6 +30,7 @@ pub mod import;
 pub mod memory;
 pub mod metadata;
 pub mod parity;
+pub mod private;
 pub mod saved;
 pub mod unixfs;
 
