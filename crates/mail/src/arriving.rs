@@ -8,7 +8,7 @@ use peerglass_core::Peer;
 
 use crate::frame::UNIT;
 use crate::keys::Public;
-use crate::parcel::Id;
+use crate::parcel::{Id, Refusal};
 use crate::paths::Path;
 
 /// What all parcels that are not whole may hold together.
@@ -27,8 +27,11 @@ struct Partial {
     touched: u64,
 }
 
+/// The acknowledgements for a parcel, each with its refusal if it is one.
+pub(crate) type Acks = Vec<(Id, Option<Refusal>)>;
+
 /// From whom a parcel was, and what was acknowledged of it.
-type Acknowledged = (Public, Vec<Id>);
+type Acknowledged = (Public, Acks);
 
 /// What comes of a part.
 #[derive(Debug, PartialEq)]
@@ -53,8 +56,8 @@ pub(crate) struct Arriving {
 
 impl Arriving {
     /// A parcel was opened and this is acknowledged.
-    pub(crate) fn finish(&mut self, from: Path, parcel: u64, who: Public, ids: Vec<Id>) {
-        self.done.push_back(((from, parcel), (who, ids)));
+    pub(crate) fn finish(&mut self, from: Path, parcel: u64, who: Public, acks: Acks) {
+        self.done.push_back(((from, parcel), (who, acks)));
         if self.done.len() > DONE {
             self.done.pop_front();
         }

@@ -124,6 +124,11 @@ impl Card {
         }
     }
 
+    /// Returns whether a contact who has this card rejects `other`, a different card of its owner.
+    pub(crate) fn supersedes(&self, other: &Self) -> bool {
+        self.number >= other.number && self != other
+    }
+
     /// The card as bytes.
     #[must_use]
     pub fn bytes(&self) -> &Bytes {

@@ -6,7 +6,7 @@
 //! | `PART` | some bytes of a sealed parcel |
 //! | `GOT` | which parts of a parcel have come, so that the others can be sent again |
 //!
-//! All that matters is inside parcels. What a forged frame can do is to cost time.
+//! All that matters is inside parcels or signed. A forged or replayed frame can only cost time.
 //!
 //! Parcels are cut into units of 1,024 bytes. A carrier takes frames of 1,200 bytes at least, and
 //! of as many units as it likes.

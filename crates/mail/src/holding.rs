@@ -1,4 +1,4 @@
-//! Friends hold what is for people who are away.
+//! Store and forward, the sender's side: friends hold messages for contacts who cannot be reached.
 //!
 //! ```text
 //!   alice ──hold this for bob──▶ carol            bob is away
@@ -8,124 +8,148 @@
 //!   alice ◀── carol ◀──stored ack, for alice ── bob
 //! ```
 //!
-//! What is held is sealed for its receiver: a friend sees for whom it is, and how long. It is a
-//! letter like any other on each leg, so nothing else is needed to carry it, and it arrives once:
-//! the message within has its own id, whichever way it takes.
+//! What is held is encrypted for its receiver: a friend sees for whom it is, and how long. It is an
+//! ordinary letter on each leg, and it arrives once, because the message inside has its own id.
 //!
-//! A friend holds things from friends and for contacts, up to a bound. They go one hop: what is held
-//! is handed to its receiver and to nobody else.
+//! Every friend who is present gets a copy, since the sender cannot know which of them reaches the
+//! receiver. Only the receiver's acknowledgement ends a message. Until then the sender repeats its
+//! requests with exponential backoff: a friend may have refused or lost the copy, the receiver's key
+//! may have expired, or the acknowledgement may be lost. `forwarding` has the friend's side.
 
 use core::time::Duration;
 
-use bytes::Bytes;
 use peerglass_core::Cx;
 
 use crate::keys::Public;
 use crate::mail::Mail;
-use crate::outbox::{Draft, Outbox};
-use crate::parcel::{Id, Item, Kind, Parcel, Refusal};
-use crate::people::Pace;
-use crate::receiving::Origin;
-use crate::seal::sealed_len;
-use crate::sending::LARGE;
+use crate::outbox::Draft;
+use crate::parcel::{Id, Item, Kind};
+use crate::people::{Person, Turn};
+use crate::sending::{AT_ONCE, LARGE};
 use crate::talk::State;
 
-/// Messages for one person that are handed to friends at once.
-const AT_ONCE: usize = 20;
+/// Maximum number of announcements between two repetitions.
+const LONGEST_BACKOFF: u32 = 30;
+/// A repetition takes no further message once it has this many bytes.
+const REPEATED_BYTES: usize = 4 * LARGE;
 
-/// The id of the letter by which `friend` is asked to hold a message.
-fn id_at(friend: Public, id: Id) -> Id {
-    let mut mixed = id.0;
-    for (byte, key) in mixed.iter_mut().zip(friend.to_bytes()) {
-        *byte ^= key;
+/// When friends are asked again, counted in announcements.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Backoff {
+    waited: u32,
+    interval: u32,
+}
+
+impl Backoff {
+    /// Counts an announcement, and returns whether a repetition is due.
+    fn is_due(&mut self) -> bool {
+        self.waited += 1;
+        let is_due = self.waited >= self.interval;
+        if is_due {
+            (self.waited, self.interval) = (0, (self.interval * 2).clamp(1, LONGEST_BACKOFF));
+        }
+        is_due
     }
-    Id(mixed)
+}
+
+/// Returns the id of the letter that asks `friend` to hold the message `id` for `to`. One message to
+/// several receivers has one id, so the receiver is part of it.
+fn hold_id(friend: Public, to: Public, id: Id) -> Id {
+    let id = id.mixed(&friend.to_bytes()[..16]);
+    id.mixed(&to.to_bytes()[16..])
 }
 
 impl Mail {
-    /// Puts a message into the outbox, on disk, and into its receiver's line.
-    pub(crate) fn add_draft(&mut self, draft: Draft, cx: &mut Cx<'_, Self>) {
-        let (to, turn) = (draft.to, draft.body.len() >= LARGE);
-        let (number, row) = self.outbox.add(draft);
-        cx.save((Outbox::ROW, number), row);
-        if let Some(person) = self.people.get_mut(to) {
-            person.open.insert((turn, number));
-            person.due.insert((turn, number));
-        }
-        self.watch_ends(cx);
-    }
-
-    /// Friends who are here.
-    fn friends(&self) -> Vec<Public> {
-        let people = self.people.known.iter();
-        let friends = people.filter(|(_, person)| person.is_friend && person.is_here());
-        friends.map(|(who, _)| *who).collect()
-    }
-
-    /// Hands friends what waits for people who are away.
+    /// Hands friends what waits for all contacts who are away.
     pub(crate) fn entrust_all(&mut self, cx: &mut Cx<'_, Self>) {
-        if self.friends().is_empty() {
-            return;
-        }
         let people = self.people.known.iter();
-        let away = people.filter(|(_, person)| matches!(person.pace, Pace::Silent { .. }));
-        let away = away.filter(|(_, person)| !person.open.is_empty());
+        let away = people.filter(|(_, person)| person.needs_friends());
         for who in away.map(|(who, _)| *who).collect::<Vec<_>>() {
             self.entrust(who, cx);
         }
     }
 
-    /// Hands friends some of what waits for somebody.
-    fn entrust(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let friends = self.friends();
-        let Some(person) = self.people.get(who) else {
-            return;
-        };
-        let mut chosen = Vec::new();
-        for (_, number) in &person.open {
-            let Some(draft) = self.outbox.get(*number) else {
-                continue;
-            };
-            let is_held = matches!(draft.state, State::Held { .. });
-            if is_held || draft.kind != Kind::Own || draft.is_private {
-                continue;
+    /// Hands each friend who is present the next messages for `who` that it was not yet asked to hold.
+    pub(crate) fn entrust(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        for friend in self.friends_for(who) {
+            let is_new = |draft: &Draft| self.hold_request(friend, draft).is_none();
+            let new = self.holdable(who).filter(|(_, draft)| is_new(draft));
+            let new = new.map(|(turn, _)| turn).take(self.room_at(friend));
+            for turn in new.collect::<Vec<_>>() {
+                self.ask_to_hold(friend, who, turn, cx);
             }
-            // One friend after the other: the next if this one refuses.
-            let asked = |friend: &&Public| {
-                let number = self.outbox.find(**friend, id_at(**friend, draft.id));
-                let state = number.and_then(|number| self.outbox.get(number));
-                state.is_none_or(|asked| !asked.state.is_final())
-            };
-            let friend = friends.iter().filter(|friend| **friend != who).find(asked);
-            let Some(friend) = friend else { continue };
-            if self
-                .outbox
-                .find(*friend, id_at(*friend, draft.id))
-                .is_none()
-            {
-                chosen.push((*friend, draft.clone()));
-            }
-            if chosen.len() >= AT_ONCE {
-                break;
-            }
-        }
-        for (friend, draft) in chosen {
-            let item = Item::Letter {
-                id: draft.id,
-                kind: Kind::Own,
-                left: draft.until.since(cx.now()),
-                after: None,
-                to: None,
-                topic: draft.topic,
-                body: draft.body,
-            };
-            let id = id_at(friend, draft.id);
-            let left = draft.until.since(cx.now());
-            self.hand_to(friend, id, (who, Some(draft.id)), vec![item], left, cx);
         }
     }
 
-    /// Asks a friend to hold things for somebody.
+    /// Counts an announcement, and repeats the requests for `who` if the backoff is over.
+    pub(crate) fn remind_friends(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        let person = self.people.get_mut(who);
+        if person.is_some_and(|person| person.needs_friends() && person.backoff.is_due()) {
+            self.entrust_again(who, cx);
+        }
+        self.entrust(who, cx);
+    }
+
+    /// Asks friends again to hold the oldest messages for `who`.
+    pub(crate) fn entrust_again(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        for friend in self.friends_for(who) {
+            let (mut oldest, mut bytes) = (Vec::new(), 0);
+            for (turn, draft) in self.holdable(who).take(self.room_at(friend)) {
+                if bytes >= REPEATED_BYTES {
+                    break;
+                }
+                bytes += draft.body.len();
+                oldest.push(turn);
+            }
+            for turn in oldest {
+                self.ask_to_hold(friend, who, turn, cx);
+            }
+        }
+    }
+
+    /// Returns the friends who are present, if `who` needs them.
+    fn friends_for(&self, who: Public) -> Vec<Public> {
+        if !self.people.get(who).is_some_and(Person::needs_friends) {
+            return Vec::new();
+        }
+        let others = self.people.known.iter().filter(|(key, _)| **key != who);
+        let friends = others.filter(|(_, person)| person.is_friend && !person.is_silent());
+        friends.map(|(key, _)| *key).collect()
+    }
+
+    /// Returns the waiting messages for a contact, in order.
+    fn waiting_for(&self, who: Public) -> impl Iterator<Item = (Turn, &Draft)> {
+        let open = self.people.get(who).into_iter();
+        let open = open.flat_map(|person| &person.open);
+        open.filter_map(|turn| Some((*turn, self.outbox.get(turn.1)?)))
+    }
+
+    /// Returns those of them that a friend may hold.
+    fn holdable(&self, who: Public) -> impl Iterator<Item = (Turn, &Draft)> {
+        let waiting = self.waiting_for(who);
+        waiting.filter(|(_, draft)| draft.kind == Kind::Own && !draft.is_private)
+    }
+
+    /// Returns how many more requests may be pending at a friend. Each is a copy in the outbox.
+    fn room_at(&self, friend: Public) -> usize {
+        let waiting = self.waiting_for(friend);
+        let pending = waiting.filter(|(_, draft)| draft.kind == Kind::Hold);
+        AT_ONCE.saturating_sub(pending.count())
+    }
+
+    /// Returns the number of the letter that asked `friend` to hold `draft`.
+    fn hold_request(&self, friend: Public, draft: &Draft) -> Option<u64> {
+        let id = hold_id(friend, draft.to, draft.id);
+        self.outbox.find(friend, id)
+    }
+
+    fn ask_to_hold(&mut self, friend: Public, who: Public, turn: Turn, cx: &mut Cx<'_, Self>) {
+        if let Some(letter @ Item::Letter { id, left, .. }) = self.letter(who, turn, cx) {
+            self.hand_to(friend, id, (who, Some(id)), vec![letter], left, cx);
+        }
+    }
+
+    /// Asks a friend to hold `items` for the contact in `about`, unless the same request is pending.
     pub(crate) fn hand_to(
         &mut self,
         friend: Public,
@@ -135,6 +159,10 @@ impl Mail {
         left: Duration,
         cx: &mut Cx<'_, Self>,
     ) {
+        let id = hold_id(friend, about.0, id);
+        if self.outbox.is_open(friend, id) {
+            return;
+        }
         let Some(sealed) = self.seal(about.0, items, cx) else {
             return;
         };
@@ -144,7 +172,7 @@ impl Mail {
             kind: Kind::Hold,
             topic: String::new(),
             body: sealed.into(),
-            until: cx.now() + left,
+            until: self.date(cx) + left,
             is_private: false,
             state: State::Queued,
             about: Some(about),
@@ -153,7 +181,7 @@ impl Mail {
         self.pump(friend, cx);
     }
 
-    /// A friend has answered whether they hold something.
+    /// Handles a change in the state of a request to a friend.
     pub(crate) fn entrusted(
         &mut self,
         friend: Public,
@@ -161,94 +189,30 @@ impl Mail {
         state: State,
         cx: &mut Cx<'_, Self>,
     ) {
-        let Some((whom, Some(id))) = about else {
-            return;
-        };
-        match state {
-            State::Delivered => {
-                if let Some(number) = self.outbox.find(whom, id) {
-                    self.advance(number, State::Held { by: friend }, cx);
-                }
-                self.entrust(whom, cx);
-            }
-            State::Refused(_) | State::Expired => self.entrust(whom, cx),
-            _ => {}
+        if state == State::Delivered
+            && let Some((whom, Some(id))) = about
+            && let Some(number) = self.outbox.find(whom, id)
+        {
+            self.advance(number, State::Held { by: friend }, cx);
+        }
+        if matches!(state, State::Delivered | State::Refused(_)) {
+            self.entrust_all(cx);
         }
     }
 
-    /// A message is over: friends who were not yet asked to hold it need not be.
+    /// Cancels the pending requests to hold a message that is over.
     pub(crate) fn take_back(&mut self, to: Public, id: Id, cx: &mut Cx<'_, Self>) {
         let people = self.people.known.iter();
         let friends = people.filter(|(who, person)| person.is_friend && **who != to);
-        let asked = friends.filter_map(|(who, _)| self.outbox.find(*who, id_at(*who, id)));
+        let asked = friends.filter_map(|(who, _)| self.outbox.find(*who, hold_id(*who, to, id)));
         for number in asked.collect::<Vec<_>>() {
             self.advance(number, State::Cancelled, cx);
         }
     }
+}
 
-    /// A friend asks to hold something.
-    pub(crate) fn hold(
-        &mut self,
-        from: Public,
-        (id, to): (Id, Option<Public>),
-        left: Duration,
-        body: Bytes,
-        cx: &mut Cx<'_, Self>,
-    ) -> Result<(), Refusal> {
-        let config = cx.config();
-        let is_friend = self.people.get(from).is_some_and(|person| person.is_friend);
-        let to = to.filter(|to| is_friend && self.people.get(*to).is_some());
-        let to = to.ok_or(Refusal::Stranger)?;
-        if body.len() > sealed_len(config.longest + 2048) {
-            return Err(Refusal::TooLong);
-        }
-        if self.outbox.held() + body.len() > config.held || self.outbox.open() >= config.all {
-            return Err(Refusal::Full);
-        }
-        self.note_id(from, id, left, cx);
-        let draft = Draft {
-            // Two friends may ask under one id, by chance or not.
-            id: id_at(from, id),
-            to,
-            kind: Kind::Forward,
-            topic: String::new(),
-            body,
-            until: cx.now() + left.min(config.longest_life),
-            is_private: false,
-            state: State::Queued,
-            about: None,
-        };
-        if self.outbox.find(to, draft.id).is_none() {
-            self.add_draft(draft, cx);
-            self.pump(to, cx);
-        }
-        Ok(())
-    }
-
-    /// A friend brings what they held. `Ok(false)`: there is no room for it now.
-    pub(crate) fn open_held(
-        &mut self,
-        friend: Public,
-        id: Id,
-        left: Duration,
-        body: &[u8],
-        cx: &mut Cx<'_, Self>,
-    ) -> Result<bool, Refusal> {
-        let people = &self.people;
-        let is_known = |who| people.get(who).is_some();
-        let opened = self.opener.open(&self.secret, &self.ring, body, is_known);
-        let opened = opened.map_err(|_| Refusal::Unreadable)?;
-        let parcel = Parcel::decode(&opened.text).map_err(|_| Refusal::Unreadable)?;
-        let origin = Origin {
-            who: opened.from,
-            path: None,
-            via: Some(friend),
-            is_newest: opened.is_newest,
-        };
-        let is_taken = self.take_parcel(origin, parcel, cx);
-        if is_taken {
-            self.note_id(friend, id, left, cx);
-        }
-        Ok(is_taken)
+impl Person {
+    fn needs_friends(&self) -> bool {
+        self.is_away && !self.open.is_empty()
     }
 }

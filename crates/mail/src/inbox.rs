@@ -7,7 +7,8 @@
 //! ```
 //!
 //! A message is known by its id for as long as a copy of it could be opened: until its life is over
-//! and every sealing key of that time is gone. So nobody can bring an old one to life again.
+//! and every sealing key of that time is gone. So nobody can bring an old one to life again. The ids
+//! of requests are kept in the same way.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -135,9 +136,13 @@ impl Mail {
         }
     }
 
-    /// Keeps the id of something that needs no handing over.
+    /// Saves the id of something that is not handed over from the inbox: a request, or a letter that
+    /// is held or forwarded, which its sender may name as the predecessor of a message.
     pub(crate) fn note_id(&mut self, from: Public, id: Id, left: Duration, cx: &mut Cx<'_, Self>) {
-        let until = cx.now() + left.min(cx.config().longest_life);
+        if self.inbox.has(from, id) {
+            return;
+        }
+        let until = self.date(cx) + left.min(cx.config().longest_life);
         let came = Came {
             from,
             id,
@@ -158,7 +163,7 @@ impl Mail {
         says: (String, Bytes),
         cx: &mut Cx<'_, Self>,
     ) {
-        let until = cx.now() + left.min(cx.config().longest_life);
+        let until = self.date(cx) + left.min(cx.config().longest_life);
         let came = Came {
             from,
             id,
@@ -247,7 +252,13 @@ impl Mail {
 
     /// Forgets the ids of messages that nobody can open again.
     pub(crate) fn forget_ids(&mut self, cx: &mut Cx<'_, Self>) {
-        for number in self.inbox.forget(self.ring.since()) {
+        let since = self.ring.since();
+        // A clock that jumps ahead expires all keys at once, while senders still retransmit and will
+        // encrypt for the new one. They have stopped when that key is older than any message.
+        if self.date(cx) < since + cx.config().longest_life {
+            return;
+        }
+        for number in self.inbox.forget(since) {
             cx.unsave((Inbox::ROW, number));
         }
     }

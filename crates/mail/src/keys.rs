@@ -7,9 +7,9 @@
 //! | identity | Ed25519 | for ever | is the person: signs cards, proves who sealed something |
 //! | sealing | X25519 | a week, and as long after as a letter may live | what others seal for; its loss opens nothing older |
 //!
-//! A letter is sealed for the newest sealing key that its sender knows. When the last letter for a
-//! key can no longer be under way, the key is deleted, and nobody can ever read again what was
-//! recorded on the wire: not even who steals the device.
+//! A letter is encrypted for the newest sealing key that its sender knows. A key is deleted at a
+//! fixed age, whether or not the peer ran in between. After that, recorded traffic cannot be
+//! decrypted, not even with the stolen device. A sender who still uses the key gets the newest card.
 
 use core::fmt;
 use core::time::Duration;
@@ -46,11 +46,16 @@ impl Public {
         bytes.try_into().ok().map(Self)
     }
 
-    /// A few characters to tell keys apart by, read aloud if need be.
+    /// Returns the fingerprint: the first 128 bits of the key's hash, as 32 hexadecimal digits. A key
+    /// that matches a shorter prefix can be found by brute force, so compare all of them.
+    #[doc(alias = "fingerprint")]
     #[must_use]
     pub fn short(&self) -> String {
         let hash = Key::of(&self.0).to_bytes();
-        hash[..4].iter().map(|byte| format!("{byte:02x}")).collect()
+        hash[..16]
+            .iter()
+            .map(|byte| format!("{byte:02x}"))
+            .collect()
     }
 
     /// The key in the form that shared secrets are made with. `None` for keys that anybody could
@@ -148,7 +153,7 @@ pub(crate) struct SealingKey {
     pub(crate) number: u64,
     pub(crate) secret: [u8; 32],
     pub(crate) public: [u8; 32],
-    born: Time,
+    pub(crate) born: Time,
 }
 
 impl SealingKey {
@@ -224,17 +229,19 @@ impl Ring {
         self.0.entry(number).or_insert(key)
     }
 
-    /// Forgets the keys that were replaced so long ago that letters for them have expired, and names
-    /// them. Who still seals for one is told of the newest.
-    pub(crate) fn forget(&mut self, now: Time, longest: Duration) -> Vec<u64> {
-        let keys: Vec<(u64, Time)> = self.0.values().map(|key| (key.number, key.born)).collect();
-        let gone = keys.windows(2).filter_map(|pair| {
-            let [(number, _), (_, replaced)] = pair else {
-                return None;
-            };
-            (now >= *replaced + longest).then_some(*number)
-        });
-        let gone: Vec<u64> = gone.collect();
+    /// Returns when the next key reaches the age `life`. The newest key is replaced before that.
+    pub(crate) fn next_end(&self, life: Duration) -> Option<Time> {
+        self.replaced().map(|key| key.born + life).min()
+    }
+
+    fn replaced(&self) -> impl Iterator<Item = &SealingKey> {
+        self.0.values().rev().skip(1)
+    }
+
+    /// Deletes the replaced keys that have reached the age `life`, and returns their numbers.
+    pub(crate) fn forget(&mut self, now: Time, life: Duration) -> Vec<u64> {
+        let gone = self.replaced().filter(|key| now >= key.born + life);
+        let gone: Vec<u64> = gone.map(|key| key.number).collect();
         for number in &gone {
             self.0.remove(number);
         }
@@ -244,8 +251,8 @@ impl Ring {
     /// Since when everything that can be opened was sealed: copies of what expired before cannot
     /// come to life again.
     pub(crate) fn since(&self) -> Time {
-        let oldest = self.0.first_key_value();
-        oldest.map_or(Time::ZERO, |(_, key)| key.born)
+        let oldest = self.0.values().map(|key| key.born).min();
+        oldest.unwrap_or(Time::ZERO)
     }
 }
 
@@ -282,6 +289,12 @@ mod tests {
     }
 
     #[test]
+    fn a_fingerprint_has_128_bits_of_the_hash() {
+        // The start of `head -c 32 /dev/zero | sha256sum`.
+        assert_eq!(Public([0; 32]).short(), "66687aadf862bd776c8fc18b8e9f8e20");
+    }
+
+    #[test]
     fn a_key_that_anybody_has_the_secret_of_is_nobodys() {
         let mut neutral = [0; 32];
         neutral[0] = 1;
@@ -297,17 +310,17 @@ mod tests {
     }
 
     #[test]
-    fn a_key_goes_when_nothing_can_be_under_way_for_it() {
+    fn a_key_expires_by_its_own_age_however_late_it_was_replaced() {
         let mut ring = Ring::new([1; 32], Time::ZERO);
         assert!(!ring.is_worn(Time::ZERO + DAY * 6, DAY * 7));
         assert!(ring.is_worn(Time::ZERO + DAY * 7, DAY * 7));
-        ring.add([2; 32], Time::ZERO + DAY * 7);
+        ring.add([2; 32], Time::ZERO + DAY * 30);
         assert_eq!(ring.newest().number, 2);
-        assert_eq!(ring.forget(Time::ZERO + DAY * 34, DAY * 28), []);
+        assert_eq!(ring.forget(Time::ZERO + DAY * 34, DAY * 35), []);
         assert_eq!(ring.since(), Time::ZERO);
-        assert_eq!(ring.forget(Time::ZERO + DAY * 35, DAY * 28), [1]);
-        assert_eq!(ring.since(), Time::ZERO + DAY * 7);
-        assert_eq!(ring.forget(Time::MAX, DAY * 28), []);
+        assert_eq!(ring.forget(Time::ZERO + DAY * 35, DAY * 35), [1]);
+        assert_eq!(ring.since(), Time::ZERO + DAY * 30);
+        assert_eq!(ring.forget(Time::MAX, DAY * 35), []);
         let row = ring.newest().save();
         let again = Ring::restore([(2, &row[..])].into_iter()).unwrap();
         assert_eq!(again.newest().public, ring.newest().public);

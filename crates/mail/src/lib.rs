@@ -18,7 +18,8 @@
 //!    accepted; then it says so.
 //! 2. **Truth.** What is called delivered is on the receiver's disk.
 //! 3. **Arrival.** What is on the sender's disk arrives before its life is over, if there is ever a
-//!    way for long enough.
+//!    way for long enough, directly or through one friend.
+//! 4. **At most once.** A request never runs twice, unless it is marked as repeatable.
 //!
 //! `tests/mail` tries to break them: on carriers that lose four packets of ten, with crashes at any
 //! moment.
@@ -44,12 +45,16 @@
 //! | `people`, `paths` | contacts; the ways to them, and the choice |
 //! | `sending`, `flight` | what leaves when, and what is done about silence |
 //! | `receiving`, `arriving` | what comes; parcels in parts |
-//! | `holding` | friends hold what is for people who are away |
+//! | `presence` | announcements, and the search for contacts |
+//! | `holding`, `forwarding` | store and forward through friends |
+//! | `calendar` | dates that survive clock corrections |
 //! | `requests` | questions and answers |
 
 mod arriving;
+mod calendar;
 pub mod card;
 mod flight;
+mod forwarding;
 pub mod frame;
 mod holding;
 mod inbox;
@@ -59,6 +64,7 @@ mod outbox;
 mod parcel;
 mod paths;
 mod people;
+mod presence;
 mod receiving;
 mod requests;
 mod seal;

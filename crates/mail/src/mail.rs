@@ -4,11 +4,12 @@ use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use peerglass_core::{Cx, Key, Peer, Protocol, Saved, Time};
+use peerglass_core::{Cx, Key, Peer, Protocol, Save, Saved, Time};
 
 use crate::arriving::Arriving;
+use crate::calendar::Calendar;
 use crate::card::{Card, Hint};
-use crate::frame::{Frame, Message};
+use crate::frame::Message;
 use crate::inbox::Inbox;
 use crate::keys::{Pool, Public, Ring, Secret};
 use crate::outbox::{Draft, Outbox};
@@ -17,11 +18,11 @@ use crate::paths::{Path, Wish};
 use crate::people::{Pace, People};
 use crate::requests::Requests;
 use crate::seal::Opener;
-use crate::sending::{LARGE, send};
+use crate::sending::LARGE;
 use crate::talk::{self, Command, Config, Event, State, Timer, Unsent};
 
-/// Announcements at the start: the first ones may be lost.
-const EARLY: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(4)];
+/// The version of the saved state. A state without one has not recorded the ids of requests.
+const VERSION: (&str, [u8; 1]) = ("version", [1]);
 /// How often it is looked for keys that are worn, at least.
 const UPKEEP: Duration = Duration::from_secs(3600);
 /// After a restart people are looked for within this time, and not all at once.
@@ -33,6 +34,7 @@ pub struct Mail {
     pub(crate) secret: Secret,
     pub(crate) pool: Pool,
     pub(crate) ring: Ring,
+    calendar: Calendar,
     name: String,
     hints: Vec<Hint>,
     pub(crate) card: Card,
@@ -47,9 +49,12 @@ pub struct Mail {
     /// Where the card was shown, and when.
     pub(crate) shown: VecDeque<(Path, Time)>,
     /// Where announcements go, by carrier.
-    places: BTreeMap<u8, Vec<Peer>>,
-    announced: usize,
-    pub(crate) started: Time,
+    pub(crate) places: BTreeMap<u8, Vec<Peer>>,
+    pub(crate) announced: usize,
+    /// The earliest time of the next broadcast that searches for a contact.
+    pub(crate) next_broadcast: Time,
+    /// When this peer started, if its saved state had not recorded the ids of requests.
+    pub(crate) upgraded: Option<Time>,
     /// When the next upkeep is due.
     upkeep: Option<Time>,
 }
@@ -81,6 +86,7 @@ impl Mail {
             secret,
             pool,
             ring,
+            calendar: Calendar::default(),
             name,
             hints: Vec::new(),
             card,
@@ -94,7 +100,8 @@ impl Mail {
             shown: VecDeque::new(),
             places: BTreeMap::new(),
             announced: 0,
-            started: Time::ZERO,
+            next_broadcast: Time::ZERO,
+            upgraded: None,
             upkeep: None,
         }
     }
@@ -117,8 +124,32 @@ impl Mail {
         self.outbox.open()
     }
 
+    /// Returns whether `save` deletes a key. The driver then has to erase the old bytes from its
+    /// storage, and those of all values that were replaced before: keys are derived from some.
+    #[must_use]
+    pub fn deletes_key(save: &Save) -> bool {
+        save.name.words == Ring::ROW && save.value.is_none()
+    }
+
+    /// Tells the peer that the clock was just set forward by `step`, although no time has passed.
+    /// Waiting messages keep the rest of their lives. A driver that cannot tell such a correction
+    /// from a suspended machine does not call this, and the step counts as elapsed time.
+    pub fn clock_stepped(&mut self, step: Duration, cx: &mut Cx<'_, Self>) {
+        let before = self.calendar.read(cx.now() - step);
+        let skipped = self.date(cx).since(before);
+        for (number, row) in self.outbox.postpone(skipped) {
+            cx.save((Outbox::ROW, number), row);
+        }
+        self.keep_up(cx);
+    }
+
+    /// Returns the current time on the scale of saved dates.
+    pub(crate) fn date(&mut self, cx: &Cx<'_, Self>) -> Time {
+        self.calendar.read(cx.now())
+    }
+
     /// Writes a new card, after something on it has changed.
-    fn renew_card(&mut self, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn renew_card(&mut self, cx: &mut Cx<'_, Self>) {
         // By the time, so that a peer restored from a backup does not fall behind its own past.
         let edition = (self.card.number + 1).max(cx.now().as_secs());
         cx.save("edition", edition.to_be_bytes());
@@ -130,7 +161,8 @@ impl Mail {
     /// Adds a key for others to seal for.
     fn renew_key(&mut self, cx: &mut Cx<'_, Self>) {
         let secret = self.pool.draw(cx.rng());
-        let key = self.ring.add(secret, cx.now());
+        let date = self.date(cx);
+        let key = self.ring.add(secret, date);
         cx.save((Ring::ROW, key.number), key.save());
         cx.save("pool", self.pool.bytes());
         for person in self.people.known.values_mut() {
@@ -139,65 +171,35 @@ impl Mail {
     }
 
     fn begin(&mut self, cx: &mut Cx<'_, Self>) {
-        self.started = cx.now();
+        cx.save(VERSION.0, VERSION.1);
         self.places.insert(0, cx.config().lan.clone());
         self.renew_card(cx);
         cx.wake_in(Duration::ZERO, Timer::Announce);
         self.keep_up(cx);
     }
 
-    fn announce(&mut self, cx: &mut Cx<'_, Self>) {
-        let next = EARLY.get(self.announced).copied();
-        cx.wake_in(next.unwrap_or(cx.config().announce), Timer::Announce);
-        let asks = self.announced <= EARLY.len();
-        self.announced += 1;
-        for (carrier, places) in &self.places {
-            for peer in places {
-                let path = Path {
-                    carrier: *carrier,
-                    peer: *peer,
-                };
-                self.say_here(path, asks, cx);
-            }
-        }
-        for who in self.people.known.keys() {
-            self.call_on(*who, asks, cx);
+    /// Does the periodic work for all contacts, at each announcement.
+    fn tick(&mut self, cx: &mut Cx<'_, Self>) {
+        self.announce(cx);
+        // A timer that fires while the clock stands still finds nothing due, and is not set again.
+        self.keep_up_if_due(cx);
+        for who in self.people.known.keys().copied().collect::<Vec<_>>() {
+            self.look_after(who, cx);
+            self.resume_deferred(who, cx);
+            self.remind_friends(who, cx);
         }
     }
 
-    /// Announces this peer to one contact, on carriers where announcements reach nobody. Who can call
-    /// others and not be called gets what waits for them by this.
-    pub(crate) fn call_on(&self, who: Public, asks: bool, cx: &mut Cx<'_, Self>) {
-        let Some(person) = self.people.get(who) else {
-            return;
-        };
-        for path in person.paths.iter().map(|known| known.path) {
-            if self.places.get(&path.carrier).is_none_or(Vec::is_empty) {
-                self.say_here(path, asks, cx);
-            }
-        }
-    }
-
-    fn say_here(&self, path: Path, asks: bool, cx: &mut Cx<'_, Self>) {
-        let here = Frame::Here {
-            card: Box::new(self.card.clone()),
-            asks,
-            unknown: None,
-        };
-        send(path, here, cx);
-    }
-
-    /// Other places hear announcements from now on. New ones do at once.
-    fn set_places(&mut self, carrier: u8, at: Vec<Peer>, cx: &mut Cx<'_, Self>) {
-        let before = self.places.insert(carrier, at.clone()).unwrap_or_default();
-        for peer in at.into_iter().filter(|peer| !before.contains(peer)) {
-            self.say_here(Path { carrier, peer }, true, cx);
+    fn keep_up_if_due(&mut self, cx: &mut Cx<'_, Self>) {
+        if self.upkeep.is_some_and(|upkeep| upkeep <= cx.now()) {
+            self.keep_up(cx);
         }
     }
 
     /// Ends what has had its time, and sees to the keys.
     fn keep_up(&mut self, cx: &mut Cx<'_, Self>) {
-        let (now, config) = (cx.now(), cx.config());
+        let (now, config) = (self.date(cx), cx.config());
+        cx.save(Calendar::ROW, self.calendar.save());
         self.upkeep = None;
         while let Some((number, is_over)) = self.outbox.ended(now) {
             if is_over {
@@ -211,7 +213,7 @@ impl Mail {
             self.renew_key(cx);
             self.renew_card(cx);
         }
-        let gone = self.ring.forget(now, config.longest_life);
+        let gone = self.ring.forget(now, config.key_life());
         gone.iter().for_each(|key| cx.unsave((Ring::ROW, *key)));
         self.opener.forget(&gone);
         self.forget_ids(cx);
@@ -219,14 +221,32 @@ impl Mail {
     }
 
     /// Sees to it that what has had its time is ended then.
-    pub(crate) fn watch_ends(&mut self, cx: &mut Cx<'_, Self>) {
-        let now = cx.now();
-        let latest = now + UPKEEP;
-        let next = self.outbox.next_end().map_or(latest, |end| end.min(latest));
+    fn watch_ends(&mut self, cx: &mut Cx<'_, Self>) {
+        let (now, date) = (cx.now(), self.date(cx));
+        let key_end = self.ring.next_end(cx.config().key_life());
+        let ends = [self.outbox.next_end(), key_end].into_iter().flatten();
+        let next = now + ends.map(|end| end.since(date)).fold(UPKEEP, Duration::min);
         if self.upkeep.is_none_or(|upkeep| next < upkeep) {
             self.upkeep = Some(next);
             cx.wake_in(next.since(now), Timer::Upkeep);
         }
+    }
+
+    /// Puts a message into the outbox, on disk, and into its receiver's line. It replaces a finished
+    /// message with the same id.
+    pub(crate) fn add_draft(&mut self, draft: Draft, cx: &mut Cx<'_, Self>) {
+        let (to, is_large) = (draft.to, draft.body.len() >= LARGE);
+        if let Some(finished) = self.outbox.find(to, draft.id) {
+            self.outbox.forget(finished);
+            cx.unsave((Outbox::ROW, finished));
+        }
+        let (number, row) = self.outbox.add(draft);
+        cx.save((Outbox::ROW, number), row);
+        if let Some(person) = self.people.get_mut(to) {
+            person.open.insert((is_large, number));
+            person.due.insert((is_large, number));
+        }
+        self.watch_ends(cx);
     }
 
     /// The application has something to say.
@@ -246,6 +266,7 @@ impl Mail {
             return cx.emit(Event::Refused { tag, why });
         }
         let life = draft.life.unwrap_or(cx.config().life);
+        let until = self.date(cx) + life.min(cx.config().longest_life);
         let state = State::Queued;
         self.add_draft(
             Draft {
@@ -254,7 +275,7 @@ impl Mail {
                 kind: Kind::Own,
                 topic: draft.topic,
                 body: draft.body,
-                until: cx.now() + life.min(cx.config().longest_life),
+                until,
                 is_private: draft.is_private,
                 state,
                 about: None,
@@ -354,6 +375,8 @@ impl Protocol for Mail {
         let edition = saved.get("edition").and_then(|bytes| bytes.try_into().ok());
         let edition = edition.map_or(0, u64::from_be_bytes);
         let mut mail = Self::with(secret, pool, ring, name, edition);
+        mail.calendar = Calendar::restore(saved, mail.ring.newest().born);
+        mail.upgraded = saved.get(VERSION.0).is_none().then(|| cx.now());
         mail.people = People::restore(saved);
         mail.outbox = Outbox::restore(saved);
         mail.restore_inbox(saved, cx);
@@ -368,15 +391,12 @@ impl Protocol for Mail {
 
     fn on_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
         match timer {
-            Timer::Announce => self.announce(cx),
+            Timer::Announce => self.tick(cx),
             Timer::Person(who) => self.look_after(who, cx),
             Timer::Acks(who) => self.send_acks(who, cx),
             Timer::Patience(number) => self.lose_patience(number, cx),
             Timer::Request(id) => self.give_up(id, cx),
-            Timer::Upkeep if self.upkeep.is_some_and(|upkeep| upkeep <= cx.now()) => {
-                self.keep_up(cx);
-            }
-            Timer::Upkeep => {}
+            Timer::Upkeep => self.keep_up_if_due(cx),
         }
     }
 

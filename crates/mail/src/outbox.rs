@@ -38,7 +38,8 @@ pub(crate) struct Draft {
     pub(crate) until: Time,
     pub(crate) is_private: bool,
     pub(crate) state: State,
-    /// For letters that a friend is to hold: for whom, and which message is in it.
+    /// For letters that a friend is to hold: for whom, and which message is in it. For those that
+    /// are forwarded: from whom.
     pub(crate) about: Option<(Public, Option<Id>)>,
 }
 
@@ -78,6 +79,19 @@ impl Outbox {
 
     pub(crate) fn find(&self, to: Public, id: Id) -> Option<u64> {
         self.ids.get(&(to, id)).copied()
+    }
+
+    /// Returns whether this message exists and is not over.
+    pub(crate) fn is_open(&self, to: Public, id: Id) -> bool {
+        let draft = self.find(to, id).and_then(|number| self.get(number));
+        draft.is_some_and(|draft| !draft.state.is_final())
+    }
+
+    /// Returns whether a parcel of `from` was taken for forwarding to `to`.
+    pub(crate) fn has_forwarded(&self, from: Public, to: Public) -> bool {
+        let theirs = self.ids.range((to, Id([0; 16]))..=(to, Id([u8::MAX; 16])));
+        let mut drafts = theirs.filter_map(|(_, number)| self.get(*number));
+        drafts.any(|draft| draft.kind == Kind::Forward && draft.about == Some((from, None)))
     }
 
     pub(crate) fn open(&self) -> usize {
@@ -142,7 +156,7 @@ impl Outbox {
         let before = draft.state;
         // A missing acknowledgement proves nothing, so one that comes late counts.
         let is_late = state == State::Delivered && before != State::Delivered;
-        let is_held = matches!(before, State::Held { .. }) && state == State::Sent;
+        let is_held = matches!(before, State::Held { .. }) && !state.is_final();
         if before == state || is_held || before.is_final() && !is_late {
             return None;
         }
@@ -173,6 +187,19 @@ impl Outbox {
         let row = draft.save();
         self.put(number, draft);
         Some(row)
+    }
+
+    /// Moves the end of every message by `delay`, and returns the rows to save.
+    pub(crate) fn postpone(&mut self, delay: Duration) -> Vec<(u64, Vec<u8>)> {
+        let mut rows = Vec::new();
+        for number in self.drafts.keys().copied().collect::<Vec<_>>() {
+            if let Some(mut draft) = self.forget(number) {
+                draft.until += delay;
+                rows.push((number, draft.save()));
+                self.put(number, draft);
+            }
+        }
+        rows
     }
 
     /// When something is next to be done.

@@ -34,6 +34,14 @@ impl Id {
         Self(id)
     }
 
+    /// Derives another id from this one and the first 16 bytes of `with`.
+    pub(crate) fn mixed(mut self, with: &[u8]) -> Self {
+        for (byte, other) in self.0.iter_mut().zip(with) {
+            *byte ^= other;
+        }
+        self
+    }
+
     pub(crate) fn read(bytes: &[u8]) -> Result<Self, WireError> {
         let id = bytes.try_into().map(Self);
         id.map_err(|_| WireError::Invalid("an id is 16 bytes long"))
@@ -153,6 +161,10 @@ pub(crate) enum Item {
     },
     /// Something for everybody who is there.
     Cast { id: Id, topic: String, body: Bytes },
+    /// The card of a third peer, from a friend who holds parcels for it.
+    Card(Card),
+    /// A forwarded letter has come, but cannot be taken yet.
+    Later { id: Id },
 }
 
 /// Why there is no answer to a request that came.
@@ -160,7 +172,7 @@ pub(crate) enum Item {
 pub(crate) enum Failure {
     /// The application says so.
     Refused(String),
-    /// It may have run before the peer was started anew.
+    /// It may have run before, and the answer is lost.
     Restarted,
 }
 
@@ -263,6 +275,12 @@ fn encode(item: &Item) -> Vec<u8> {
             put_bytes_field(&mut out, 7, topic.as_bytes());
             put_bytes_field(&mut out, 8, body);
         }
+        Item::Card(card) => {
+            // Readers require an id, even of kinds that they skip.
+            put(5, &Id([0; 16]));
+            put_bytes_field(&mut out, 8, card.bytes());
+        }
+        Item::Later { id } => put(6, id),
     }
     out
 }
@@ -342,6 +360,8 @@ fn decode(bytes: &[u8]) -> Result<Option<Item>, WireError> {
             topic: topic(),
             body: body(),
         },
+        Some(5) => return Ok(Card::read(&body()).ok().map(Item::Card)),
+        Some(6) => Item::Later { id },
         _ => return Ok(None),
     }))
 }
@@ -351,6 +371,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::keys::Secret;
 
     fn items(id: Id, text: &str, body: &[u8], millis: u32) -> Vec<Item> {
         let (topic, body) = (text.to_owned(), Bytes::copy_from_slice(body));
@@ -385,6 +406,8 @@ mod tests {
             answer(Ok(body.clone())),
             answer(Err(Failure::Refused(topic.clone()))),
             answer(Err(Failure::Restarted)),
+            Item::Card(Card::sign(&Secret::new(&[1; 32]), (1, [5; 32]), text, &[])),
+            Item::Later { id },
             Item::Cast {
                 id,
                 topic: topic.clone(),

@@ -143,7 +143,7 @@ impl Paths {
         }
     }
 
-    /// Something came by this path that nobody else can have sent.
+    /// Something came by this path that nobody else can have sent, or it is the only sign of life.
     pub(crate) fn heard(&mut self, path: Path, now: Time) {
         self.learn(path);
         if let Some(known) = self.get(path) {

@@ -8,10 +8,11 @@ use peerglass_core::{Cx, Saved, Time};
 
 use crate::card::Card;
 use crate::flight::Flight;
+use crate::holding::Backoff;
 use crate::keys::Public;
 use crate::mail::Mail;
 use crate::outbox::Outbox;
-use crate::parcel::{Id, Refusal};
+use crate::parcel::{Id, Kind, Refusal};
 use crate::paths::{Path, Paths};
 use crate::seal::Sealer;
 use crate::talk::{Contact, Event};
@@ -44,20 +45,23 @@ pub(crate) struct Person {
     pub(crate) sealer: Option<Sealer>,
     pub(crate) paths: Paths,
     pub(crate) pace: Pace,
+    /// Whether an attempt to reach them has failed since they last answered: then friends are asked.
+    pub(crate) is_away: bool,
+    pub(crate) backoff: Backoff,
     /// Since when they have not answered anything.
     pub(crate) unanswered: Option<Time>,
     /// Messages that are not over.
     pub(crate) open: BTreeSet<Turn>,
     /// Of those, the ones that are not on their way.
     pub(crate) due: BTreeSet<Turn>,
+    /// Forwarded letters that they cannot take yet, by id and number.
+    pub(crate) deferred: VecDeque<(Id, u64)>,
     /// Requests and answers that are not on their way.
     pub(crate) live: VecDeque<Id>,
     pub(crate) flights: BTreeMap<Id, Flight>,
     /// What is to be acknowledged, and by which path.
     pub(crate) acks: Vec<(Id, Option<Refusal>)>,
     pub(crate) ack_by: Option<Path>,
-    /// The friend through whom something came.
-    pub(crate) ack_via: Option<Public>,
     /// Whether something was acknowledged before, and they have not heard of it.
     pub(crate) ack_again: bool,
     pub(crate) alarm: Option<Time>,
@@ -76,14 +80,16 @@ impl Person {
                 delay: Duration::ZERO,
                 next: Time::ZERO,
             },
+            is_away: false,
+            backoff: Backoff::default(),
             unanswered: None,
             open: BTreeSet::new(),
             due: BTreeSet::new(),
+            deferred: VecDeque::new(),
             live: VecDeque::new(),
             flights: BTreeMap::new(),
             acks: Vec::new(),
             ack_by: None,
-            ack_via: None,
             ack_again: false,
             alarm: None,
         }
@@ -113,11 +119,15 @@ impl Person {
         self.pace == Pace::Live
     }
 
+    pub(crate) fn is_silent(&self) -> bool {
+        matches!(self.pace, Pace::Silent { .. })
+    }
+
     /// Whether they were heard of lately, as far as anybody can tell.
     pub(crate) fn is_near(&self, now: Time, announce: Duration) -> bool {
         let is_late = |heard: Time| now > heard + announce * 3;
         let mut heard = self.paths.iter().filter_map(|known| known.heard);
-        !matches!(self.pace, Pace::Silent { .. }) && heard.any(|heard| !is_late(heard))
+        !self.is_silent() && heard.any(|heard| !is_late(heard))
     }
 }
 
@@ -172,7 +182,8 @@ impl People {
 }
 
 impl Mail {
-    /// Adds a contact, or learns a newer card.
+    /// Adds a contact, or learns a newer card. An older card never replaces a newer one: its sealing
+    /// key may have leaked.
     pub(crate) fn add_person(
         &mut self,
         card: Card,
@@ -184,6 +195,7 @@ impl Mail {
             return;
         }
         let is_new = !self.people.known.contains_key(&who);
+        let mut has_new_key = false;
         match self.people.known.get_mut(&who) {
             Some(person) => {
                 let is_friend = is_friend.unwrap_or(person.is_friend);
@@ -193,6 +205,7 @@ impl Mail {
                 }
                 person.is_friend = is_friend;
                 if is_newer {
+                    has_new_key = card.sealing != person.card.sealing;
                     person.card = card;
                 }
                 cx.save((People::ROW, person.row), person.save());
@@ -211,14 +224,14 @@ impl Mail {
         if is_new {
             self.call_on(who, true, cx);
         }
+        if has_new_key {
+            // The old key may have expired.
+            self.seal_anew(who);
+            self.entrust_again(who, cx);
+        }
         self.pump(who, cx);
-    }
-
-    /// Takes a card whatever its number is: its owner has lost the keys of the one before.
-    pub(crate) fn replace_card(&mut self, card: Card, cx: &mut Cx<'_, Self>) {
-        if let Some(person) = self.people.known.get_mut(&card.key) {
-            person.card = card;
-            cx.save((People::ROW, person.row), person.save());
+        if is_friend == Some(true) {
+            self.entrust_all(cx);
         }
     }
 
@@ -243,7 +256,9 @@ impl Mail {
                 cx.unsave((Outbox::ROW, number));
                 let state = crate::talk::State::Cancelled;
                 let (to, id) = (draft.to, draft.id);
-                cx.emit(Event::Progress { to, id, state });
+                if draft.kind == Kind::Own {
+                    cx.emit(Event::Progress { to, id, state });
+                }
             }
         }
     }

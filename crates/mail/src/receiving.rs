@@ -13,7 +13,7 @@ use core::time::Duration;
 
 use peerglass_core::{Cx, Peer};
 
-use crate::arriving::Came;
+use crate::arriving::{Acks, Came};
 use crate::card::Card;
 use crate::flight::{Flight, What};
 use crate::frame::{Frame, Message, units};
@@ -21,6 +21,7 @@ use crate::keys::Public;
 use crate::mail::Mail;
 use crate::parcel::{Id, Item, Kind, Parcel, Refusal};
 use crate::paths::{Path, Wish};
+use crate::presence::here;
 use crate::seal::Unopened;
 use crate::sending::{operation, send};
 use crate::talk::{Event, Strangers, Timer};
@@ -40,7 +41,6 @@ pub(crate) struct Origin {
     pub(crate) who: Public,
     /// The path that it came by. `None`: a friend has brought it.
     pub(crate) path: Option<Path>,
-    pub(crate) via: Option<Public>,
     /// Whether it was sealed for the newest key.
     pub(crate) is_newest: bool,
 }
@@ -64,10 +64,8 @@ impl Mail {
                 bytes,
                 asks,
             } => {
-                if let Some((who, ids)) = self.arriving.finished(path, parcel) {
-                    let (who, ids) = (*who, ids.clone());
-                    let again = ids.into_iter().map(|id| (id, None, true));
-                    return self.acknowledge(who, again.collect(), Some(path), None, cx);
+                if let Some((who, acks)) = self.arriving.finished(path, parcel).cloned() {
+                    return self.acknowledge(who, &acks, true, Some(path), cx);
                 }
                 match self.arriving.add(path, parcel, whole, unit, bytes) {
                     Came::Whole(sealed) => self.open(path, parcel, &sealed, cx),
@@ -91,8 +89,7 @@ impl Mail {
     ) {
         let who = card.key;
         if who == self.secret.public() {
-            // A broadcast comes back to whoever sent it.
-            return;
+            return self.meet_own_card(&card, path, cx);
         }
         let strangers = cx.config().strangers;
         let is_contact = self.people.get(who).is_some();
@@ -105,17 +102,27 @@ impl Mail {
             Strangers::Ask => return self.meet_stranger(card, false, cx),
             Strangers::Ignore => return,
         }
-        let sealing = self.people.get(who).map(|person| person.card.sealing);
-        if let Some(unknown) = unknown
-            && sealing.is_some_and(|sealing| sealing.starts_with(&unknown))
+        if let Some(known) = self.people.get(who).map(|person| &person.card)
+            && (asks || unknown.is_some())
+            && known.supersedes(&card)
         {
-            self.replace_card(card, cx);
-            self.seal_anew(who);
-        } else {
-            self.add_person(card, None, cx);
+            // Its owner may have been restored from a backup: see `meet_own_card`.
+            send(path, here(known, false), cx);
         }
+        self.add_person(card, None, cx);
         self.maybe_alive(who, path, cx);
         self.pump(who, cx);
+    }
+
+    /// Handles a card of this peer: usually the echo of a broadcast. But a peer that was restored
+    /// from a backup may have signed later cards than it remembers, and contacts reject its current
+    /// one as older. They return the card that they have, and the peer issues a higher number.
+    fn meet_own_card(&mut self, card: &Card, path: Path, cx: &mut Cx<'_, Self>) {
+        if card.supersedes(&self.card) {
+            self.card.number = card.number;
+            self.renew_card(cx);
+            self.show_card(path, None, cx);
+        }
     }
 
     /// Says that one is here, but not again and again at the same place.
@@ -154,24 +161,24 @@ impl Mail {
         let origin = Origin {
             who: opened.from,
             path: Some(path),
-            via: None,
             is_newest: opened.is_newest,
         };
-        let ids: Vec<Id> = parcel.items.iter().filter_map(Item::acknowledged).collect();
-        let is_taken = self.take_parcel(origin, parcel, cx);
-        if is_taken && sealed.len() > crate::frame::UNIT {
-            self.arriving.finish(path, number, opened.from, ids);
+        if let Some(acks) = self.take_parcel(origin, parcel, cx)
+            && sealed.len() > crate::frame::UNIT
+        {
+            self.arriving.finish(path, number, opened.from, acks);
         }
     }
 
-    /// Takes what stands in a parcel. False if something in it has to come again.
+    /// Takes the items of a parcel, and returns their acknowledgements. `None`: an item has to come
+    /// again.
     pub(crate) fn take_parcel(
         &mut self,
         origin: Origin,
         parcel: Parcel,
         cx: &mut Cx<'_, Self>,
-    ) -> bool {
-        let Origin { who, path, via, .. } = origin;
+    ) -> Option<Acks> {
+        let Origin { who, path, .. } = origin;
         let card = parcel.card.filter(|card| card.key == who);
         let is_contact = self.people.get(who).is_some();
         match (card, cx.config().strangers) {
@@ -181,28 +188,25 @@ impl Mail {
             (Some(card), Strangers::Ask) => self.meet_stranger(card, true, cx),
             _ => {}
         }
-        let Some(person) = self.people.get_mut(who) else {
-            return false;
-        };
-        person.has_card |= origin.is_newest;
+        self.people.get_mut(who)?.has_card |= origin.is_newest;
         self.alive(who, path, cx);
-        let (mut acks, mut is_taken) = (Vec::new(), true);
+        let (mut acks, mut is_taken, mut is_again) = (Vec::new(), true, false);
         for item in parcel.items {
+            is_again |= matches!(item, Item::Letter { id, .. } if self.inbox.has(who, id));
             match self.take_item(origin, item, cx) {
-                Taken::Ack(ack) => acks.push(ack),
+                Taken::Ack(id, refused) => acks.push((id, refused)),
                 Taken::Nothing => {}
-                Taken::NoRoom => is_taken = false,
+                Taken::NotYet => is_taken = false,
             }
         }
-        self.acknowledge(who, acks, path, via, cx);
+        self.acknowledge(who, &acks, is_again, path, cx);
         self.pump(who, cx);
-        is_taken
+        is_taken.then_some(acks)
     }
 
     fn take_item(&mut self, origin: Origin, item: Item, cx: &mut Cx<'_, Self>) -> Taken {
         let who = origin.who;
         match item {
-            Item::Letter { id, .. } if self.inbox.has(who, id) => Taken::Ack((id, None, true)),
             Item::Letter {
                 id,
                 kind,
@@ -213,6 +217,7 @@ impl Mail {
                 body,
             } => {
                 let outcome = match kind {
+                    Kind::Own if self.inbox.has(who, id) => Ok(true),
                     Kind::Own if body.len() > cx.config().longest => Err(Refusal::TooLong),
                     Kind::Own if self.inbox.bytes() + body.len() > cx.config().room => Ok(false),
                     Kind::Own => {
@@ -222,11 +227,26 @@ impl Mail {
                     Kind::Hold => self.hold(who, (id, to), left, body, cx).map(|()| true),
                     Kind::Forward => self.open_held(who, id, left, &body, cx),
                 };
-                match outcome {
-                    Ok(true) => Taken::Ack((id, None, false)),
-                    Ok(false) => Taken::NoRoom,
-                    Err(why) => Taken::Ack((id, Some(why), false)),
+                if outcome == Ok(false)
+                    && let (Kind::Forward, Some(path)) = (kind, origin.path)
+                {
+                    self.post(who, vec![Item::Later { id }], path, cx);
                 }
+                match outcome {
+                    Ok(true) => Taken::Ack(id, None),
+                    Ok(false) => Taken::NotYet,
+                    Err(why) => Taken::Ack(id, Some(why)),
+                }
+            }
+            Item::Later { id } => {
+                self.defer(who, id);
+                Taken::Nothing
+            }
+            Item::Card(card) => {
+                if self.people.get(card.key).is_some() {
+                    self.add_person(card, None, cx);
+                }
+                Taken::Nothing
             }
             Item::Ack { id, refused } => {
                 self.acknowledged(who, id, refused, origin.path, cx);
@@ -234,11 +254,11 @@ impl Mail {
             }
             Item::Ask { id, .. } => {
                 self.asked(who, item, cx);
-                Taken::Ack((id, None, false))
+                Taken::Ack(id, None)
             }
             Item::Answer { id, to, answer } => {
                 self.answered(who, to, answer, cx);
-                Taken::Ack((id, None, false))
+                Taken::Ack(id, None)
             }
             Item::Cast { id, topic, body } => {
                 if !self.casts.contains(&id) {
@@ -258,9 +278,9 @@ impl Mail {
     fn acknowledge(
         &mut self,
         who: Public,
-        acks: Vec<Ack>,
+        acks: &[(Id, Option<Refusal>)],
+        is_again: bool,
         path: Option<Path>,
-        via: Option<Public>,
         cx: &mut Cx<'_, Self>,
     ) {
         let Some(person) = self.people.get_mut(who) else {
@@ -272,21 +292,19 @@ impl Mail {
         if person.acks.is_empty() {
             cx.wake_in(Duration::ZERO, Timer::Acks(who));
         }
-        person.ack_by = path;
-        person.ack_via = via;
-        person.ack_again |= acks.iter().any(|(_, _, is_again)| *is_again);
-        let acks = acks.into_iter().map(|(id, refused, _)| (id, refused));
+        person.ack_by = path.or(person.ack_by);
+        person.ack_again |= is_again;
         person.acks.extend(acks);
     }
 
-    /// Acknowledges what has come, by the path that it came by. If that was in vain before, by the
-    /// best one too; and through a friend if there is no path.
+    /// Acknowledges what has come, by the path that it came by. If that was in vain before, or a
+    /// friend has brought it, by the best path too.
     pub(crate) fn send_acks(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let Some(person) = self.people.get_mut(who) else {
             return;
         };
         let acks = core::mem::take(&mut person.acks);
-        let (path, via) = (person.ack_by.take(), person.ack_via.take());
+        let path = person.ack_by.take();
         let is_again = core::mem::take(&mut person.ack_again);
         let is_here = person.is_here();
         for acks in acks.chunks(ACKS) {
@@ -295,26 +313,14 @@ impl Mail {
                 refused: *refused,
             };
             let items: Vec<Item> = acks.iter().map(item).collect();
-            let best = if is_again || path.is_none() && is_here {
+            let best = if is_again && path.is_some() || path.is_none() && is_here {
                 self.path_to(who, Wish::default(), cx)
             } else {
                 None
             };
             let paths = [path, best.filter(|best| Some(*best) != path)];
-            match (&paths, via) {
-                ([None, None], Some(friend)) => {
-                    let ids: Vec<&[u8]> = acks.iter().map(|(id, _)| &id.0[..]).collect();
-                    let id = Id::of(&ids);
-                    if self.outbox.find(friend, id).is_none() {
-                        let left = cx.config().life;
-                        self.hand_to(friend, id, (who, None), items, left, cx);
-                    }
-                }
-                (paths, _) => {
-                    for path in paths.iter().flatten() {
-                        self.post(who, items.clone(), *path, cx);
-                    }
-                }
+            for path in paths.into_iter().flatten() {
+                self.post(who, items.clone(), path, cx);
             }
         }
     }
@@ -339,24 +345,11 @@ impl Mail {
     }
 }
 
-/// An acknowledgement, and whether it was given before.
-type Ack = (Id, Option<Refusal>, bool);
-
 /// What becomes of a thing in a parcel.
 enum Taken {
-    Ack(Ack),
+    Ack(Id, Option<Refusal>),
     Nothing,
-    NoRoom,
-}
-
-impl Item {
-    /// The id under which it is acknowledged, if it is.
-    fn acknowledged(&self) -> Option<Id> {
-        match self {
-            Item::Letter { id, .. } | Item::Ask { id, .. } | Item::Answer { id, .. } => Some(*id),
-            Item::Ack { .. } | Item::Cast { .. } => None,
-        }
-    }
+    NotYet,
 }
 
 /// Notes for whoever watches that something was not taken.

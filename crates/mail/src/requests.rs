@@ -1,9 +1,9 @@
 //! Requests: somebody is asked something, and answers now or not at all.
 //!
-//! A request is sent again until it has come, by another path too. It runs once all the same: its
-//! receiver knows it by its id for a while. Only a receiver that was started anew in between cannot
-//! know whether it ran before; then it does not, unless it is marked as harmless, and whoever asked
-//! is told that it may have run.
+//! A request is retransmitted until it is acknowledged, on other paths too, and carriers may deliver
+//! a copy at any later time. It runs at most once, because the receiver saves its id before it runs
+//! and keeps the id for as long as a copy can be decrypted. Answers are kept in memory only: after a
+//! restart, the caller is told that the request may have run. A repeatable request is not saved.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -192,9 +192,12 @@ impl Mail {
         if topic.is_empty() {
             // Only whether one is here.
             self.answer(number, Ok(Bytes::new()), cx);
-        } else if !is_repeatable && since + SLACK > now.since(self.started) && !since.is_zero() {
+        } else if !is_repeatable && self.may_have_run(from, id, since, now) {
             self.answer(number, Err(Failure::Restarted), cx);
         } else {
+            if !is_repeatable {
+                self.note_id(from, id, left, cx);
+            }
             cx.emit(Event::Asked {
                 number,
                 from,
@@ -202,6 +205,12 @@ impl Mail {
                 body,
             });
         }
+    }
+
+    /// Returns whether a request that was first sent `age` ago may have run already.
+    fn may_have_run(&self, from: Public, id: Id, age: Duration, now: Time) -> bool {
+        let predates = |start: Time| !age.is_zero() && age + SLACK > now.since(start);
+        self.inbox.has(from, id) || self.upgraded.is_some_and(predates)
     }
 
     /// The application answers.

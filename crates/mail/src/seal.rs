@@ -15,6 +15,10 @@
 //!
 //! What keeps a pair from ever using one key and nonce for two texts: the ephemeral key is new
 //! whenever a sender starts, and nonces only count up.
+//!
+//! The pattern has two weaknesses (section 7.7). A parcel can be replayed, so the receiver saves the
+//! ids of messages and requests. And whoever has the receiver's sealing key can forge parcels to it
+//! from any sender (key-compromise impersonation), until that key expires.
 
 use core::fmt;
 use std::collections::{BTreeMap, VecDeque};
@@ -44,6 +48,11 @@ type Header = [u8; HEADER];
 /// How many bytes a sealed text of this length has.
 pub(crate) const fn sealed_len(text: usize) -> usize {
     HINT + HEADER + NONCE + text + (text / PIECE + 1) * TAG
+}
+
+/// Returns whether `sealed` names this sealing key as the one that opens it.
+pub(crate) fn is_sealed_for(sealed: &[u8], key: &[u8; 32]) -> bool {
+    sealed.starts_with(&key[..HINT])
 }
 
 /// Noise with dice that are handed in.

@@ -12,31 +12,28 @@
 //!   live: 20 messages at once, 2 large ones ───────────┘
 //! ```
 
-use core::time::Duration;
-
 use peerglass_core::{Cx, Operation, Peer, Time};
 
 use crate::flight::{Flight, What};
 use crate::frame::{Frame, Message, units};
+use crate::holding::Backoff;
 use crate::keys::Public;
 use crate::mail::Mail;
+use crate::outbox::{Draft, Outbox};
 use crate::parcel::{Id, Item, Kind, Parcel, Refusal};
 use crate::paths::{Change, Path, Wish};
 use crate::people::{Pace, Person, Turn};
+use crate::presence::SHORTEST_SILENCE;
 use crate::seal::Sealer;
 use crate::talk::{Event, State, Timer};
 
 /// Bodies of this size and more let words pass.
 pub(crate) const LARGE: usize = 16 << 10;
 /// Messages that are on their way to one person at once, and large ones of them.
-const AT_ONCE: usize = 20;
+pub(crate) const AT_ONCE: usize = 20;
 const LARGE_AT_ONCE: usize = 2;
 /// So many times the patience with a path, and somebody counts as silent.
 const SILENCE: u32 = 4;
-/// How long after a look for somebody there is no other, whatever is said to them.
-const NOT_AGAIN: Duration = Duration::from_secs(5);
-const SHORTEST_SILENCE: Duration = Duration::from_secs(1);
-const LONGEST_SILENCE: Duration = Duration::from_secs(300);
 
 impl Mail {
     /// Sends what can be sent to somebody now.
@@ -73,6 +70,7 @@ impl Mail {
         }
         self.seek(who, cx);
         self.set_alarm(who, cx);
+        self.entrust(who, cx);
     }
 
     /// A flight that was given up while its receiver was silent, and can go on. One that needs a
@@ -124,19 +122,8 @@ impl Mail {
         };
         let turn = *person.due.first().filter(is_free)?;
         person.due.remove(&turn);
+        let item = self.letter(who, turn, cx)?;
         let draft = self.outbox.get(turn.1)?;
-        // Those that were said before, and are not there yet as far as one knows.
-        let before = person.open.range((turn.0, 0)..turn).next_back();
-        let before = before.and_then(|(_, number)| self.outbox.get(*number));
-        let item = Item::Letter {
-            id: draft.id,
-            kind: draft.kind,
-            left: draft.until.since(cx.now()),
-            after: before.map(|before| before.id),
-            to: draft.about.map(|(whom, _)| whom),
-            topic: draft.topic.clone(),
-            body: draft.body.clone(),
-        };
         let wish = Wish {
             bytes: draft.body.len(),
             is_private: draft.is_private,
@@ -145,8 +132,29 @@ impl Mail {
         Some((draft.id, What::Draft(turn.1), item, wish))
     }
 
+    /// Returns a waiting message as it goes into a parcel.
+    pub(crate) fn letter(&mut self, who: Public, turn: Turn, cx: &Cx<'_, Self>) -> Option<Item> {
+        let date = self.date(cx);
+        let draft = self.outbox.get(turn.1)?;
+        // Only messages for the application are handed over in order.
+        let is_own = |draft: &&Draft| draft.kind == Kind::Own;
+        let earlier = self.people.get(who)?.open.range((turn.0, 0)..turn).rev();
+        let mut earlier = earlier.filter_map(|(_, number)| self.outbox.get(*number));
+        let before = is_own(&draft).then(|| earlier.find(is_own)).flatten();
+        let about = draft.about.filter(|_| draft.kind == Kind::Hold);
+        Some(Item::Letter {
+            id: draft.id,
+            kind: draft.kind,
+            left: draft.until.since(date),
+            after: before.map(|before| before.id),
+            to: about.map(|(whom, _)| whom),
+            topic: draft.topic.clone(),
+            body: draft.body.clone(),
+        })
+    }
+
     /// Something could not leave: it is due again.
-    fn put_back(&mut self, who: Public, id: Id, what: What) {
+    pub(crate) fn put_back(&mut self, who: Public, id: Id, what: What) {
         let Some(person) = self.people.get_mut(who) else {
             return;
         };
@@ -233,6 +241,10 @@ impl Mail {
             let mut flights = person.flights.iter_mut();
             let (id, flight) = flights.find(|(_, flight)| flight.parcel == parcel)?;
             let (bytes, took) = flight.got(there, now)?;
+            if flight.rests() {
+                // It has no path to go on by, until its turn comes again.
+                flight.again = None;
+            }
             person.paths.carried(from, bytes, took);
             // Anybody could say so; but it costs nothing to go on.
             person.unanswered = Some(now);
@@ -255,9 +267,9 @@ impl Mail {
         if let Some(path) = path {
             person.paths.heard(path, now);
             person.unanswered = None;
-            let was_here = person.is_here();
-            person.pace = Pace::Live;
-            if !was_here && person.is_friend {
+            let was_silent = person.is_silent();
+            (person.pace, person.is_away) = (Pace::Live, false);
+            if was_silent && person.is_friend {
                 self.entrust_all(cx);
             }
         }
@@ -269,10 +281,13 @@ impl Mail {
             return;
         };
         person.paths.seen(path, cx.now());
-        if matches!(person.pace, Pace::Silent { .. }) {
+        if person.is_silent() {
+            person.paths.heard(path, cx.now());
             person.pace = Pace::Probing;
             person.unanswered = None;
-            self.pump(who, cx);
+            if person.is_friend {
+                self.entrust_all(cx);
+            }
         }
     }
 
@@ -312,7 +327,7 @@ impl Mail {
             return;
         };
         if let Some(row) = row {
-            cx.save((crate::outbox::Outbox::ROW, number), row);
+            cx.save((Outbox::ROW, number), row);
         }
         let Some(draft) = self.outbox.get(number) else {
             return;
@@ -322,6 +337,7 @@ impl Mail {
             && let Some(person) = self.people.get_mut(to)
         {
             person.flights.remove(&id);
+            person.backoff = Backoff::default();
             for is_large in [false, true] {
                 person.open.remove(&(is_large, number));
                 person.due.remove(&(is_large, number));
@@ -335,7 +351,11 @@ impl Mail {
                 }
             }
             Kind::Hold => self.entrusted(to, about, state, cx),
-            Kind::Forward => {}
+            Kind::Forward => {
+                if let (State::Refused(Refusal::Unreadable), Some((sender, _))) = (state, about) {
+                    self.pass_card(to, sender, cx);
+                }
+            }
         }
     }
 
@@ -435,7 +455,7 @@ impl Mail {
         lost
     }
 
-    /// Sends something again. False if there is no path for it.
+    /// Sends something again. False if there is no path for it: then it rests.
     fn try_again(&mut self, who: Public, id: Id, cx: &mut Cx<'_, Self>) -> bool {
         let person = self.people.get(who);
         let flight = person.and_then(|person| person.flights.get(&id));
@@ -458,6 +478,8 @@ impl Mail {
         let path = self.path_to(who, wish, cx);
         if let Some(path) = path {
             self.launch(who, id, path, cx);
+        } else if let Some(person) = self.people.get_mut(who) {
+            person.flights.entry(id).and_modify(Flight::rest);
         }
         path.is_some()
     }
@@ -477,7 +499,7 @@ impl Mail {
             return false;
         }
         person.flights.values_mut().for_each(Flight::rest);
-        person.unanswered = None;
+        (person.unanswered, person.is_away) = (None, true);
         person.pace = Pace::Silent {
             delay: SHORTEST_SILENCE,
             next: now + SHORTEST_SILENCE,
@@ -487,43 +509,7 @@ impl Mail {
             let step = step.named("silent").with("who", who.short());
             step.with("waiting", waiting)
         });
-        self.entrust_all(cx);
         true
-    }
-
-    /// Looks for somebody who is silent, on all paths there are, if something waits for them.
-    fn seek(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let now = cx.now();
-        let card = Box::new(self.card.clone());
-        let Some(person) = self.people.get_mut(who) else {
-            return;
-        };
-        let Pace::Silent { delay, next } = person.pace else {
-            return;
-        };
-        if next > now || !person.is_wanted() {
-            return;
-        }
-        let delay = (delay * 2).clamp(SHORTEST_SILENCE, LONGEST_SILENCE);
-        // Nobody's retries fall together with those of others for long.
-        let jitter = cx.rng().duration(Duration::ZERO, delay * 2 / 5);
-        person.pace = Pace::Silent {
-            delay,
-            next: now + delay * 4 / 5 + jitter,
-        };
-        for path in person
-            .paths
-            .iter()
-            .map(|known| known.path)
-            .collect::<Vec<_>>()
-        {
-            let here = Frame::Here {
-                card: card.clone(),
-                asks: true,
-                unknown: None,
-            };
-            send(path, here, cx);
-        }
     }
 
     /// A carrier says that nobody is at an address: what is on its way there goes elsewhere.
@@ -549,17 +535,6 @@ impl Mail {
         }
     }
 
-    /// Something new is to be said to somebody: it is worth another look whether they are there.
-    pub(crate) fn hurry(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let now = cx.now();
-        if let Some(person) = self.people.get_mut(who)
-            && let Pace::Silent { delay, next } = &mut person.pace
-            && (delay.is_zero() || now + *delay >= *next + NOT_AGAIN)
-        {
-            *next = now;
-        }
-    }
-
     /// Sees to it that somebody is looked after when something is next to be done.
     pub(crate) fn set_alarm(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
@@ -578,7 +553,7 @@ impl Mail {
         }
     }
 
-    /// Messages that were on their way were sealed for a key that is gone: they are sealed anew.
+    /// Puts everything in flight back in line, to be encrypted for the contact's new key.
     pub(crate) fn seal_anew(&mut self, who: Public) {
         let flights = match self.people.get_mut(who) {
             Some(person) => core::mem::take(&mut person.flights),
@@ -639,7 +614,7 @@ impl Person {
     }
 
     /// Whether something waits for them.
-    fn is_wanted(&self) -> bool {
+    pub(crate) fn is_wanted(&self) -> bool {
         !self.due.is_empty() || !self.live.is_empty() || !self.flights.is_empty()
     }
 }

@@ -88,6 +88,12 @@ impl Config {
         self.carriers.get(usize::from(number))
     }
 
+    /// Returns the age at which a sealing key is deleted: it is current for one rotation, and then
+    /// outlives the messages that were encrypted for it.
+    pub(crate) fn key_life(&self) -> Duration {
+        self.rotation.saturating_add(self.longest_life)
+    }
+
     /// Of two carriers, the one with the lower rank is taken, however fast the other is.
     pub(crate) fn rank(&self, number: u8) -> (u8, Option<Tier>) {
         let place = if self.is_ordered { number } else { 0 };

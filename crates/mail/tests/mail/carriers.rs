@@ -87,3 +87,34 @@ fn what_is_private_waits_for_a_private_carrier() {
     assert_eq!(world.person(1).letters().count(), 2);
     assert_eq!(world.person(0).last(), Some(State::Delivered));
 }
+
+#[test]
+fn every_contact_is_dialled_although_the_carrier_has_links_to_others() {
+    let mut world = strangers(3, 1, 0.0, 0.0, config());
+    world.befall(LAN, LinkFault::Cut, [0, 999]);
+    let (carrier, address) = ("relay".to_owned(), "1".to_owned());
+    world.ask(1, Command::Hints(vec![Hint { carrier, address }]));
+    let (carrier, at) = (RELAY, vec![Peer(2)]);
+    world.ask(0, Command::Announce { carrier, at });
+    world.run_secs(1);
+    world.add(1, 0, false);
+    world.run_secs(1);
+    world.crash(1);
+    world.add(0, 1, false);
+    world.run_secs(100);
+    world.restart(1);
+    world.say(1, 0, "result");
+    world.run_secs(61);
+    assert_eq!(world.person(0).heard(), ["result"]);
+}
+
+#[test]
+fn a_contact_that_is_added_between_announcements_is_found_on_the_lan_at_once() {
+    let mut world = strangers(2, 1, 0.0, 0.0, config());
+    world.run_secs(20);
+    world.add(0, 1, false);
+    world.add(1, 0, false);
+    world.say(0, 1, "hello");
+    world.run_secs(1);
+    assert_eq!(world.person(1).heard(), ["hello"]);
+}

@@ -1,9 +1,11 @@
 //! Friends hold what is for people who are away.
 
-use peerglass_mail::State;
+use std::sync::Arc;
+
+use peerglass_mail::{Draft, Id, State};
 use peerglass_sim::LinkFault;
 
-use crate::world::{LAN, World, key, world};
+use crate::world::{LAN, World, config, key, strangers, world};
 
 /// Alice, bob, and carol, who is a friend of both.
 fn three(seed: u64) -> World {
@@ -70,4 +72,68 @@ fn a_friend_holds_nothing_for_people_they_do_not_know() {
     world.restart(1);
     world.run_secs(600);
     assert_eq!(world.person(0).last(), Some(State::Delivered));
+}
+
+/// Alice and bob, who have no path to each other, and their friend carol. Bob has not added alice.
+fn apart(seed: u64) -> World {
+    let mut world = strangers(3, seed, 0.0, 0.0, config());
+    world.sim.tap(Arc::new(|packet| {
+        let is_between = packet.from.0 + packet.to.0 == 1;
+        Vec::from_iter(is_between.then_some(LinkFault::Cut.into()))
+    }));
+    for (who, other) in [(0, 2), (2, 0), (1, 2), (2, 1)] {
+        world.add(who, other, true);
+    }
+    world.add(0, 1, false);
+    world.run_secs(10);
+    world
+}
+
+#[test]
+fn a_friend_forwards_in_order_without_an_earlier_exchange() {
+    let mut world = apart(1);
+    world.add(1, 0, false);
+    let all: Vec<String> = (0..50).map(|number| number.to_string()).collect();
+    all.iter().for_each(|text| world.say(0, 1, text.as_str()));
+    world.run_secs(5);
+    assert_eq!(world.person(1).heard(), all);
+    let states = world.person(0).states();
+    assert!(states.values().all(|state| *state == State::Delivered));
+}
+
+#[test]
+fn what_a_friend_holds_from_an_unknown_sender_blocks_nothing_and_arrives_later() {
+    let mut world = apart(2);
+    (0..25).for_each(|_| world.say(0, 1, "from alice"));
+    world.run_secs(30);
+    world.say(2, 1, "from carol");
+    world.run_secs(5);
+    assert_eq!(world.person(1).heard(), ["from carol"]);
+    world.add(1, 0, false);
+    world.run_secs(200);
+    assert_eq!(world.person(1).heard().len(), 26);
+}
+
+#[test]
+fn one_message_to_two_receivers_is_held_for_both() {
+    let mut world = world(4, 1, 0.0, 0.0);
+    world.add(0, 2, true);
+    world.add(2, 0, true);
+    world.run_secs(5);
+    for to in [1, 3] {
+        world.crash(to);
+        let draft = Draft {
+            id: Some(Id([7; 16])),
+            body: "to both".into(),
+            ..Draft::default()
+        };
+        world.draft(0, to, draft);
+    }
+    world.run_secs(30);
+    world.crash(0);
+    for to in [1, 3] {
+        world.restart(to);
+        world.run_secs(5);
+        assert_eq!(world.person(to).heard(), ["to both"]);
+    }
 }

@@ -6,8 +6,11 @@
 )]
 
 mod anything;
+mod cards;
 mod carriers;
+mod clocks;
 mod friends;
+mod pair;
 mod promises;
 mod requests;
 mod strangers;

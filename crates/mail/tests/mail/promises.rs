@@ -3,9 +3,9 @@
 use core::time::Duration;
 
 use peerglass_core::Rng;
-use peerglass_mail::{Command, Draft, Event, State};
+use peerglass_mail::{Command, Config, Draft, Event, State};
 
-use crate::world::{World, key, world};
+use crate::world::{World, config, key, strangers, world};
 
 #[test]
 fn what_one_says_to_another_is_delivered() {
@@ -195,4 +195,22 @@ fn a_message_can_be_taken_back_until_it_has_arrived() {
     world.run_secs(60);
     assert_eq!(world.person(0).last(), Some(State::Cancelled));
     assert_eq!(world.person(1).heard(), Vec::<String>::new());
+}
+
+#[test]
+fn a_refusal_that_is_lost_is_repeated_as_a_refusal() {
+    for seed in 0..20 {
+        let config = Config {
+            held: 0,
+            ..config()
+        };
+        let mut world = strangers(3, seed, 0.3, 0.0, config);
+        for (who, other) in [(0, 1), (0, 2), (2, 0), (2, 1)] {
+            world.add(who, other, true);
+        }
+        world.crash(1);
+        world.say(0, 1, vec![0; 3_000]);
+        world.run_secs(120);
+        assert_eq!(world.person(0).last(), Some(State::Queued), "seed {seed}");
+    }
 }

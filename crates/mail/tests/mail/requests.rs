@@ -4,8 +4,9 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use peerglass_mail::{Command, Event, Unanswered};
+use peerglass_sim::LinkFault;
 
-use crate::world::{World, key, world};
+use crate::world::{LAN, World, key, world};
 
 fn ask(world: &mut World, to: u32, topic: &str, is_repeatable: bool) {
     let command = Command::Ask {
@@ -86,5 +87,23 @@ fn what_is_said_to_all_reaches_who_is_there() {
     for who in 1..4 {
         let heard = world.person(who).told.last();
         assert!(matches!(heard, Some(Event::Heard { topic, .. }) if topic == "news"));
+    }
+}
+
+#[test]
+fn a_late_copy_does_not_run_again_with_or_without_a_restart() {
+    for (late, restarts) in [(3, true), (70, false), (3600, true)] {
+        let mut world = world(2, 1, 0.0, 0.0);
+        world.run_secs(10);
+        world.befall(LAN, LinkFault::Delay(Duration::from_secs(late)), [10, 11]);
+        ask(&mut world, 1, "pay", false);
+        world.run_secs(2);
+        assert_eq!(answers(&world), [Ok("you said Oslo".into())]);
+        if restarts {
+            world.crash(1);
+            world.restart(1);
+        }
+        world.run_secs(late + 5);
+        assert_eq!(asked(&world, 1), 1, "{late} s late");
     }
 }

@@ -1,0 +1,149 @@
+//! Store and forward, the sides of the friend and of the receiver. `holding` has the overview.
+//!
+//! A peer holds parcels from its friends for its contacts, up to a quota, and the acknowledgements
+//! that come back. A parcel goes one hop: to its receiver, and to no other peer.
+//!
+//! Requests are idempotent. One that is repeated while the parcel is held changes nothing, and one
+//! that is repeated later forwards it again, so that the receiver acknowledges it again.
+
+use core::time::Duration;
+
+use bytes::Bytes;
+use peerglass_core::Cx;
+
+use crate::flight::What;
+use crate::keys::Public;
+use crate::mail::Mail;
+use crate::outbox::Draft;
+use crate::parcel::{Id, Item, Kind, Parcel, Refusal};
+use crate::paths::Wish;
+use crate::receiving::Origin;
+use crate::seal::{is_sealed_for, sealed_len};
+use crate::sending::AT_ONCE;
+use crate::talk::State;
+
+/// Maximum size of a parcel apart from the message in it: a card, ids and lengths.
+const OVERHEAD: usize = 2048;
+
+impl Mail {
+    /// Handles a request to hold the parcel `body` for `to`.
+    pub(crate) fn hold(
+        &mut self,
+        from: Public,
+        (id, to): (Id, Option<Public>),
+        left: Duration,
+        body: Bytes,
+        cx: &mut Cx<'_, Self>,
+    ) -> Result<(), Refusal> {
+        let config = cx.config();
+        let to = to.filter(|to| self.may_hold(from, *to, body.len()));
+        let to = to.ok_or(Refusal::Stranger)?;
+        if body.len() > sealed_len(config.longest + OVERHEAD) {
+            return Err(Refusal::TooLong);
+        }
+        let receiver = self.people.get(to);
+        if receiver.is_some_and(|receiver| !is_sealed_for(&body, &receiver.card.sealing)) {
+            self.pass_card(to, from, cx);
+        }
+        // Two friends may ask under one id, by chance or not.
+        let forward = id.mixed(&from.to_bytes());
+        if self.outbox.is_open(to, forward) {
+            return Ok(());
+        }
+        if self.outbox.held() + body.len() > config.held || self.outbox.open() >= config.all {
+            return Err(Refusal::Full);
+        }
+        self.note_id(from, id, left, cx);
+        let draft = Draft {
+            id: forward,
+            to,
+            kind: Kind::Forward,
+            topic: String::new(),
+            body,
+            until: self.date(cx) + left.min(config.longest_life),
+            is_private: false,
+            state: State::Queued,
+            about: Some((from, None)),
+        };
+        self.add_draft(draft, cx);
+        self.hurry(to, cx);
+        self.pump(to, cx);
+        Ok(())
+    }
+
+    /// A receiver who is no friend may still acknowledge what this peer has forwarded to it.
+    fn may_hold(&self, from: Public, to: Public, length: usize) -> bool {
+        let is_friend = self.people.get(from).is_some_and(|person| person.is_friend);
+        let is_reply = || length <= sealed_len(OVERHEAD) && self.outbox.has_forwarded(to, from);
+        self.people.get(to).is_some() && (is_friend || is_reply())
+    }
+
+    /// Sends the card of `owner` to a contact who encrypts for another key. Two peers that meet only
+    /// through a friend never hear each other's announcements.
+    pub(crate) fn pass_card(&mut self, owner: Public, to: Public, cx: &mut Cx<'_, Self>) {
+        if let Some(card) = self.people.get(owner).map(|person| person.card.clone())
+            && let Some(path) = self.path_to(to, Wish::default(), cx)
+        {
+            self.post(to, vec![Item::Card(card)], path, cx);
+        }
+    }
+
+    /// Sets aside a forwarded parcel that its receiver cannot take yet, so that it blocks no others.
+    /// It is retransmitted once before that: many programs add an unknown sender at once.
+    pub(crate) fn defer(&mut self, who: Public, id: Id) {
+        if let Some(person) = self.people.get_mut(who)
+            && let Some(flight) = person.flights.get(&id).filter(|flight| !flight.is_first)
+            && let What::Draft(number) = flight.what
+        {
+            person.flights.remove(&id);
+            person.deferred.push_back((id, number));
+        }
+    }
+
+    /// Puts some of the deferred parcels for a contact back in line.
+    pub(crate) fn resume_deferred(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        let person = self.people.get_mut(who);
+        let Some(person) = person.filter(|person| !person.deferred.is_empty()) else {
+            return;
+        };
+        let count = person.deferred.len().min(AT_ONCE);
+        for (id, number) in person.deferred.drain(..count).collect::<Vec<_>>() {
+            self.put_back(who, id, What::Draft(number));
+        }
+        self.pump(who, cx);
+    }
+
+    /// Opens a parcel that a friend has forwarded. `Ok(false)`: it cannot be taken yet, because its
+    /// sender is no contact or the inbox is full.
+    pub(crate) fn open_held(
+        &mut self,
+        friend: Public,
+        id: Id,
+        left: Duration,
+        body: &[u8],
+        cx: &mut Cx<'_, Self>,
+    ) -> Result<bool, Refusal> {
+        let people = &self.people;
+        let is_known = |who| people.get(who).is_some();
+        let opened = self.opener.open(&self.secret, &self.ring, body, is_known);
+        let opened = opened.map_err(|_| Refusal::Unreadable)?;
+        let parcel = Parcel::decode(&opened.text).map_err(|_| Refusal::Unreadable)?;
+        let origin = Origin {
+            who: opened.from,
+            path: None,
+            is_newest: opened.is_newest,
+        };
+        let Some(acks) = self.take_parcel(origin, parcel, cx) else {
+            return Ok(false);
+        };
+        self.note_id(friend, id, left, cx);
+        // Saved together with the message, so that no crash loses the acknowledgement.
+        if !acks.is_empty() {
+            let acks = acks.into_iter();
+            let items = acks.map(|(id, refused)| Item::Ack { id, refused });
+            let (about, life) = ((opened.from, None), cx.config().life);
+            self.hand_to(friend, id, about, items.collect(), life, cx);
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,148 @@
+//! Presence: announcing this peer, and looking for contacts.
+//!
+//! | `HERE` goes to | when |
+//! |---|---|
+//! | every place of every carrier: broadcast addresses, open links | each announcement |
+//! | the addresses of contacts that no place covers, which dials them | each announcement |
+//! | all addresses of a silent contact for whom something waits | after 1 s, 2 s … 5 min |
+//!
+//! Contacts are dialled even if nothing waits for them here. A peer that cannot accept connections
+//! has no other way to receive what waits for it there.
+
+use core::time::Duration;
+
+use peerglass_core::{Cx, Peer, Time};
+
+use crate::card::Card;
+use crate::frame::Frame;
+use crate::keys::Public;
+use crate::mail::Mail;
+use crate::paths::Path;
+use crate::people::{Pace, Person};
+use crate::sending::send;
+use crate::talk::{Config, Timer};
+
+/// Intervals between the first announcements, which may be lost.
+const EARLY: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(4)];
+/// Minimum interval between searches that new messages cause.
+const NOT_AGAIN: Duration = Duration::from_secs(5);
+/// Bounds of the interval between searches for a silent contact.
+pub(crate) const SHORTEST_SILENCE: Duration = Duration::from_secs(1);
+const LONGEST_SILENCE: Duration = Duration::from_secs(300);
+
+impl Mail {
+    /// Announces this peer at all places and to all contacts, and sets the timer again.
+    pub(crate) fn announce(&mut self, cx: &mut Cx<'_, Self>) {
+        let next = EARLY.get(self.announced).copied();
+        cx.wake_in(next.unwrap_or(cx.config().announce), Timer::Announce);
+        let asks = self.announced <= EARLY.len();
+        self.announced += 1;
+        self.announce_at_places(asks, cx);
+        for who in self.people.known.keys() {
+            self.call_on(*who, asks, cx);
+        }
+    }
+
+    fn announce_at_places(&self, asks: bool, cx: &mut Cx<'_, Self>) {
+        for (&carrier, places) in &self.places {
+            for &peer in places {
+                send(Path { carrier, peer }, here(&self.card, asks), cx);
+            }
+        }
+    }
+
+    /// Announces this peer at those addresses of a contact that no place covers.
+    pub(crate) fn call_on(&self, who: Public, asks: bool, cx: &mut Cx<'_, Self>) {
+        let Some(person) = self.people.get(who) else {
+            return;
+        };
+        let lately = cx.now() - cx.config().announce * 2;
+        for path in person.addresses(cx.config()) {
+            let places = self
+                .places
+                .get(&path.carrier)
+                .map_or(&[][..], Vec::as_slice);
+            let is_heard = person.is_heard_since(path.carrier, lately);
+            if places.is_empty() || !is_heard && !places.contains(&path.peer) {
+                send(path, here(&self.card, asks || !is_heard), cx);
+            }
+        }
+    }
+
+    /// Replaces the places of a carrier. New ones get an announcement at once.
+    pub(crate) fn set_places(&mut self, carrier: u8, at: Vec<Peer>, cx: &mut Cx<'_, Self>) {
+        let before = self.places.insert(carrier, at.clone()).unwrap_or_default();
+        for peer in at.into_iter().filter(|peer| !before.contains(peer)) {
+            send(Path { carrier, peer }, here(&self.card, true), cx);
+        }
+    }
+
+    /// Looks for a silent contact at all known addresses, if something waits and the time has come.
+    pub(crate) fn seek(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        let now = cx.now();
+        let Some(person) = self.people.get_mut(who) else {
+            return;
+        };
+        let Pace::Silent { delay, next } = person.pace else {
+            return;
+        };
+        if next > now || !person.is_wanted() {
+            return;
+        }
+        // The previous search was not answered.
+        person.is_away |= !delay.is_zero();
+        let delay = (delay * 2).clamp(SHORTEST_SILENCE, LONGEST_SILENCE);
+        // Jitter keeps the retries of different peers apart.
+        let jitter = cx.rng().duration(Duration::ZERO, delay * 2 / 5);
+        person.pace = Pace::Silent {
+            delay,
+            next: now + delay * 4 / 5 + jitter,
+        };
+        let addresses = person.addresses(cx.config());
+        // A contact on the LAN has no address until it is heard. One broadcast serves all searches.
+        if addresses.is_empty() && now >= self.next_broadcast {
+            self.next_broadcast = now + SHORTEST_SILENCE;
+            self.announce_at_places(true, cx);
+        }
+        for path in addresses {
+            send(path, here(&self.card, true), cx);
+        }
+    }
+
+    /// Brings the next search for a contact forward, because there is something new to send.
+    pub(crate) fn hurry(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        let now = cx.now();
+        if let Some(person) = self.people.get_mut(who)
+            && let Pace::Silent { delay, next } = &mut person.pace
+            && (delay.is_zero() || now + *delay >= *next + NOT_AGAIN)
+        {
+            *next = now;
+        }
+    }
+}
+
+/// Returns the frame that shows a card.
+pub(crate) fn here(card: &Card, asks: bool) -> Frame {
+    Frame::Here {
+        card: Box::new(card.clone()),
+        asks,
+        unknown: None,
+    }
+}
+
+impl Person {
+    /// Returns the known paths and those on the card, which the bounded table may have evicted.
+    fn addresses(&self, config: &Config) -> Vec<Path> {
+        let mut paths: Vec<Path> = self.paths.iter().map(|known| known.path).collect();
+        for hint in &self.card.hints {
+            let path = config.places.find(hint);
+            paths.extend(path.filter(|path| !paths.contains(path)));
+        }
+        paths
+    }
+
+    fn is_heard_since(&self, carrier: u8, since: Time) -> bool {
+        let mut paths = self.paths.iter();
+        paths.any(|known| known.path.carrier == carrier && known.heard >= Some(since))
+    }
+}
