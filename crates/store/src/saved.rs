@@ -11,16 +11,22 @@
 //! ```
 //!
 //! The file is a small redb database with one table. One call is one transaction, so a crash
-//! leaves all of it or nothing.
+//! leaves all of it or nothing. A deleted value stays in the file's free pages for an unknown time;
+//! [`SavedFile::write_and_erase`] is for secrets that must not.
 
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use peerglass_core::{Name, Save, Saved};
 use redb::{Database, ReadableTable, TableDefinition};
 use thiserror::Error;
 
-use crate::StorageError;
 use crate::disk::create::open_or_create;
+use crate::platform::sync_directory;
+use crate::{StorageError, private};
 
 /// Words and number, and what stands there.
 const SAVED: TableDefinition<'_, (&str, u64), &[u8]> = TableDefinition::new("saved");
@@ -79,13 +85,17 @@ impl SavedFile {
             path: path.to_owned(),
             database,
         };
-        let saved = file.read().map_err(|error| SavedError::new(path, error))?;
+        let values = file.values();
+        let mut saved = Saved::new();
+        for (name, value) in values.map_err(|error| SavedError::new(path, error))? {
+            saved.change(Save { name, value });
+        }
         Ok((file, saved))
     }
 
-    fn read(&self) -> Result<Saved, redb::Error> {
+    fn values(&self) -> Result<BTreeMap<Name, Option<Vec<u8>>>, redb::Error> {
         let transaction = self.database.begin_write()?;
-        let mut saved = Saved::new();
+        let mut values = BTreeMap::new();
         for entry in transaction.open_table(SAVED)?.iter()? {
             let (name, value) = entry?;
             let (words, number) = name.value();
@@ -93,35 +103,119 @@ impl SavedFile {
                 words: words.to_owned().into(),
                 number,
             };
-            let value = Some(value.value().to_vec());
-            saved.change(Save { name, value });
+            values.insert(name, Some(value.value().to_vec()));
         }
         transaction.commit()?;
-        Ok(saved)
+        Ok(values)
     }
 
     /// Makes all changes that one call of a handler wants. When this returns, they survive a power
     /// cut; if it fails, none of them was made, and the peer must not go on.
     pub fn write(&self, saves: impl IntoIterator<Item = Save>) -> Result<(), SavedError> {
-        self.commit(saves.into_iter())
+        commit(&self.database, saves.into_iter())
             .map_err(|error| SavedError::new(&self.path, error))
     }
 
-    fn commit(&self, saves: impl Iterator<Item = Save>) -> Result<(), redb::Error> {
-        let transaction = self.database.begin_write()?;
-        {
-            let mut table = transaction.open_table(SAVED)?;
-            for Save { name, value } in saves {
-                let key = (&*name.words, name.number);
-                match value {
-                    Some(value) => drop(table.insert(key, &value[..])?),
-                    None => drop(table.remove(key)?),
-                }
-            }
-        }
-        transaction.commit()?;
+    /// Like [`write`](Self::write), and leaves no byte of any deleted or replaced value in the file.
+    ///
+    /// The remaining values are copied to a new file that atomically replaces the old one. So this
+    /// takes time and free space in proportion to all that is saved, and a writable directory.
+    pub fn write_and_erase(
+        &mut self,
+        saves: impl IntoIterator<Item = Save>,
+    ) -> Result<(), SavedError> {
+        self.rewrite(saves.into_iter())
+            .map_err(|error| SavedError::new(&self.path, error))
+    }
+
+    fn rewrite(&mut self, saves: impl Iterator<Item = Save>) -> Result<(), redb::Error> {
+        let mut values = self.values()?;
+        values.extend(saves.map(|save| (save.name, save.value)));
+        let values = values.into_iter().map(|(name, value)| Save { name, value });
+        // A symbolic link to the file stays one.
+        let path = self.path.canonicalize()?;
+        let old = File::options().write(true).open(&path)?;
+        let (new, file) = create_replacement(&path, &old)?;
+        let database = Database::builder()
+            .set_cache_size(CACHE)
+            .create_file(file)?;
+        commit(&database, values)?;
+        fs::rename(&new, &path)?;
+        self.database = database;
+        path.parent().map_or(Ok(()), sync_directory)?;
+        // The changes are durable, so a failure to clear the freed blocks must not undo the call.
+        let _ = overwrite_if_unlinked(old);
         Ok(())
     }
+}
+
+fn commit(database: &Database, saves: impl Iterator<Item = Save>) -> Result<(), redb::Error> {
+    let transaction = database.begin_write()?;
+    {
+        let mut table = transaction.open_table(SAVED)?;
+        for Save { name, value } in saves {
+            let key = (&*name.words, name.number);
+            match value {
+                Some(value) => drop(table.insert(key, &value[..])?),
+                None => drop(table.remove(key)?),
+            }
+        }
+    }
+    transaction.commit()?;
+    Ok(())
+}
+
+/// Creates the file that is to replace `old` at `path`. Its name is reserved for that database, so
+/// that the next attempt removes the secrets that an interrupted one has left.
+fn create_replacement(path: &Path, old: &File) -> io::Result<(PathBuf, File)> {
+    let mut name = OsString::from(".peerglass-");
+    name.push(path.file_name().unwrap_or_default());
+    name.push(".rewrite");
+    let new = path.with_file_name(name);
+    if let Err(error) = fs::remove_file(&new)
+        && error.kind() != io::ErrorKind::NotFound
+    {
+        return Err(error);
+    }
+    let file = private::open(
+        &new,
+        File::options().read(true).write(true).create_new(true),
+    )?;
+    keep_owner(old, &file)?;
+    Ok((new, file))
+}
+
+#[cfg(unix)]
+fn keep_owner(old: &File, new: &File) -> io::Result<()> {
+    use std::os::unix::fs::{MetadataExt, fchown};
+    let old = old.metadata()?;
+    if old.uid() == new.metadata()?.uid() {
+        return Ok(());
+    }
+    fchown(new, Some(old.uid()), Some(old.gid()))
+}
+
+/// Fills a file with zeroes before its blocks are freed. One with a hard link is a user's backup.
+#[cfg(unix)]
+fn overwrite_if_unlinked(mut file: File) -> io::Result<()> {
+    use std::io::Read;
+    use std::os::unix::fs::MetadataExt;
+    let found = file.metadata()?;
+    if found.nlink() > 0 {
+        return Ok(());
+    }
+    io::copy(&mut io::repeat(0).take(found.len()), &mut file)?;
+    file.sync_data()
+}
+
+#[cfg(not(unix))]
+fn keep_owner(_: &File, _: &File) -> io::Result<()> {
+    Ok(())
+}
+
+#[cfg(not(unix))]
+fn overwrite_if_unlinked(_: File) -> io::Result<()> {
+    Ok(())
 }
 
 #[cfg(test)]
@@ -156,6 +250,39 @@ mod tests {
         let (_, saved) = SavedFile::open(&path).unwrap();
         assert_eq!(saved, expected);
         assert_eq!(saved.get("vote"), Some(&b"p2"[..]));
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn erased_values_are_in_no_file_and_all_else_stays() {
+        use std::os::unix::fs::{PermissionsExt, symlink};
+        let (dir, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let (path, link) = (dir.path().join("db"), elsewhere.path().join("link"));
+        drop(SavedFile::open(&path).unwrap());
+        symlink(&path, &link).unwrap();
+        let (mut file, _) = SavedFile::open(&link).unwrap();
+        let secret = b"a secret that is no longer needed";
+        let rows = [save("key", Some(secret)), save("pool", Some(secret))];
+        file.write(rows).unwrap();
+        file.write([save("pool", Some(b"next"))]).unwrap();
+        fs::write(dir.path().join(".peerglass-db.rewrite"), secret).unwrap();
+        let backup = elsewhere.path().join("backup");
+        fs::hard_link(&path, &backup).unwrap();
+
+        file.write_and_erase([save("key", None)]).unwrap();
+        let bytes = fs::read(&path).unwrap();
+        assert!(!bytes.windows(secret.len()).any(|bytes| bytes == secret));
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+        assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+        assert!(link.is_symlink());
+        assert!(matches!(SavedFile::open(&path), Err(SavedError::InUse(_))));
+        assert!(SavedFile::open(&backup).unwrap().1.get("key").is_some());
+
+        file.write([save("later", Some(b"yes"))]).unwrap();
+        drop(file);
+        let (_, saved) = SavedFile::open(&path).unwrap();
+        let values = ["key", "pool", "later"].map(|name| saved.get(name));
+        assert_eq!(values, [None, Some(&b"next"[..]), Some(&b"yes"[..])]);
     }
 
     #[test]
