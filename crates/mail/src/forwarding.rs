@@ -78,8 +78,8 @@ impl Mail {
         self.people.get(to).is_some() && (is_friend || is_reply())
     }
 
-    /// Sends the card of `owner` to a contact who encrypts for another key. Two peers that meet only
-    /// through a friend never hear each other's announcements.
+    /// Sends the card of `owner` to a contact who encrypts for another key. Two peers that meet
+    /// only through a friend never hear each other's announcements.
     pub(crate) fn pass_card(&mut self, owner: Public, to: Public, cx: &mut Cx<'_, Self>) {
         if let Some(card) = self.people.get(owner).map(|person| person.card.clone())
             && let Some(path) = self.path_to(to, Wish::default(), cx)
@@ -88,8 +88,8 @@ impl Mail {
         }
     }
 
-    /// Sets aside a forwarded parcel that its receiver cannot take yet, so that it blocks no others.
-    /// It is retransmitted once before that: many programs add an unknown sender at once.
+    /// Sets aside a forwarded parcel that its receiver cannot take yet, so that it blocks no
+    /// others. It is retransmitted once before that: many programs add an unknown sender at once.
     pub(crate) fn defer(&mut self, who: Public, id: Id) {
         if let Some(person) = self.people.get_mut(who)
             && let Some(flight) = person.flights.get(&id).filter(|flight| !flight.is_first)

@@ -13,8 +13,8 @@
 //!
 //! Every friend who is present gets a copy, since the sender cannot know which of them reaches the
 //! receiver. Only the receiver's acknowledgement ends a message. Until then the sender repeats its
-//! requests with exponential backoff: a friend may have refused or lost the copy, the receiver's key
-//! may have expired, or the acknowledgement may be lost. `forwarding` has the friend's side.
+//! requests with exponential backoff: a friend may have refused or lost the copy, the receiver's
+//! key may have expired, or the acknowledgement may be lost. `forwarding` has the friend's side.
 
 use core::time::Duration;
 
@@ -52,8 +52,8 @@ impl Backoff {
     }
 }
 
-/// Returns the id of the letter that asks `friend` to hold the message `id` for `to`. One message to
-/// several receivers has one id, so the receiver is part of it.
+/// Returns the id of the letter that asks `friend` to hold the message `id` for `to`. One message
+/// to several receivers has one id, so the receiver is part of it.
 fn hold_id(friend: Public, to: Public, id: Id) -> Id {
     let id = id.mixed(&friend.to_bytes()[..16]);
     id.mixed(&to.to_bytes()[16..])
@@ -69,7 +69,8 @@ impl Mail {
         }
     }
 
-    /// Hands each friend who is present the next messages for `who` that it was not yet asked to hold.
+    /// Hands each friend who is present the next messages for `who` that it was not yet asked to
+    /// hold.
     pub(crate) fn entrust(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         for friend in self.friends_for(who) {
             let is_new = |draft: &Draft| self.hold_request(friend, draft).is_none();
@@ -149,7 +150,8 @@ impl Mail {
         }
     }
 
-    /// Asks a friend to hold `items` for the contact in `about`, unless the same request is pending.
+    /// Asks a friend to hold `items` for the contact in `about`, unless the same request is
+    /// pending.
     pub(crate) fn hand_to(
         &mut self,
         friend: Public,

@@ -7,8 +7,8 @@
 //! ```
 //!
 //! A message is known by its id for as long as a copy of it could be opened: until its life is over
-//! and every sealing key of that time is gone. So nobody can bring an old one to life again. The ids
-//! of requests are kept in the same way.
+//! and every sealing key of that time is gone. So nobody can bring an old one to life again. The
+//! ids of requests are kept in the same way.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -136,8 +136,8 @@ impl Mail {
         }
     }
 
-    /// Saves the id of something that is not handed over from the inbox: a request, or a letter that
-    /// is held or forwarded, which its sender may name as the predecessor of a message.
+    /// Saves the id of something that is not handed over from the inbox: a request, or a letter
+    /// that is held or forwarded, which its sender may name as the predecessor of a message.
     pub(crate) fn note_id(&mut self, from: Public, id: Id, left: Duration, cx: &mut Cx<'_, Self>) {
         if self.inbox.has(from, id) {
             return;
@@ -253,8 +253,8 @@ impl Mail {
     /// Forgets the ids of messages that nobody can open again.
     pub(crate) fn forget_ids(&mut self, cx: &mut Cx<'_, Self>) {
         let since = self.ring.since();
-        // A clock that jumps ahead expires all keys at once, while senders still retransmit and will
-        // encrypt for the new one. They have stopped when that key is older than any message.
+        // A clock that jumps ahead expires all keys at once, while senders still retransmit and
+        // will encrypt for the new one. They have stopped when that key is older than any message.
         if self.date(cx) < since + cx.config().longest_life {
             return;
         }

@@ -9,7 +9,8 @@
 //!
 //! A letter is encrypted for the newest sealing key that its sender knows. A key is deleted at a
 //! fixed age, whether or not the peer ran in between. After that, recorded traffic cannot be
-//! decrypted, not even with the stolen device. A sender who still uses the key gets the newest card.
+//! decrypted, not even with the stolen device. A sender who still uses the key gets the newest
+//! card.
 
 use core::fmt;
 use core::time::Duration;
@@ -46,8 +47,8 @@ impl Public {
         bytes.try_into().ok().map(Self)
     }
 
-    /// Returns the fingerprint: the first 128 bits of the key's hash, as 32 hexadecimal digits. A key
-    /// that matches a shorter prefix can be found by brute force, so compare all of them.
+    /// Returns the fingerprint: the first 128 bits of the key's hash, as 32 hexadecimal digits. A
+    /// key that matches a shorter prefix can be found by brute force, so compare all of them.
     #[doc(alias = "fingerprint")]
     #[must_use]
     pub fn short(&self) -> String {

@@ -232,8 +232,8 @@ impl Mail {
         }
     }
 
-    /// Puts a message into the outbox, on disk, and into its receiver's line. It replaces a finished
-    /// message with the same id.
+    /// Puts a message into the outbox, on disk, and into its receiver's line. It replaces a
+    /// finished message with the same id.
     pub(crate) fn add_draft(&mut self, draft: Draft, cx: &mut Cx<'_, Self>) {
         let (to, is_large) = (draft.to, draft.body.len() >= LARGE);
         if let Some(finished) = self.outbox.find(to, draft.id) {

@@ -45,7 +45,8 @@ pub(crate) struct Person {
     pub(crate) sealer: Option<Sealer>,
     pub(crate) paths: Paths,
     pub(crate) pace: Pace,
-    /// Whether an attempt to reach them has failed since they last answered: then friends are asked.
+    /// Whether an attempt to reach them has failed since they last answered: then friends are
+    /// asked.
     pub(crate) is_away: bool,
     pub(crate) backoff: Backoff,
     /// Since when they have not answered anything.
@@ -182,8 +183,8 @@ impl People {
 }
 
 impl Mail {
-    /// Adds a contact, or learns a newer card. An older card never replaces a newer one: its sealing
-    /// key may have leaked.
+    /// Adds a contact, or learns a newer card. An older card never replaces a newer one: its
+    /// sealing key may have leaked.
     pub(crate) fn add_person(
         &mut self,
         card: Card,

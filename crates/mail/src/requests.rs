@@ -1,9 +1,10 @@
 //! Requests: somebody is asked something, and answers now or not at all.
 //!
-//! A request is retransmitted until it is acknowledged, on other paths too, and carriers may deliver
-//! a copy at any later time. It runs at most once, because the receiver saves its id before it runs
-//! and keeps the id for as long as a copy can be decrypted. Answers are kept in memory only: after a
-//! restart, the caller is told that the request may have run. A repeatable request is not saved.
+//! A request is retransmitted until it is acknowledged, on other paths too, and carriers may
+//! deliver a copy at any later time. It runs at most once, because the receiver saves its id before
+//! it runs and keeps the id for as long as a copy can be decrypted. Answers are kept in memory
+//! only: after a restart, the caller is told that the request may have run. A repeatable request is
+//! not saved.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

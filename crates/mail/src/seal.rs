@@ -16,9 +16,9 @@
 //! What keeps a pair from ever using one key and nonce for two texts: the ephemeral key is new
 //! whenever a sender starts, and nonces only count up.
 //!
-//! The pattern has two weaknesses (section 7.7). A parcel can be replayed, so the receiver saves the
-//! ids of messages and requests. And whoever has the receiver's sealing key can forge parcels to it
-//! from any sender (key-compromise impersonation), until that key expires.
+//! The pattern has two weaknesses (section 7.7). A parcel can be replayed, so the receiver saves
+//! the ids of messages and requests. And whoever has the receiver's sealing key can forge parcels
+//! to it from any sender (key-compromise impersonation), until that key expires.
 
 use core::fmt;
 use std::collections::{BTreeMap, VecDeque};

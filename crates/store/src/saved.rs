@@ -116,7 +116,8 @@ impl SavedFile {
             .map_err(|error| SavedError::new(&self.path, error))
     }
 
-    /// Like [`write`](Self::write), and leaves no byte of any deleted or replaced value in the file.
+    /// Like [`write`](Self::write), and leaves no byte of any deleted or replaced value in the
+    /// file.
     ///
     /// The remaining values are copied to a new file that atomically replaces the old one. So this
     /// takes time and free space in proportion to all that is saved, and a writable directory.
