@@ -181,8 +181,13 @@ class Sent:
 
     async def delivered(self, timeout: float | None = None) -> None:
         """Waits until it is on the receiver's disk. After a `TimeoutError` it is still sent."""
-        async with asyncio.timeout(timeout):
-            await _result(self._sent.delivered)
+        try:
+            async with asyncio.timeout(timeout):
+                await _result(self._sent.delivered)
+        except TimeoutError:
+            failures = await _result(self._sent.dial_failures)
+            late = f"the message is not delivered after {timeout} s, and is still being sent"
+            raise TimeoutError(late + failures) from None
 
 
 class Net:
@@ -272,7 +277,7 @@ class Net:
         repeatable: bool = False,
     ) -> bytes:
         """Asks somebody who is there now. It runs once at most, unless it is `repeatable`. Raises
-        `Unanswered` if there is no answer in time.
+        `Unanswered` if there is no answer in time, with the reason for each failed dial.
         """
         asked = (to, topic, _bytes(body), timeout, repeatable)
         answer: bytes | None

@@ -154,6 +154,34 @@ def test_who_is_killed_gets_everything_and_nothing_that_was_accepted(tmp_path: P
     asyncio.run(survive(tmp_path))
 
 
+async def refused(folder: Path) -> None:
+    async def proxy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(b"HTTP/1.1 407 Proxy Authentication Required\r\n\r\n")
+        writer.close()
+
+    server = await asyncio.start_server(proxy, "127.0.0.1", 0)
+    port = server.sockets[0].getsockname()[1]
+    settings = folder / "alice.toml"
+    settings.write_text(f'carriers = ["websocket"]\n[websocket]\nproxy = "127.0.0.1:{port}"\n')
+    async with listening(folder, "bob") as bob, net.open(settings=settings) as alice:
+        to = alice.add(await reachable(bob))
+        async with asyncio.timeout(30):
+            while "proxy_authentication" not in await alice.metrics():
+                await asyncio.sleep(0.01)
+        with pytest.raises(net.Unanswered, match="407 Proxy"):
+            await alice.connect(to, timeout=0.01)
+        with pytest.raises(TimeoutError, match="407 Proxy"):
+            await (await alice.send(to, "hello")).delivered(timeout=0.01)
+        with pytest.raises(PeerglassError, match="407 Proxy"):
+            await (await alice.send(to, "hello", expires=0.01)).delivered()
+    server.close()
+
+
+def test_errors_name_the_reason_of_a_failed_dial(tmp_path: Path) -> None:
+    asyncio.run(refused(tmp_path))
+
+
 def test_mistakes_are_explained(tmp_path: Path) -> None:
     async def start(wrong: dict[str, Any]) -> None:
         async with net.open(tmp_path / "alice.db", **wrong):

@@ -21,6 +21,8 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use peerglass_mail::Carrier as About;
 
+use crate::failure::DialFailure;
+
 /// An address at a carrier, as that carrier writes it, and as it stands on cards.
 pub type Address = Arc<str>;
 
@@ -40,7 +42,7 @@ pub enum Signal {
     },
     /// Nobody is at this address, or no longer.
     Lost(Address),
-    /// The carrier cannot be used now. With the next signal of another kind it can again.
+    /// The carrier cannot be used now. It can again with the next places, hints or frame.
     Down(String),
 }
 
@@ -58,4 +60,11 @@ pub trait Carrier: Send {
     ///
     /// Why it cannot leave: the address is none, or too much waits already.
     fn send(&mut self, to: &Address, frame: Vec<u8>) -> Result<(), String>;
+
+    /// Returns why `address` is lost, if dialling it failed. Called once after each
+    /// [`Signal::Lost`]; the reason goes to errors, the log and the metrics.
+    fn take_failure(&mut self, address: &Address) -> Option<DialFailure> {
+        let _ = address;
+        None
+    }
 }

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use peerglass_mail::{Card, Command, Contact, Draft, Event, Id, Public, State, Unanswered, Unsent};
 use tokio::sync::{mpsc, oneshot, watch};
 
+use crate::failure::DialFailure;
 use crate::message::{Broadcast, Item, Question, Received, Stranger};
 
 /// Broadcasts and strangers that may wait for the application. More are lost: nobody has promised
@@ -54,6 +55,11 @@ pub(crate) enum Call {
     Metrics {
         reply: oneshot::Sender<String>,
     },
+    /// Tells why a contact could not be dialled.
+    Failures {
+        who: Public,
+        reply: oneshot::Sender<Vec<DialFailure>>,
+    },
     /// Ends the peer.
     Stop,
 }
@@ -96,6 +102,7 @@ pub(crate) enum Wanted {
     Command(Command),
     Wake(Duration, oneshot::Sender<()>),
     Metrics(oneshot::Sender<String>),
+    Failures(Public, oneshot::Sender<Vec<DialFailure>>),
     Stop,
 }
 
@@ -174,6 +181,7 @@ impl Desk {
             }
             Call::Wake { after, reply } => return Wanted::Wake(after, reply),
             Call::Metrics { reply } => return Wanted::Metrics(reply),
+            Call::Failures { who, reply } => return Wanted::Failures(who, reply),
             Call::Stop => return Wanted::Stop,
         })
     }

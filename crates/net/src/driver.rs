@@ -13,23 +13,25 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::future::{pending, poll_fn};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 
 use peerglass_core::{
     Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Save, Saved, Sink, Time,
 };
-use peerglass_mail::{Command, Config, Event, Frame, Hint, Mail, Message, Timer};
+use peerglass_mail::{Command, Config, Event, Frame, Hint, Mail, Message, Path, Timer};
 use peerglass_record::{Cause, Described, DropCause, Journal, Recorder, What};
 use peerglass_store::{SavedError, SavedFile};
 use peerglass_wired::Timers;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::carrier::{Carrier, Signal};
+use crate::carrier::{Address, Carrier, Signal};
 use crate::clock::Clock;
 use crate::desk::{Call, Desk, Wanted};
+use crate::failure::Failures;
 use crate::metrics::Metrics;
 use crate::places::{ME, Table};
+use crate::steps::Steps;
 
 /// What is handled before the disk is asked, at most, of each source.
 const AT_ONCE: usize = 64;
@@ -82,7 +84,7 @@ pub(crate) struct Parts {
     pub(crate) config: Config,
     pub(crate) table: Table,
     pub(crate) carriers: Vec<Box<dyn Carrier>>,
-    pub(crate) disk: Arc<SavedFile>,
+    pub(crate) disk: Arc<Mutex<SavedFile>>,
     pub(crate) dice: Rng,
     pub(crate) desk: Desk,
     pub(crate) called: mpsc::UnboundedReceiver<Call>,
@@ -93,11 +95,13 @@ pub(crate) struct Parts {
 pub(crate) struct Driver {
     parts: Parts,
     clock: Clock,
+    steps: Steps,
     timers: Timers<Timer>,
     /// Callers who wait for a time.
     wakes: Timers<oneshot::Sender<()>>,
     log: Journal<BoxedRecorder>,
     metrics: Metrics,
+    failures: Failures,
     /// What happened while effects took hold.
     waiting: VecDeque<Input>,
 }
@@ -111,13 +115,16 @@ impl Driver {
             .map(|carrier| carrier.name.clone());
         let metrics = Metrics::new(names);
         let recorder = std::mem::replace(&mut parts.recorder, Box::new(peerglass_record::Off));
+        let mut clock = Clock::new();
         Self {
             parts,
-            clock: Clock::new(),
+            steps: Steps::new(clock.now()),
+            clock,
             timers: Timers::new(),
             wakes: Timers::new(),
             log: Journal::new(recorder),
             metrics,
+            failures: Failures::default(),
             waiting: VecDeque::new(),
         }
     }
@@ -210,6 +217,9 @@ impl Driver {
     }
 
     fn take(&mut self, input: Input, batch: &mut Batch) {
+        if let Some(step) = self.steps.detect(self.clock.now()) {
+            self.call(batch, Cause::NONE, |mail, cx| mail.clock_stepped(step, cx));
+        }
         match input {
             Input::Call(call) => match self.parts.desk.take(call) {
                 Wanted::Command(command) => self.command(command, batch),
@@ -225,6 +235,12 @@ impl Driver {
                     let text = self.metrics.text(self.parts.mail.waiting(), &people);
                     // Whoever asked may have gone.
                     let _ = reply.send(text);
+                }
+                Wanted::Failures(who, reply) => {
+                    let announce = self.parts.config.announce;
+                    let people = self.parts.mail.contacts(self.clock.now(), announce);
+                    // The caller may have gone.
+                    let _ = reply.send(self.failures.explain(who, &people));
                 }
             },
             Input::Signal(carrier, signal) => self.signal(carrier, signal, batch),
@@ -246,8 +262,10 @@ impl Driver {
 
     /// Something happens at a carrier.
     fn signal(&mut self, carrier: u8, signal: Signal, batch: &mut Batch) {
-        self.metrics
-            .is_up(carrier, !matches!(signal, Signal::Down(_)));
+        if !matches!(signal, Signal::Lost(_)) {
+            let is_up = !matches!(signal, Signal::Down(_));
+            self.metrics.is_up(carrier, is_up);
+        }
         match signal {
             Signal::Places(at) => {
                 let at = at
@@ -266,7 +284,8 @@ impl Driver {
                 let Ok(read) = Frame::decode(&frame) else {
                     return;
                 };
-                let frame = read;
+                let (frame, peer) = (read, from);
+                self.failures.remove(Path { carrier, peer });
                 let message = Message { carrier, frame };
                 let now = self.clock.now();
                 let cause = self
@@ -278,22 +297,35 @@ impl Driver {
                     });
                 self.call(batch, cause, |mail, cx| mail.on_message(from, message, cx));
             }
-            Signal::Lost(address) => {
-                if let Some(peer) = self.parts.table.handle(carrier, &address) {
-                    self.take(Input::Unreachable(peer), batch);
-                }
-            }
-            Signal::Down(why) => {
-                let name = self.parts.config.carriers.get(usize::from(carrier));
-                let name = name.map_or("?", |carrier| &carrier.name);
-                let detail = format!("{name}: {why}").into();
-                let what = |_: &mut _| What::Fault {
-                    name: "carrier",
-                    detail,
-                };
-                self.log.note(self.clock.now(), ME, Cause::NONE, what);
+            Signal::Lost(address) => self.lose(carrier, &address, batch),
+            Signal::Down(why) => self.note_fault("carrier", carrier, &why),
+        }
+    }
+
+    /// Handles a lost address, and reports why if dialling it failed.
+    fn lose(&mut self, carrier: u8, address: &Address, batch: &mut Batch) {
+        let link = self.parts.carriers.get_mut(usize::from(carrier));
+        let failure = link.and_then(|link| link.take_failure(address));
+        let Some(peer) = self.parts.table.handle(carrier, address) else {
+            return;
+        };
+        if let Some(failure) = failure {
+            self.metrics.dial_failed(carrier, failure.cause());
+            let (path, now) = (Path { carrier, peer }, self.clock.now());
+            // Retries would fill the log with one reason.
+            if self.failures.insert(path, now, &failure) {
+                self.note_fault("dial", carrier, &failure.to_string());
             }
         }
+        self.take(Input::Unreachable(peer), batch);
+    }
+
+    fn note_fault(&mut self, name: &'static str, carrier: u8, why: &str) {
+        let carrier = self.parts.config.carrier(carrier);
+        let carrier = carrier.map_or("?", |carrier| &carrier.name);
+        let detail = format!("{carrier}: {why}").into();
+        let what = |_: &mut _| What::Fault { name, detail };
+        self.log.note(self.clock.now(), ME, Cause::NONE, what);
     }
 
     /// Others can reach this peer elsewhere at a carrier: it stands on the card.
@@ -369,7 +401,7 @@ impl Driver {
         let Batch { saves, effects } = batch;
         if !saves.is_empty() {
             let disk = Arc::clone(&self.parts.disk);
-            peerglass_node::blocking(move || disk.write(saves)).await?;
+            peerglass_node::blocking(move || write(&disk, saves)).await?;
         }
         for (at, cause, effect) in effects {
             match effect {
@@ -420,5 +452,15 @@ impl Driver {
             why: DropCause::Closed,
         });
         self.waiting.push_back(Input::Unreachable(to));
+    }
+}
+
+/// Saves a batch. If it deletes a key, the old bytes are erased too.
+fn write(disk: &Mutex<SavedFile>, saves: Vec<Save>) -> Result<(), SavedError> {
+    let mut disk = disk.lock().unwrap_or_else(PoisonError::into_inner);
+    if saves.iter().any(Mail::deletes_key) {
+        disk.write_and_erase(saves)
+    } else {
+        disk.write(saves)
     }
 }

@@ -36,6 +36,7 @@
 //! | `settings` | [`Settings`], from code, a file and the environment |
 //! | [`carrier`], [`carriers`] | what leads to others: the trait, and those there are |
 //! | `driver`, `desk`, `places` | the loop; who waits for which answer; addresses |
+//! | `failure`, `steps` | why a dial failed; corrections of the system clock |
 //! | `world` | [`World`]: applications in the simulator |
 //! | `metrics` | counts for Prometheus |
 //! | [`chat`] | the driver of `peerglass chat` on a LAN |
@@ -46,19 +47,22 @@ pub mod chat;
 mod clock;
 mod desk;
 mod driver;
+mod failure;
 mod log;
 mod message;
 mod metrics;
 mod net;
 mod places;
 mod settings;
+mod steps;
 mod udp;
 mod world;
 
 pub use carrier::{Address, Carrier, Signal};
 pub use driver::BoxedRecorder;
+pub use failure::DialFailure;
 pub use message::{Broadcast, Item, Message, Question, Received, Stranger};
-pub use net::{AskError, Net, SendError, Sent, Stopped, Undelivered};
+pub use net::{AskError, Net, ReachError, SendError, Sent, Stopped, Undelivered};
 pub use peerglass_mail::{
     Card, CardError, Carrier as About, Config, Contact, Hint, Id, Public, State, Strangers, Tier,
     Unanswered, Unsent,

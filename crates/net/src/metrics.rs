@@ -14,6 +14,12 @@ struct OfCarrier {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct OfCause {
+    carrier: String,
+    cause: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct InState {
     state: &'static str,
 }
@@ -27,6 +33,7 @@ pub(crate) struct Metrics {
     sent_bytes: Family<OfCarrier, Counter>,
     received: Family<OfCarrier, Counter>,
     unsent: Family<OfCarrier, Counter>,
+    dials_failed: Family<OfCause, Counter>,
     is_up: Family<OfCarrier, Gauge>,
     messages: Family<InState, Counter>,
     came: Counter,
@@ -45,6 +52,7 @@ impl Metrics {
             sent_bytes: Family::default(),
             received: Family::default(),
             unsent: Family::default(),
+            dials_failed: Family::default(),
             is_up: Family::default(),
             messages: Family::default(),
             came: Counter::default(),
@@ -71,6 +79,8 @@ impl Metrics {
         all.register("frames_received", "Frames that came", self.received.clone());
         let help = "Frames that a carrier did not take";
         all.register("frames_unsent", help, self.unsent.clone());
+        let help = "Attempts to connect that failed, by cause";
+        all.register("dials_failed", help, self.dials_failed.clone());
         all.register(
             "carrier_up",
             "Whether a carrier can be used",
@@ -94,6 +104,13 @@ impl Metrics {
     pub(crate) fn unsent(&self, carrier: u8) {
         if let Some(carrier) = self.carriers.get(usize::from(carrier)) {
             self.unsent.get_or_create(carrier).inc();
+        }
+    }
+
+    pub(crate) fn dial_failed(&self, carrier: u8, cause: &'static str) {
+        if let Some(OfCarrier { carrier }) = self.carriers.get(usize::from(carrier)).cloned() {
+            let labels = OfCause { carrier, cause };
+            self.dials_failed.get_or_create(&labels).inc();
         }
     }
 

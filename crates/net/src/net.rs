@@ -10,6 +10,7 @@ use thiserror::Error;
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
 
 use crate::desk::{Call, Ends};
+use crate::failure::DialFailure;
 use crate::message::{Item, Message};
 
 /// How long a question waits for its answer if nothing is said.
@@ -53,6 +54,22 @@ pub enum AskError {
     /// There is no peer any more.
     #[error(transparent)]
     Stopped(#[from] Stopped),
+}
+
+/// Why a contact cannot be reached, with the reasons that the carriers give.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{error}{}", .failures.iter().map(|why| format!("; {why}")).collect::<String>())]
+pub struct ReachError {
+    error: AskError,
+    failures: Vec<DialFailure>,
+}
+
+impl ReachError {
+    /// Returns the failed dials, as [`Net::dial_failures`] does.
+    #[must_use]
+    pub fn failures(&self) -> &[DialFailure] {
+        &self.failures
+    }
 }
 
 /// Why a message will not arrive, as far as anybody knows.
@@ -206,7 +223,8 @@ impl Net {
         self.tell(Command::Cancel { to, id });
     }
 
-    /// Asks somebody who is there now, and waits ten seconds for the answer. It runs once at most.
+    /// Asks somebody who is there now, and waits ten seconds for the answer. It runs once at most,
+    /// also if a copy arrives late or the receiver restarts.
     ///
     /// # Errors
     ///
@@ -250,11 +268,32 @@ impl Net {
     ///
     /// # Errors
     ///
-    /// When they do not answer within ten seconds.
+    /// When they do not answer within ten seconds. [`Net::reach`] also says why.
     pub async fn connect(&self, to: Public) -> Result<(), AskError> {
+        self.reach(to, PATIENCE).await.map_err(|why| why.error)
+    }
+
+    /// Checks like [`Net::connect`] that there is a path to a contact, within `timeout`.
+    ///
+    /// # Errors
+    ///
+    /// When the contact does not answer. The error names each failed dial and its reason, such as a
+    /// proxy's refusal or an untrusted certificate.
+    pub async fn reach(&self, to: Public, timeout: Duration) -> Result<(), ReachError> {
         // An empty topic is answered by the peer itself.
-        self.ask(to, "", Bytes::new(), PATIENCE, true).await?;
-        Ok(())
+        let Err(error) = self.ask(to, "", Bytes::new(), timeout, true).await else {
+            return Ok(());
+        };
+        let failures = self.dial_failures(to).await;
+        Err(ReachError { error, failures })
+    }
+
+    /// Returns the dials that have failed since a contact was last heard, the latest for each
+    /// address. They explain a request without an answer, or a message that waits. For a contact
+    /// without an address they are those of friends. A peer that has stopped has none.
+    pub async fn dial_failures(&self, who: Public) -> Vec<DialFailure> {
+        let failures = self.call(|reply| Call::Failures { who, reply });
+        failures.await.unwrap_or_default()
     }
 
     /// Tells all contacts who are there now, and gives how many that were. Nothing is kept for

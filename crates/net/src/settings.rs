@@ -349,7 +349,7 @@ impl Settings {
             config,
             table,
             carriers,
-            disk: Arc::new(disk),
+            disk: Arc::new(disk.into()),
             dice: Rng::new(u64::from_le_bytes(*dice.first_chunk().unwrap_or(&[0; 8]))),
             desk,
             called,

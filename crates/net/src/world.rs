@@ -30,6 +30,9 @@
 //! assert!(matches!(answer, Ok(Some(Item::Message(message))) if message.text() == Some("thank you")));
 //! ```
 
+#[cfg(test)]
+mod search;
+
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
@@ -479,6 +482,8 @@ impl World {
                     }
                     // Simulated peers are counted by the simulator.
                     Wanted::Metrics(reply) => drop(reply.send("# EOF\n".to_owned())),
+                    // Simulated carriers need no dialling.
+                    Wanted::Failures(_, reply) => drop(reply.send(Vec::new())),
                     Wanted::Stop => stopped.push(peer),
                 }
             }

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use peerglass_net::carriers::{Libp2p, WebSocket};
-use peerglass_net::{AskError, Card, Item, Net, Settings, Unanswered};
+use peerglass_net::{AskError, Card, Item, Net, Public, ReachError, Settings, Unanswered};
 use peerglass_node::Options;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
@@ -189,7 +189,7 @@ async fn a_web_proxy_leads_out_for_those_who_may_use_it() {
     let refused = stranger.ask(to, "weather/1", "Oslo", soon, false).await;
     assert_eq!(refused, Err(AskError::Unanswered(Unanswered::NotSent)));
 
-    let alice = settings(&folder, "alice").carrier(proxy.web("alice:secret@"));
+    let alice = settings(&folder, "alice").carrier(proxy.web("alice:s%65cret@"));
     talk(alice.start().await.unwrap(), bob.clone()).await;
     let place = bob.card().hints[0].address.replace("ws://", "CONNECT ");
     let asked = proxy.asked.lock().unwrap();
@@ -197,6 +197,108 @@ async fn a_web_proxy_leads_out_for_those_who_may_use_it() {
         asked.iter().all(|asked| asked.starts_with(&place)),
         "{asked:?}"
     );
+}
+
+/// The error of a contact that cannot be reached, once a dial has failed.
+async fn unreachable(net: &Net, to: Public) -> ReachError {
+    in_time("a failed dial", async {
+        loop {
+            let error = net.reach(to, Duration::from_millis(50)).await.unwrap_err();
+            if !error.failures().is_empty() {
+                return error;
+            }
+        }
+    })
+    .await
+}
+
+#[tokio::test]
+async fn the_refusal_of_a_proxy_is_in_the_error_the_log_and_the_metrics() {
+    let (folder, proxy) = (tempfile::tempdir().unwrap(), Proxy::start().await);
+    let bob = settings(&folder, "bob").carrier(listening().await);
+    let (bob, log) = (bob.start().await.unwrap(), folder.path().join("alice.log"));
+    let alice = settings(&folder, "alice").carrier(proxy.web("alice:mistyped@"));
+    let alice = alice.log(&log).start().await.unwrap();
+    let error = unreachable(&alice, alice.add(card(&bob, 1).await)).await;
+    for text in [error.to_string(), std::fs::read_to_string(log).unwrap()] {
+        assert!(text.contains("407 Proxy Authentication Required"), "{text}");
+        assert!(!text.contains("mistyped"), "{text}");
+    }
+    let metrics = alice.metrics().await.unwrap();
+    for line in [
+        "dials_failed_total{carrier=\"websocket\",cause=\"proxy_authentication\"}",
+        "carrier_up{carrier=\"websocket\"} 0",
+    ] {
+        assert!(metrics.contains(line), "{line} is missing in\n{metrics}");
+    }
+}
+
+#[tokio::test]
+async fn a_server_that_does_not_speak_tls_is_reported_as_a_tls_failure() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let web = WebSocket::new().announce(format!("wss://{}", server.local_addr().unwrap()));
+    tokio::spawn(async move {
+        let mut open = Vec::new();
+        loop {
+            let (mut stream, _) = server.accept().await.unwrap();
+            let answer = b"HTTP/1.1 400 Bad Request\r\n\r\n";
+            stream.write_all(answer).await.unwrap();
+            open.push(stream);
+        }
+    });
+    let bob = settings(&folder, "bob").carrier(web).start().await.unwrap();
+    let alice = settings(&folder, "alice").carrier(WebSocket::new());
+    let alice = alice.start().await.unwrap();
+    let error = unreachable(&alice, alice.add(card(&bob, 1).await)).await;
+    assert_eq!(error.failures()[0].cause(), "tls", "{error}");
+}
+
+#[tokio::test]
+async fn two_peers_that_can_only_dial_write_to_each_other_through_a_friend() {
+    let folder = tempfile::tempdir().unwrap();
+    let start = async |name, web| settings(&folder, name).carrier(web).start().await.unwrap();
+    let carol = start("carol", listening().await).await;
+    let alice = start("alice", WebSocket::new()).await;
+    let bob = start("bob", WebSocket::new()).await;
+    for (net, other) in [(&alice, &bob), (&bob, &alice)] {
+        carol.add_friend(net.card());
+        net.add(other.card());
+        net.add_friend(card(&carol, 1).await);
+    }
+    for (net, other) in [(&alice, &bob), (&bob, &alice)] {
+        let mut sent = net.send(other.key(), "hello").await.unwrap();
+        assert_eq!(hear(other).await, "hello");
+        in_time("it is delivered", sent.delivered()).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn an_expired_key_leaves_no_bytes_in_the_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("bob.db");
+    let run = async |key_life| {
+        let mut settings = settings(&folder, "bob").carrier(WebSocket::new());
+        let config = settings.config();
+        (config.rotation, config.longest_life) = (key_life, key_life);
+        let net = settings.start().await.unwrap();
+        let key = net.key();
+        net.close().await;
+        key
+    };
+    let identity = run(Duration::from_secs(3600)).await;
+    let (_, saved) = peerglass_store::SavedFile::open(&path).unwrap();
+    // The key follows its tag and length. Later keys are derived from the pool.
+    let key = &saved.get(("sealing", 1)).unwrap()[2..34];
+    let secrets = [key, saved.get("pool").unwrap()];
+    let count = || {
+        let bytes = std::fs::read(&path).unwrap();
+        let is_there = |secret: &&&[u8]| bytes.windows(32).any(|bytes| bytes == **secret);
+        secrets.iter().filter(is_there).count()
+    };
+    assert_eq!(count(), 2);
+    assert_eq!(run(Duration::from_nanos(1)).await, identity);
+    assert_eq!(count(), 0);
 }
 
 /// The folder of a run that knows whom to trust.

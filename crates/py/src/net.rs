@@ -84,6 +84,12 @@ pub(crate) fn seconds(number: f64, doing: &str) -> PyResult<Duration> {
     Duration::try_from_secs_f64(number).map_err(|why| raise(doing, &why))
 }
 
+/// Why a contact cannot be dialled, to be appended to an error. Empty if no dial has failed.
+async fn dial_failures(net: &Net, who: Public) -> String {
+    let failures = net.dial_failures(who).await;
+    failures.iter().map(|why| format!("; {why}")).collect()
+}
+
 /// A running peer.
 #[pyclass(frozen, module = "peerglass._native")]
 pub(crate) struct NetPeer(pub(crate) Net, pub(crate) Executor);
@@ -202,6 +208,7 @@ impl NetPeer {
             Ok(NetSent(
                 sent.map_err(|why| raise("send it", &why))?,
                 executor,
+                net,
             ))
         })
     }
@@ -232,7 +239,8 @@ impl NetPeer {
                 Err(_) => "may have run",
             };
             let why = answer.err().map(|why| why.to_string());
-            Ok((None, became, why.unwrap_or_default()))
+            let why = why.unwrap_or_default() + &dial_failures(&net, to).await;
+            Ok((None, became, why))
         })
     }
 
@@ -293,7 +301,7 @@ impl Drop for NetPeer {
 
 /// A message that was sent.
 #[pyclass(frozen, module = "peerglass._native")]
-pub(crate) struct NetSent(Sent, Executor);
+pub(crate) struct NetSent(Sent, Executor, Net);
 
 #[pymethods]
 impl NetSent {
@@ -307,11 +315,22 @@ impl NetSent {
 
     /// Waits until it is on the receiver's disk.
     fn delivered(&self, done: Done) -> PyResult<NetCall> {
-        let mut sent = self.0.clone();
+        let (mut sent, net) = (self.0.clone(), self.2.clone());
         self.1.spawn(done, async move {
-            let delivered = sent.delivered().await;
-            delivered.map_err(|why| raise("deliver it", &why))
+            let Err(why) = sent.delivered().await else {
+                return Ok(());
+            };
+            let failures = dial_failures(&net, sent.to()).await;
+            let text = format!("cannot deliver it: {why}{failures}");
+            Err(PeerglassError::new_err(text))
         })
+    }
+
+    /// Why its receiver cannot be dialled, to be appended to an error.
+    fn dial_failures(&self, done: Done) -> PyResult<NetCall> {
+        let (to, net) = (self.0.to(), self.2.clone());
+        let failures = async move { Ok(dial_failures(&net, to).await) };
+        self.1.spawn(done, failures)
     }
 }
 

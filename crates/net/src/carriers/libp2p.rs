@@ -27,6 +27,7 @@ use self::ferry::{Ferry, Frames};
 use self::harbour::Harbour;
 pub(crate) use self::harbour::is_address;
 use crate::carrier::{Address, Carrier, Signal};
+use crate::failure::DialFailure;
 
 /// Frames that may wait for the node, and for the driver.
 const QUEUE: usize = 1_024;
@@ -137,5 +138,12 @@ impl Carrier for Libp2p {
     fn send(&mut self, to: &Address, frame: Vec<u8>) -> Result<(), String> {
         let sent = self.frames.try_send((Arc::clone(to), frame));
         sent.map_err(|error| format!("the node does not take it: {error}"))
+    }
+
+    fn take_failure(&mut self, address: &Address) -> Option<DialFailure> {
+        // The node tells protocols that a peer is unreachable, but not why.
+        let reason = "libp2p has no connection to this peer: check that it runs, and that its \
+                      address or its relay can be reached from here";
+        Some(DialFailure::new(Arc::clone(address), "connect", reason))
     }
 }

@@ -11,8 +11,8 @@
 //! Frames are sealed before they come here, so `ws://` shows no more than `wss://` does, but for who
 //! talks to whom.
 //!
-//! Whoever listens cannot dial those who came to it. So a link that was up once is dialled again when
-//! it breaks, though nobody has anything to say.
+//! Whoever listens cannot dial those who came to it. So a link is dialled again when it fails or
+//! breaks, even if there is nothing to send.
 
 mod dial;
 mod link;
@@ -29,10 +29,11 @@ use thiserror::Error;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
-use self::dial::Dialler;
 pub use self::dial::ProxyError;
+use self::dial::{DialError, Dialler};
 use self::link::{LONGEST, News};
 use crate::carrier::{Address, Carrier, Signal};
+use crate::failure::DialFailure;
 use crate::udp::interfaces;
 
 /// Frames that may wait for one link, and for the driver.
@@ -77,6 +78,10 @@ pub struct WebSocket {
     /// Where others can reach this peer, until it was told.
     hints: Option<Vec<String>>,
     signals: VecDeque<Signal>,
+    /// Reasons that the driver has not taken yet.
+    failures: BTreeMap<Address, DialFailure>,
+    /// Whether the carrier was reported as down, and no link has opened since.
+    is_down: bool,
 }
 
 impl Default for WebSocket {
@@ -98,11 +103,14 @@ impl WebSocket {
             listens: None,
             hints: None,
             signals: VecDeque::new(),
+            failures: BTreeMap::new(),
+            is_down: false,
         }
     }
 
     /// Dials through a web proxy, as `http://proxy.example:3128`, perhaps with `name:password@`
-    /// before the host. It is asked to `CONNECT` (RFC 9110, 9.3.6).
+    /// before the host, in which percent escapes are decoded. It is asked to `CONNECT` (RFC 9110,
+    /// 9.3.6).
     ///
     /// # Errors
     ///
@@ -168,7 +176,9 @@ impl WebSocket {
                 self.links.insert(address, Link { frames, is_open });
                 true
             }
+            News::Failed(address, why) => return self.fail(address, &why),
             News::Open(address) => {
+                self.is_down = false;
                 let link = self.links.get_mut(&address);
                 link.map(|link| link.is_open = true).is_some()
             }
@@ -189,6 +199,20 @@ impl WebSocket {
             let places = open.map(|(address, _)| Arc::clone(address)).collect();
             self.signals.push_back(Signal::Places(places));
         }
+    }
+
+    /// Keeps the reason for a failed dial. The carrier is down if that leaves it no way to anybody.
+    fn fail(&mut self, address: Address, why: &DialError) {
+        let is_usable = self.listens.is_some() || self.links.values().any(|link| link.is_open);
+        if why.affects_all() && !is_usable && !self.is_down {
+            self.is_down = true;
+            self.signals.push_back(Signal::Down(why.to_string()));
+        }
+        if self.failures.len() >= 2 * LINKS {
+            self.failures.pop_first();
+        }
+        let failure = why.at(&address);
+        self.failures.insert(address, failure);
     }
 }
 
@@ -237,5 +261,9 @@ impl Carrier for WebSocket {
         let link = self.links.get(to).ok_or("there is no link")?;
         let sent = link.frames.try_send(frame);
         sent.map_err(|error| format!("the link to {to} does not take it: {error}"))
+    }
+
+    fn take_failure(&mut self, address: &Address) -> Option<DialFailure> {
+        self.failures.remove(address)
     }
 }

@@ -1,10 +1,11 @@
 //! Dialling: through a web proxy if there is one, with TLS if the address says so.
 
-use std::io;
 use std::sync::Arc;
+use std::{fmt, io};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use percent_encoding::percent_decode_str;
 use rustls::crypto::aws_lc_rs;
 use rustls::{ClientConfig, RootCertStore};
 use thiserror::Error;
@@ -16,6 +17,8 @@ use tokio_tungstenite::{
 };
 
 use super::link::limits;
+use crate::carrier::Address;
+use crate::failure::DialFailure;
 
 /// The longest answer of a proxy.
 const LONGEST_ANSWER: usize = 8 << 10;
@@ -25,12 +28,74 @@ const LONGEST_ANSWER: usize = 8 << 10;
 #[error("{0:?} is no web proxy: it has to be like `http://proxy.example:3128`")]
 pub struct ProxyError(String);
 
-#[derive(Debug)]
+/// Why a link did not come up.
+#[derive(Debug, Error)]
+pub(super) enum DialError {
+    #[error("the proxy {0} cannot be reached: {1}")]
+    ProxyUnreachable(String, io::Error),
+    #[error(
+        "the proxy {0} answers \"{1}\": check the login in `http://name:password@{0}`. Only Basic \
+         authentication is supported"
+    )]
+    ProxyAuthentication(String, String),
+    #[error("the proxy {0} answers \"{1}\"")]
+    ProxyRefused(String, String),
+    #[error("no connection: {0}")]
+    Connect(io::Error),
+    #[error("TLS failed: {0}")]
+    Tls(String),
+    #[error("the WebSocket handshake failed: {0}")]
+    Handshake(String),
+    #[error("no answer within {0} s")]
+    Timeout(u64),
+}
+
+impl DialError {
+    /// Returns whether every other address would fail in the same way.
+    pub(super) fn affects_all(&self) -> bool {
+        matches!(
+            self,
+            Self::ProxyUnreachable(..) | Self::ProxyAuthentication(..)
+        )
+    }
+
+    pub(super) fn at(&self, address: &Address) -> DialFailure {
+        let cause = match self {
+            Self::ProxyUnreachable(..) => "proxy_unreachable",
+            Self::ProxyAuthentication(..) => "proxy_authentication",
+            Self::ProxyRefused(..) => "proxy_refused",
+            Self::Connect(_) => "connect",
+            Self::Tls(_) => "tls",
+            Self::Handshake(_) => "handshake",
+            Self::Timeout(_) => "timeout",
+        };
+        DialFailure::new(Arc::clone(address), cause, self.to_string())
+    }
+}
+
+impl From<tungstenite::Error> for DialError {
+    fn from(error: tungstenite::Error) -> Self {
+        let is_tls = |error: &io::Error| error.get_ref().is_some_and(|it| it.is::<rustls::Error>());
+        match error {
+            tungstenite::Error::Tls(error) => Self::Tls(error.to_string()),
+            tungstenite::Error::Io(error) if is_tls(&error) => Self::Tls(error.to_string()),
+            error => Self::Handshake(error.to_string()),
+        }
+    }
+}
+
 struct Proxy {
     /// Host and port.
     place: String,
-    /// `name:password`.
-    login: Option<String>,
+    /// `name:password`, with percent escapes decoded.
+    login: Option<Vec<u8>>,
+}
+
+// The login is not shown.
+impl fmt::Debug for Proxy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Proxy({})", self.place)
+    }
 }
 
 /// How others are dialled.
@@ -44,14 +109,14 @@ impl Dialler {
         let rest = text.strip_prefix("http://").unwrap_or(text);
         let rest = rest.trim_end_matches('/');
         let (login, place) = match rest.rsplit_once('@') {
-            Some((login, place)) => (Some(login.to_owned()), place),
+            Some((login, place)) => (Some(decode_login(login)), place),
             None => (None, rest),
         };
         let port = place.rsplit_once(':').filter(|(host, _)| !host.is_empty());
         let is_fine = port.is_some_and(|(_, port)| port.parse::<u16>().is_ok())
             && !place.contains(|c: char| c == '/' || c.is_whitespace() || c.is_control());
         if !is_fine {
-            return Err(ProxyError(text.to_owned()));
+            return Err(ProxyError(without_login(text)));
         }
         let place = place.to_owned();
         self.proxy = Some(Arc::new(Proxy { place, login }));
@@ -62,7 +127,7 @@ impl Dialler {
     pub(super) async fn connect(
         &self,
         address: &str,
-    ) -> Result<WebSocketStream<MaybeTlsStream<TcpStream>>, tungstenite::Error> {
+    ) -> Result<WebSocketStream<MaybeTlsStream<TcpStream>>, DialError> {
         let request = address.into_client_request()?;
         let uri = request.uri();
         let is_tls = uri.scheme_str() == Some("wss");
@@ -71,16 +136,37 @@ impl Dialler {
         let place = format!("{host}:{port}");
         let stream = match &self.proxy {
             Some(proxy) => proxy.connect(&place).await?,
-            None => TcpStream::connect(&place).await?,
+            None => TcpStream::connect(&place)
+                .await
+                .map_err(DialError::Connect)?,
         };
-        stream.set_nodelay(true)?;
+        stream.set_nodelay(true).map_err(DialError::Connect)?;
         let connector = if is_tls {
-            Connector::Rustls(tls()?)
+            Connector::Rustls(tls().map_err(|why| DialError::Tls(why.to_string()))?)
         } else {
             Connector::Plain
         };
         let link = client_async_tls_with_config(request, stream, Some(limits()), Some(connector));
         Ok(link.await?.0)
+    }
+}
+
+/// Decodes the user information of a URL (RFC 3986, 3.2.1) for Basic authentication (RFC 7617).
+fn decode_login(login: &str) -> Vec<u8> {
+    let colon = (!login.contains(':')).then_some(b':');
+    percent_decode_str(login).chain(colon).collect()
+}
+
+/// Returns the URL with its login hidden, for error messages.
+fn without_login(url: &str) -> String {
+    let Some((login, place)) = url.rsplit_once('@') else {
+        return url.to_owned();
+    };
+    let is_scheme = |scheme: &&str| scheme.chars().all(|c| c.is_ascii_alphanumeric());
+    let scheme = login.split_once("://").map(|(scheme, _)| scheme);
+    match scheme.filter(is_scheme) {
+        Some(scheme) => format!("{scheme}://***@{place}"),
+        None => format!("***@{place}"),
     }
 }
 
@@ -102,7 +188,21 @@ fn tls() -> Result<Arc<ClientConfig>, io::Error> {
 
 impl Proxy {
     /// Has the proxy connect a stream to a place.
-    async fn connect(&self, place: &str) -> io::Result<TcpStream> {
+    async fn connect(&self, place: &str) -> Result<TcpStream, DialError> {
+        let proxy = self.place.clone();
+        let (stream, status) = match self.ask(place).await {
+            Ok(answered) => answered,
+            Err(why) => return Err(DialError::ProxyUnreachable(proxy, why)),
+        };
+        match status.split(' ').nth(1) {
+            Some(code) if code.starts_with('2') => Ok(stream),
+            Some("407") => Err(DialError::ProxyAuthentication(proxy, status)),
+            _ => Err(DialError::ProxyRefused(proxy, status)),
+        }
+    }
+
+    /// Sends `CONNECT`, and returns the stream and the status line of the answer.
+    async fn ask(&self, place: &str) -> io::Result<(TcpStream, String)> {
         let mut stream = TcpStream::connect(&self.place).await?;
         let mut request = format!("CONNECT {place} HTTP/1.1\r\nHost: {place}\r\n");
         if let Some(login) = &self.login {
@@ -115,17 +215,13 @@ impl Proxy {
         // Byte by byte, because what follows the answer is not the proxy's.
         while !answer.ends_with(b"\r\n\r\n") {
             if answer.len() >= LONGEST_ANSWER {
-                return Err(io::Error::other("the proxy's answer does not end"));
+                return Err(io::Error::other("its answer does not end"));
             }
             answer.push(stream.read_u8().await?);
         }
-        let status = answer.split(|byte| *byte == b' ').nth(1);
-        if status.is_some_and(|status| status.starts_with(b"2")) {
-            return Ok(stream);
-        }
         let line = answer.split(|byte| *byte == b'\r').next();
         let line = String::from_utf8_lossy(line.unwrap_or_default());
-        Err(io::Error::other(format!("the proxy refuses: {line}")))
+        Ok((stream, line.into_owned()))
     }
 }
 
@@ -141,10 +237,35 @@ mod tests {
             .unwrap();
         let proxy = dialler.proxy.clone().unwrap();
         assert_eq!(proxy.place, "proxy.example:3128");
-        assert_eq!(proxy.login.as_deref(), Some("al:p@ss"));
+        assert_eq!(proxy.login.as_deref(), Some(&b"al:p@ss"[..]));
         for wrong in ["proxy.example", "http://:80", "a b:80", "a:80\r\nX: 1:80"] {
             let error = dialler.set_proxy(wrong).unwrap_err();
             assert!(error.to_string().contains("has to be like"), "{error}");
         }
+    }
+
+    #[test]
+    fn a_login_is_decoded_as_curl_does() {
+        for (written, sent) in [
+            ("mia:p%40ss%2Fword", "mia:p@ss/word"),
+            ("office%5Cmia:100%", "office\\mia:100%"),
+            ("mia", "mia:"),
+        ] {
+            assert_eq!(decode_login(written), sent.as_bytes());
+        }
+    }
+
+    #[test]
+    fn a_password_is_never_shown() {
+        let mut dialler = Dialler::default();
+        for wrong in ["http://mia:secret@proxy", "mia:secret://@proxy"] {
+            let error = dialler.set_proxy(wrong).unwrap_err().to_string();
+            assert!(
+                error.contains("***@proxy") && !error.contains("secret"),
+                "{error}"
+            );
+        }
+        dialler.set_proxy("http://mia:secret@proxy:1").unwrap();
+        assert_eq!(format!("{:?}", dialler.proxy), "Some(Proxy(proxy:1))");
     }
 }

@@ -13,7 +13,7 @@ use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{self, Message};
 use tokio_tungstenite::{WebSocketStream, accept_async_with_config};
 
-use super::dial::Dialler;
+use super::dial::{DialError, Dialler};
 use super::{LINKS, QUEUE};
 use crate::carrier::Address;
 
@@ -24,6 +24,8 @@ const DIALLING: Duration = Duration::from_secs(15);
 /// How soon a broken link is dialled again, how seldom at last, and for how long.
 const AGAIN: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(60)];
 const FOR_SO_LONG: Duration = Duration::from_secs(24 * 3600);
+/// How long a link that was never open is retried. The next frame for it starts over.
+const AT_FIRST: Duration = Duration::from_secs(60);
 /// How often the other end is asked whether it is still there, and when it counts as dead.
 const PING: Duration = Duration::from_secs(20);
 const DEAD: Duration = Duration::from_secs(55);
@@ -36,6 +38,8 @@ pub(super) enum News {
     /// Somebody was reached.
     Open(Address),
     Frame(Address, Bytes),
+    /// Dialling failed. `Lost` or `Ended` follows.
+    Failed(Address, DialError),
     /// Nobody is there now. They are dialled again.
     Lost(Address),
     /// Nobody is there, and they are not dialled again by themselves.
@@ -87,35 +91,39 @@ pub(super) async fn accept(listener: TcpListener, tell: mpsc::Sender<News>) {
     }
 }
 
-/// Dials an address and carries what there is. A link that was open once is dialled again.
+/// Dials an address and carries what there is. It is dialled again when that fails or breaks.
 pub(super) async fn keep(
     dialler: Dialler,
     address: Address,
     mut out: mpsc::Receiver<Vec<u8>>,
     tell: mpsc::Sender<News>,
 ) {
-    let (mut first, mut pause, mut seen) = (None, None, Instant::now());
+    let (mut first, mut pause, mut until) = (None, AGAIN[0], Instant::now() + AT_FIRST);
     loop {
         let dialled = timeout(DIALLING, dialler.connect(&address)).await;
-        if let Ok(Ok(link)) = dialled {
-            if tell.send(News::Open(Arc::clone(&address))).await.is_err() {
-                return;
+        match dialled.unwrap_or(Err(DialError::Timeout(DIALLING.as_secs()))) {
+            Ok(link) => {
+                if tell.send(News::Open(Arc::clone(&address))).await.is_err() {
+                    return;
+                }
+                carry(link, &address, first.take(), &mut out, &tell).await;
+                (pause, until) = (AGAIN[0], Instant::now() + FOR_SO_LONG);
             }
-            carry(link, &address, first.take(), &mut out, &tell).await;
-            (pause, seen) = (Some(AGAIN[0]), Instant::now());
+            // If the carrier is gone, the next report ends this task.
+            Err(why) => drop(tell.send(News::Failed(Arc::clone(&address), why)).await),
         }
         // What waited was for this link: whoever has to be sure says it again.
         while out.try_recv().is_ok() {}
-        let next = pause.filter(|_| seen.elapsed() < FOR_SO_LONG && !out.is_closed());
-        let Some(wait) = next else {
+        if Instant::now() >= until || out.is_closed() {
             // If the carrier is gone, nobody needs to know.
             let _ = tell.send(News::Ended(address)).await;
             return;
-        };
+        }
         if tell.send(News::Lost(Arc::clone(&address))).await.is_err() {
             return;
         }
-        pause = Some((wait * 2).min(AGAIN[1]));
+        let wait = pause;
+        pause = (pause * 2).min(AGAIN[1]);
         first = tokio::select! {
             () = tokio::time::sleep(wait) => None,
             frame = out.recv() => match frame {

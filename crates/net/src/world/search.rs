@@ -1,0 +1,305 @@
+//! Randomized fault injection: plans of messages, requests and faults, run in a [`World`].
+//!
+//! After the last step of a plan all temporary faults end. These invariants must hold then:
+//!
+//! | invariant | |
+//! |---|---|
+//! | delivered once a path exists | directly or through one friend; and the sender learns it |
+//! | once | no message is handed over twice, unless it is marked as redelivered |
+//! | truth | what is called delivered is on the receiver's disk |
+//! | at most once | no request runs twice, and none that is reported as not sent |
+//!
+//! A failing plan is shrunk and printed. `PEERGLASS_PLANS=0..5000` searches other seeds.
+
+mod plan;
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use peerglass_core::{Peer, Time};
+use peerglass_record::Off;
+use peerglass_sim::{LinkFault, Meddling, PeerFault};
+
+use self::plan::{CARRIERS, LONGEST_FAULT, NAMES, Plan, Step};
+use crate::{About, AskError, Config, Id, Item, Message, Net, Public, Tier, Unanswered, World};
+
+/// Enough for applications to act before the next step.
+const MOMENT: Duration = Duration::from_micros(1);
+const LIFE: Duration = Duration::from_secs(28 * 24 * 3600);
+/// How long delivery may take without faults: twice the longest backoff.
+const CALM: Duration = Duration::from_secs(3600);
+
+#[test]
+fn messages_arrive_once_a_path_exists_and_requests_run_at_most_once() {
+    let seeds = std::env::var("PEERGLASS_PLANS").unwrap_or_else(|_| "0..30".to_owned());
+    let (first, end) = seeds.split_once("..").expect("a range, like 0..5000");
+    let mut total = Coverage::default();
+    let seeds: Range<u64> = first.parse().unwrap()..end.parse().unwrap();
+    for seed in seeds.clone() {
+        let plan = Plan::random(seed);
+        if let Err(why) = run(&plan, &mut total) {
+            println!("seed {seed}: {why}. Shrinking {plan:?}");
+            let fails = |plan: &Plan| run(plan, &mut Coverage::default()).err();
+            let plan = plan.shrink(|plan| fails(plan).is_some());
+            let (why, next) = (fails(&plan).unwrap(), seed + 1);
+            panic!("{why}\n{plan:?}\nreplay with PEERGLASS_PLANS={seed}..{next}");
+        }
+    }
+    // A single plan may have no case of some kind, but a search must.
+    let least = total.direct.min(total.forwarded).min(total.requests);
+    assert!(least >= seeds.count() / 4, "{total:?}");
+}
+
+/// How many cases the invariants applied to.
+#[derive(Debug, Default)]
+struct Coverage {
+    direct: usize,
+    forwarded: usize,
+    requests: usize,
+}
+
+/// What the applications have seen, across all their restarts.
+#[derive(Default)]
+struct Seen {
+    nets: BTreeMap<usize, Net>,
+    /// By receiver and id: how often a message came without being marked as redelivered.
+    messages: BTreeMap<(usize, Id), usize>,
+    /// By topic, which is unique: how often a request ran.
+    runs: BTreeMap<String, usize>,
+    not_sent: Vec<String>,
+}
+
+struct Said {
+    from: usize,
+    to: usize,
+    id: Id,
+    is_private: bool,
+    /// By the sender's clock.
+    at: Duration,
+}
+
+struct Run<'a> {
+    plan: &'a Plan,
+    world: World,
+    seen: Rc<RefCell<Seen>>,
+    said: Vec<Said>,
+    /// How far each peer's clock was set forward.
+    ahead: [Duration; NAMES.len()],
+}
+
+fn run(plan: &Plan, coverage: &mut Coverage) -> Result<(), String> {
+    let mut run = Run::new(plan);
+    for (number, step) in plan.steps.iter().enumerate() {
+        run.apply(number, step);
+    }
+    run.calm_down();
+    run.check(coverage)
+}
+
+async fn application(me: usize, net: Net, seen: Rc<RefCell<Seen>>) {
+    while let Some(item) = net.next().await {
+        let mut seen = seen.borrow_mut();
+        match item {
+            Item::Message(message) => {
+                let count = seen.messages.entry((me, message.id())).or_default();
+                *count += usize::from(!message.is_again());
+                message.accept();
+            }
+            Item::Question(question) => {
+                *seen.runs.entry(question.topic().to_owned()).or_default() += 1;
+                question.answer("done");
+            }
+            _ => {}
+        }
+    }
+}
+
+impl<'a> Run<'a> {
+    fn new(plan: &'a Plan) -> Self {
+        let relay = About {
+            is_private: true,
+            typical: Duration::from_millis(100),
+            ..About::new(CARRIERS[1], Tier::Relayed)
+        };
+        let carriers = vec![About::new(CARRIERS[0], Tier::Direct), relay];
+        let mut run = Self {
+            plan,
+            world: World::with(plan.seed, carriers, Config::default(), Box::new(Off)),
+            seen: Rc::default(),
+            said: Vec::new(),
+            ahead: Default::default(),
+        };
+        for &(from, to, carrier) in &plan.missing {
+            run.cut(from, to, carrier, Time::MAX);
+            run.cut(to, from, carrier, Time::MAX);
+        }
+        for (me, name) in NAMES.iter().enumerate() {
+            let seen = Rc::clone(&run.seen);
+            run.world.start(name, move |net| {
+                seen.borrow_mut().nets.insert(me, net.clone());
+                application(me, net, Rc::clone(&seen))
+            });
+        }
+        let known = Plan::pairs().filter(|pair| !plan.late.contains(pair));
+        known.for_each(|(who, other)| run.add(who, other));
+        run.world.run_for(MOMENT);
+        run
+    }
+
+    fn net(&self, who: usize) -> Net {
+        self.seen.borrow().nets[&who].clone()
+    }
+
+    fn key(&self, who: usize) -> Public {
+        self.net(who).key()
+    }
+
+    fn add(&self, who: usize, other: usize) {
+        let (net, card) = (self.net(who), self.net(other).card());
+        if self.plan.are_friends(who, other) {
+            net.add_friend(card);
+        } else {
+            net.add(card);
+        }
+    }
+
+    /// Drops the frames in one direction of one link.
+    fn cut(&mut self, from: usize, to: usize, carrier: usize, until: Time) {
+        self.world.sim.tap(Arc::new(move |packet| {
+            let link = (packet.from.index(), packet.to.index());
+            let is_meant = link == (from, to) && usize::from(packet.message.carrier) == carrier;
+            let is_cut = is_meant && packet.time < until;
+            Vec::from_iter(is_cut.then_some(Meddling::Fault(LinkFault::Cut)))
+        }));
+    }
+
+    fn apply(&mut self, number: usize, step: &Step) {
+        match *step {
+            Step::Send(from, to, bytes, is_private) => self.send(from, to, bytes, is_private),
+            Step::Request(from, to) => self.request(from, to, number.to_string()),
+            Step::Wait(lasting) => self.world.run_for(lasting),
+            Step::Crash(who) => self.world.crash(NAMES[who]),
+            Step::Restart(who) => self.world.restart(NAMES[who]),
+            Step::AllOff(lasting) => {
+                NAMES.iter().for_each(|name| self.world.crash(name));
+                self.world.run_for(lasting);
+                NAMES.iter().for_each(|name| self.world.restart(name));
+            }
+            Step::Trouble(carrier, trouble, lasting) => {
+                self.world.trouble(CARRIERS[carrier], trouble, lasting);
+            }
+            Step::Partition(who, lasting) => self.world.partition(&[NAMES[who]], lasting),
+            Step::OneWay(from, to, carrier, lasting) => {
+                self.cut(from, to, carrier, self.world.sim.now() + lasting);
+            }
+            Step::SetClock(who, seconds) => {
+                self.ahead[who] += Duration::from_secs(seconds.try_into().unwrap_or(0));
+                let (skew, drift) = (seconds * 1_000_000_000, 0.0);
+                let fault = PeerFault::Clock { skew, drift };
+                self.world.strike(Peer(who as u32), fault);
+            }
+        }
+        self.world.run_for(MOMENT);
+    }
+
+    fn send(&mut self, from: usize, to: usize, bytes: usize, is_private: bool) {
+        let message = Message::new(vec![0; bytes]).expires(LIFE);
+        let message = if is_private {
+            message.private()
+        } else {
+            message
+        };
+        let (net, key) = (self.net(from), self.key(to));
+        // A peer that is down, or does not know the receiver yet, takes no message.
+        if let Ok(sent) = self.world.run(net.send(key, message)).unwrap() {
+            let (id, at) = (sent.id(), self.world.now() + self.ahead[from]);
+            self.said.push(Said {
+                from,
+                to,
+                id,
+                is_private,
+                at,
+            });
+        }
+    }
+
+    fn request(&mut self, from: usize, to: usize, topic: String) {
+        let (net, key, seen) = (self.net(from), self.key(to), Rc::clone(&self.seen));
+        let request = async move {
+            let answer = net.request(key, topic.clone(), "").await;
+            if answer == Err(AskError::Unanswered(Unanswered::NotSent)) {
+                seen.borrow_mut().not_sent.push(topic);
+            }
+        };
+        self.world.spawn(Peer(from as u32), Box::pin(request));
+    }
+
+    /// Ends the faults, and waits for the frames that they delayed and for what has to arrive.
+    fn calm_down(&mut self) {
+        for (who, name) in NAMES.iter().enumerate() {
+            if self.plan.lost == Some(who) {
+                self.world.crash(name);
+            } else if self.world.programs[who].desk.is_none() {
+                self.world.restart(name);
+            }
+        }
+        for &(who, other) in &self.plan.late {
+            self.add(who, other);
+        }
+        self.world.run_for(LONGEST_FAULT * 2);
+        let end = self.world.now() + CALM;
+        while self.world.now() < end && self.due().any(|said| !self.is_confirmed(said)) {
+            self.world.run_for(Duration::from_secs(60));
+        }
+    }
+
+    /// Returns the messages that have a path and have not expired.
+    fn due(&self) -> impl Iterator<Item = &Said> {
+        self.said.iter().filter(|said| {
+            let age = self.world.now() + self.ahead[said.from] - said.at;
+            age < LIFE && self.plan.has_path(said.from, said.to, said.is_private)
+        })
+    }
+
+    fn is_confirmed(&self, said: &Said) -> bool {
+        let mut delivered = self.world.delivered.iter();
+        delivered.any(|(_, _, id)| *id == said.id)
+    }
+
+    fn check(&self, coverage: &mut Coverage) -> Result<(), String> {
+        let seen = self.seen.borrow();
+        if let Some(panic) = self.world.sim.panics().first() {
+            return Err(format!("{panic:?}"));
+        }
+        self.world.check()?;
+        for said in self.due() {
+            let Said { from, to, id, .. } = *said;
+            let has_arrived = seen.messages.contains_key(&(to, id));
+            if !has_arrived || !self.is_confirmed(said) {
+                let what = if has_arrived {
+                    "confirmed"
+                } else {
+                    "delivered"
+                };
+                return Err(format!("{id} from {from} to {to} is not {what}"));
+            }
+            let is_direct = self.plan.is_linked(from, to);
+            coverage.direct += usize::from(is_direct);
+            coverage.forwarded += usize::from(!is_direct);
+        }
+        if let Some(((to, id), _)) = seen.messages.iter().find(|(_, count)| **count > 1) {
+            return Err(format!("{id} was handed to {to} twice"));
+        }
+        coverage.requests += seen.runs.len();
+        for (topic, runs) in &seen.runs {
+            if *runs > usize::from(!seen.not_sent.contains(topic)) {
+                return Err(format!("the request of step {topic} ran {runs} times"));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,165 @@
+//! [`Plan`]: a random topology, and the steps that happen in it. Peers and carriers are indices.
+
+use std::time::Duration;
+
+use peerglass_core::Rng;
+
+use crate::Trouble;
+
+pub(super) const NAMES: [&str; 4] = ["alice", "bob", "carol", "dave"];
+/// The second carrier is private.
+pub(super) const CARRIERS: [&str; 2] = ["lan", "relay"];
+/// No temporary fault lasts longer, and none delays a frame by more.
+pub(super) const LONGEST_FAULT: Duration = Duration::from_secs(300);
+const DAY: u64 = 24 * 3600;
+const STEPS: usize = 50;
+
+#[derive(Clone, Debug)]
+pub(super) struct Plan {
+    pub(super) seed: u64,
+    friends: Vec<(usize, usize)>,
+    /// Links that never exist, by their ends and carrier. Two peers that can only dial have none.
+    pub(super) missing: Vec<(usize, usize, usize)>,
+    /// The first of each pair adds the second only after the last step.
+    pub(super) late: Vec<(usize, usize)>,
+    /// A peer that goes down for good after the last step.
+    pub(super) lost: Option<usize>,
+    pub(super) steps: Vec<Step>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Step {
+    /// Sender, receiver, size, and whether the message is private.
+    Send(usize, usize, usize, bool),
+    Request(usize, usize),
+    Wait(Duration),
+    Crash(usize),
+    Restart(usize),
+    /// All peers are down for so long that keys may change or expire.
+    AllOff(Duration),
+    Trouble(usize, Trouble, Duration),
+    Partition(usize, Duration),
+    /// Frames from one peer to another are lost on one carrier.
+    OneWay(usize, usize, usize, Duration),
+    /// A peer's clock is set forward or back by this many seconds.
+    SetClock(usize, i64),
+}
+
+impl Plan {
+    pub(super) fn random(seed: u64) -> Self {
+        let rng = &mut Rng::new(seed);
+        let (mut friends, mut missing) = (Vec::new(), Vec::new());
+        for (one, other) in Self::pairs().filter(|(one, other)| one < other) {
+            friends.extend(rng.chance(0.6).then_some((one, other)));
+            let carriers = [&[][..], &[], &[0], &[1], &[0, 1], &[0, 1]][rng.index(6)];
+            missing.extend(carriers.iter().map(|carrier| (one, other, *carrier)));
+        }
+        let mut steps: Vec<Step> = (0..STEPS).flat_map(|_| Step::random(rng)).collect();
+        if rng.chance(0.4) {
+            let lasting = Duration::from_secs([8, 20, 40][rng.index(3)] * DAY);
+            steps.insert(rng.index(steps.len()), Step::AllOff(lasting));
+        }
+        Self {
+            seed,
+            friends,
+            missing,
+            late: Self::pairs().filter(|_| rng.chance(0.1)).collect(),
+            lost: rng.chance(0.3).then(|| rng.index(NAMES.len())),
+            steps,
+        }
+    }
+
+    /// Removes every step without which the plan still fails.
+    pub(super) fn shrink(mut self, fails: impl Fn(&Self) -> bool) -> Self {
+        for at in (0..self.steps.len()).rev() {
+            let step = self.steps.remove(at);
+            if !fails(&self) {
+                self.steps.insert(at, step);
+            }
+        }
+        self
+    }
+
+    /// Returns all ordered pairs of different peers.
+    pub(super) fn pairs() -> impl Iterator<Item = (usize, usize)> {
+        let all = (0..NAMES.len()).flat_map(|one| (0..NAMES.len()).map(move |other| (one, other)));
+        all.filter(|(one, other)| one != other)
+    }
+
+    pub(super) fn are_friends(&self, one: usize, other: usize) -> bool {
+        self.friends.contains(&(one.min(other), one.max(other)))
+    }
+
+    /// Returns whether a message can travel once the temporary faults are over.
+    pub(super) fn has_path(&self, from: usize, to: usize, is_private: bool) -> bool {
+        if is_private {
+            return self.has_link(from, to, 1);
+        }
+        let forwards = |friend: usize| {
+            let is_between = self.is_linked(from, friend) && self.is_linked(friend, to);
+            self.are_friends(from, friend) && is_between
+        };
+        self.is_linked(from, to) || (0..NAMES.len()).any(forwards)
+    }
+
+    pub(super) fn is_linked(&self, one: usize, other: usize) -> bool {
+        (0..CARRIERS.len()).any(|carrier| self.has_link(one, other, carrier))
+    }
+
+    fn has_link(&self, one: usize, other: usize, carrier: usize) -> bool {
+        let link = (one.min(other), one.max(other), carrier);
+        let are_up = self.lost != Some(one) && self.lost != Some(other);
+        one != other && are_up && !self.missing.contains(&link)
+    }
+}
+
+impl Step {
+    fn random(rng: &mut Rng) -> Vec<Self> {
+        let who = rng.index(NAMES.len());
+        let other = (who + 1 + rng.index(NAMES.len() - 1)) % NAMES.len();
+        let (carrier, lasting) = (rng.index(CARRIERS.len()), span(rng));
+        vec![match rng.below(21) {
+            0..=4 => {
+                let bytes = [10, 10, 10, 10, 3_000, 34_000][rng.index(6)];
+                Self::Send(who, other, bytes, rng.chance(0.1))
+            }
+            5 => Self::Request(who, other),
+            // The first copy of a request is overtaken by its retransmission.
+            6 | 7 => {
+                let (late, moment) = (Trouble::Delay(lasting), Duration::from_micros(50));
+                return vec![
+                    Self::Trouble(carrier, late, moment),
+                    Self::Request(who, other),
+                    Self::Wait(Duration::from_secs(2)),
+                ];
+            }
+            8..=11 => Self::Wait(lasting),
+            12 => Self::Crash(who),
+            13 | 14 => Self::Restart(who),
+            15..=17 => {
+                let (part, delay) = (rng.unit(), Trouble::Delay(span(rng)));
+                let all = [
+                    Trouble::Cut,
+                    Trouble::Loss(part),
+                    Trouble::Doubles(part),
+                    delay,
+                ];
+                Self::Trouble(carrier, all[rng.index(all.len())], lasting)
+            }
+            18 => Self::Partition(who, lasting),
+            19 => Self::OneWay(who, other, carrier, lasting),
+            _ => Self::SetClock(who, [-100, -2, 100, 2 * DAY as i64][rng.index(4)]),
+        }]
+    }
+}
+
+/// Returns a duration of the order of a round trip, a timeout or a backoff.
+fn span(rng: &mut Rng) -> Duration {
+    let scales = [
+        Duration::from_millis(20),
+        Duration::from_secs(8),
+        LONGEST_FAULT,
+    ];
+    let longest = scales[rng.index(scales.len())];
+    rng.duration(Duration::ZERO, longest)
+}
