@@ -211,7 +211,7 @@ class Scenario:
         kinds: Iterable[str] = KINDS,
         states: int = 2_000_000,
     ) -> Found:
-        """Searches every order of events for one that breaks a law.
+        """Model-checks the scenario: searches the orders of events for a law violation.
 
         A surprise is a lost or copied message, a crash, or a timer that fires early, while messages
         are under way: `kinds` says which there are. What is found has the fewest surprises, and

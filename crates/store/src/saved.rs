@@ -169,7 +169,7 @@ fn commit(database: &Database, saves: impl Iterator<Item = Save>) -> Result<(), 
 /// Creates the file that is to replace `old` at `path`. Its name is reserved for that database, so
 /// that the next attempt removes the secrets that an interrupted one has left.
 fn create_replacement(path: &Path, old: &File) -> io::Result<(PathBuf, File)> {
-    let mut name = OsString::from(".peerglass-");
+    let mut name = OsString::from(private::TEMPORARY);
     name.push(path.file_name().unwrap_or_default());
     name.push(".rewrite");
     let new = path.with_file_name(name);
