@@ -347,8 +347,10 @@ fn what_cannot_be_searched_is_refused_with_what_to_do() {
         .fails(2, &["missing.toml"]);
     let nobody = home.run(&["check", "servers.toml", "--reach", "king", "--events", "5"]);
     assert_eq!(nobody.code, Some(3), "{nobody:#?}");
-    let cut_short = home.run(&["check", "servers.toml", "--states", "50"]);
-    assert!(cut_short.fine().err.contains("--states raises it"));
+    let cut_short = home
+        .run(&["check", "servers.toml", "--states", "50"])
+        .fine();
+    assert!(cut_short.err.contains("--states raises it"));
     for words in ["the search is incomplete", "the state limit was reached"] {
         assert!(cut_short.out.contains(words), "{cut_short:#?}");
     }

@@ -1,4 +1,3 @@
-
 use peerglass_core::Rng;
 
 use super::*;
