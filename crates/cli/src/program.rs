@@ -134,7 +134,7 @@ pub(crate) enum Command {
                       Example: peerglass hunt labs/bad-day.toml --seeds 0..100"
     )]
     Hunt(HuntArgs),
-    /// Search every order of events of a few peers for the shortest run in which a law is broken
+    /// Model-check a few peers: search the orders of events for the shortest run that violates a law
     #[command(
         after_help = "Explained in docs/checking.md. Exit codes: 0 no law is broken; 4 one is.\n\n\
                       Example: peerglass check labs/leader.toml --peers 3 --events 12"

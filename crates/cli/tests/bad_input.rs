@@ -109,8 +109,8 @@ fn a_bootstrap_peer_that_does_not_answer_is_named() {
     sharer.err(&address);
     let ended = sharer.interrupt().fine();
     assert!(ended.err.contains(words[2]), "{ended:?}");
-    // The command that serves it again repeats the flag.
-    let (warned, _) = ended.err.split_once("`peerglass node").unwrap();
+    // If it was shared before Ctrl-C, the command that serves it again repeats the flag.
+    let warned = ended.err.split("`peerglass node").next().unwrap();
     assert_eq!(warned.matches(NOBODY).count(), 1, "said once: {ended:?}");
     home.run(&get(&[NOWHERE, "--bootstrap", "127.0.0.1:4001"]))
         .fails(2, &["127.0.0.1:4001", "/ip4/192.0.2.1/tcp/4001"]);

@@ -72,7 +72,12 @@ fn records(seed: u64, network: Network) -> Vec<Record> {
 }
 
 fn bytes(records: &[Record]) -> Vec<u8> {
-    let mut out = JsonLines::new(Vec::new(), &RunHeader::sim("storm", 1));
+    // The version in which these records last changed.
+    let header = RunHeader {
+        engine: "0.1.0".to_owned(),
+        ..RunHeader::sim("storm", 1)
+    };
+    let mut out = JsonLines::new(Vec::new(), &header);
     records.iter().for_each(|record| out.record(record));
     out.into_inner().unwrap()
 }

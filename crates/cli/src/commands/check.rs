@@ -1,4 +1,4 @@
-//! `peerglass check`: search every order of events of a small scenario.
+//! `peerglass check`: bounded model checking of a small scenario.
 
 use std::ffi::OsString;
 use std::fmt;

@@ -61,7 +61,15 @@ pub(crate) fn run(args: &MergeArgs, output: Output) -> Result<(), Failure> {
         rows.into_iter()
             .map(|rows| rows.map(|row| row.map_err(|failure| failure.in_one_line()))),
     );
-    let header = RunHeader::node("merged", 0);
+    let mut header = RunHeader::node("merged", 0);
+    // The header names the version that made the records, not the one that merges them.
+    let mut engines = runs.iter().map(|run| &run.header().engine);
+    if let Some(engine) = engines
+        .next()
+        .filter(|first| engines.all(|other| other == *first))
+    {
+        header.engine.clone_from(engine);
+    }
     let by_ref = woven.by_ref().map(|row: Result<Row, String>| row);
     let records = export::write(
         Format::JsonLines,
