@@ -55,7 +55,9 @@ def scatter(
     submit: Submit, work: Callable[..., Any], pieces: Sequence[tuple[Any, ...]]
 ) -> Iterator[tuple[int, Any]]:
     """Calls `work` with each of `pieces`; gives what comes of it as it comes, with its number."""
-    messages = dict(MESSAGES)
+    # The registry holds every message class of this process. One that the work refers to is
+    # pickled with it, so an unrelated one that cannot be pickled must not stop it.
+    messages = {name: cls for name, cls in MESSAGES.items() if _can_pickle(cls)}
     jobs = [_pickle().dumps((messages, work, piece)) for piece in pieces]
     futures = {submit(call, job): number for number, job in enumerate(jobs)}
     try:
@@ -121,6 +123,15 @@ def serve() -> None:
             except Exception:
                 answer = _pickle().dumps((False, PeerglassError("\n".join(why.__notes__))))
         out.write(answer)
+
+
+def _can_pickle(value: Any) -> bool:
+    dumps = _pickle().dumps
+    try:
+        dumps(value)
+    except Exception:
+        return False
+    return True
 
 
 def _pickle() -> Any:

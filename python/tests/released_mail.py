@@ -10,9 +10,6 @@ from pathlib import Path
 
 from peerglass import net
 
-WORDS = [line.split("\t") for line in Path(sys.argv[1]).read_text().splitlines()]
-KEYS = {name: key for kind, name, key, _ in WORDS if kind == "card"}
-
 
 async def receive(peer: net.Net) -> net.Message:
     async for item in peer:
@@ -22,10 +19,12 @@ async def receive(peer: net.Net) -> net.Message:
     raise AssertionError("the peer ended")
 
 
-async def main() -> None:
+async def main(words_file: Path) -> None:
+    words = [line.split("\t") for line in words_file.read_text().splitlines()]
+    keys = {name: key for kind, name, key, _ in words if kind == "card"}
     async with net.open("bob.db") as bob:
-        assert bob.key == KEYS["bob"]
-        assert {KEYS["alice"], KEYS["carol"]} <= {person.key for person in await bob.people()}
+        assert bob.key == keys["bob"]
+        assert {keys["alice"], keys["carol"]} <= {person.key for person in await bob.people()}
         kept = await receive(bob)
         assert (kept.topic, kept.body, kept.again) == ("orders", b"not accepted \x00\xff", True)
         if time.gmtime().tm_year > 2026:
@@ -37,12 +36,13 @@ async def main() -> None:
             short, large = sorted([await receive(bob) for _ in "12"], key=lambda m: len(m.body))
             assert (short.text, large.topic, len(large.body)) == ("queued", "large", 40_000)
             again = await alice.send(bob.key, "queued", key="order-18")
-            assert [again.id] == [word for kind, _, word, _ in WORDS if kind == "message"]
+            assert [again.id] == [word for kind, _, word, _ in words if kind == "message"]
             await alice.send(bob.key, "nothing else came")
             assert (await receive(bob)).text == "nothing else came"
     async with net.open(settings="dora.toml") as dora, net.open("emil.db", carriers=["libp2p"]):
-        assert dora.key == KEYS["dora"]
+        assert dora.key == keys["dora"]
         assert (await receive(dora)).text == "queued for dora"
 
 
-asyncio.run(asyncio.wait_for(main(), 120))
+if __name__ == "__main__":
+    asyncio.run(asyncio.wait_for(main(Path(sys.argv[1])), 120))

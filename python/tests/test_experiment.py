@@ -6,6 +6,7 @@ import json
 import os
 import subprocess
 import sys
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -230,3 +231,14 @@ def test_a_run_may_have_no_value_for_a_measure(nothing: float | None, name: str)
 def test_a_sweep_without_effect_is_refused(sweep: dict[str, Any], why: str) -> None:
     with pytest.raises(pg.PeerglassError, match=why):
         pg.Experiment(pg.Scenario(peers=3, duration="20 s"), measures={"n": "peers"}, sweep=sweep)
+
+
+def test_an_unrelated_message_class_that_cannot_be_pickled_stops_no_worker() -> None:
+    @pg.message
+    class Guarded:
+        lock = threading.Lock()
+
+    scenario = pg.Scenario(peers=3, duration="20 s")
+    experiment = pg.Experiment(scenario, measures={"n": "peers"}, runs=2)
+    with ThreadPoolExecutor(1) as workers:
+        assert len(experiment.run(workers=workers).runs) == 2
