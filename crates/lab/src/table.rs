@@ -205,7 +205,13 @@ impl Table {
     /// of half as many: whole numbers with commas between them are numbers with decimal commas as
     /// well.
     pub(crate) fn ambiguity(&self, columns: usize) -> Option<io::Error> {
-        let unclear = |why: String| io::Error::new(io::ErrorKind::InvalidData, why);
+        self.unclear_row()
+            .or_else(|| self.unclear_number())
+            .or_else(|| self.unclear_commas(columns))
+    }
+
+    /// Finds a first or last row that may not be a measurement.
+    fn unclear_row(&self) -> Option<io::Error> {
         if let Some((name, row)) = self.names.last().zip(self.rows.last())
             && names::is_aggregate(name)
         {
@@ -221,6 +227,11 @@ impl Table {
                 self.rows[0].line
             )));
         }
+        None
+    }
+
+    /// Finds a number whose separators can be read in two ways.
+    fn unclear_number(&self) -> Option<io::Error> {
         for row in &self.rows {
             if let Some(cell) = row.cells.iter().find(|cell| has_thousands(cell)) {
                 return Some(unclear(format!(
@@ -265,6 +276,11 @@ impl Table {
                  them in one way, and none with a separator of thousands"
             )));
         }
+        None
+    }
+
+    /// Finds a row whose commas may separate either columns or decimals.
+    fn unclear_commas(&self, columns: usize) -> Option<io::Error> {
         let is_whole = |cell: &str| !cell.is_empty() && cell.bytes().all(|b| b.is_ascii_digit());
         // 1.234,5 is 1234.5 for some.
         let is_grouped = |cell: &str| {
@@ -340,6 +356,10 @@ impl Table {
         }
         csv
     }
+}
+
+fn unclear(why: String) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
 /// The words of a title, in lower case.
