@@ -6,15 +6,20 @@ anything else can do things in a simulation that the search never tries.
 
 from __future__ import annotations
 
+import contextlib
+import importlib
 import random
+import sys
 from collections import deque
 from collections.abc import Iterator, Mapping
 from enum import Enum
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
-from peerglass._native import PeerglassError
+from peerglass._native import Context, PeerglassError
 from peerglass.protocol import Protocol
+
+_NUMPY_RNG = "numpy.random.get_state()"
 
 
 class _ReversedSet(set[Any]):
@@ -60,11 +65,40 @@ def _convert(value: Any, old: type, new: type, seen: set[int]) -> Any:
     return value
 
 
+def known_refusal(peer: Protocol, attribute: Any) -> str | None:
+    """Returns what the checker cannot copy in an attribute, with a remedy, in the usual cases."""
+    pending, seen = [attribute], set()
+    for value in pending:
+        if id(value) in seen or callable(value) or isinstance(value, ModuleType):
+            continue
+        seen.add(id(value))
+        cannot = "which the checker cannot copy"
+        if isinstance(value, Context):
+            return f"a `cx`, {cannot}: pass `cx` to methods as an argument, and do not store it"
+        if isinstance(value, type(peer)):
+            return (
+                f"a reference back to the peer, {cannot}: pass the peer to the helper's methods "
+                "as an argument, and do not store it"
+            )
+        # By name, because the grader has a stand-in for the class.
+        name = type(value).__name__
+        if name == "SimpleQueue" or (name.endswith("Queue") and hasattr(value, "mutex")):
+            return f"a {name}, {cannot}: use a list with `heapq`, or a `collections.deque`"
+        if isinstance(value, dict):
+            pending += value.values()
+        elif isinstance(value, list | tuple | set | frozenset | deque):
+            pending += value
+        else:
+            pending += getattr(value, "__dict__", {}).values()
+    return None
+
+
 def shared_state(protocol: type[Protocol]) -> dict[str, str]:
     """Returns a snapshot of the variables outside `self` that the handlers of `protocol` name.
 
     These are class attributes, globals, closures and default arguments, also of the functions and
-    classes that the handlers use in the protocol's own modules, and the RNG of `random`.
+    classes that the handlers use in the protocol's own modules, and the global RNGs of `random` and
+    NumPy.
     """
     own = [of for of in protocol.__mro__ if of not in Protocol.__mro__]
     if any(vars(of).get("__slots__") for of in own):
@@ -85,14 +119,39 @@ def shared_state(protocol: type[Protocol]) -> dict[str, str]:
                 # The attributes of a library's objects, such as loggers, are its caches.
                 is_own = type(value).__module__ in modules
                 attributes = getattr(value, "__dict__", None) if is_own else None
-                rng = value.getstate() if type(value) is random.Random else None
-                snapshot[name] = repr((value, attributes, rng))
-    return snapshot
+                snapshot[name] = repr((value, attributes, _rng_state(value)))
+    return snapshot | _numpy_state(pending)
+
+
+def _rng_state(value: Any) -> Any:
+    if type(value) is random.Random:
+        return value.getstate()
+    if type(value).__module__.startswith("numpy.random"):
+        # A `Generator` has a bit generator, and a `RandomState` a method.
+        state = getattr(getattr(value, "bit_generator", None), "state", None)
+        return value.get_state(legacy=False) if hasattr(value, "get_state") else state
+    return None
+
+
+def _numpy_state(owners: list[Any]) -> dict[str, str]:
+    """Returns the state of NumPy's global RNG, if NumPy is loaded or one of `owners` imports it."""
+    functions = [owner for owner in owners if isinstance(owner, FunctionType)]
+    names = {name.partition(".")[0] for owner in functions for name in _names(owner.__code__)}
+    if "numpy" in sys.modules or "numpy" in names:
+        with contextlib.suppress(ImportError):
+            # NumPy loads this module on first use, which could be during the search.
+            state = importlib.import_module("numpy.random").get_state(legacy=False)
+            return {_NUMPY_RNG: repr(state)}
+    return {}
 
 
 def changed_since(snapshot: Mapping[str, str], protocol: type[Protocol]) -> list[str]:
     """Returns the names of the variables that differ from an earlier `shared_state`."""
-    return [name for name, value in shared_state(protocol).items() if snapshot.get(name) != value]
+    current = shared_state(protocol)
+    if _NUMPY_RNG not in snapshot:
+        # A law may have loaded NumPy.
+        current.pop(_NUMPY_RNG, None)
+    return [name for name, value in current.items() if snapshot.get(name) != value]
 
 
 def _variables(owner: type | FunctionType) -> dict[str, Any]:

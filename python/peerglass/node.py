@@ -25,6 +25,8 @@ HERE = ("/ip4/127.0.0.1/udp/0/quic-v1", "/ip4/127.0.0.1/tcp/0")
 ADDRESS = re.compile(r"\s*/(ip[46]|dns[46]?|dnsaddr)/")
 """How the address of a node begins. `/ipfs/…` is ordinary text."""
 
+_STOPPED = "this node has stopped: make another one"
+
 
 class Address(str):
     """Who a node is and where: a text that can be printed here and given to `meet` there."""
@@ -78,10 +80,13 @@ class Node:
         self._events: asyncio.Queue[Event | None] = asyncio.Queue()
         self._met: asyncio.Queue[Peer | None] = asyncio.Queue()
         self._why: BaseException | None = None
+        self._has_stopped = False
 
     async def __aenter__(self) -> Self:
         if self._native is not None:
             raise PeerglassError("this node runs already: make another one")
+        if self._has_stopped:
+            raise PeerglassError(_STOPPED)
         loop = asyncio.get_running_loop()
         if self._folder is None:
             self._holder = tempfile.TemporaryDirectory(prefix="peerglass-node-")
@@ -103,12 +108,18 @@ class Node:
 
     async def __aexit__(self, *_: object) -> None:
         _RUNNING.discard(self)
-        await asyncio.to_thread(self._running.stop)
+        try:
+            await asyncio.to_thread(self._running.stop)
+        finally:
+            # The native node holds the lock on the folder until it is dropped.
+            self._native, self._has_stopped = None, True
         if self._holder is not None:
             self._holder.cleanup()
 
     @property
     def _running(self) -> _native.Node:
+        if self._has_stopped:
+            raise PeerglassError(_STOPPED)
         if self._native is None:
             raise PeerglassError("this node does not run yet: `async with pg.Node(…) as node:`")
         return self._native
@@ -126,7 +137,7 @@ class Node:
     @property
     def address(self) -> Address:
         """Who it is and where, for others."""
-        assert self._running
+        assert self._has_stopped or self._running
         return self._address
 
     async def meet(self, address: str) -> Peer:

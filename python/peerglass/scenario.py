@@ -248,7 +248,7 @@ class Scenario:
         else:
             holder.cleanup()
         if raised := answer.get("raised"):
-            if isinstance(raised, Exception):  # not Ctrl-C
+            if isinstance(raised, Exception) and answer["path"]:  # not Ctrl-C
                 raised.add_note("\n".join(["after", *in_lines(answer["path"])]))
             has_crashed = any(event["what"] == "crash" for event in answer["path"])
             if has_crashed and isinstance(raised, AttributeError):

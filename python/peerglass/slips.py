@@ -43,6 +43,7 @@ def _slips(protocol: type[Protocol]) -> Iterator[str]:
                 "each has its own"
             )
     yield from _wrong_signatures(protocol)
+    yield from _prefixed(protocol, own)
     # The grader's stand-in for a class has none of its code. The original is checked instead.
     if hasattr(protocol, "__peerglass_channel__"):
         return
@@ -71,6 +72,17 @@ def _wrong_signatures(protocol: type[Protocol]) -> Iterator[str]:
                 f"`{name}` has the parameters ({', '.join(signature.parameters)}): "
                 f"write `def {name}({', '.join(expected)})`"
             )
+
+
+def _prefixed(protocol: type[Protocol], own: list[type[Protocol]]) -> Iterator[str]:
+    """Methods such as `on_start` in the place of `start`, unless the class may call them itself."""
+    methods = [item for of in own for item in vars(of).values() if isinstance(item, FunctionType)]
+    used = {name for method in methods for name in method.__code__.co_names}
+    for handler in HANDLERS:
+        name = f"on_{handler}"
+        is_missing = getattr(protocol, handler) is getattr(Protocol, handler)
+        if is_missing and any(name in vars(of) for of in own) and not used & {name, "getattr"}:
+            yield f"`{name}` is never called: did you mean `{handler}`?"
 
 
 def _meant(name: str) -> str | None:

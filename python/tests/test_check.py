@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import logging
+import queue
 import random
 import uuid
 from collections import defaultdict
+from types import SimpleNamespace
 from typing import Any
 
+import numpy as np
 import peerglass as pg
 import pytest
 from pingpong import PingPong
@@ -280,6 +283,25 @@ class Rare(pg.Protocol):
         self.is_hit = random.random() < 1e-12
 
 
+class RareInNumPy(pg.Protocol):
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        self.is_hit = np.random.random() < 1e-12
+
+
+GENERATOR = np.random.default_rng(1)
+
+
+class RareInGenerator(pg.Protocol):
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        self.is_hit = GENERATOR.random() < 1e-12
+
+
+class Alternates(pg.Protocol):
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        CALLS[0] += 1
+        self.is_odd = CALLS[0] % 2
+
+
 class Unique(pg.Protocol):
     def on_command(self, command: str, cx: pg.Context) -> None:
         self.name = uuid.uuid4().hex
@@ -297,6 +319,9 @@ class Aliased(pg.Protocol):
         (Global, "`CALLS` changed"),
         (Shared, "`Shared.calls` changed"),
         (Rare, "`random.getstate()` changed"),
+        (RareInNumPy, "`numpy.random.get_state()` changed"),
+        (RareInGenerator, "`GENERATOR` changed"),
+        (Alternates, "called again"),
         (Unique, "called again"),
         (Aliased, "a timer holds"),
     ],
@@ -347,6 +372,24 @@ def test_functions_in_a_state_are_told_apart_or_refused() -> None:
         pg.Scenario(Phases, peers=1).check()
     with pytest.raises(pg.PeerglassError, match="__slots__"):
         pg.Scenario(Slotted, peers=1).check()
+
+
+@pytest.mark.parametrize(
+    ("make", "remedy"),
+    [
+        (lambda peer, cx: cx, "pass `cx` to methods"),
+        (lambda peer, cx: [queue.PriorityQueue()], "use a list with `heapq`"),
+        (lambda peer, cx: SimpleNamespace(node=peer), "pass the peer to the helper's methods"),
+    ],
+)
+def test_a_state_that_cannot_be_copied_gets_its_remedy(make: Any, remedy: str) -> None:
+    class Keeps(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            self.kept = make(self, cx)
+
+    with pytest.raises(pg.PeerglassError, match=f"`kept` of p0 holds .*{remedy}") as raised:
+        pg.Scenario(Keeps, peers=1).check()
+    assert "after" not in getattr(raised.value, "__notes__", [])
 
 
 class Announces(pg.Protocol):

@@ -216,3 +216,15 @@ def test_mistakes_are_told_before_anything_is_sent() -> None:
         asyncio.run(wrong("next door"))
     with pytest.raises(pg.PeerglassError, match="does not run yet"):
         asyncio.run(pg.Node(PingPong).ask(None))
+
+
+def test_a_stopped_node_releases_its_folder(tmp_path: Path) -> None:
+    async def twice() -> None:
+        async with pg.Node(PingPong, folder=tmp_path) as old:
+            pass
+        async with pg.Node(PingPong, folder=tmp_path) as new:
+            assert new.address.rpartition("/")[2] == old.address.rpartition("/")[2]
+            with pytest.raises(pg.PeerglassError, match="stopped"):
+                await old.meet(new.address)
+
+    asyncio.run(twice())

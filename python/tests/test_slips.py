@@ -237,3 +237,17 @@ def test_a_handler_with_a_wrong_signature_is_refused(parameters: str) -> None:
 def test_a_handler_that_can_be_called_is_accepted(parameters: str) -> None:
     right = type("Right", (pg.Protocol,), {"on_message": eval(f"lambda {parameters}: None")})
     assert pg.Scenario(right, peers=2).protocol is right
+
+
+def test_on_start_is_named_unless_the_class_calls_it() -> None:
+    class Prefixed(pg.Protocol):
+        def on_start(self, cx: pg.Context) -> None:
+            cx.emit("started")
+
+    class Calls(Prefixed):
+        def on_command(self, command: Any, cx: pg.Context) -> None:
+            self.on_start(cx)
+
+    with pytest.raises(pg.PeerglassError, match="`on_start` is never called: did you mean `start`"):
+        pg.Scenario(Prefixed, peers=2)
+    assert pg.Scenario(Calls, peers=2, asks=ASKS).simulate().count("type == started") == 1

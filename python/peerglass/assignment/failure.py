@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import linecache
+import re
 import traceback
 from collections.abc import Iterable
 from pathlib import Path
@@ -18,6 +19,11 @@ EXPLANATION = "__peerglass_explanation__"
 Namespace = dict[str, Any]
 """The globals of a solution. They identify its frames, in a file and in a notebook alike."""
 
+_FEWER_STATES = (
+    "Every message and every value in `self` multiplies the states that the model checker visits: "
+    "send only what is needed, and keep no history or statistics."
+)
+
 
 class FatalError(BaseException):
     """The solution cannot go on. It is no `Exception`, so that a test does not catch it."""
@@ -28,6 +34,9 @@ def of_solution(why: BaseException, solution: Namespace) -> str:
     where = _where(traceback.walk_tb(why.__traceback__), solution)
     if isinstance(why, MemoryError):
         return f"it used more than {MEMORY >> 30} GB of memory{where}"
+    is_misencoded = "null bytes" in str(why) or "'utf-8' codec" in str(why)
+    if isinstance(why, SyntaxError | ValueError) and is_misencoded and not where:
+        return "Python cannot read the solution's encoding: save the file as UTF-8"
     if isinstance(why, SyntaxError) and not where:
         return f"Python cannot read line {why.lineno} of the solution: {why.msg}"
     if isinstance(why, PeerglassError | AttributeError) and not where:
@@ -61,6 +70,33 @@ def too_long(seconds: int, frame: FrameType | None, solution: Namespace) -> str:
     """Explains a timeout that interrupted `frame`."""
     stack = reversed(list(traceback.walk_stack(frame))) if frame else ()
     return f"it took longer than {seconds} s{_where(stack, solution)}"
+
+
+def undecided(says: str) -> str | None:
+    """Returns the cause and the remedy if a test failed without finding a wrong result.
+
+    The texts are fixed, because `says` may hold the inputs of a hidden test.
+    """
+    first = says.partition("\n")[0]
+    if first.startswith("it took longer than"):
+        return (
+            "The test ran out of time. Look for an endless loop, or messages that never stop. "
+            + _FEWER_STATES
+        )
+    if first.startswith("no violation found"):
+        if "raise `states`" in says:
+            return f"The model checker reached its state limit. {_FEWER_STATES}"
+        return (
+            "The model checker could not cover every run. Keep all state in `self`, iterate over "
+            "sets with `sorted`, use no clock and no random values (`cx.now`, `cx.random`, `time`, "
+            "`random`, `uuid`), and make sure that messages and timers stop."
+        )
+    if re.match(r"(`\w+`|the state) of p\d+ holds ", first):
+        return (
+            "The model checker cannot copy a peer's state. Keep only data in `self`: no `cx`, "
+            "lock, thread-safe queue or bound method, and no mutable object in two places."
+        )
+    return None
 
 
 def printable(text: str) -> str:

@@ -11,9 +11,15 @@ TASKS = Path(__file__).resolve().parent / "tasks"
 OPEN, HIDDEN = "test_open.py", "hidden/test_hidden.py"
 STARTER, REFERENCE = "solution.py", "hidden/reference.py"
 
+_BACKUPS = ("~", "#", ".bak", ".backup", ".old", ".orig", ".rej", ".save", ".swp", ".tmp")
+"""Endings of the copies that editors and other tools leave behind."""
+
+_COPIED = 0.8
+"""A file with this share of a hidden file's own lines is a copy of it, perhaps an older one."""
+
 
 def of(folder: Path, with_hidden: bool) -> dict[str, Path]:
-    """Returns files by relative name, without dot files, caches, zips and virtual environments."""
+    """Returns files by relative name: no dot files, backups, caches, zips or environments."""
     found = []
     for parent, folders, names in os.walk(folder):
         here = Path(parent)
@@ -21,11 +27,35 @@ def of(folder: Path, with_hidden: bool) -> dict[str, Path]:
             name
             for name in folders
             if not name.startswith((".", "__pycache__"))
+            and not name.lower().endswith(_BACKUPS)
             and not (here / name / "pyvenv.cfg").exists()
             and (with_hidden or here / name != folder / "hidden")
         ]
-        found += [here / name for name in names if name[0] != "." and not name.endswith(".zip")]
+        skipped = (".zip", *_BACKUPS)
+        found += [
+            here / name for name in names if name[0] != "." and not name.lower().endswith(skipped)
+        ]
     return {file.relative_to(folder).as_posix(): file for file in sorted(found) if file.is_file()}
+
+
+def leak(folder: Path) -> str | None:
+    """Returns an error message if an open file is a copy of the reference or the hidden tests."""
+    public = _lines(folder / STARTER) | _lines(folder / OPEN)
+    secrets = {name: _lines(folder / name) - public for name in (REFERENCE, HIDDEN)}
+    for name, file in of(folder, with_hidden=False).items():
+        lines = _lines(file)
+        for secret, own in secrets.items():
+            if own and len(own & lines) >= _COPIED * len(own):
+                return (
+                    f"{name} holds a copy of {secret}, and students would get it: delete it, or "
+                    "move it into hidden/"
+                )
+    return None
+
+
+def _lines(file: Path) -> set[bytes]:
+    lines = file.read_bytes().splitlines() if file.is_file() else []
+    return {line.strip() for line in lines} - {b""}
 
 
 def copy_open(folder: Path, to: Path) -> list[str]:

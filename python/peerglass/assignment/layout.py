@@ -71,6 +71,8 @@ def new(folder: Path, like: str | None = None) -> Path:
 
 def handout(task: Task, out: Path) -> list[str]:
     """Packs everything but the hidden files, and returns the names."""
+    if problem := files.leak(task.folder):
+        raise PeerglassError(problem)
     require_starter(task)
     packed = files.of(task.folder, with_hidden=False)
     _pack(out, task.folder.name, packed)

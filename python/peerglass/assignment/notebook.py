@@ -19,7 +19,7 @@ def write(task: Task, out: Path) -> Path:
     """Writes the notebook and the open files into `out`, and returns the notebook's path."""
     name = task.folder.name
     file = out / f"{name}.ipynb"
-    if problem := leak(task.folder):
+    if problem := leak(task.folder) or files.leak(task.folder):
         raise PeerglassError(problem)
     if task.folder.is_relative_to(out.resolve()) or out.resolve().is_relative_to(task.folder):
         raise PeerglassError(f"{out} and {task.folder} overlap: choose a folder beside the task")

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from peerglass._native import PeerglassError
 from peerglass.assignment import marks
-from peerglass.assignment.failure import printable
+from peerglass.assignment.failure import printable, undecided
 from peerglass.assignment.files import HIDDEN, OPEN, REFERENCE, STARTER
 from peerglass.assignment.jobs import Job, Pool, Result
 
@@ -73,15 +73,17 @@ class Outcome:
         return self.test.points if self.status == PASSED else 0
 
     def for_student(self) -> str:
-        """Returns what a student is told: of a hidden test only its lesson."""
+        """Returns what a student is told: of a hidden test only fixed advice."""
         if self.status == PASSED:
             return ""
         if self.status == BROKEN:
             return "The reference solution fails this test too. Tell your teacher."
+        # The lesson is about a mistake, which an undecided test has not found.
+        advice = undecided(self.says) or self.test.lesson
         if self.test.is_hidden:
-            return self.test.lesson
+            return advice
         again = f"again: python -m peerglass assignment grade --only {shlex.quote(self.test.name)}"
-        return "\n".join(filter(None, [self.says, self.test.lesson, again]))
+        return "\n".join(filter(None, [self.says, advice, again]))
 
 
 class Task:

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from peerglass._native import PeerglassError
-from peerglass.assignment import mutants, notebook
+from peerglass.assignment import files, mutants, notebook
 from peerglass.assignment.files import REFERENCE, STARTER
 from peerglass.assignment.task import Task, Test
 
@@ -33,7 +33,7 @@ def verify(task: Task, times: int = 10) -> Iterator[Check]:
         raise PeerglassError(f"there is no {reference}: `verify` needs the teacher's folder")
     if times < 1:
         raise PeerglassError(f"--times is {times}: it must be at least 1")
-    if problem := notebook.leak(task.folder):
+    if problem := notebook.leak(task.folder) or files.leak(task.folder):
         yield Check("hidden/", "is not released", problem)
     tests = task.tests()
     with ThreadPoolExecutor(os.cpu_count() or 1) as pool:

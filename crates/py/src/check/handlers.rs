@@ -89,9 +89,11 @@ impl Students {
         if reverses_sets {
             probes::module(py)?.call_method1("restore_sets", (&object,))?;
         }
+        context.borrow_mut().is_over = true;
+        // No borrow may last while the state is read, because the state may hold the context.
+        let deeds = std::mem::take(&mut context.borrow_mut().deeds);
+        let outcome = self.outcome(&object, call, deeds)?;
         let mut context = context.borrow_mut();
-        context.is_over = true;
-        let outcome = self.outcome(&object, call, std::mem::take(&mut context.deeds))?;
         let mut gaps = call.gaps.borrow_mut();
         gaps.extend(context.has_read_clock.then_some(Gap::Clock));
         let among = match &mut context.dice {
@@ -204,7 +206,9 @@ fn state_of(object: &Bound<'_, PyAny>, peer: usize) -> PyResult<Data> {
         // Which of them it is helps more.
         let mut each = attributes.cast::<PyDict>().into_iter().flatten();
         let named = each.find_map(|(name, value)| {
-            Data::of_state(&value, &format!("`{name}` of p{peer}")).err()
+            let what = format!("`{name}` of p{peer}");
+            let why = Data::of_state(&value, &what).err()?;
+            Some(probes::known_refusal(object, &value, &what).unwrap_or(why))
         });
         named.unwrap_or(why)
     })

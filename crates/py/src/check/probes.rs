@@ -12,6 +12,7 @@ use pyo3::prelude::*;
 use super::Students;
 use super::handlers::Call;
 use crate::data::Data;
+use crate::error::PeerglassError;
 
 const SET_ORDER: &str =
     "a handler depends on the iteration order of a set: iterate over sorted(...) instead";
@@ -33,13 +34,18 @@ impl Students {
             Err(why) if is_interrupt(&why) => Err(why),
             Err(_) => Ok(false),
         };
-        if !agrees(true)? {
-            self.note(if agrees(false)? {
-                SET_ORDER
-            } else {
-                NONDETERMINISM
-            });
+        if agrees(true)? {
+            return Ok(());
         }
+        // The sets are the cause only if the outcome follows their order every time. The pattern is
+        // irregular, so that a counter does not match it.
+        for reverses_sets in [true, false, false, true, false, true] {
+            if agrees(reverses_sets)? == reverses_sets {
+                self.note(NONDETERMINISM);
+                return Ok(());
+            }
+        }
+        self.note(SET_ORDER);
         Ok(())
     }
 
@@ -76,6 +82,18 @@ impl Students {
     fn note(&self, gap: &str) {
         self.gaps.borrow_mut().insert(gap.to_owned());
     }
+}
+
+/// Returns an error with a specific remedy, if there is one for this attribute `value` of `peer`.
+pub(super) fn known_refusal(
+    peer: &Bound<'_, PyAny>,
+    value: &Bound<'_, PyAny>,
+    what: &str,
+) -> Option<PyErr> {
+    let probes = module(peer.py()).ok()?;
+    let why = probes.call_method1("known_refusal", (peer, value)).ok()?;
+    let why: String = why.extract().ok()?;
+    Some(PeerglassError::new_err(format!("{what} holds {why}")))
 }
 
 /// Returns a hash of all that `value` holds, or `None` if it cannot be taken apart.

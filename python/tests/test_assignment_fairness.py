@@ -1,0 +1,134 @@
+"""Correct solutions earn their points, wrong ones lose them, and students are told the cause."""
+
+from __future__ import annotations
+
+import functools
+import zipfile
+from pathlib import Path
+
+import pytest
+from assignments import ECHO, graded
+from peerglass import PeerglassError
+from peerglass.assignment import layout, notebook
+from peerglass.assignment.task import FAILED, Outcome, Task, Test
+from peerglass.assignment.verification import verify
+
+
+@functools.cache
+def shipped(name: str) -> Task:
+    return Task(layout.TASKS / name)
+
+
+def variant(name: str, folder: Path, changes: dict[str, str], *tests: str) -> list[Outcome]:
+    """Grades the reference with some text replaced, on the named tests or on all."""
+    task = shipped(name)
+    source = (task.folder / "hidden/reference.py").read_text()
+    for old, new in changes.items():
+        assert old in source
+        source = source.replace(old, new)
+    (folder / "variant.py").write_text(source)
+    chosen = [test for test in task.tests() if not tests or test.name in tests]
+    return task.grade(folder / "variant.py", chosen)
+
+
+EMIT = 'cx.emit("delivered", text=message.text, by=message.by)'
+TEXTBOOK = {
+    "self.on_message(cx.me, Told(": "for peer in group: cx.send(peer, Told(",
+    "group), cx)": "group))",
+    "peer not in (cx.me, sender)": "True",
+    EMIT: f'{EMIT} if cx.me.number else cx.emit("delivered", by=message.by, text=message.text)',
+}
+HISTORY = {
+    "self.said = 0": "self.said = 0; self.history = []",
+    "        if (message.by,": "        self.history.append(sender)\n        if (message.by,",
+    "peer not in (cx.me, sender)": "peer != cx.me",
+}
+HIGHEST = {
+    "(message.by, message.number) in self.known": (
+        "any(by == message.by and number >= message.number for by, number in self.known)"
+    )
+}
+
+
+def test_a_broadcast_may_send_to_all_and_order_its_keywords_freely(tmp_path: Path) -> None:
+    assert [outcome.says for outcome in variant("broadcast", tmp_path, TEXTBOOK)] == [""] * 6
+
+
+def test_a_broadcast_may_keep_a_history(tmp_path: Path) -> None:
+    tests = ("test_a_copy_is_not_delivered", "test_two_at_once")
+    assert [outcome.says for outcome in variant("broadcast", tmp_path, HISTORY, *tests)] == ["", ""]
+
+
+@pytest.mark.parametrize(
+    ("name", "changes", "test", "says"),
+    [
+        ("broadcast", HIGHEST, "test_two_at_once", "`all_deliver` is broken"),
+        ("ping", {'"1 s"': '"1.5 s"'}, "test_lost_messages_are_sent_again", "one a second"),
+        ("ping", {'"1 s"': '"0.5 s"'}, "test_lost_messages_are_sent_again", "one a second"),
+        ("lookup", {"[: ALPHA - waiting]": ""}, "test_few_are_asked", "ALPHA is 3"),
+        ("lookup", {'"2 s"': '"0.5 s"'}, "test_the_dead_hold_nobody_up", "wait two seconds"),
+        ("lookup", {'"2 s"': '"4 s"'}, "test_the_dead_hold_nobody_up", "wait two seconds"),
+    ],
+)
+def test_stated_rules_are_enforced(
+    tmp_path: Path, name: str, changes: dict[str, str], test: str, says: str
+) -> None:
+    (outcome,) = variant(name, tmp_path, changes, test)
+    assert outcome.status == FAILED and says in outcome.says
+
+
+@pytest.mark.parametrize(
+    ("statement", "says", "advice"),
+    [
+        ("self.cx = cx", "`cx` of p0 holds a `cx`", "cannot copy a peer's state"),
+        ("self.id = __import__('uuid').uuid4().hex", "called again", "`uuid`"),
+    ],
+)
+def test_an_undecided_hidden_test_tells_the_cause(
+    tmp_path: Path, statement: str, says: str, advice: str
+) -> None:
+    changes = {"self.asked = 0": f"self.asked = 0; {statement}"}
+    (outcome,) = variant("ping", tmp_path, changes, "test_two_surprises_do_no_harm")
+    assert says in outcome.says and "after" not in outcome.says.splitlines()
+    assert advice in outcome.for_student() and "p0" not in outcome.for_student()
+
+
+def test_the_state_limit_and_a_timeout_replace_the_lesson(tmp_path: Path) -> None:
+    folder = layout.new(tmp_path / "blank")
+    (folder / "test_open.py").write_text(
+        "import peerglass as pg, solution\n"
+        "def test_it():\n"
+        "    found = pg.Scenario(solution.Echo, peers=2, asks=pg.ask(0, 1)).check(states=1)\n"
+        "    assert not found, found\n"
+    )
+    (folder / "hidden/reference.py").unlink()
+    limit = graded(Task(folder), tmp_path, ECHO.format("pass")).says
+    hidden = Test("hidden/test_hidden.py::test_it", 1, "the lesson")
+    for says, advice in ((limit, "state limit"), ("it took longer than 10 s\nsecret", "of time")):
+        told = Outcome(hidden, FAILED, says, 0).for_student()
+        assert advice in told and "the lesson" not in told and "secret" not in told
+
+
+def test_a_solution_in_utf_16_is_told_to_be_saved_as_utf_8(tmp_path: Path) -> None:
+    (tmp_path / "wide.py").write_text(ECHO.format("pass"), encoding="utf-16")
+    task = shipped("blank")
+    assert "save the file as UTF-8" in task.grade(tmp_path / "wide.py", task.tests()[:1])[0].says
+
+
+def test_copies_of_the_reference_are_not_handed_out(tmp_path: Path) -> None:
+    task = Task(layout.new(tmp_path / "ping"))
+    reference = (task.folder / "hidden/reference.py").read_text()
+    for name in ("solution.py~", "solution.py.BAK", "#solution.py#"):
+        (task.folder / name).write_text(reference)
+    layout.handout(task, tmp_path / "ping.zip")
+    with zipfile.ZipFile(tmp_path / "ping.zip") as archive:
+        assert [name for name in archive.namelist() if "solution" in name] == ["ping/solution.py"]
+    notebook.write(task, tmp_path / "source")
+    assert [file.name for file in (tmp_path / "source").rglob("*solution*")] == ["solution.py"]
+
+    (task.folder / "notes.txt").write_text(reference.replace('"1 s"', '"2 s"'), newline="\r\n")
+    says = "notes.txt holds a copy of hidden/reference.py"
+    assert says in str(next(verify(task, 1)).problem)
+    for pack in (layout.handout, notebook.write):
+        with pytest.raises(PeerglassError, match=says):
+            pack(task, tmp_path / "again")
