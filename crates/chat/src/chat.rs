@@ -210,6 +210,12 @@ impl Chat {
     pub(crate) fn resolve(&self, text: &str, cx: &mut Cx<'_, Self>) -> Option<Who> {
         match self.people.find(text) {
             Ok(who) => Some(who),
+            Err(Unclear::Nobody) if self.group_ids().any(|id| id == text) => {
+                let why =
+                    format!("{text} is a group, not a person: GROUP {text} TEXT writes to it");
+                Self::refuse(why, cx);
+                None
+            }
             Err(Unclear::Nobody) => {
                 Self::refuse(
                     format!("nobody here is called {text}: LIST shows who is"),

@@ -3,8 +3,9 @@
 //! A peer holds parcels from its friends for its contacts, up to a quota, and the acknowledgements
 //! that come back. A parcel goes one hop: to its receiver, and to no other peer.
 //!
-//! Requests are idempotent. One that is repeated while the parcel is held changes nothing, and one
-//! that is repeated later forwards it again, so that the receiver acknowledges it again.
+//! Requests are idempotent. One that is repeated while the parcel is held changes nothing, unless it
+//! is encrypted for a newer key. One that is repeated later forwards the parcel again, so that the
+//! receiver acknowledges it again.
 
 use core::time::Duration;
 
@@ -41,12 +42,21 @@ impl Mail {
         if body.len() > sealed_len(config.longest + OVERHEAD) {
             return Err(Refusal::TooLong);
         }
-        let receiver = self.people.get(to);
-        if receiver.is_some_and(|receiver| !is_sealed_for(&body, &receiver.card.sealing)) {
+        let key = self.people.get(to).map(|receiver| receiver.card.sealing);
+        let is_current = |body: &[u8]| key.is_some_and(|key| is_sealed_for(body, &key));
+        if !is_current(&body) {
             self.pass_card(to, from, cx);
         }
         // Two friends may ask under one id, by chance or not.
         let forward = id.mixed(&from.to_bytes());
+        if let Some(number) = self.outbox.find(to, forward)
+            && let Some(held) = self.outbox.get(number)
+            && is_current(&body)
+            && !is_current(&held.body)
+        {
+            // The older key may have expired.
+            self.advance(number, State::Cancelled, cx);
+        }
         if self.outbox.is_open(to, forward) {
             return Ok(());
         }
@@ -123,6 +133,23 @@ impl Mail {
         body: &[u8],
         cx: &mut Cx<'_, Self>,
     ) -> Result<bool, Refusal> {
+        let (origin, parcel) = self.unseal_held(body)?;
+        let Some(acks) = self.take_parcel(origin, parcel, cx) else {
+            return Ok(false);
+        };
+        self.note_id(friend, id, left, cx);
+        // Saved together with the message, so that no crash loses the acknowledgement.
+        if !acks.is_empty() {
+            let acks = acks.into_iter();
+            let items = acks.map(|(id, refused)| Item::Ack { id, refused });
+            let (about, life) = ((origin.who, None), cx.config().life);
+            self.hand_to(friend, id, about, items.collect(), life, cx);
+        }
+        Ok(true)
+    }
+
+    /// Decrypts a forwarded parcel.
+    pub(crate) fn unseal_held(&mut self, body: &[u8]) -> Result<(Origin, Parcel), Refusal> {
         let people = &self.people;
         let is_known = |who| people.get(who).is_some();
         let opened = self.opener.open(&self.secret, &self.ring, body, is_known);
@@ -133,17 +160,6 @@ impl Mail {
             path: None,
             is_newest: opened.is_newest,
         };
-        let Some(acks) = self.take_parcel(origin, parcel, cx) else {
-            return Ok(false);
-        };
-        self.note_id(friend, id, left, cx);
-        // Saved together with the message, so that no crash loses the acknowledgement.
-        if !acks.is_empty() {
-            let acks = acks.into_iter();
-            let items = acks.map(|(id, refused)| Item::Ack { id, refused });
-            let (about, life) = ((opened.from, None), cx.config().life);
-            self.hand_to(friend, id, about, items.collect(), life, cx);
-        }
-        Ok(true)
+        Ok((origin, parcel))
     }
 }

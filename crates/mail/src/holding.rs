@@ -22,7 +22,7 @@ use peerglass_core::Cx;
 
 use crate::keys::Public;
 use crate::mail::Mail;
-use crate::outbox::Draft;
+use crate::outbox::{Draft, Outbox};
 use crate::parcel::{Id, Item, Kind};
 use crate::people::{Person, Turn};
 use crate::sending::{AT_ONCE, LARGE};
@@ -54,7 +54,7 @@ impl Backoff {
 
 /// Returns the id of the letter that asks `friend` to hold the message `id` for `to`. One message
 /// to several receivers has one id, so the receiver is part of it.
-fn hold_id(friend: Public, to: Public, id: Id) -> Id {
+pub(crate) fn hold_id(friend: Public, to: Public, id: Id) -> Id {
     let id = id.mixed(&friend.to_bytes()[..16]);
     id.mixed(&to.to_bytes()[16..])
 }
@@ -92,7 +92,7 @@ impl Mail {
     }
 
     /// Asks friends again to hold the oldest messages for `who`.
-    pub(crate) fn entrust_again(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+    fn entrust_again(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         for friend in self.friends_for(who) {
             let (mut oldest, mut bytes) = (Vec::new(), 0);
             for (turn, draft) in self.holdable(who).take(self.room_at(friend)) {
@@ -105,6 +105,20 @@ impl Mail {
             for turn in oldest {
                 self.ask_to_hold(friend, who, turn, cx);
             }
+        }
+    }
+
+    /// Forgets all requests to hold messages for `who`, so that each is made again.
+    pub(crate) fn forget_requests(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        let mut asked = Vec::new();
+        for (friend, _) in self.people.known.iter().filter(|(_, it)| it.is_friend) {
+            let drafts = self.holdable(who);
+            asked.extend(drafts.filter_map(|(_, draft)| self.hold_request(*friend, draft)));
+        }
+        for number in asked {
+            self.advance(number, State::Cancelled, cx);
+            self.outbox.forget(number);
+            cx.unsave((Outbox::ROW, number));
         }
     }
 

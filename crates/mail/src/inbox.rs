@@ -163,7 +163,8 @@ impl Mail {
         says: (String, Bytes),
         cx: &mut Cx<'_, Self>,
     ) {
-        let until = self.date(cx) + left.min(cx.config().longest_life);
+        // Its sender may encrypt it again for any later key, until its life is over.
+        let until = self.date(cx) + left;
         let came = Came {
             from,
             id,

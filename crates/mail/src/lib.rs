@@ -53,6 +53,7 @@
 mod arriving;
 mod calendar;
 pub mod card;
+mod couriers;
 mod flight;
 mod forwarding;
 pub mod frame;

@@ -265,8 +265,7 @@ impl Mail {
         if let Err(why) = self.check(to, &draft, cx.config()) {
             return cx.emit(Event::Refused { tag, why });
         }
-        let life = draft.life.unwrap_or(cx.config().life);
-        let until = self.date(cx) + life.min(cx.config().longest_life);
+        let until = self.date(cx) + cx.config().life_of(draft.life);
         let state = State::Queued;
         self.add_draft(
             Draft {

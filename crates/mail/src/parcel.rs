@@ -165,6 +165,23 @@ pub(crate) enum Item {
     Card(Card),
     /// A forwarded letter has come, but cannot be taken yet.
     Later { id: Id },
+    /// The sender has not added the receiver, and does not keep its card.
+    NoContact,
+}
+
+impl Item {
+    /// Returns the id and the body of a forwarded letter.
+    pub(crate) fn forwarded(&self) -> Option<(Id, &[u8])> {
+        match self {
+            Self::Letter {
+                id,
+                kind: Kind::Forward,
+                body,
+                ..
+            } => Some((*id, body)),
+            _ => None,
+        }
+    }
 }
 
 /// Why there is no answer to a request that came.
@@ -281,6 +298,7 @@ fn encode(item: &Item) -> Vec<u8> {
             put_bytes_field(&mut out, 8, card.bytes());
         }
         Item::Later { id } => put(6, id),
+        Item::NoContact => put(7, &Id([0; 16])),
     }
     out
 }
@@ -362,6 +380,7 @@ fn decode(bytes: &[u8]) -> Result<Option<Item>, WireError> {
         },
         Some(5) => return Ok(Card::read(&body()).ok().map(Item::Card)),
         Some(6) => Item::Later { id },
+        Some(7) => Item::NoContact,
         _ => return Ok(None),
     }))
 }

@@ -49,6 +49,8 @@ pub(crate) struct Person {
     /// asked.
     pub(crate) is_away: bool,
     pub(crate) backoff: Backoff,
+    /// The last pause before a search, while they show their card but acknowledge nothing.
+    pub(crate) pause: Duration,
     /// Since when they have not answered anything.
     pub(crate) unanswered: Option<Time>,
     /// Messages that are not over.
@@ -83,6 +85,7 @@ impl Person {
             },
             is_away: false,
             backoff: Backoff::default(),
+            pause: Duration::ZERO,
             unanswered: None,
             open: BTreeSet::new(),
             due: BTreeSet::new(),
@@ -217,7 +220,10 @@ impl Mail {
                 let person = Person::new(row, card, is_friend.unwrap_or_default());
                 cx.save((People::ROW, row), person.save());
                 self.people.known.insert(who, person);
-                self.people.strangers.remove(&who);
+                if self.people.strangers.remove(&who) == Some(true) {
+                    // Their retransmissions have backed off, and resume when they hear this.
+                    self.announce_at_places(false, cx);
+                }
                 self.people.order.retain(|other| *other != who);
             }
         }
@@ -228,7 +234,7 @@ impl Mail {
         if has_new_key {
             // The old key may have expired.
             self.seal_anew(who);
-            self.entrust_again(who, cx);
+            self.forget_requests(who, cx);
         }
         self.pump(who, cx);
         if is_friend == Some(true) {

@@ -43,7 +43,7 @@ impl Mail {
         }
     }
 
-    fn announce_at_places(&self, asks: bool, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn announce_at_places(&self, asks: bool, cx: &mut Cx<'_, Self>) {
         for (&carrier, places) in &self.places {
             for &peer in places {
                 send(Path { carrier, peer }, here(&self.card, asks), cx);

@@ -7,7 +7,8 @@
 //! | one that is too long | as refused: no other try can help | no |
 //! | something that is damaged, or forged | no | no |
 //! | something for a key that is gone | no; the newest card is sent | no |
-//! | anything from a stranger | no: it would tell them who is here | that they have written |
+//! | what a stranger forwards | see `couriers` | the message in it |
+//! | anything else from a stranger | no: it would tell them who is here | that they have written |
 
 use core::time::Duration;
 
@@ -181,12 +182,15 @@ impl Mail {
         let Origin { who, path, .. } = origin;
         let card = parcel.card.filter(|card| card.key == who);
         let is_contact = self.people.get(who).is_some();
-        match (card, cx.config().strangers) {
-            (Some(card), strangers) if is_contact || strangers == Strangers::Welcome => {
+        match card {
+            Some(card) if is_contact || cx.config().strangers == Strangers::Welcome => {
                 self.add_person(card, None, cx);
             }
-            (Some(card), Strangers::Ask) => self.meet_stranger(card, true, cx),
-            _ => {}
+            None if is_contact => {}
+            card => {
+                self.take_from_stranger((who, card), path, parcel.items, cx);
+                return None;
+            }
         }
         self.people.get_mut(who)?.has_card |= origin.is_newest;
         self.alive(who, path, cx);
@@ -240,6 +244,12 @@ impl Mail {
             }
             Item::Later { id } => {
                 self.defer(who, id);
+                Taken::Nothing
+            }
+            Item::NoContact => {
+                if let Some(person) = self.people.get_mut(who) {
+                    person.has_card = false;
+                }
                 Taken::Nothing
             }
             Item::Card(card) => {
@@ -333,15 +343,19 @@ impl Mail {
         path: Path,
         cx: &mut Cx<'_, Self>,
     ) {
-        let Some(sealed) = self.seal(who, items, cx) else {
-            return;
-        };
-        let carrier = cx.config().carrier(path.carrier);
-        let units = units(carrier.map_or(0, |carrier| carrier.frame));
-        let mut flight = Flight::new(What::Live, sealed, cx.rng().bits());
-        for frame in flight.whole(units) {
-            send(path, frame, cx);
+        if let Some(sealed) = self.seal(who, items, cx) {
+            transmit(sealed, path, cx);
         }
+    }
+}
+
+/// Sends all frames of a parcel, once.
+pub(crate) fn transmit(sealed: Vec<u8>, path: Path, cx: &mut Cx<'_, Mail>) {
+    let carrier = cx.config().carrier(path.carrier);
+    let units = units(carrier.map_or(0, |carrier| carrier.frame));
+    let mut flight = Flight::new(What::Live, sealed, cx.rng().bits());
+    for frame in flight.whole(units) {
+        send(path, frame, cx);
     }
 }
 

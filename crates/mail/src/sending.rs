@@ -12,6 +12,8 @@
 //!   live: 20 messages at once, 2 large ones ───────────┘
 //! ```
 
+use core::time::Duration;
+
 use peerglass_core::{Cx, Operation, Peer, Time};
 
 use crate::flight::{Flight, What};
@@ -34,6 +36,8 @@ pub(crate) const AT_ONCE: usize = 20;
 const LARGE_AT_ONCE: usize = 2;
 /// So many times the patience with a path, and somebody counts as silent.
 const SILENCE: u32 = 4;
+/// Maximum pause between attempts at a peer that is present but acknowledges nothing.
+const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
 impl Mail {
     /// Sends what can be sent to somebody now.
@@ -89,7 +93,8 @@ impl Mail {
             .flights
             .iter()
             .filter(|(_, flight)| flight.rests() && can_go(flight));
-        let (id, _) = resting.next().filter(|_| under_way < most)?;
+        let is_spare = |what| self.is_forward(what) && self.has_spare_slot(person);
+        let (id, _) = resting.find(|(_, flight)| under_way < most || is_spare(flight.what))?;
         Some(*id)
     }
 
@@ -120,8 +125,9 @@ impl Mail {
             false => words < most,
             true => large < most.min(LARGE_AT_ONCE),
         };
-        let turn = *person.due.first().filter(is_free)?;
-        person.due.remove(&turn);
+        let first = person.due.first().filter(is_free).copied();
+        let turn = first.or_else(|| self.spare_turn(who))?;
+        self.people.get_mut(who)?.due.remove(&turn);
         let item = self.letter(who, turn, cx)?;
         let draft = self.outbox.get(turn.1)?;
         let wish = Wish {
@@ -195,7 +201,9 @@ impl Mail {
             let seed = self.pool.draw(cx.rng());
             person.sealer = Sealer::new(&self.secret, to, seed);
         }
-        let card = (!person.has_card).then(|| self.card.clone());
+        // A receiver that has removed this peer needs the card to acknowledge what is forwarded.
+        let forwards = items.iter().any(|item| item.forwarded().is_some());
+        let card = (!person.has_card || forwards).then(|| self.card.clone());
         let parcel = Parcel { card, items };
         person.sealer.as_mut()?.seal(&parcel.encode())
     }
@@ -267,6 +275,7 @@ impl Mail {
         if let Some(path) = path {
             person.paths.heard(path, now);
             person.unanswered = None;
+            person.pause = Duration::ZERO;
             let was_silent = person.is_silent();
             (person.pace, person.is_away) = (Pace::Live, false);
             if was_silent && person.is_friend {
@@ -500,9 +509,10 @@ impl Mail {
         }
         person.flights.values_mut().for_each(Flight::rest);
         (person.unanswered, person.is_away) = (None, true);
+        person.pause = (person.pause * 2).clamp(SHORTEST_SILENCE, LONGEST_PAUSE);
         person.pace = Pace::Silent {
-            delay: SHORTEST_SILENCE,
-            next: now + SHORTEST_SILENCE,
+            delay: person.pause,
+            next: now + person.pause,
         };
         let waiting = person.open.len();
         cx.step(operation(), |step| {

@@ -25,7 +25,8 @@ pub struct Config {
     pub places: Arc<dyn Places>,
     /// How long a message is kept if its sender does not say.
     pub life: Duration,
-    /// How long one may be kept at most.
+    /// How long an encrypted copy is kept at most. A message that lives longer is encrypted again
+    /// by its sender. A value below the default of 28 days also limits the lives of messages.
     pub longest_life: Duration,
     /// The longest message, in bytes. What is longer is shared as a file.
     pub longest: usize,
@@ -49,6 +50,9 @@ pub struct Config {
     pub accepts_at_once: bool,
 }
 
+/// The default of [`Config::longest_life`].
+const LONGEST_LIFE: Duration = Duration::from_secs(28 * 24 * 3600);
+
 impl Default for Config {
     fn default() -> Self {
         const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -58,7 +62,7 @@ impl Default for Config {
             lan: Vec::new(),
             places: Arc::new(Nowhere),
             life: DAY * 7,
-            longest_life: DAY * 28,
+            longest_life: LONGEST_LIFE,
             longest: 256 << 10,
             each: 1_000,
             all: 10_000,
@@ -86,6 +90,16 @@ impl Config {
     #[must_use]
     pub fn carrier(&self, number: u8) -> Option<&Carrier> {
         self.carriers.get(usize::from(number))
+    }
+
+    /// Returns the life of a message whose sender has asked for `life`.
+    pub(crate) fn life_of(&self, life: Option<Duration>) -> Duration {
+        let life = life.unwrap_or(self.life);
+        if self.longest_life < LONGEST_LIFE {
+            life.min(self.longest_life)
+        } else {
+            life
+        }
     }
 
     /// Returns the age at which a sealing key is deleted: it is current for one rotation, and then

@@ -417,13 +417,7 @@ impl Driver {
     fn tell(&mut self, event: Event, cause: Cause) {
         let what = |words: &mut peerglass_record::Words| What::Event(words.describe(&event));
         self.log.note(self.clock.now(), ME, cause, what);
-        match &event {
-            Event::Queued { state, .. } | Event::Progress { state, .. } => {
-                self.metrics.progress(*state);
-            }
-            Event::Letter(_) => self.metrics.came(),
-            _ => {}
-        }
+        self.metrics.count(&event);
         self.parts.desk.tell(event);
     }
 

@@ -37,7 +37,7 @@ impl Message {
         self
     }
 
-    /// How long it is kept until it has arrived: 7 days if nothing is said, 28 at most.
+    /// How long it is kept until it has arrived: 7 days by default.
     #[must_use]
     pub fn expires(mut self, after: Duration) -> Self {
         self.0.life = Some(after);

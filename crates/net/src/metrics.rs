@@ -1,6 +1,6 @@
 //! Counts for Prometheus, in the text format of OpenMetrics 1.0.
 
-use peerglass_mail::{Contact, State};
+use peerglass_mail::{Contact, Event, State};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
@@ -126,15 +126,21 @@ impl Metrics {
         }
     }
 
-    /// A message of this peer has come further.
-    pub(crate) fn progress(&self, state: State) {
-        let state = state.name();
-        self.messages.get_or_create(&InState { state }).inc();
+    /// Counts what an event says about messages.
+    pub(crate) fn count(&self, event: &Event) {
+        match event {
+            Event::Queued { state, .. } | Event::Progress { state, .. } => self.progress(*state),
+            Event::Letter(_) => {
+                self.came.inc();
+            }
+            _ => {}
+        }
     }
 
-    /// A message came.
-    pub(crate) fn came(&self) {
-        self.came.inc();
+    /// A message of this peer has come further.
+    fn progress(&self, state: State) {
+        let state = state.name();
+        self.messages.get_or_create(&InState { state }).inc();
     }
 
     /// All of it, as text.

@@ -158,7 +158,8 @@ impl Settings {
         let text = peerglass_core::text::decode(&bytes);
         let text =
             text.ok_or_else(|| wrong("its encoding is not known: save it as UTF-8".to_owned()))?;
-        let mut keys: Keys = toml::from_str(&text).map_err(|error| wrong(error.to_string()))?;
+        let mut keys: Keys =
+            toml::from_str(&text).map_err(|error| wrong(describe(&error, &text)))?;
         let folder = path.parent().unwrap_or(Path::new(""));
         let file = keys
             .file
@@ -373,6 +374,22 @@ impl Settings {
     }
 }
 
+/// Describes a TOML error by its position. The line is not quoted, and a quoted value loses its
+/// login: either may hold the password of a proxy.
+fn describe(error: &toml::de::Error, text: &str) -> String {
+    let mut why = error.message().to_owned();
+    if let Some(end) = why.rfind('@') {
+        let start = why[..end].find(['"', '`']).map_or(0, |quote| quote + 1);
+        why.replace_range(start..end, "***");
+    }
+    let Some(before) = error.span().and_then(|span| text.get(..span.start)) else {
+        return why;
+    };
+    let line = before.matches('\n').count() + 1;
+    let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
+    format!("line {line}, column {column}: {why}")
+}
+
 /// Opens the file of a peer, which nobody else may read.
 fn open(path: &Path) -> Result<(SavedFile, peerglass_core::Saved), OpenError> {
     let mut options = OpenOptions::new();
@@ -457,6 +474,21 @@ mod tests {
         ] {
             let error = read(text).err().unwrap().to_string();
             assert!(error.contains(expected), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_syntax_error_names_its_line_and_no_password() {
+        for text in [
+            "[websocket]\nproxy = \"http://u:SECRET@a:1\n",
+            "[websocket]\nproxi = \"http://u:SECRET@a:1\"\n",
+            "[websocket]\nproxy = http://u:SECRET@a:1\n",
+            "\nwebsocket = \"http://u:SECRET@a:1\"\n",
+            "\n\"http://u:SECRET@a:1\" = 1\n",
+        ] {
+            let error = read(text).err().unwrap();
+            assert!(error.to_string().contains("line 2, column"), "{error}");
+            assert!(!format!("{error:?}").contains("SECRET"), "{error}");
         }
     }
 }

@@ -30,6 +30,7 @@
 //! assert!(matches!(answer, Ok(Some(Item::Message(message))) if message.text() == Some("thank you")));
 //! ```
 
+mod counts;
 #[cfg(test)]
 mod search;
 
@@ -57,6 +58,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::desk::{Call, Desk, Wanted};
 use crate::driver::BoxedRecorder;
 use crate::net::Net;
+use crate::world::counts::Counts;
 
 /// How long anybody waits for what may never come.
 const PATIENCE: Duration = Duration::from_secs(60 * 24 * 3600);
@@ -148,6 +150,9 @@ struct Program {
 pub struct World {
     sim: Simulation<Mail, Outlet, BoxedRecorder>,
     told: Outlet,
+    counts: Counts,
+    /// The interval between announcements.
+    announce: Duration,
     carriers: Vec<String>,
     names: BTreeMap<String, Peer>,
     programs: Vec<Program>,
@@ -180,6 +185,7 @@ impl World {
             .map(|carrier| carrier.name.clone())
             .collect();
         let delays: Vec<Duration> = carriers.iter().map(|carrier| carrier.typical / 2).collect();
+        let announce = config.announce;
         let config = Config {
             carriers,
             places: Arc::new(Numbers(names.clone())),
@@ -201,6 +207,8 @@ impl World {
         let mut world = Self {
             sim,
             told: Outlet::default(),
+            counts: Counts::default(),
+            announce,
             carriers: names,
             names: BTreeMap::new(),
             programs: Vec::new(),
@@ -209,7 +217,10 @@ impl World {
             woken: 0,
             delivered: Vec::new(),
         };
+        let counts = world.counts.clone();
         world.sim.tap(Arc::new(move |packet| {
+            let (carrier, bytes) = (packet.message.carrier, packet.bytes);
+            counts.of(packet.from, |metrics| metrics.sent(carrier, bytes as usize));
             let delay = delays.get(usize::from(packet.message.carrier));
             let delay = delay.copied().unwrap_or_default();
             vec![Meddling::Fault(LinkFault::Delay(delay))]
@@ -246,6 +257,7 @@ impl World {
                 peer
             }
         };
+        self.counts.reset(peer, &self.carriers);
         let card = self.sim.peer(peer).map(|mail| mail.card().clone());
         let (desk, called, ends) = Desk::new(card.expect("the peer was added"));
         let program = &mut self.programs[peer.index()];
@@ -480,8 +492,14 @@ impl World {
                         self.woken += 1;
                         self.wakes.insert((now + after, self.woken), reply);
                     }
-                    // Simulated peers are counted by the simulator.
-                    Wanted::Metrics(reply) => drop(reply.send("# EOF\n".to_owned())),
+                    Wanted::Metrics(reply) => {
+                        let text = self.sim.peer(peer).and_then(|mail| {
+                            let people = mail.contacts(now, self.announce);
+                            self.counts
+                                .of(peer, |all| all.text(mail.waiting(), &people))
+                        });
+                        drop(reply.send(text.unwrap_or_default()));
+                    }
                     // Simulated carriers need no dialling.
                     Wanted::Failures(_, reply) => drop(reply.send(Vec::new())),
                     Wanted::Stop => stopped.push(peer),
@@ -500,6 +518,7 @@ impl World {
     fn hear(&mut self) {
         let mut told = self.told.0.lock().unwrap_or_else(PoisonError::into_inner);
         for (peer, event) in told.drain(..) {
+            self.counts.of(peer, |metrics| metrics.count(&event));
             if let Event::Progress { to, id, state } = &event
                 && *state == State::Delivered
             {

@@ -1,11 +1,14 @@
 //! Friends hold what is for people who are away.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use peerglass_mail::{Draft, Id, State};
+use peerglass_mail::{Config, Draft, Event, Id, State, Strangers};
 use peerglass_sim::LinkFault;
 
 use crate::world::{LAN, World, config, key, strangers, world};
+
+const DAY: u64 = 24 * 3600;
 
 /// Alice, bob, and carol, who is a friend of both.
 fn three(seed: u64) -> World {
@@ -136,4 +139,129 @@ fn one_message_to_two_receivers_is_held_for_both() {
         world.run_secs(5);
         assert_eq!(world.person(to).heard(), ["to both"]);
     }
+}
+
+/// Alice and bob, and her friend carol, whom bob has not added.
+fn with_courier(seed: u64, loss: f64, config: Config) -> World {
+    let mut world = strangers(3, seed, loss, 0.0, config);
+    for (who, other) in [(0, 1), (1, 0), (2, 1), (0, 2), (2, 0)] {
+        world.add(who, other, who != 1 && other != 1);
+    }
+    world.run_secs(10);
+    world
+}
+
+/// Runs a peer that is off for ten minutes.
+fn visit(world: &mut World, who: u32) {
+    world.restart(who);
+    world.run_secs(600);
+    world.crash(who);
+}
+
+/// Has alice leave more messages with carol than are sent at once, and returns them.
+fn leave_messages(world: &mut World) -> Vec<String> {
+    let all: Vec<String> = (0..25).map(|number| number.to_string()).collect();
+    all.iter().for_each(|text| world.say(0, 1, text.as_str()));
+    world.run_secs(300);
+    world.crash(0);
+    all
+}
+
+#[test]
+fn a_friend_that_the_receiver_has_not_added_delivers_and_returns_the_acknowledgements() {
+    for (strangers, loss) in [(Strangers::Ask, 0.0), (Strangers::Ignore, 0.2)] {
+        let mut world = with_courier(
+            1,
+            loss,
+            Config {
+                strangers,
+                ..config()
+            },
+        );
+        world.crash(1);
+        let all = leave_messages(&mut world);
+        visit(&mut world, 1);
+        assert_eq!(world.person(1).heard(), all);
+        visit(&mut world, 0);
+        let states = world.person(0).states();
+        assert!(states.values().all(|state| *state == State::Delivered));
+        world.check_truth("through a courier");
+    }
+}
+
+#[test]
+fn a_friend_that_has_delivered_is_still_a_stranger() {
+    let has_written = |world: &World| {
+        let mut told = world.person(1).told.iter();
+        told.any(|event| {
+            matches!(
+                event,
+                Event::Stranger {
+                    has_written: true,
+                    ..
+                }
+            )
+        })
+    };
+    let mut world = with_courier(2, 0.0, config());
+    world.crash(1);
+    let all = leave_messages(&mut world);
+    visit(&mut world, 1);
+    assert!(!has_written(&world));
+    world.say(2, 1, "from carol");
+    visit(&mut world, 1);
+    assert!(has_written(&world));
+    assert_eq!(world.person(1).heard(), all);
+}
+
+#[test]
+fn messages_for_an_expired_key_arrive_at_the_second_visit() {
+    for mut world in [three(4), with_courier(4, 0.0, config())] {
+        (0..3).for_each(|who| world.crash(who));
+        world.run_secs(40 * DAY);
+        world.restart(2);
+        world.restart(0);
+        let all = leave_messages(&mut world);
+        visit(&mut world, 1);
+        assert_eq!(world.person(1).heard(), [""; 0], "the key is deleted");
+        visit(&mut world, 0);
+        visit(&mut world, 1);
+        assert_eq!(world.person(1).heard(), all);
+    }
+}
+
+#[test]
+fn a_message_outlives_the_keys_and_arrives_once() {
+    let mut world = three(5);
+    world.crash(1);
+    let draft = Draft {
+        life: Some(Duration::from_secs(365 * DAY)),
+        body: "patient".into(),
+        ..Draft::default()
+    };
+    world.draft(0, 1, draft);
+    world.run_secs(60);
+    world.crash(0);
+    visit(&mut world, 1);
+    // The acknowledgement expires at carol, and bob replaces all his keys.
+    world.crash(2);
+    for _ in 0..20 {
+        world.run_secs(7 * DAY);
+        visit(&mut world, 1);
+    }
+    world.restart(0);
+    visit(&mut world, 1);
+    assert_eq!(world.person(0).last(), Some(State::Delivered));
+    assert_eq!(world.person(1).letters().count(), 1);
+}
+
+#[test]
+fn the_unaccepted_messages_of_a_friend_do_not_hold_up_what_it_forwards() {
+    let mut world = with_courier(3, 0.0, config());
+    (0..25).for_each(|_| world.say(2, 1, "from carol"));
+    world.run_secs(10);
+    world.crash(1);
+    let all = leave_messages(&mut world);
+    visit(&mut world, 1);
+    assert_eq!(world.person(1).heard(), all);
 }

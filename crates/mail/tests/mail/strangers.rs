@@ -1,5 +1,8 @@
 //! Who may write, and what strangers can do.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use peerglass_core::{Peer, Rng};
 use peerglass_mail::{Config, Event, Frame, Message, State, Strangers};
 
@@ -77,4 +80,23 @@ fn a_flood_of_nonsense_changes_nothing_and_is_held_within_bounds() {
     world.say(0, 1, "still here");
     world.run_secs(10);
     assert_eq!(world.person(1).heard(), ["still here"]);
+}
+
+#[test]
+fn retransmissions_to_a_peer_that_has_not_added_the_sender_back_off_until_it_does() {
+    let mut world = strangers(2, 1, 0.0, 0.0, config());
+    let parts = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&parts);
+    world.sim.tap(Arc::new(move |packet| {
+        counted.fetch_add(usize::from(packet.bytes > 500), Ordering::Relaxed);
+        Vec::new()
+    }));
+    world.add(0, 1, false);
+    world.say(0, 1, [b'x'; 500]);
+    world.run_secs(630);
+    let parts = parts.load(Ordering::Relaxed);
+    assert!((10..150).contains(&parts), "{parts}");
+    world.add(1, 0, false);
+    world.run_secs(2);
+    assert_eq!(world.person(1).heard().len(), 1);
 }

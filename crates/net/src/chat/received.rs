@@ -25,6 +25,24 @@ pub(crate) fn store(folder: &Path, name: &str, bytes: &[u8]) -> io::Result<PathB
     Ok(path)
 }
 
+/// Makes a fetched file or folder private, with all that is in it. Executable files stay so, and
+/// symbolic links are not followed.
+pub(crate) fn narrow(path: &Path) -> io::Result<()> {
+    let mut paths = vec![path.to_owned()];
+    while let Some(path) = paths.pop() {
+        let kind = path.symlink_metadata()?.file_type();
+        if !kind.is_symlink() {
+            private::narrow(&path)?;
+        }
+        if kind.is_dir() {
+            for entry in fs::read_dir(&path)? {
+                paths.push(entry?.path());
+            }
+        }
+    }
+    Ok(())
+}
+
 /// `photo.jpg`, `photo-2.jpg` and so on.
 pub(crate) fn names(name: &str) -> impl Iterator<Item = String> {
     let (stem, end) = name.split_at(name.rfind('.').filter(|at| *at > 0).unwrap_or(name.len()));
@@ -61,5 +79,25 @@ mod tests {
             path.file_name().unwrap().to_owned()
         });
         assert_eq!(paths, ["photo.jpg", "photo-2.jpg"]);
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn a_fetched_folder_becomes_private_and_the_targets_of_its_links_do_not() {
+        use std::os::unix::fs::{PermissionsExt, symlink};
+        let folder = tempfile::tempdir().unwrap();
+        let at = |name: &str| folder.path().join(name);
+        fs::create_dir_all(at("in/sub")).unwrap();
+        let names = ["in", "in/sub", "in/sub/run", "in/text", "outside"];
+        for name in &names[2..] {
+            fs::write(at(name), "").unwrap();
+        }
+        for (name, mode) in names.into_iter().zip([0o755, 0o755, 0o755, 0o644, 0o644]) {
+            fs::set_permissions(at(name), PermissionsExt::from_mode(mode)).unwrap();
+        }
+        symlink(at("outside"), at("in/link")).unwrap();
+        narrow(&at("in")).unwrap();
+        let modes = names.map(|name| at(name).metadata().unwrap().permissions().mode() & 0o777);
+        assert_eq!(modes, [0o700, 0o700, 0o700, 0o600, 0o644]);
     }
 }

@@ -25,7 +25,10 @@ const LONGEST_ANSWER: usize = 8 << 10;
 
 /// Something is no address of a web proxy.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("{0:?} is no web proxy: it has to be like `http://proxy.example:3128`")]
+#[error(
+    "{0:?} is no web proxy: it has to be like `http://proxy.example:3128`. Proxies with other \
+     schemes, such as https and socks5, are not supported"
+)]
 pub struct ProxyError(String);
 
 /// Why a link did not come up.
@@ -106,8 +109,7 @@ pub(super) struct Dialler {
 
 impl Dialler {
     pub(super) fn set_proxy(&mut self, text: &str) -> Result<(), ProxyError> {
-        let rest = text.strip_prefix("http://").unwrap_or(text);
-        let rest = rest.trim_end_matches('/');
+        let rest = without_http(text).ok_or_else(|| ProxyError(without_login(text)))?;
         let (login, place) = match rest.rsplit_once('@') {
             Some((login, place)) => (Some(decode_login(login)), place),
             None => (None, rest),
@@ -148,6 +150,19 @@ impl Dialler {
         };
         let link = client_async_tls_with_config(request, stream, Some(limits()), Some(connector));
         Ok(link.await?.0)
+    }
+}
+
+/// Returns the login, host and port of a URL whose scheme is `http` or absent. Another scheme must
+/// not pass as a part of the login, which is sent unencrypted.
+fn without_http(url: &str) -> Option<&str> {
+    let url = url.trim_end_matches('/');
+    match url.split_once("://") {
+        Some((scheme, rest)) if scheme.eq_ignore_ascii_case("http") => {
+            let second = rest.split_once("://").map(|(scheme, _)| scheme);
+            second.is_none_or(|text| text.contains(':')).then_some(rest)
+        }
+        _ => (!url.contains('/')).then_some(url),
     }
 }
 
@@ -267,5 +282,29 @@ mod tests {
         }
         dialler.set_proxy("http://mia:secret@proxy:1").unwrap();
         assert_eq!(format!("{:?}", dialler.proxy), "Some(Proxy(proxy:1))");
+    }
+
+    #[test]
+    fn only_http_is_a_scheme_and_none_becomes_a_part_of_the_login() {
+        for start in [
+            "https://",
+            "socks5://",
+            " http://",
+            "https:/",
+            "http://https://",
+        ] {
+            let mut dialler = Dialler::default();
+            let error = dialler.set_proxy(&format!("{start}mia:secret@proxy:1"));
+            assert!(!error.unwrap_err().to_string().contains("secret"));
+            assert!(dialler.proxy.is_none(), "{start}");
+        }
+        for start in ["http://", "HTTP://", ""] {
+            let mut dialler = Dialler::default();
+            dialler
+                .set_proxy(&format!("{start}mia:secret@proxy:1/"))
+                .unwrap();
+            let login = dialler.proxy.unwrap().login.clone();
+            assert_eq!(login.unwrap(), b"mia:secret");
+        }
     }
 }

@@ -1,0 +1,121 @@
+//! Store and forward through a courier: a friend of the sender that the receiver has not added.
+//!
+//! The parcel inside authenticates its own sender, so it does not matter who brings it. The courier
+//! does not become a contact, and nothing is saved about it. It gets one reply, which has its own
+//! acknowledgement and the one for the sender. If that is lost, it retransmits and gets another.
+
+use peerglass_core::Cx;
+
+use crate::card::Card;
+use crate::flight::What;
+use crate::holding::hold_id;
+use crate::keys::Public;
+use crate::mail::Mail;
+use crate::parcel::{Id, Item, Kind, Parcel};
+use crate::paths::Path;
+use crate::people::{Person, Turn};
+use crate::receiving::transmit;
+use crate::seal::Sealer;
+use crate::talk::Strangers;
+
+impl Mail {
+    /// Returns whether a forwarded letter may leave although the window is full. One always may:
+    /// the courier's own messages fill the window for as long as the receiver has not added it.
+    pub(crate) fn has_spare_slot(&self, person: &Person) -> bool {
+        let mut flights = person.flights.values();
+        !person.is_silent() && !flights.any(|it| !it.rests() && self.is_forward(it.what))
+    }
+
+    /// Returns the letter that takes the spare slot.
+    pub(crate) fn spare_turn(&self, who: Public) -> Option<Turn> {
+        let person = self.people.get(who)?;
+        if self.outbox.held() == 0 || !self.has_spare_slot(person) {
+            return None;
+        }
+        let mut due = person.due.iter().copied();
+        due.find(|turn| self.is_forward(What::Draft(turn.1)))
+    }
+
+    pub(crate) fn is_forward(&self, what: What) -> bool {
+        let What::Draft(number) = what else {
+            return false;
+        };
+        self.outbox
+            .get(number)
+            .is_some_and(|draft| draft.kind == Kind::Forward)
+    }
+
+    /// Handles a parcel from a peer that is no contact. Only what it forwards is taken.
+    pub(crate) fn take_from_stranger(
+        &mut self,
+        (who, card): (Public, Option<Card>),
+        path: Option<Path>,
+        items: Vec<Item>,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        if let Some(card) = &card
+            && cx.config().strangers == Strangers::Ask
+        {
+            self.meet_stranger(card.clone(), !items.iter().all(is_forwarding), cx);
+        }
+        let (Some(path), Some((id, body))) = (path, items.iter().find_map(Item::forwarded)) else {
+            return;
+        };
+        let mut items = self.take_forwarded(who, id, body, cx);
+        let Some(card) = card.filter(|_| !items.is_empty()) else {
+            return;
+        };
+        items.push(Item::NoContact);
+        let reply = Parcel { card: None, items }.encode();
+        let sealer = Sealer::new(&self.secret, card.sealing, self.pool.draw(cx.rng()));
+        if let Some(sealed) = sealer.and_then(|mut sealer| sealer.seal(&reply)) {
+            transmit(sealed, path, cx);
+        }
+    }
+
+    /// Takes a parcel that `courier` has brought, and returns the reply. A peer that ignores
+    /// strangers replies only if the parcel is from a contact.
+    fn take_forwarded(
+        &mut self,
+        courier: Public,
+        id: Id,
+        body: &[u8],
+        cx: &mut Cx<'_, Self>,
+    ) -> Vec<Item> {
+        let is_visible = cx.config().strangers != Strangers::Ignore;
+        let (origin, parcel) = match self.unseal_held(body) {
+            Ok(opened) => opened,
+            Err(why) => {
+                let refused = Some(why);
+                return Vec::from_iter(is_visible.then_some(Item::Ack { id, refused }));
+            }
+        };
+        let Some(acks) = self.take_parcel(origin, parcel, cx) else {
+            return Vec::from_iter(is_visible.then_some(Item::Later { id }));
+        };
+        let acks = acks.into_iter();
+        let acks: Vec<Item> = acks
+            .map(|(id, refused)| Item::Ack { id, refused })
+            .collect();
+        let mut reply = vec![Item::Ack { id, refused: None }];
+        if !acks.is_empty()
+            && let Some(sealed) = self.seal(origin.who, acks, cx)
+        {
+            reply.push(Item::Letter {
+                id: hold_id(courier, origin.who, id),
+                kind: Kind::Hold,
+                left: cx.config().life,
+                after: None,
+                to: Some(origin.who),
+                topic: String::new(),
+                body: sealed.into(),
+            });
+        }
+        reply
+    }
+}
+
+/// Returns whether an item is a courier's work, and nothing that the courier has written itself.
+fn is_forwarding(item: &Item) -> bool {
+    item.forwarded().is_some() || matches!(item, Item::Ack { .. } | Item::Card(_))
+}
