@@ -3,9 +3,9 @@
 //! A peer holds parcels from its friends for its contacts, up to a quota, and the acknowledgements
 //! that come back. A parcel goes one hop: to its receiver, and to no other peer.
 //!
-//! Requests are idempotent. One that is repeated while the parcel is held changes nothing, unless it
-//! is encrypted for a newer key. One that is repeated later forwards the parcel again, so that the
-//! receiver acknowledges it again.
+//! Requests are idempotent. One that is repeated while the parcel is held changes nothing, unless
+//! it is encrypted for a newer key. One that is repeated later forwards the parcel again, so that
+//! the receiver acknowledges it again.
 
 use core::time::Duration;
 

@@ -3,7 +3,7 @@
 use peerglass_chat::{Command, Delivery, Event};
 
 use crate::secrets::{advised_trust, lose_key};
-use crate::world::{World, ask, crash, reader, restart, run, world};
+use crate::world::{World, ask, crash, dm, reader, restart, run, world};
 
 fn invite(names: &[&str]) -> Command {
     Command::Invite {
@@ -119,4 +119,16 @@ fn a_members_new_key_is_a_stranger_and_trust_takes_the_old_one_out_for_all() {
     run(&mut sim, 1);
     let groups = Event::Groups(vec![("tea".into(), vec!["alice".into()])]);
     assert!(reader(&sim, 2).told.contains(&groups));
+}
+
+#[test]
+fn a_direct_message_to_a_group_names_the_right_command() {
+    let mut sim = world(2, 1, 0.0, 0.0);
+    run(&mut sim, 10);
+    ask(&mut sim, 0, invite(&["bob"]));
+    ask(&mut sim, 0, dm("tea", "hi"));
+    run(&mut sim, 1);
+    let is_hint =
+        |event: &Event| matches!(event, Event::Refused { why } if why.contains("GROUP tea"));
+    assert!(reader(&sim, 0).told.iter().any(is_hint));
 }

@@ -384,6 +384,10 @@ impl Conversation {
     }
 
     fn send_file(&mut self, path: &Path, to: String) -> Result<(), Failure> {
+        let is_person = |name: &str| self.lan.chat().find(name).is_some();
+        if let Some(line) = typed::reordered(path, &to, is_person) {
+            return self.refuse(&format!("the path comes before the name: {line}"));
+        }
         if self.lan.share(path, &to) {
             self.has_shared = true;
             return Ok(());

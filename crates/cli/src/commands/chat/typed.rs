@@ -1,6 +1,6 @@
 //! What a person types: commands of LSNP, and plain words.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use peerglass_chat::Command;
 
@@ -215,6 +215,13 @@ fn send(rest: &str) -> Typed {
     }
 }
 
+/// Returns the corrected command if `SEND FILE` has the name before the path.
+pub(super) fn reordered(path: &Path, to: &str, is_person: impl Fn(&str) -> bool) -> Option<String> {
+    let words = format!("{} {to}", path.display());
+    let (name, rest) = words.split_once(' ')?;
+    (is_person(name) && !is_person(to)).then(|| format!("SEND FILE {rest} {name}"))
+}
+
 /// Reads a path as a shell would: without its quotes, and with `~` for the home directory.
 pub(super) fn path_of(text: &str) -> PathBuf {
     let path = PathBuf::from(text.trim().trim_matches(['"', '\'']));
@@ -332,5 +339,16 @@ mod tests {
         assert_eq!(read("dm carol hi", true), dm("carol", "hi"));
         assert_eq!(read("dm", true), Typed::Close);
         assert_eq!(read("I do", true), words("I do"));
+    }
+
+    #[test]
+    fn a_name_before_the_path_is_recognized() {
+        let hint = |path: &str, to| reordered(Path::new(path), to, |name| name == "bob");
+        assert_eq!(hint("bob", "cat.jpg").unwrap(), "SEND FILE cat.jpg bob");
+        assert_eq!(
+            hint("bob my", "cat.jpg").unwrap(),
+            "SEND FILE my cat.jpg bob"
+        );
+        assert_eq!((hint("bob", "bob"), hint("cat.jpg", "bop")), (None, None));
     }
 }
