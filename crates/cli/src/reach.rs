@@ -200,6 +200,20 @@ pub(crate) async fn failure(node: &Node, what: String, error: GetError) -> Failu
     Failure::new(code, what, Lines(text))
 }
 
+/// Explains a search that reached no peer, if no --relay or --bootstrap peer is connected either.
+pub(crate) async fn unreachable_entry_points(node: &Node) -> Option<Lines> {
+    let attempts = node.attempts().await.ok()?;
+    let is_connected = |attempt: &Attempt| attempt.outcome == Outcome::Connected;
+    if attempts.is_empty() || attempts.iter().any(is_connected) {
+        return None;
+    }
+    let lines: String = attempts.iter().map(line).collect();
+    Some(Lines(format!(
+        "no peer could be asked, so the code may well be right: check that the peers below run and \
+         that their addresses are right{lines}"
+    )))
+}
+
 fn line(attempt: &Attempt) -> String {
     let id = attempt.peer.id;
     let role = match attempt.role {

@@ -149,7 +149,7 @@ fn an_output_that_exists_with_other_content_is_kept() {
         1,
         &[
             "copy exists already and is not this content",
-            "another output",
+            "another output path with -o, or replace it with --overwrite",
         ],
     );
     assert!(there.read("copy") == other && !there.has("copy.part"));

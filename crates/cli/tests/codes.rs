@@ -155,3 +155,16 @@ fn a_node_in_the_background_gives_codes_too_and_ends_a_listing_with_its_share() 
     here.run(&["unshare", "file"]).fine();
     assert_eq!(run(&there, &address, &look).fine().out, "");
 }
+
+#[test]
+fn a_relay_that_does_not_answer_is_named_instead_of_the_code() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = silent.local_addr().unwrap().port();
+    let id = "12D3KooWQ8mzfHEfVuQKgQPPFGUvNhqcKWjGUhWVAbqYjCrCjTpm";
+    let address = format!("/ip4/127.0.0.1/tcp/{port}/p2p/{id}");
+    for flag in ["--relay", "--bootstrap"] {
+        let get = ["get", "417-ocean-violin", "--patience", "1", flag, &address];
+        let ended = Home::new().run(&[&get, &ALONE[..]].concat());
+        ended.fails(3, &["no peer could be asked", &format!("{flag} {address}")]);
+    }
+}

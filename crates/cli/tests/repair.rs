@@ -6,6 +6,8 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
+#[path = "repair/completeness.rs"]
+mod completeness;
 mod support;
 
 use std::fs::File;
@@ -142,8 +144,12 @@ fn sharing_again_names_a_corrupt_file_and_keeps_it_repairable() {
     // Not even a deleted file comes back from the version with the corrupt bytes.
     home.run(&["store", "trip/film"]).fine();
     std::fs::remove_file(home.path("trip/film")).unwrap();
-    let mended = home.run(&["repair", "--json", "trip/film"]).fine().json();
-    assert_eq!(mended["unshared"][0], second["cid"]);
+    let said = home.run(&["repair", "--json", "trip/film"]).fine().out;
+    let ended: Value = serde_json::from_str(said.lines().nth(1).unwrap()).unwrap();
+    assert_eq!(
+        (field(&ended, "state"), &ended["cid"]),
+        ("unshared", &second["cid"])
+    );
     assert!(home.read("trip/film") == content);
     assert_eq!(home.read("trip/notes"), b"better notes");
     assert_eq!(share(&home, &["trip"], 1)[0]["kept_parity"], "10+3");

@@ -57,6 +57,8 @@ pub(crate) enum Request {
     Fill(String, Vec<Thing>),
     /// Show it to everybody around who asks.
     Offer(Vec<Thing>),
+    /// Stop showing the share with this CID to those who ask around.
+    Unlist(String),
     /// Show these shares to all who follow, and perhaps to whoever looks for their names: names, CIDs and
     /// bytes.
     Publish(Vec<(String, String, u64)>, bool),
@@ -91,7 +93,7 @@ pub(crate) struct Wish {
 }
 
 /// A path, whatever bytes it is made of.
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct Name(Vec<u8>);
 
 impl Name {

@@ -193,6 +193,7 @@ impl Office {
                 .add(&self.node, things)
                 .await
                 .map(|()| Vec::new()),
+            Request::Unlist(cid) => self.unlist(&cid).await,
             Request::Publish(shares, are_findable) => {
                 share::publish(&self.node, shares, are_findable)
                     .await
@@ -217,11 +218,7 @@ impl Office {
                 };
                 values(blocking(read).await?)
             }
-            Request::Repair(what, patience) => {
-                let node = &self.node;
-                let peers = patience.map(|patience| repair::Peers { node, patience });
-                values(repair::mend(self.node.store(), peers, what).await?)
-            }
+            Request::Repair(what, patience) => self.repair(what, patience).await,
             request @ (Request::Store(..)
             | Request::Retrieve(..)
             | Request::Clean
@@ -246,6 +243,24 @@ impl Office {
                 Ok(Vec::new())
             }
         }
+    }
+
+    async fn unlist(&self, cid: &str) -> Result<Vec<Value>, Failure> {
+        let cid = parse_cid(cid).while_doing(|| "unlist it".to_owned())?;
+        self.offered.remove(|thing| thing.is(&cid)).await?;
+        Ok(Vec::new())
+    }
+
+    async fn repair(
+        &self,
+        what: Vec<Name>,
+        patience: Option<Duration>,
+    ) -> Result<Vec<Value>, Failure> {
+        let (node, mut all) = (&self.node, Vec::new());
+        let peers = patience.map(|patience| repair::Peers { node, patience });
+        let rest = repair::mend(node.store(), peers, what, &mut |shown| all.push(shown)).await?;
+        all.extend(rest);
+        values(all)
     }
 
     async fn unshare(&self, what: &Name) -> Result<Vec<Value>, Failure> {

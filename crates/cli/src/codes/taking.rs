@@ -23,6 +23,7 @@ use crate::args::GetArgs;
 use crate::commands::get;
 use crate::failure::{Code, Failure, While};
 use crate::output::{Output, Units, count, name};
+use crate::reach;
 use crate::running::{self, Home};
 use crate::wanted::rejoin;
 
@@ -167,6 +168,11 @@ async fn ask(
         };
         let reading = |done, total| bar.get_or_insert_with(|| begin(total)).set(done, total);
         let taken = codes.take(code, patience, reading).await;
+        if matches!(taken, Err(CodeError::NotFound { asked: 0, .. }))
+            && let Some(why) = reach::unreachable_entry_points(&node).await
+        {
+            return Err(Failure::new(Code::NotFound, "fetch by the code", why));
+        }
         let taken = taken.map_err(|error| {
             let code = match error {
                 CodeError::Refused { .. } => Code::Usage,

@@ -7,14 +7,14 @@ use indicatif::HumanBytes;
 use peerglass_core::plain::one_line;
 use peerglass_store::disk::{QuotaError, Root};
 use peerglass_store::export::{Found, look, resolve};
-use peerglass_store::{DiskStore, ImportOptions, ParityError, import, parity};
+use peerglass_store::{DiskStore, DownloadError, ImportOptions, ParityError, import, parity};
 use serde::{Deserialize, Serialize};
 
 use crate::args::{DataArgs, Parity};
 use crate::background::{Name, Request};
 use crate::checking::unix_seconds;
 use crate::commands::chunked;
-use crate::commands::get::{is_folder, make_folder};
+use crate::commands::get::{is_folder, make_folder, output_exists};
 use crate::commands::parity::all_paths;
 use crate::commands::piped::{self, Piped};
 use crate::commands::shares::{Opened, asked, meant, only_one, open, open_patiently};
@@ -343,6 +343,9 @@ fn give(store: &DiskStore, what: &Name, out: &Path, overwrite: bool) -> Result<R
     };
     let given = store.retrieve(&cid, &out, overwrite, unix_seconds());
     let given = given.map_err(|why| {
+        if let ParityError::Download(DownloadError::OutputExists(path)) = &why {
+            return Failure::new(Code::Failed, doing(), output_exists(path, overwrite));
+        }
         let advice = match is_directory && !matches!(why, ParityError::Storage(_)) {
             true => ". What is whole in it can be had alone: add its path, as in NAME/FILE",
             false => "",

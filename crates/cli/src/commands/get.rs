@@ -9,11 +9,13 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use peerglass_core::plain::one_line;
-use peerglass_node::{Fetched, Get, Node};
+use peerglass_node::{Fetched, Get, GetError, Node};
 use peerglass_store::disk::RootKind;
 use peerglass_store::export::Found;
 use peerglass_store::import::{import_path, measure};
-use peerglass_store::{BlockSink, Cid, HashKind, ImportOptions, Leaf, NodeBlock, StorageError};
+use peerglass_store::{
+    BlockSink, Cid, DownloadError, HashKind, ImportOptions, Leaf, NodeBlock, StorageError,
+};
 use serde::Serialize;
 
 use crate::args::GetArgs;
@@ -200,6 +202,10 @@ async fn fetch(
                     ..Shown::of(root, &fetched)
                 })
             }
+            Err(GetError::Download(DownloadError::OutputExists(path))) => {
+                let why = output_exists(&path, args.overwrite);
+                Err(Failure::new(Code::Failed, doing(), why))
+            }
             Err(error) => Err(reach::failure(&node, doing(), error).await),
         }
     };
@@ -215,6 +221,19 @@ async fn fetch(
         home.done();
     }
     fetched
+}
+
+/// Says which flags help when other content is at the output path.
+pub(crate) fn output_exists(path: &Path, overwrite: bool) -> String {
+    let or = match (overwrite, path.is_dir()) {
+        (false, false) => ", or replace it with --overwrite",
+        (false, true) => ", or replace the files in it with --overwrite",
+        (true, _) => {
+            " (--overwrite does not replace a folder with a file, or a file with a folder)"
+        }
+    };
+    let path = path.display();
+    format!("{path} exists already and is not this content: give another output path with -o{or}")
 }
 
 /// A folder that was named for a file is made, as long as the one above it is there: otherwise the

@@ -1,6 +1,8 @@
 //! `peerglass repair`: mend what is damaged, from parity first, then from peers.
 
 mod blocks;
+mod passes;
+mod report;
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -9,23 +11,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, value_parser};
-use peerglass_core::plain::one_line;
 use peerglass_node::{Get, Node};
 use peerglass_store::disk::{Root, RootKind};
 use peerglass_store::parity::{Damage, Damaged, Mending, Report};
-use peerglass_store::{Cid, DiskStore, ParityError};
-use serde::{Deserialize, Serialize};
+use peerglass_store::{Cid, DiskStore, DownloadError, ParityError};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::args::NodeArgs;
-use crate::background::{self, Name, Request};
+use crate::background::Name;
 use crate::checking::{Last, unix_seconds};
-use crate::commands::shares::{meant, open_patiently};
 use crate::commands::verify::{Chosen, chosen};
-use crate::failure::{Code, Failure, While};
-use crate::output::{Output, count, name};
-use crate::running::{self, Home, blocking};
+use crate::failure::{Failure, While};
+use crate::hint::Hint;
+use crate::output::name;
+use crate::running::blocking;
+pub(crate) use passes::run;
+use report::{LEFT, LOST, MENDED, Shown, UNSHARED};
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct RepairArgs {
@@ -40,8 +42,6 @@ pub(crate) struct RepairArgs {
     node: NodeArgs,
 }
 
-const FROM_PEERS: &str = "not all can be made from what is here: looking for peers who have it";
-
 /// Who is asked for what cannot be made here, and for how long in vain.
 #[derive(Clone, Copy)]
 pub(crate) struct Peers<'a> {
@@ -49,132 +49,64 @@ pub(crate) struct Peers<'a> {
     pub(crate) patience: Duration,
 }
 
-/// What became of something damaged.
-#[derive(Deserialize, Serialize)]
-pub(crate) struct Shown {
-    path: String,
-    /// `mended`, `left` as it is, or `lost`.
-    state: String,
-    /// Where missing bytes came from: `parity`, which is also said of other copies here, or
-    /// `peers`.
-    from: Option<String>,
-    /// Where the damaged file is now.
-    kept: Option<String>,
-    why: Option<String>,
-    /// CIDs of shares that were made of the damaged file, and ended with its repair.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    unshared: Vec<String>,
-    /// Whether what is lost is not fetched from peers.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    local: bool,
-}
+/// Receives each change as soon as it is made.
+type Changed<'a> = &'a mut (dyn FnMut(Shown) + Send);
 
-/// Runs the command.
-pub(crate) async fn run(args: &RepairArgs, output: Output) -> Result<(), Failure> {
-    let home = Home::of(&args.node)?;
-    let names = || args.what.iter().map(|what| meant(what)).collect::<Vec<_>>();
-    let doing = || "repair".to_owned();
-    let patience = Duration::from_secs(args.patience);
-    let ask = |patience| {
-        let items = background::ask(home.path(), &Request::Repair(names(), patience))?;
-        let shown = items.map(|items| items.into_iter().map(serde_json::from_value));
-        let shown = shown.map(Iterator::collect::<Result<Vec<Shown>, _>>);
-        shown.transpose().while_doing(doing)
-    };
-    if let Some(mut done) = ask(None)? {
-        if done.iter().any(Shown::needs_peers) {
-            output.say(FROM_PEERS);
-            done.retain(|shown| shown.state == "mended");
-            done.extend(ask(Some(patience))?.unwrap_or_default());
-        }
-        return tell(done, output);
-    }
-    if !home.path().is_dir() {
-        return tell(Vec::new(), output);
-    }
-    let directory = home.path().to_owned();
-    let store = blocking(move || open_patiently(&directory).while_doing(doing)).await?;
-    let mut done = mend(&store, None, names()).await?;
-    drop(store);
-    if done.iter().any(Shown::needs_peers) {
-        output.say(FROM_PEERS);
-        let node = running::start_patient(&args.node, &home, patience, output).await?;
-        let mending = async {
-            node.joined().await;
-            mend(
-                node.store(),
-                Some(Peers {
-                    node: &node,
-                    patience,
-                }),
-                names(),
-            )
-            .await
-        };
-        done.retain(|shown| shown.state == "mended");
-        done.extend(running::until_done(&node, mending, output).await?);
-    }
-    tell(done, output)
-}
-
-/// Says what was done.
-fn tell(all: Vec<Shown>, output: Output) -> Result<(), Failure> {
-    if all.is_empty() {
-        output.say("nothing is damaged");
-    }
-    for shown in &all {
-        output.item(shown, shown.text())?;
-    }
-    match all.iter().filter(|shown| shown.state == "lost").count() {
-        0 => Ok(()),
-        lost => {
-            let why = format!("{} could not be mended", count(lost as u64, "thing"));
-            Err(Failure::new(Code::Failed, "repair all", why))
-        }
-    }
-}
-
-/// Mends what is kept under these names, or all; with `peers` also from them.
+/// Mends what is kept under these names, or all; with `peers` also from them. Returns what was not
+/// repaired.
 pub(crate) async fn mend(
     store: &DiskStore,
     peers: Option<Peers<'_>>,
     what: Vec<Name>,
+    changed: Changed<'_>,
 ) -> Result<Vec<Shown>, Failure> {
     let (is_named, at) = (!what.is_empty(), store.clone());
-    let (mut all, mut whole) = (Vec::new(), Vec::new());
+    let (mut rest, mut repaired, mut whole) = (Vec::new(), Vec::new(), Vec::new());
     let mut shares = blocking(move || chosen(&at, &what)).await?;
     // Of several versions of a file that all miss something, the last one is meant.
     shares.sort_by_key(|one| Reverse(one.root.when));
     let (mut files, mut reports) = (BTreeSet::new(), Vec::new());
+    let mut record = |shown: Shown| {
+        if shown.state == MENDED {
+            repaired.push(shown.path.clone());
+        }
+        match shown.is_change() {
+            true => changed(shown),
+            false => rest.push(shown),
+        }
+    };
     for one in shares {
-        let (some, report) = mend_files(store, peers, one, is_named, &mut files).await?;
-        if some.iter().any(|shown| shown.state == "mended") {
+        let before = files.len();
+        let report = mend_files(store, peers, one, is_named, &mut files, &mut record).await?;
+        if files.len() > before {
             whole.push(report.root.clone());
         }
-        all.extend(some);
         reports.push(report);
     }
-    // What one share could not repair, another may have.
-    all.retain(|shown| shown.state == "mended" || !files.contains(Path::new(&shown.path)));
-    let at = store.clone();
-    let rest = move || {
-        let ended = end_shares_of_damage(&at, &whole, &files)?;
+    let (at, mended) = (store.clone(), files.clone());
+    let finish = move || {
+        let ended = end_shares_of_damage(&at, &whole, &mended)?;
         reports.retain(|report| !ended.iter().any(|(root, _)| *root == report.root));
         let blocks = reports
             .iter()
             .filter_map(|report| blocks::mend(&at, report));
         Ok::<_, Failure>((blocks.collect::<Vec<_>>(), ended))
     };
-    let (blocks, ended) = blocking(rest).await?;
+    let (blocks, ended) = blocking(finish).await?;
     for (root, file) in ended {
-        if let Some(shown) = all.iter_mut().find(|shown| Path::new(&shown.path) == file) {
-            shown.unshared.push(root.cid.to_string());
-        }
+        let why = "that share held the damaged file. Share again to offer the files as they are";
+        record(Shown {
+            cid: Some(root.cid.to_string()),
+            ..Shown::new(&file, UNSHARED, why)
+        });
     }
-    all.extend(blocks);
-    let mended = all.iter().filter(|shown| shown.state == "mended");
-    Last::forget(store.dir(), mended.map(|shown| shown.path.as_str()));
-    Ok(all)
+    let (blocks, lost_blocks): (Vec<_>, Vec<_>) = blocks.into_iter().partition(Shown::is_change);
+    blocks.into_iter().for_each(record);
+    Last::forget(store.dir(), repaired.iter().map(String::as_str));
+    // What one share could not repair, another may have.
+    rest.retain(|shown| !files.contains(Path::new(&shown.path)));
+    rest.extend(lost_blocks);
+    Ok(rest)
 }
 
 /// Removes shares that were created from a file while it was corrupt: after the repair, their CIDs
@@ -209,14 +141,15 @@ fn end_shares_of_damage(
     Ok(of_damage)
 }
 
-/// Repairs the files of one share, and adds them to `files`. Also returns what was wrong before.
+/// Repairs the files of one share, and adds them to `files`. Returns what was wrong before.
 async fn mend_files(
     store: &DiskStore,
     peers: Option<Peers<'_>>,
     chosen: Chosen,
     is_named: bool,
     files: &mut BTreeSet<PathBuf>,
-) -> Result<(Vec<Shown>, Report), Failure> {
+    record: &mut (impl FnMut(Shown) + Send),
+) -> Result<Report, Failure> {
     let (root, at) = (chosen.root.clone(), store.clone());
     let look = move || {
         let doing = || format!("read {}", name(&root.path));
@@ -233,86 +166,95 @@ async fn mend_files(
     let is_meant = |file: &Damaged| {
         is_named && (file.path == chosen.root.path || chosen.within.as_ref() == Some(&file.path))
     };
-    let mut all = Vec::new();
     for file in &damaged {
-        let mended = match file.damage {
+        let left = |why: &str| Shown::new(&file.path, LEFT, why);
+        let repair = Hint::new("repair").arg(&file.path);
+        let shown = match file.damage {
             // The store's own are mended together.
             Damage::Copy => continue,
-            Damage::Refused => Err("it cannot be read: look at who owns it".to_owned()),
-            _ if suspects.iter().any(|suspect| suspect.path == file.path) => {
-                let why = "it looked damaged when this version was shared, so it is restored only \
-                           from the earlier one";
-                all.push(Shown::new(&file.path, "left", why));
-                continue;
-            }
-            Damage::Changed if !is_meant(file) => {
-                let why = "it was written to after it was shared. `peerglass repair` with its own path \
-                           brings back what was shared, and keeps this beside it";
-                all.push(Shown::new(&file.path, "left", why));
-                continue;
-            }
+            Damage::Refused => lost_here(file, "it cannot be read: look at who owns it"),
+            _ if suspects.iter().any(|suspect| suspect.path == file.path) => left(
+                "it looked damaged when this version was shared, so it is restored only from the \
+                 earlier one",
+            ),
+            Damage::Changed if !is_meant(file) => left(&format!(
+                "it was written to after it was shared. `{repair}` brings back what was shared, \
+                 and keeps this beside it"
+            )),
             // A disk that is not plugged in, or a file that its owner has moved or deleted.
-            Damage::Gone if !is_named => {
-                let why = "it is gone. `peerglass repair PATH` brings it back";
-                all.push(Shown::new(&file.path, "left", why));
-                continue;
-            }
-            _ => mend_file(store, peers, &chosen.root.cid, file, &mending).await,
+            Damage::Gone if !is_named => left(&format!("it is gone. `{repair}` brings it back")),
+            _ => mend_file(store, peers, &chosen.root.cid, file, &mending).await?,
         };
-        if mended.is_ok() {
+        if shown.state == MENDED {
             files.insert(file.path.clone());
         }
-        all.push(match mended {
-            Ok((from, kept)) => Shown {
-                from: Some(from.to_owned()),
-                kept: kept.map(|kept| kept.display().to_string()),
-                why: None,
-                ..Shown::new(&file.path, "mended", "")
-            },
-            Err(why) => Shown::new(&file.path, "lost", &why),
-        });
+        record(shown);
     }
-    Ok((all, report))
+    Ok(report)
 }
 
-/// Mends one file. Where the missing bytes came from, and where the damaged file is now; or why
-/// not.
+/// Mends one file, and returns what became of it.
 async fn mend_file(
     store: &DiskStore,
     peers: Option<Peers<'_>>,
     root: &Cid,
     damaged: &Damaged,
     mending: &Arc<Mending>,
-) -> Result<(&'static str, Option<PathBuf>), String> {
+) -> Result<Shown, Failure> {
+    let mended = |from: &str, kept: Option<PathBuf>| Shown {
+        from: Some(from.to_owned()),
+        kept: kept.map(|kept| kept.display().to_string()),
+        why: None,
+        ..Shown::new(&damaged.path, MENDED, "")
+    };
     let (at, file, mending) = (store.clone(), damaged.clone(), Arc::clone(mending));
-    let mended = blocking(move || Ok(at.mend_file(&mending, &file, unix_seconds()))).await;
-    let why = match mended.map_err(|failure| failure.in_one_line())? {
-        Ok(kept) => return Ok(("parity", kept)),
+    let why = match blocking(move || Ok(at.mend_file(&mending, &file, unix_seconds()))).await? {
+        Ok(kept) => return Ok(mended("parity", kept)),
         Err(why) => why,
     };
-    let is_lost = !matches!(
-        why,
-        ParityError::Storage(_) | ParityError::Download(_) | ParityError::Import(_)
-    );
-    let fetched = match peers.filter(|_| is_lost) {
-        Some(peers) => {
-            let fetched = fetch(peers, root, damaged).await;
-            fetched.map_err(|peers| format!("{why}. From peers: {peers}"))
-        }
-        None => Err(why.to_string()),
+    let lost = match (local_obstacle(&why), peers) {
+        (Some(obstacle), _) => Some(lost_here(damaged, &obstacle)),
+        (None, None) => Some(Shown::new(&damaged.path, LOST, &why.to_string())),
+        (None, Some(peers)) => (fetch(peers, root, damaged).await.err())
+            .map(|peers| Shown::new(&damaged.path, LOST, &format!("{why}. From peers: {peers}"))),
     };
     let (at, file) = (store.clone(), damaged.clone());
-    if let Err(why) = fetched {
+    if let Some(lost) = lost {
         // What was begun is of no use alone.
         let _ = blocking(move || Ok(at.give_up_copy(&file))).await;
-        return Err(why);
+        return Ok(lost);
     }
-    let placed = blocking(move || {
-        at.take_place(&file)
-            .while_doing(|| "put it back".to_owned())
-    });
-    let kept = placed.await.map_err(|failure| failure.in_one_line())?;
-    Ok(("peers", kept))
+    Ok(match blocking(move || Ok(at.take_place(&file))).await? {
+        Ok(kept) => mended("peers", kept),
+        Err(why) => lost_here(damaged, &why.to_string()),
+    })
+}
+
+/// Describes `error` if it is not a lack of data, so that peers cannot help.
+fn local_obstacle(error: &ParityError) -> Option<String> {
+    match error {
+        ParityError::Download(
+            DownloadError::OutputExists(path)
+            | DownloadError::PartExists(path)
+            | DownloadError::NotAFile(path),
+        ) => Some(format!(
+            "{} is in the way, and the repaired file is built under that name: move it away, then \
+             repair again",
+            path.display()
+        )),
+        ParityError::Storage(_) | ParityError::Download(_) | ParityError::Import(_) => {
+            Some(error.to_string())
+        }
+        _ => None,
+    }
+}
+
+/// Reports a file that cannot be repaired for a reason on this machine.
+fn lost_here(file: &Damaged, why: &str) -> Shown {
+    Shown {
+        local: true,
+        ..Shown::new(&file.path, LOST, why)
+    }
 }
 
 /// Fetches what the copy beside a damaged file lacks, and nothing else.
@@ -337,48 +279,5 @@ async fn fetch(
     tokio::select! {
         fetched = fetching => fetched.map(drop).map_err(|why| why.to_string()),
         () = silence => Err(format!("nobody gave any of it for {} s (--patience)", patience.as_secs())),
-    }
-}
-
-impl Shown {
-    fn new(path: &Path, state: &str, why: &str) -> Self {
-        Self {
-            path: path.display().to_string(),
-            state: state.to_owned(),
-            from: None,
-            kept: None,
-            why: Some(why.to_owned()),
-            unshared: Vec::new(),
-            local: false,
-        }
-    }
-
-    fn needs_peers(&self) -> bool {
-        self.state == "lost" && !self.local
-    }
-
-    fn text(&self) -> String {
-        let path = one_line(&self.path);
-        let why = self
-            .why
-            .as_deref()
-            .map(|why| format!(": {}", one_line(why)));
-        let why = why.unwrap_or_default();
-        let mut kept = match &self.kept {
-            Some(kept) => format!("\n  what was there is kept as {}", one_line(kept)),
-            None => String::new(),
-        };
-        for cid in &self.unshared {
-            kept.push_str(&format!(
-                "\n  the share {cid} held the damaged file and has ended: share again to offer the \
-                 files as they are"
-            ));
-        }
-        match (self.state.as_str(), self.from.as_deref()) {
-            ("mended", Some("peers")) => format!("mended with the help of peers: {path}{kept}"),
-            ("mended", _) => format!("mended: {path}{why}{kept}"),
-            ("left", _) => format!("left as it is: {path}{why}"),
-            _ => format!("not mended: {path}{why}"),
-        }
     }
 }

@@ -20,8 +20,8 @@ use crate::background::{Name, Wish};
 use crate::checking::Last;
 use crate::codes::Thing;
 use crate::codes::giving::{Given, Terms, name_of};
-use crate::commands::parity;
 use crate::commands::piped::{self, Piped};
+use crate::commands::{parity, shares};
 use crate::failure::{Code, Failure, While};
 use crate::hint::{Hint, local_name};
 use crate::left_out::{are_all_taken, failures};
@@ -56,6 +56,7 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
         })
         .collect::<Result<Vec<_>, _>>()?;
     warn_of_damage(args, &paths, output)?;
+    shares::reconcile(args, &paths, output)?;
     if piped.is_none() && keep::hand_over(args, wishes, sizes.iter().sum(), output)? {
         output.say("the node in the background serves it: `peerglass status` tells how it stands");
         return Ok(());

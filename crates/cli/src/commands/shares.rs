@@ -3,6 +3,8 @@
 //! Where another peerglass uses the data directory, that one is asked ([`crate::background`]).
 
 mod everywhere;
+mod holders;
+mod others;
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -24,8 +26,8 @@ use crate::failure::{Code, Failure, While};
 use crate::hint::Hint;
 use crate::output::{Output, name, warn};
 use crate::running::Home;
-use everywhere::Stores;
-pub(crate) use everywhere::forget;
+pub(crate) use everywhere::{Stores, forget};
+pub(crate) use others::reconcile;
 
 /// What is known of a share.
 #[derive(Deserialize, Serialize)]
@@ -129,6 +131,8 @@ pub(crate) fn list(data_dir: Option<&Path>, output: Output) -> Result<(), Failur
             text.push_str("\n  a copy of yours: nobody else gets it");
         } else if shown.audience == INVITED && !shown.served {
             text.push_str("\n  for a closed group: `peerglass node --invited FILE` serves it");
+        } else if shown.audience == INVITED {
+            text.push_str("\n  served to a closed group (--invited)");
         } else if is_any_served && !shown.served {
             text.push_str("\n  nobody gets it now: share it again");
         }
@@ -163,28 +167,6 @@ pub(crate) fn served_paths(node: &Node) -> Result<Vec<String>, Failure> {
     };
     let served = roots.iter().filter(is_served);
     Ok(served.map(|root| root.path.display().to_string()).collect())
-}
-
-/// Refuses to share for a closed group what a node that runs gives to others: it would go on doing so.
-pub(crate) fn refuse_what_others_get(home: &Path, paths: &[PathBuf]) -> Result<(), Failure> {
-    for shown in asked::<Shown>(home, &Request::List)? {
-        let is_it = |path: &PathBuf| {
-            let path = path.canonicalize();
-            path.is_ok_and(|path| {
-                Path::new(&shown.path)
-                    .canonicalize()
-                    .is_ok_and(|at| at == path)
-            })
-        };
-        if shown.served && paths.iter().any(is_it) {
-            let path = one_line(&shown.path);
-            let unshare = Hint::new("unshare").arg(&shown.path);
-            let why = format!("the node that runs gives it to others: `{unshare}` first");
-            let doing = format!("share {path} with a group alone");
-            return Err(Failure::new(Code::Usage, doing, why));
-        }
-    }
-    Ok(())
 }
 
 /// Says that a node which was started for something new gives away nothing else.
@@ -387,6 +369,16 @@ pub(crate) enum Opened {
     Store(DiskStore),
     /// Another peerglass uses it.
     Used(PathBuf),
+}
+
+impl Opened {
+    fn list(&self) -> Result<Vec<Shown>, Failure> {
+        match self {
+            Opened::Nothing => Ok(Vec::new()),
+            Opened::Store(store) => all(store),
+            Opened::Used(home) => asked(home, &Request::List),
+        }
+    }
 }
 
 pub(crate) fn open(data_dir: Option<&Path>) -> Result<Opened, Failure> {

@@ -15,9 +15,10 @@ use serde::{Deserialize, Serialize};
 use crate::args::DataArgs;
 use crate::background::{Name, Request};
 use crate::checking::Last;
-use crate::commands::shares::{Opened, asked, meant, open};
+use crate::commands::shares::{Kept, Opened, Stores, asked};
 use crate::failure::{Code, Failure, While};
 use crate::output::{Output, Units, count, name};
+use crate::running::Home;
 
 const CHANGED: &str = "changed";
 const GONE: &str = "gone";
@@ -57,6 +58,9 @@ pub(crate) struct File {
     /// Bytes that are others, or missing.
     bytes: u64,
     size: u64,
+    /// Whether it is a symbolic link or an empty folder.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    link_or_folder: bool,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -69,37 +73,25 @@ struct Parity {
 
 /// Runs the command.
 pub(crate) fn run(args: &VerifyArgs, output: Output) -> Result<ExitCode, Failure> {
-    let what: Vec<Name> = args.what.iter().map(|what| meant(what)).collect();
-    let mut lost = None;
-    let shown = match open(args.data.data_dir.as_deref())? {
-        Opened::Nothing if what.is_empty() => Vec::new(),
-        Opened::Nothing => return Err(unknown(&what[0])),
-        Opened::Store(store) => {
-            lost = lost_blocks(store.dir());
-            let chosen = chosen(&store, &what)?;
-            let total = chosen.iter().map(|chosen| chosen.root.size).sum();
-            let bar = output.bar("reading", Units::Bytes, total);
-            let shown = read(&store, &chosen, &mut |bytes| {
-                bar.set(bytes, total.max(bytes));
-                ControlFlow::Continue(())
-            })?;
-            drop(bar);
-            if what.is_empty() {
-                Last::of(&shown).write(store.dir());
+    let data_dir = args.data.data_dir.as_deref();
+    let stores = Stores::open(data_dir, Kept::Shares)?;
+    let lost = lost_blocks(Home::at(data_dir)?.path());
+    let (mut shown, mut outcome) = (Vec::<Shown>::new(), Ok(()));
+    for (store, names) in stores.holders(&args.what)? {
+        match in_store(store, names, Some(output)) {
+            Ok(found) => {
+                for share in &found {
+                    output.item(share, share.text())?;
+                }
+                shown.extend(found);
             }
-            shown
+            // The other stores are still read.
+            Err(failure) => outcome = outcome.and(Err(failure)),
         }
-        Opened::Used(home) => {
-            lost = lost_blocks(&home);
-            output.say("the node that runs reads all of it: that takes a while");
-            asked(&home, &Request::Verify(what))?
-        }
-    };
+    }
+    outcome?;
     if shown.is_empty() {
         output.say("nothing is kept, so there is nothing to read");
-    }
-    for shown in &shown {
-        output.item(shown, shown.text())?;
     }
     if !shown.iter().any(Shown::is_damaged) {
         return Ok(match lost {
@@ -110,6 +102,38 @@ pub(crate) fn run(args: &VerifyArgs, output: Output) -> Result<ExitCode, Failure
     }
     output.say("`peerglass repair` mends what can be mended");
     Ok(Code::Broken.into())
+}
+
+/// Reads what one store keeps under these names, or all. Shows progress on `output`.
+pub(crate) fn in_store(
+    store: &Opened,
+    what: Vec<Name>,
+    output: Option<Output>,
+) -> Result<Vec<Shown>, Failure> {
+    match store {
+        Opened::Nothing => what.first().map_or(Ok(Vec::new()), |it| Err(unknown(it))),
+        Opened::Store(store) => {
+            let chosen = chosen(store, &what)?;
+            let total = chosen.iter().map(|chosen| chosen.root.size).sum();
+            let bar = output.map(|output| output.bar("reading", Units::Bytes, total));
+            let shown = read(store, &chosen, &mut |bytes| {
+                if let Some(bar) = &bar {
+                    bar.set(bytes, total.max(bytes));
+                }
+                ControlFlow::Continue(())
+            })?;
+            if what.is_empty() {
+                Last::of(&shown).write(store.dir());
+            }
+            Ok(shown)
+        }
+        Opened::Used(home) => {
+            if let Some(output) = output {
+                output.say("a running peerglass reads what it keeps: that takes a while");
+            }
+            asked(home, &Request::Verify(what))
+        }
+    }
 }
 
 /// Something that is to be looked at.
@@ -242,6 +266,11 @@ impl Shown {
         let damaged = self.damaged.len();
         let lost = self.damaged.iter().filter(|file| file.is_lost()).count();
         let others = "written to, moved or deleted since";
+        // Links and folders are not among the files that were counted.
+        let files = match self.damaged.iter().filter(|it| it.link_or_folder).count() {
+            0 => files,
+            more => count(self.files + more as u64, "item"),
+        };
         let what = match (self.is_damaged(), damaged - lost) {
             (false, _) => format!(
                 "{damaged} of {files} {others}: share it again, and others get it as it is now"
@@ -280,6 +309,7 @@ impl File {
             damage: word(damaged.damage).to_owned(),
             bytes: damaged.bytes,
             size: damaged.size,
+            link_or_folder: !damaged.is_file(),
         }
     }
 
@@ -291,6 +321,10 @@ impl File {
     fn why(&self) -> String {
         let (bytes, size) = (HumanBytes(self.bytes), HumanBytes(self.size));
         match self.damage.as_str() {
+            GONE if self.link_or_folder => "the link or empty folder is gone".to_owned(),
+            CHANGED if self.link_or_folder => {
+                "the link or empty folder was replaced after it was shared".to_owned()
+            }
             GONE => format!("it is gone ({size})"),
             CHANGED => {
                 format!("{bytes} of {size} changed: it was written to after it was shared")

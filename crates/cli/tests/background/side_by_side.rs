@@ -168,3 +168,29 @@ fn the_node_in_the_background_leaves_the_folder_in_which_it_was_started() {
     here.run(&[&["stop"], &data[..]].concat()).fine();
     assert_eq!(folder.unwrap(), Path::new("/"));
 }
+
+#[test]
+fn a_second_share_without_listed_unlists_the_first() {
+    let here = Home::new();
+    here.file("diary", 10);
+    let _first = here.share(&["--listed", "diary"]);
+    let is_listed = || here.run(&["list"]).fine().out.contains("(--listed)");
+    until("it is listed", is_listed);
+    let _second = here.share(&["diary"]);
+    assert!(!is_listed());
+}
+
+#[test]
+fn a_share_with_a_group_warns_that_another_process_serves_it_to_outsiders() {
+    let here = Home::new();
+    std::fs::create_dir(here.path("folder")).unwrap();
+    here.file("folder/file", 10);
+    here.run(&["invite", "key"]).fine();
+    let _open = here.share(&["folder"]);
+    for path in ["folder/file", "folder"] {
+        let (mut closed, _) = here.share(&["--invited", "key", path]);
+        closed.err("/folder to peers outside this group");
+        let list = here.run(&["list"]).fine().out;
+        assert!(list.contains("served to a closed group"), "{list}");
+    }
+}

@@ -211,6 +211,22 @@ impl Driver {
             let admitted = Admitted { tag, peer };
             let cause = self.log.event(self.clock.now(), Cause::NONE, &admitted);
             self.feed(cause, |stack, cx| stack.admit(tag, peer, cx));
+            self.bypass_unconnected(tag, cause);
+        }
+    }
+
+    /// Takes a fetch's wants back from its sources that are not connected, for an admitted peer.
+    ///
+    /// A named source is preferred to an admitted peer, so each level of the DAG would wait for a
+    /// timeout if the ticket's peer has ended. A source that connects later is asked again
+    /// ([`Driver::neighbour`]).
+    fn bypass_unconnected(&mut self, tag: Tag, cause: Cause) {
+        let admitted = self.proofs.fetches.get(&tag);
+        let ids = admitted.into_iter().flat_map(|fetch| &fetch.admitted);
+        let mut peers: Vec<_> = ids.flatten().filter_map(|id| self.book.find(id)).collect();
+        peers.retain(|peer| !self.connections.is_connected(*peer));
+        for peer in peers {
+            self.feed(cause, |stack, cx| stack.on_source_lost(peer, cx));
         }
     }
 

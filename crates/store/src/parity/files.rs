@@ -25,10 +25,25 @@ pub(super) struct Part {
     pub(super) size: u64,
 }
 
-/// All files below `root`, and what cannot be read, so that nobody knows whether there are files in
-/// it.
-pub(super) fn files(source: &dyn BlockSource, root: &Cid) -> (Vec<Entry>, Vec<Entry>) {
-    let (mut files, mut lost) = (Vec::new(), Vec::new());
+/// An entry without file data.
+#[derive(Clone, Debug)]
+pub(super) enum Bare {
+    /// A symbolic link with this target.
+    Symlink(PathBuf),
+    EmptyDirectory,
+}
+
+/// The entries below a root.
+pub(super) struct Contents {
+    pub(super) files: Vec<Entry>,
+    pub(super) bare: Vec<(Entry, Bare)>,
+    /// Entries that cannot be read, and may have files in them.
+    pub(super) lost: Vec<Entry>,
+}
+
+/// Lists all that is below `root`.
+pub(super) fn contents(source: &dyn BlockSource, root: &Cid) -> Contents {
+    let (mut files, mut bare, mut lost) = (Vec::new(), Vec::new(), Vec::new());
     let first = Entry {
         path: PathBuf::new(),
         cid: *root,
@@ -41,12 +56,19 @@ pub(super) fn files(source: &dyn BlockSource, root: &Cid) -> (Vec<Entry>, Vec<En
         }
         match read_node(source, &entry.cid) {
             Ok(Node::File { .. }) => files.push(entry),
-            Ok(Node::Symlink(_)) => {}
+            Ok(Node::Symlink(target)) => {
+                let target = name_from_bytes(&target).unwrap_or_default();
+                bare.push((entry, Bare::Symlink(target.into())));
+            }
             Ok(Node::Directory(_) | Node::Shard(_)) if depth < MAX_DEPTH => {
                 let Ok(entries) = list(source, &entry.cid) else {
                     lost.push(entry);
                     continue;
                 };
+                if entries.is_empty() {
+                    bare.push((entry, Bare::EmptyDirectory));
+                    continue;
+                }
                 for below in entries.iter().rev() {
                     if let Some(name) = name_from_bytes(&below.name) {
                         let path = entry.path.join(name);
@@ -58,7 +80,7 @@ pub(super) fn files(source: &dyn BlockSource, root: &Cid) -> (Vec<Entry>, Vec<En
             _ => lost.push(entry),
         }
     }
-    (files, lost)
+    Contents { files, bare, lost }
 }
 
 /// The parts of a file in order, and its size. A file that is one raw block has `size` bytes.

@@ -17,7 +17,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use super::files::{Part, parts};
+use super::files::{Bare, Part, parts};
 use super::{Damage, Damaged, Mending, ParityError, Report};
 use crate::access::Access;
 use crate::disk::index::Op;
@@ -27,7 +27,7 @@ use crate::download::{Finished, part_path, with_ending};
 use crate::error::Doing;
 use crate::hash::Block;
 use crate::import::Progress;
-use crate::platform::{open_no_follow, rename_new, sync_directory};
+use crate::platform::{open_no_follow, rename_new, symlink, sync_directory};
 use crate::{Cid, DiskStore, Download, DownloadError, Stamp, StorageError, private};
 
 /// The ending of a whole copy of a damaged file.
@@ -90,6 +90,9 @@ impl DiskStore {
         if let Some(parent) = copy.parent() {
             self.restore_directories(parent)?;
         }
+        if let Some(bare) = &damaged.bare {
+            return Ok(self.restore_bare(damaged, bare)?);
+        }
         let download = Download::begin(self, damaged.cid, &copy, false, when)?;
         if damaged.present_access().or(damaged.access).is_some() {
             // The copy is private until it gets the mode of the file.
@@ -99,6 +102,28 @@ impl DiskStore {
         complete(&download, mending)?;
         download.finish()?;
         Ok(self.take_place(damaged)?)
+    }
+
+    /// Creates a symbolic link or an empty directory again. Returns where the entry that stood in
+    /// its place is kept.
+    fn restore_bare(
+        &self,
+        damaged: &Damaged,
+        bare: &Bare,
+    ) -> Result<Option<PathBuf>, StorageError> {
+        let path = &damaged.path;
+        let kept = keep(path, Damage::Changed)?;
+        if kept.is_some() && path.symlink_metadata().is_ok() {
+            fs::remove_file(path).doing("replace", path)?;
+        }
+        match bare {
+            Bare::Symlink(target) => symlink(target.as_os_str(), path).doing("link", path)?,
+            Bare::EmptyDirectory => self.restore_directories(path)?,
+        }
+        if let Some(parent) = path.parent() {
+            sync_directory(parent).doing("flush", parent)?;
+        }
+        Ok(kept)
     }
 
     /// Creates `directory` and its missing parents with the owner and mode that they had.

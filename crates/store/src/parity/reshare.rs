@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::files::files;
+use super::files::contents;
 use super::verify::below;
 use super::{Code, ParityError};
 use crate::disk::index::Op;
@@ -52,7 +52,7 @@ impl DiskStore {
         if earlier.is_empty() {
             return Ok(Vec::new());
         }
-        let new = files(self, &root.cid).0.into_iter();
+        let new = contents(self, &root.cid).files.into_iter();
         let new: BTreeMap<_, _> = new.map(|it| (below(root, &it.path), it.cid)).collect();
         let mut suspects = Vec::new();
         for known in &earlier {

@@ -10,7 +10,7 @@ use std::io::ErrorKind;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use super::files::{Entry, Part, files, parts};
+use super::files::{Bare, Contents, Entry, Part, contents, parts};
 use super::{Code, Mending, ParityError};
 use crate::access::Access;
 use crate::cid::RAW;
@@ -31,7 +31,7 @@ pub struct Report {
     pub files: u64,
     /// Bytes that were read.
     pub bytes: u64,
-    /// Files that are not what they were.
+    /// Files, symbolic links and empty directories that are not what they were.
     pub damaged: Vec<Damaged>,
     /// Blocks of names that the store had lost.
     pub lost_nodes: u64,
@@ -79,6 +79,52 @@ pub struct Damaged {
     pub(super) access: Option<Access>,
     /// What was shared, with it or alone.
     pub(super) root: PathBuf,
+    /// What it should be, if not a regular file.
+    pub(super) bare: Option<Bare>,
+}
+
+impl Damaged {
+    fn new(root: &Root, entry: &Entry, damage: Damage) -> Self {
+        Self {
+            path: below(root, &entry.path),
+            cid: entry.cid,
+            damage,
+            bytes: 0,
+            size: 0,
+            modified: None,
+            access: None,
+            root: root.path.clone(),
+            bare: None,
+        }
+    }
+
+    /// Compares a symbolic link or an empty directory with what is at its path.
+    fn of_bare(root: &Root, entry: &Entry, bare: Bare) -> Option<Self> {
+        let path = below(root, &entry.path);
+        let is_intact = match &bare {
+            // Paths compare equal in spite of a trailing slash, which changes a link's meaning.
+            Bare::Symlink(target) => {
+                let found = path.read_link();
+                found.is_ok_and(|found| found.as_os_str() == target.as_os_str())
+            }
+            Bare::EmptyDirectory => path.is_dir(),
+        };
+        let damage = match path.symlink_metadata() {
+            _ if is_intact => return None,
+            Ok(_) => Damage::Changed,
+            Err(error) => Damage::of_error(&error),
+        };
+        Some(Self {
+            bare: Some(bare),
+            ..Self::new(root, entry, damage)
+        })
+    }
+
+    /// Returns whether it was a regular file, and not a symbolic link or an empty directory.
+    #[must_use]
+    pub fn is_file(&self) -> bool {
+        self.bare.is_none()
+    }
 }
 
 /// What became of a file.
@@ -96,30 +142,34 @@ pub enum Damage {
     Refused,
 }
 
+impl Damage {
+    fn of_error(error: &std::io::Error) -> Self {
+        match error.kind() {
+            ErrorKind::NotFound | ErrorKind::NotADirectory => Self::Gone,
+            _ => Self::Refused,
+        }
+    }
+}
+
 impl DiskStore {
     /// Reads all of `root`, its files where they lie, and its parity. `progress` is told the bytes
     /// read so far; it may take its time, and may end it.
     pub fn verify(&self, root: &Root, progress: Progress<'_>) -> Result<Report, ParityError> {
         let mending = Mending::open(self, &root.cid)?;
         let mut reading = Reading::new(self, root, &mending, progress)?;
-        let (files, lost) = files(&mending, &root.cid);
+        let Contents { files, bare, lost } = contents(&mending, &root.cid);
         let mut damaged = Vec::new();
         for entry in &files {
             damaged.extend(reading.file(root, entry)?);
         }
+        if root.kind.is_in_place() {
+            let compare = |(entry, bare)| Damaged::of_bare(root, &entry, bare);
+            damaged.extend(bare.into_iter().filter_map(compare));
+        }
         let spare = reading.spare(&root.cid)?;
         let bytes = reading.bytes;
         // Of these not even the names of files are known.
-        damaged.extend(lost.iter().map(|entry| Damaged {
-            path: below(root, &entry.path),
-            cid: entry.cid,
-            damage: Damage::Copy,
-            bytes: 0,
-            size: 0,
-            modified: None,
-            access: None,
-            root: root.path.clone(),
-        }));
+        damaged.extend(lost.iter().map(|it| Damaged::new(root, it, Damage::Copy)));
         Ok(Report {
             root: root.clone(),
             files: files.len() as u64,
@@ -140,7 +190,7 @@ impl DiskStore {
         let (mending, mut progress) = (Mending::open(self, &root.cid)?, unwatched);
         let mut reading = Reading::new(self, root, &mending, &mut progress)?;
         let mut decayed = Vec::new();
-        for entry in files(&mending, &root.cid).0 {
+        for entry in contents(&mending, &root.cid).files {
             let path = below(root, &entry.path);
             if !chosen(&path, &entry.cid) || !reading.has_known_time(&path) {
                 continue;
@@ -208,16 +258,9 @@ impl<'a> Reading<'a> {
 
     /// Reads a file. What is wrong with it, if anything is.
     fn file(&mut self, root: &Root, entry: &Entry) -> Result<Option<Damaged>, ParityError> {
-        let path = below(root, &entry.path);
         let mut damaged = Damaged {
-            cid: entry.cid,
-            damage: Damage::Copy,
-            bytes: 0,
             size: self.mending.size_of(&entry.cid)?,
-            modified: None,
-            access: None,
-            root: root.path.clone(),
-            path,
+            ..Damaged::new(root, entry, Damage::Copy)
         };
         let Ok((size, parts)) = parts(self.mending, &entry.cid, damaged.size) else {
             return Ok(Some(damaged));
@@ -251,10 +294,7 @@ impl<'a> Reading<'a> {
         let file = match open_for_reading(&damaged.path) {
             Ok(file) => file,
             Err(error) => {
-                damaged.damage = match error.kind() {
-                    ErrorKind::NotFound | ErrorKind::NotADirectory => Damage::Gone,
-                    _ => Damage::Refused,
-                };
+                damaged.damage = Damage::of_error(&error);
                 damaged.bytes = size;
                 return Ok(Some(damaged));
             }

@@ -5,7 +5,7 @@ use peerglass_store::import::unwatched;
 use peerglass_store::parity::{Damage, Mending, Report};
 use peerglass_store::{DiskStore, ParityError};
 
-use super::Shown;
+use super::report::{LOST, MENDED, Shown};
 use crate::output::count;
 
 /// Repairs the blocks that `report` names. Returns `None` if none needed it.
@@ -28,11 +28,11 @@ pub(super) fn mend(store: &DiskStore, report: &Report) -> Option<Shown> {
             if let Some(spare) = report.spare.filter(|spare| spare.lost > 0) {
                 what.push_str(&format!("; its parity is rebuilt as {}", spare.code));
             }
-            Some(Shown::new(path, "mended", &what))
+            Some(Shown::new(path, MENDED, &what))
         }
         Err(error) => Some(Shown {
             local: true,
-            ..Shown::new(path, "lost", &why_not(report, &error))
+            ..Shown::new(path, LOST, &why_not(report, &error))
         }),
     }
 }

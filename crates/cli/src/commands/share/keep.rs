@@ -135,12 +135,7 @@ fn daemon(args: &ShareArgs, home: &Home, output: Output) -> Result<Option<Daemon
     let group = there("group") == Some(args.node.routers.group()?.into());
     match there("background") {
         // One that ends with what it shares, or has other peers: this share goes its own way.
-        Some(stays) if !(args.keep || network && group && stays == true) => {
-            if !group && args.node.routers.invited.is_some() {
-                shares::refuse_what_others_get(home.path(), &args.paths)?;
-            }
-            return Ok(None);
-        }
+        Some(stays) if !(args.keep || network && group && stays == true) => return Ok(None),
         Some(stays) if !(network && group && stays == true) => {
             let why = why_not_there(stays == true, network);
             return Err(Failure::new(Code::Usage, "keep the share", why));

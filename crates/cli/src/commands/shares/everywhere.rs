@@ -9,19 +9,19 @@ use std::path::{Path, PathBuf};
 use peerglass_core::plain::one_line;
 use peerglass_store::DiskStore;
 
-use super::{COPIED, Kept, Opened, Shown, UNFINISHED, all, asked, meant, open};
+use super::{COPIED, Kept, Opened, Shown, UNFINISHED, asked, meant, open};
 use crate::args::UnshareArgs;
-use crate::background::{self, Request};
+use crate::background;
 use crate::failure::{Code, Failure, While};
 use crate::hint::Hint;
 use crate::output::{Output, name};
 use crate::running::Home;
 
 /// The stores of a data directory, its own first.
-pub(super) struct Stores(Vec<Opened>);
+pub(crate) struct Stores(pub(super) Vec<Opened>);
 
 impl Stores {
-    pub(super) fn open(data_dir: Option<&Path>, kept: Kept) -> Result<Self, Failure> {
+    pub(crate) fn open(data_dir: Option<&Path>, kept: Kept) -> Result<Self, Failure> {
         let mut stores = vec![open(data_dir)?];
         if kept == Kept::Shares {
             let beside = Home::at(data_dir)?.beside();
@@ -34,12 +34,7 @@ impl Stores {
     pub(super) fn list(&self) -> (Vec<Shown>, Result<(), Failure>) {
         let (mut merged, mut outcome) = (Vec::<Shown>::new(), Ok(()));
         for store in &self.0 {
-            let listed = match store {
-                Opened::Nothing => Ok(Vec::new()),
-                Opened::Store(store) => all(store),
-                Opened::Used(home) => asked(home, &Request::List),
-            };
-            match listed {
+            match store.list() {
                 Ok(listed) if merged.is_empty() => merged = listed,
                 Ok(listed) => listed.into_iter().for_each(|new| merge(&mut merged, new)),
                 Err(failure) => outcome = outcome.and(Err(failure)),
