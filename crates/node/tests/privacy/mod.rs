@@ -298,3 +298,22 @@ async fn a_repair_asks_a_peer_that_has_wanted_the_root_but_not_one_that_wanted_a
         () = bystander.receives(1, is_asked) => {}
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_that_proves_the_cid_is_asked_without_waiting_for_a_silent_source() {
+    let world = World::new(Network::Lan).await;
+    let sharer = world.node().await;
+    let mut ticket = share(&sharer).await.ticket;
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = format!("/ip4/127.0.0.1/tcp/{}", silent.local_addr().unwrap().port());
+    (ticket.peer, ticket.addresses) = (PeerId::random(), vec![address.parse().unwrap()]);
+    let getter = world.node().await;
+    soon(getter.node.join(vec![sharer.address().await]))
+        .await
+        .unwrap();
+    get(&getter, &ticket).await;
+    // A fetch that waits for the source ends only after a dial has failed.
+    let attempts = soon(getter.node.attempts()).await.unwrap();
+    let dial = attempts.iter().find(|it| it.peer.id == ticket.peer);
+    assert_eq!(dial.unwrap().outcome, peerglass_node::Outcome::Pending);
+}
