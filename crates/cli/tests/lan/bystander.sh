@@ -21,7 +21,7 @@ start() {
 share() { start anna share tax --bootstrap "$(grep -oEm 1 '/ip4/10[^ ]+' third.log)"; }
 stop() { kill -INT "$1"; wait "$1"; }
 shown() { grep -oEm 1 "$1" anna.log; }
-code='[0-9]+(-[a-z]+){2}$' ticket='pg1[a-z2-7]+' cid='baf[a-z2-7]+'
+code='[0-9]+(-[a-z]+){2}' ticket='pg1[a-z2-7]+' cid='baf[a-z2-7]+'
 # overheard RUN: the CIDs of the share that are in a recording.
 overheard() { python3 "$here/overheard.py" <(at ben inspect "$1" --as jsonl) <(at ben inspect fetched --as jsonl); }
 
