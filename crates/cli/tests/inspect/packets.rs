@@ -1,4 +1,8 @@
 //! `inspect --packet` shows every byte of a message, whichever protocol sent it.
+#![allow(
+    clippy::unwrap_used,
+    reason = "the helpers of tests may panic as tests do"
+)]
 
 use std::collections::BTreeMap;
 
