@@ -50,6 +50,8 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     programs::set_up();
     println!("== stored data");
     let mut stored = tools::cargo(&["test", "--workspace", "--test", "released"]);
+    // With xtask selected, cargo builds the dependencies as for `cargo xtask test`, and only once.
+    stored.args(["--bin", "xtask"]);
     if !tools::aloud(&mut stored, |_| ())? {
         problems.push("stored data of a release does not open: see the tests above".to_owned());
     }

@@ -295,7 +295,7 @@ mod tests {
         assert!(matches!(error, SavedError::InUse(_)), "{error}");
 
         let wrong = dir.path().join("letter.txt");
-        std::fs::write(
+        fs::write(
             &wrong,
             "not a database, but long enough to be taken for one ".repeat(99),
         )
