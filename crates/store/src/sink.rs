@@ -90,6 +90,11 @@ pub trait BlockSink {
         None
     }
 
+    /// Notes that the directory at `path` is part of the import.
+    fn directory(&mut self, path: &Path) {
+        let _ = path;
+    }
+
     /// A made block.
     fn node(&mut self, node: NodeBlock<'_>) -> Result<(), StorageError>;
 }

@@ -1,7 +1,7 @@
 //! `verify` and `repair` leave out no store and no kind of entry, and report all that they change.
 
 use std::fs;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 
 use crate::support::{ALONE, Home, field};
@@ -52,6 +52,7 @@ fn a_second_share_of_a_corrupt_file_does_not_undo_its_repair() {
 fn links_and_empty_folders_are_verified_and_restored() {
     let home = Home::new();
     fs::create_dir_all(home.path("s/deep/empty")).unwrap();
+    fs::set_permissions(home.path("s/deep/empty"), PermissionsExt::from_mode(0o710)).unwrap();
     home.file("s/file", 1000);
     symlink("file", home.path("s/link")).unwrap();
     share(&home, &["--parity", "s"], 2);
@@ -74,8 +75,10 @@ fn links_and_empty_folders_are_verified_and_restored() {
     assert_eq!(target("s/link.changed"), Path::new("elsewhere"));
 
     fs::remove_dir_all(home.path("s")).unwrap();
+    home.run(&["clean"]).fine();
     home.run(&["repair", "s"]).fine();
-    assert!(home.path("s/deep/empty").is_dir());
+    let empty = home.path("s/deep/empty").metadata().unwrap();
+    assert!(empty.is_dir() && empty.mode() & 0o777 == 0o710, "{empty:?}");
     assert_eq!(target("s/link"), Path::new("file"));
     assert_eq!(verify()["whole"], true);
 }

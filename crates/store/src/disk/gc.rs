@@ -182,12 +182,15 @@ fn sweep_files(
             needed.extend(record.path.ancestors().skip(1));
         }
     }
-    // A repair needs the newest record of each directory above those. It also needs that of
-    // a downloaded file whose blocks are all recorded in other files.
+    // A repair needs the newest record of each directory above those. It also needs those of
+    // empty directories, and of a downloaded file whose blocks are all recorded in other files.
     let mut seen = BTreeSet::new();
     for (id, record) in records.iter().rev() {
         let path = record.path.as_path();
-        let is_shared = || path.ancestors().any(|up| roots.contains(up)) && path.exists();
+        let is_shared = || {
+            path.ancestors().any(|up| roots.contains(up))
+                && (record.is_directory() || path.exists())
+        };
         if seen.insert(path) && !kept.contains(id) && (needed.contains(path) || is_shared()) {
             kept.insert(*id);
         }

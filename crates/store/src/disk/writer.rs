@@ -207,15 +207,22 @@ impl<'a> Writer<'a> {
         if let Some((_, id)) = self.file.as_ref().filter(|(file, _)| file == source) {
             return Ok(*id);
         }
-        for directory in source.path.ancestors().skip(1) {
+        if let Some(parent) = source.path.parent() {
+            self.record_directories(parent);
+        }
+        let id = self.record(FileRecord::of_file(source.path.clone(), source.stamp));
+        self.file = Some((source.clone(), id));
+        Ok(id)
+    }
+
+    /// Records the owner and mode of `path` and its ancestors, so that a repair can restore them.
+    fn record_directories(&mut self, path: &Path) {
+        for directory in path.ancestors() {
             if !self.directories.insert(directory.to_owned()) {
                 break;
             }
             self.record(FileRecord::of_directory(directory.to_owned()));
         }
-        let id = self.record(FileRecord::of_file(source.path.clone(), source.stamp));
-        self.file = Some((source.clone(), id));
-        Ok(id)
     }
 
     fn record(&mut self, record: FileRecord) -> u64 {
@@ -292,6 +299,12 @@ impl BlockSink for Writer<'_> {
                 self.flush_if_large()
             }
             _ => self.keep(Block::trusted(leaf.cid, Bytes::copy_from_slice(leaf.bytes))),
+        }
+    }
+
+    fn directory(&mut self, path: &Path) {
+        if !self.copy {
+            self.record_directories(path);
         }
     }
 

@@ -77,6 +77,7 @@ impl Import<'_> {
             }
         }
         self.made.entries += 1;
+        self.sink.directory(path);
         let metadata = self.options.metadata_of(&stat);
         let link = write_directory(entries, &metadata, self.options.hash, &mut self.sink)?;
         Ok(link)

@@ -282,6 +282,10 @@ impl BlockSink for Counting<'_> {
         self.inner.node(node)
     }
 
+    fn directory(&mut self, path: &Path) {
+        self.inner.directory(path);
+    }
+
     fn refuses(&self, path: &Path, stat: &fs::Metadata) -> Option<Why> {
         self.inner.refuses(path, stat)
     }
