@@ -36,8 +36,9 @@ const fn place(name: &'static str, rank: u8, below: &'static [&'static str]) -> 
     Place { name, rank, below }
 }
 
-const TABLE: [Place; 26] = [
-    place("core", 0, &[]),
+const TABLE: [Place; 29] = [
+    place("derive", 0, &[]),
+    place("core", 0, &["derive"]),
     place("kad", 1, &["core"]),
     place("overlay", 1, &["core"]),
     place("gossip", 1, &["core"]),
@@ -65,8 +66,10 @@ const TABLE: [Place; 26] = [
     place("net", 5, &["node", "chat", "mail", "sim", "store", "wired"]),
     place("archive", 4, &["trace"]),
     place("runs", 5, &["lab", "node", "archive"]),
-    place("cli", 6, &["runs", "node", "net"]),
-    place("py", 6, &["runs", "node", "net", "check"]),
+    place("catalog", 5, &["lab"]),
+    place("files", 5, &["node", "archive"]),
+    place("cli", 6, &["runs", "net", "files", "catalog"]),
+    place("py", 6, &["runs", "net", "files", "catalog"]),
     place("check", 1, &["core"]),
     place("fuzz", 6, &["lab", "node"]),
 ];
