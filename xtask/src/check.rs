@@ -10,6 +10,7 @@ mod licences;
 mod packages;
 mod python;
 mod rooms;
+mod test_files;
 mod words;
 
 use std::process::Command;
@@ -40,11 +41,12 @@ impl Verdict {
 
 type Check = fn(&Metadata) -> Result<Verdict, Failure>;
 
-const CHECKS: [(&str, Check); 10] = [
+const CHECKS: [(&str, Check); 11] = [
     ("layers", layers::check),
     ("rooms", rooms::check),
     ("licences", licences::check),
     ("packages", packages::check),
+    ("tests", test_files::check),
     ("lengths", |_| lengths::check()),
     ("words", |_| words::check()),
     ("python", |_| python::check()),

@@ -49,12 +49,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
 
     programs::set_up();
     println!("== stored data");
-    let mut stored = tools::cargo(&["test", "--workspace", "--test", "released"]);
-    // With xtask selected, cargo builds the dependencies as for `cargo xtask test`, and only once.
-    stored.args(["--bin", "xtask"]);
-    if !tools::aloud(&mut stored, |_| ())? {
-        problems.push("stored data of a release does not open: see the tests above".to_owned());
-    }
+    problems.extend(open_stored_data().err());
     println!("== the public API since {RELEASED}");
     let libraries = rustdoc::libraries()?;
     problems.extend(breaks::check(&libraries, &exceptions.false_alarm)?);
@@ -70,6 +65,30 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
         "not compatible with {RELEASED} (CONTRIBUTING.md says how to extend a released API):\n  {}",
         problems.join("\n  ")
     ))
+}
+
+/// Runs the `released` module of each test program that has one.
+fn open_stored_data() -> Result<(), Failure> {
+    const PROGRAMS: [&str; 3] = ["cli", "store", "trace"];
+    // With xtask selected, cargo builds the dependencies as for `cargo xtask test`, and only once.
+    let mut tests = tools::cargo(&["test", "--workspace", "--bin", "xtask"]);
+    for program in PROGRAMS {
+        tests.args(["--test", program]);
+    }
+    // A filter that matches nothing passes, so count the programs in which it matched.
+    let mut matched = 0;
+    let passed = tools::aloud(tests.arg("released::"), |line| {
+        matched += usize::from(line.starts_with("running ") && line != "running 0 tests");
+    })?;
+    if !passed {
+        return Err("stored data of a release does not open: see the tests above".to_owned());
+    }
+    if matched < PROGRAMS.len() {
+        return Err(format!(
+            "one of the test programs {PROGRAMS:?} has no tests in a module `released`"
+        ));
+    }
+    Ok(())
 }
 
 /// Compiles the released sample program against this checkout.

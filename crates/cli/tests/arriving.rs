@@ -5,14 +5,12 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use support::*;
+use crate::support::*;
 
 fn get<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
     [&["get", "--patience", "10"], &ALONE[..], arguments].concat()

@@ -6,13 +6,11 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-#[path = "background/hints.rs"]
 mod hints;
-#[path = "background/side_by_side.rs"]
 mod side_by_side;
-mod support;
+use crate::support;
 
-use support::{ALONE, Ended, Home, Running, field};
+use crate::support::{ALONE, Ended, Home, Running, field};
 
 /// A node that serves what it is asked to.
 fn node(home: &Home, arguments: &[&str]) -> Running {

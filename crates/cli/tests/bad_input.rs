@@ -7,14 +7,12 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-use support::*;
+use crate::support::*;
 
 const MIB: usize = 1 << 20;
 /// Content that nobody has.

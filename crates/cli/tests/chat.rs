@@ -5,7 +5,7 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
-mod support;
+use crate::support;
 
 /// Runs one of the cases of `chat/people.py`.
 #[track_caller]

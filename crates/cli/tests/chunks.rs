@@ -5,11 +5,9 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
 use std::process::Command;
 
-use support::{Home, field};
+use crate::support::{Home, field};
 
 /// The other program, and what it prints.
 fn other(home: &Home, arguments: &[&str]) -> Vec<u8> {

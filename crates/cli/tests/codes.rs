@@ -6,11 +6,9 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
+use crate::support::{ALONE, Ended, Home, Running, field};
 use peerglass_node::Ticket;
 use serde_json::Value;
-use support::{ALONE, Ended, Home, Running, field};
 
 /// Shares, and says where the sharer can be joined: the test's network has no other way to find it.
 fn share(here: &Home, arguments: &[&str]) -> (Running, Value, String) {

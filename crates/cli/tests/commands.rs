@@ -2,14 +2,12 @@
 
 #![cfg(unix)]
 
-mod support;
-
 use std::net::{Ipv4Addr, UdpSocket};
 use std::os::unix::fs::MetadataExt;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use support::*;
+use crate::support::*;
 
 const MIB: usize = 1 << 20;
 /// Tests on the LAN of this machine run one at a time: peers of another test that just died would

@@ -1,10 +1,8 @@
 //! Experiments, as a user runs them: alone, on several computers, interrupted, and with what others
 //! left behind.
 
-mod support;
-
+use crate::support::{Home, until};
 use serde_json::Value;
-use support::{Home, until};
 
 const EXPERIMENT: &str = r#"
 title = "one or three at a time"

@@ -6,11 +6,9 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
 use std::os::unix::fs::PermissionsExt;
 
-use support::{ALONE, Home, field, tree};
+use crate::support::{ALONE, Home, field, tree};
 
 /// A file with these bytes.
 fn write(home: &Home, name: &str, content: &[u8]) {

@@ -6,14 +6,12 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
 use std::fs;
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::process::Command;
 
-use support::*;
+use crate::support::*;
 
 const MIB: usize = 1 << 20;
 

@@ -6,12 +6,10 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
 use std::time::{Duration, Instant};
 
+use crate::support::{ALONE, Home, LIMIT, field};
 use serde_json::Value;
-use support::{ALONE, Home, LIMIT, field};
 
 fn follow(home: &Home, arguments: &[&str]) -> Value {
     let follow = [&["--json", "follow"], arguments, &ALONE[..]].concat();

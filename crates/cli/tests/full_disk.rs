@@ -5,16 +5,12 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
-mod support;
-
-#[path = "../../trace/tests/exports/outside.rs"]
-#[allow(dead_code, reason = "only skipping is needed")]
-mod outside;
+use crate::outside;
 
 use std::path::Path;
 use std::process::Command;
 
-use support::{ALONE, Home, field};
+use crate::support::{ALONE, Home, field};
 
 const SCENARIO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../labs/first-look.toml");
 

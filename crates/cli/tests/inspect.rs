@@ -1,10 +1,8 @@
 //! Recorded runs, looked at as a user does.
 
-#[path = "inspect/packets.rs"]
 mod packets;
-mod support;
 
-use support::{ALONE, Home, field};
+use crate::support::{ALONE, Home, field};
 
 const SCENARIO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../labs/first-look.toml");
 

@@ -6,9 +6,7 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
-mod support;
-
-use support::in_a_namespace;
+use crate::support::in_a_namespace;
 
 /// Without a delay one of two peers hears of the other's attempt before it dials itself: only a way
 /// of some milliseconds shows what happens when neither has.

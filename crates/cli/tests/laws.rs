@@ -6,9 +6,7 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
-use support::*;
+use crate::support::*;
 
 const SOUND: &str = r#"
 title = "Thirty peers keep records"

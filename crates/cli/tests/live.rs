@@ -5,19 +5,15 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
-mod support;
-
-#[path = "../../trace/tests/exports/outside.rs"]
-#[allow(dead_code, reason = "a part of it is needed")]
-mod outside;
+use crate::outside;
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::Command;
 use std::sync::mpsc::{Receiver, channel};
 
+use crate::support::{ALONE, Home, LIMIT, Running, field};
 use serde_json::Value;
-use support::{ALONE, Home, LIMIT, Running, field};
 
 /// A node that shares a file and may be looked at: where, and what it says of what it shares.
 fn observed(home: &Home, arguments: &[&str]) -> (Running, String, Value) {

@@ -5,14 +5,14 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
-mod support;
+use crate::support;
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::process::Command;
 
-use support::{ALONE, Home, field, tree, until};
+use crate::support::{ALONE, Home, field, tree, until};
 
 const SMALL: &str = "title = \"Small\"\npeers = 20\nduration = \"60 s\"\n\
                      [[lookup]]\ncount = 5\nat = \"20 s\"\n";

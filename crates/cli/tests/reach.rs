@@ -6,11 +6,9 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
 use std::net::TcpListener;
 
-use support::*;
+use crate::support::*;
 
 /// The id of a peer that does not run.
 const NOBODY: &str = "12D3KooWQ8mzfHEfVuQKgQPPFGUvNhqcKWjGUhWVAbqYjCrCjTpm";

@@ -6,16 +6,12 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
-mod support;
-
-#[path = "../../trace/tests/exports/outside.rs"]
-#[allow(dead_code, reason = "a part of it is needed")]
-mod outside;
+use crate::outside;
 
 use std::process::Command;
 
+use crate::support::Home;
 use serde_json::Value;
-use support::Home;
 
 const SCENARIO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../labs/popular-files.toml");
 

@@ -6,15 +6,13 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-#[path = "repair/completeness.rs"]
 mod completeness;
-mod support;
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 
+use crate::support::{ALONE, Ended, Home, field, tree, until};
 use serde_json::Value;
-use support::{ALONE, Ended, Home, field, tree, until};
 
 /// Changes a byte in each of these blocks as a failing disk does: the time of the file stays.
 fn decay(home: &Home, name: &str, blocks: &[u64]) {

@@ -6,9 +6,7 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
-use support::{ALONE, Home, field, until};
+use crate::support::{ALONE, Home, field, until};
 
 /// At the least rate the file would take longer than a test may.
 #[test]

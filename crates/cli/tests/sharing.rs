@@ -6,10 +6,8 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
+use crate::support::{ALONE, Ended, Home, field};
 use peerglass_node::Ticket;
-use support::{ALONE, Ended, Home, field};
 
 /// `get` of `cid` through the peer that made `ticket`, which may be for something else.
 fn fetch(there: &Home, ticket: &str, cid: &str, arguments: &[&str]) -> Ended {

@@ -6,11 +6,9 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod common;
-
 use std::time::Duration;
 
-use common::{TCP, options, soon};
+use crate::common::{TCP, options, soon};
 use peerglass_agree::Raft;
 use peerglass_agree::raft;
 use peerglass_core::Peer;

@@ -5,13 +5,11 @@
     reason = "helpers of tests, where a panic is the report"
 )]
 
-mod common;
-
 use std::net::TcpStream;
 use std::time::Duration;
 
-use common::raw::{BITSWAP, RawPeer};
-use common::*;
+use crate::common::raw::{BITSWAP, RawPeer};
+use crate::common::*;
 use futures::{AsyncReadExt, AsyncWriteExt, StreamExt};
 use libp2p::identity::Keypair;
 use libp2p::multiaddr::Protocol;

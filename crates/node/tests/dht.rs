@@ -1,8 +1,6 @@
 //! Nodes of ours among themselves: joining, finding, values, and what bad input gets.
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use peerglass_node::{Network, Node, Options, StartError};
 use peerglass_store::ImportOptions;
 

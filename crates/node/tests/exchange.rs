@@ -5,10 +5,9 @@
     reason = "helpers of tests, where a panic is the report"
 )]
 
-mod common;
 mod privacy;
 
-use common::*;
+use crate::common::*;
 use peerglass_node::{Get, GetError, Network, Node, Notice, Ticket};
 use peerglass_store::ImportOptions;
 use peerglass_transfer::FetchError;

@@ -5,12 +5,10 @@
     reason = "helpers of tests, where a panic is the report"
 )]
 
-mod common;
-
 use std::time::Duration;
 
-use common::raw::{BITSWAP, RawPeer};
-use common::*;
+use crate::common::raw::{BITSWAP, RawPeer};
+use crate::common::*;
 use futures::AsyncWriteExt;
 use libp2p::{PeerId, StreamProtocol};
 use peerglass_core::wire::{put_bytes_field, put_frame, put_varint};

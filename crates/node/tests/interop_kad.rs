@@ -9,12 +9,10 @@
     reason = "helpers of tests, where a panic is the report"
 )]
 
-mod common;
-
 use std::collections::HashSet;
 use std::time::Duration;
 
-use common::*;
+use crate::common::*;
 use futures::StreamExt;
 use libp2p::kad::store::MemoryStore;
 use libp2p::kad::{self, QueryResult, Quorum, Record, RecordKey};

@@ -5,9 +5,7 @@
     reason = "helpers of tests, where a panic is the report"
 )]
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use libp2p::multiaddr::Protocol;
 use peerglass_node::{Get, GetError, Node, Outcome, PeerInfo, Reach, Role, StartError, Ticket};
 use peerglass_store::ImportOptions;

@@ -9,11 +9,9 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod common;
-
 use std::time::Duration;
 
-use common::{TCP, options, soon};
+use crate::common::{TCP, options, soon};
 use peerglass_core::{Key, Peer};
 use peerglass_node::{News, Node, Running};
 use peerglass_overlay::discovery::{Command, Discovery, Event};

@@ -5,11 +5,9 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
-mod common;
-
 use core::time::Duration;
 
-use common::{Order, Puppet, Word, ms, world};
+use crate::common::{Order, Puppet, Word, ms, world};
 use peerglass_core::{Key, Peer};
 use peerglass_record::DropCause;
 use peerglass_sim::byzantine::{Delay, Drop, Equivocate, Lie, Replay, Silent};

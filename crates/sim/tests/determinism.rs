@@ -6,11 +6,9 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
-mod common;
-
 use core::time::Duration;
 
-use common::{Ear, Order, Puppet, Stage, Word, ms, wire_len, world};
+use crate::common::{Ear, Order, Puppet, Stage, Word, ms, wire_len, world};
 use peerglass_core::{Peer, Time};
 use peerglass_record::{Capture, Counting, JsonLines, Off, Record, Recorder, RunHeader, Totals};
 use peerglass_sim::{

@@ -6,12 +6,10 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
-mod common;
-
 use core::time::Duration;
 use std::sync::Arc;
 
-use common::{Ear, Order, Puppet, Word, ms, world};
+use crate::common::{Ear, Order, Puppet, Word, ms, world};
 use peerglass_core::{Peer, Time};
 use peerglass_record::{DropCause, Record, What};
 use peerglass_sim::{

@@ -5,11 +5,9 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
-mod common;
-
 use core::time::Duration;
 
-use common::{Order, Sim, ms, world};
+use crate::common::{Order, Sim, ms, world};
 use peerglass_core::{Peer, Time};
 use peerglass_record::DropCause;
 use peerglass_sim::{Access, Network, PeerFault, Stop};

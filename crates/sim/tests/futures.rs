@@ -6,12 +6,10 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
-mod common;
-
 use core::time::Duration;
 use std::sync::Arc;
 
-use common::{Ear, Order, Puppet, Stage, Word, ms, wire_len, world};
+use crate::common::{Ear, Order, Puppet, Stage, Word, ms, wire_len, world};
 use peerglass_core::{PacketView, Peer, Time};
 use peerglass_record::{Off, Totals};
 use peerglass_sim::{

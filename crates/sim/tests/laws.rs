@@ -6,12 +6,10 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
-mod common;
-
 use core::time::Duration;
 use std::sync::Arc;
 
-use common::{Ear, Order, Puppet, Stage, Word, ms, wire_len};
+use crate::common::{Ear, Order, Puppet, Stage, Word, ms, wire_len};
 use peerglass_core::{Peer, Time};
 use peerglass_record::{Capture, Counting, Off, Record, Recorder, What};
 use peerglass_sim::laws::{Breach, Conservation, NoPanic, Silence, Verdict, View};

@@ -6,11 +6,9 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
-mod common;
-
 use core::time::Duration;
 
-use common::{Order, ms, world};
+use crate::common::{Order, ms, world};
 use peerglass_core::{Peer, Time};
 use peerglass_record::DropCause;
 use peerglass_sim::network::latency::of_pair;

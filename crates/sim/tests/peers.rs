@@ -5,11 +5,9 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
-mod common;
-
 use core::time::Duration;
 
-use common::{Ear, Order, Puppet, Stage, Word, ms, wire_len, world};
+use crate::common::{Ear, Order, Puppet, Stage, Word, ms, wire_len, world};
 use peerglass_core::{Effect, Peer, Rng, Time};
 use peerglass_record::{DropCause, Record, What};
 use peerglass_sim::{

@@ -6,19 +6,17 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-#[path = "changed/copied.rs"]
 mod copied;
-mod support;
 
 use std::fs::{self, File};
 use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 
+use crate::support::*;
 use peerglass_store::dag_pb::PbNode;
 use peerglass_store::download::Reason;
 use peerglass_store::unixfs::{Kind, NodeData};
 use peerglass_store::*;
-use support::*;
 
 /// Changes one byte, as another program would.
 fn meddle(path: &Path, offset: u64) {

@@ -14,6 +14,7 @@
     reason = "the environment tells the child that it is one"
 )]
 
+#[allow(dead_code, reason = "this program needs only a part of it")]
 mod support;
 
 use std::io::{BufRead, BufReader, Read, Write};

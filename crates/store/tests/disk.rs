@@ -6,16 +6,14 @@
 )]
 
 #[cfg(unix)]
-#[path = "disk/private.rs"]
 mod private;
-mod support;
 
 use std::fs;
 
+use crate::support::*;
 use bytes::Bytes;
 use peerglass_store::disk::RootKind;
 use peerglass_store::*;
-use support::*;
 
 fn block(bytes: Vec<u8>) -> Block {
     Block::new(cid::RAW, HashKind::Blake3, Bytes::from(bytes))

@@ -5,17 +5,17 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
+use crate::support;
 
 use std::fs;
 use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use crate::support::*;
 use bytes::Bytes;
 use peerglass_store::disk::RootKind;
 use peerglass_store::*;
-use support::*;
 
 #[test]
 fn a_large_file_can_be_read_as_it_is_written_by_many_threads() {

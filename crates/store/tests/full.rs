@@ -5,15 +5,13 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
 use std::path::Path;
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
+use crate::support::*;
 use bytes::Bytes;
 use peerglass_store::*;
-use support::*;
 
 /// One at a time: a child that another test forks would hold open files for a moment, and with them
 /// the space that is to become free.

@@ -6,7 +6,7 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
+use crate::support;
 
 use std::fs::{self, File};
 use std::ops::ControlFlow;
@@ -14,8 +14,8 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
+use crate::support::*;
 use peerglass_store::*;
-use support::*;
 
 /// With everything, as `peerglass share` does it.
 fn all() -> ImportOptions {

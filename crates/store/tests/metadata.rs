@@ -6,15 +6,13 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use crate::support::*;
 use peerglass_store::*;
-use support::*;
 
 fn import(path: &Path, options: &ImportOptions) -> (MemoryStore, Cid) {
     let memory = MemoryStore::new();

@@ -5,12 +5,10 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
 use std::fs;
 
+use crate::support::*;
 use peerglass_store::*;
-use support::*;
 
 #[test]
 fn shares_and_downloads_move_with_the_home_that_they_lie_in() {

@@ -2,21 +2,18 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
-#[path = "parity/again.rs"]
 mod again;
-#[path = "parity/random.rs"]
 mod random;
-mod support;
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use crate::support::*;
 use peerglass_store::disk::Root;
 use peerglass_store::parity::{Code, Damage, Mending, ParityError, Report};
 use peerglass_store::*;
 use proptest::prelude::*;
-use support::*;
 
 /// Blocks that have files of their own in the store.
 const CHUNK: usize = 70_000;

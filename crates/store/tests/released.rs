@@ -11,16 +11,14 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
 use std::fmt::Write;
 use std::fs::{self, File};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use crate::support::*;
 use peerglass_store::disk::RootKind;
 use peerglass_store::*;
-use support::*;
 
 const LETTER: &str = "bafkr4iapamj5wajkx7vyknkzr4irbydj55pvb2lowrjgt4s4x75kngnh6m";
 const LETTER_SHA256: &str = "bafkreibdc73tst3gq2ktblivgxnfchdz5lp5kaqotvnfnmrk2dtmucu6je";

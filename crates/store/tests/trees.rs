@@ -5,14 +5,12 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use crate::support::*;
 use peerglass_store::*;
 use proptest::prelude::*;
-use support::*;
 
 #[derive(Clone, Debug)]
 enum Item {

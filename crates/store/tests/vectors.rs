@@ -6,12 +6,10 @@
     reason = "the helpers of tests may panic as tests do"
 )]
 
-mod support;
-
 use std::path::Path;
 
+use crate::support::*;
 use peerglass_store::*;
-use support::*;
 
 fn cid_of_bytes(bytes: &[u8]) -> String {
     Dag::of_reader(&mut &bytes[..], &sha256())

@@ -1,9 +1,6 @@
 //! What is written is read back: every kind of record, every type of value, texts as hostile as
 //! they come.
 
-#[path = "support/cells.rs"]
-mod cells;
-
 use core::time::Duration;
 
 use peerglass_core::describe::Step;
@@ -14,7 +11,7 @@ use peerglass_trace::{
 };
 use proptest::prelude::*;
 
-use cells::cells;
+use crate::cells::cells;
 
 fn text() -> impl Strategy<Value = String> {
     let nasty = [

@@ -84,7 +84,7 @@ fn unshare_says_when_another_share_has_the_same_file() {
     let said = here.run(&unshare).fine().err;
     assert!(said.contains("still available"), "{said}");
     let said = here.run(&unshare).fails(3, &["my folder has it"]).err;
-    here.shell(crate::hints::suggested(&said, "unshare"))
+    here.shell(super::hints::suggested(&said, "unshare"))
         .end()
         .fine();
     assert_eq!(listed(&here), []);

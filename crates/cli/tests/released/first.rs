@@ -3,8 +3,8 @@
 use std::fs;
 use std::process::{Command, Output};
 
+use super::{Release, lines_say_all};
 use crate::support::{Home, skip};
-use crate::{Release, lines_say_all};
 
 const RELEASE: Release = Release("3337040");
 

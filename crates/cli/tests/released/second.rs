@@ -5,8 +5,8 @@ use std::fs;
 
 use serde_json::Value;
 
+use super::{Release, lines_say_all, says_all};
 use crate::support::{Home, in_a_namespace};
-use crate::{Release, lines_say_all, says_all};
 
 const RELEASE: Release = Release("5675c0d");
 

@@ -4,8 +4,8 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 
+use super::{decay, share};
 use crate::support::{ALONE, Home, field};
-use crate::{decay, share};
 
 #[test]
 fn a_second_running_share_is_verified_and_repaired() {

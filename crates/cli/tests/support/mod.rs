@@ -1,7 +1,6 @@
 //! The program as a process: in a home of its own, with a limit on every wait, and killed when the
 //! test ends.
 
-#![allow(dead_code, reason = "each test binary uses a part of this")]
 #![allow(
     clippy::unwrap_used,
     reason = "the helpers of tests may panic as tests do"

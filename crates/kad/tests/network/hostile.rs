@@ -5,8 +5,8 @@ use std::time::Duration;
 use peerglass_core::{Peer, Protocol, Rng};
 use peerglass_kad::{Config, Kad, Message, Record, Request, Response, Target};
 
-use crate::name;
-use crate::net::{Lie, Net};
+use super::name;
+use super::net::{Lie, Net};
 
 /// Names thousands of peers, itself and the same ones again and again, to whatever is asked.
 fn garbage(me: Peer, request: &Request, rng: &mut Rng) -> Option<Response> {

@@ -7,8 +7,8 @@ use peerglass_core::{Acquaintances, Cx, Peer, Rng};
 use peerglass_kad::validator::Newest;
 use peerglass_kad::{Config, Event, Kad, Name, PutError, Record, Request, Validators};
 
-use crate::name;
-use crate::net::{Net, SEED};
+use super::name;
+use super::net::{Net, SEED};
 
 fn config() -> Config {
     Config {

@@ -8,7 +8,7 @@ use peerglass_core::{Key, Peer, Time, Value};
 use peerglass_kad::wire::WireMessage;
 use peerglass_trace::{Described, Record, What};
 
-use crate::told::{Told, key, mean, most, number};
+use super::told::{Told, key, mean, most, number};
 
 /// Peers come and go, and for a minute two halves cannot reach each other: some values that are
 /// found then are old.

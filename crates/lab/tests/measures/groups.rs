@@ -6,7 +6,7 @@ use std::time::Duration;
 use peerglass_core::{Peer, Time, Value};
 use peerglass_trace::What;
 
-use crate::told::{Told, mean, most, number, peer};
+use super::told::{Told, mean, most, number, peer};
 
 const SWIM: &str = r#"
 title = "who is there?"

@@ -2,7 +2,7 @@
 
 use peerglass_trace::What;
 
-use crate::told::Told;
+use super::told::Told;
 
 #[test]
 fn messages_take_as_long_as_the_scenario_says() {

@@ -24,7 +24,7 @@ use peerglass_lab::distribution::Distribution;
 use peerglass_lab::plan::{PeerStrike, Plan, Strike};
 use peerglass_sim::statistics::{Comparison, Tolerance, mean, median, t_interval};
 
-use crate::{EXACT, claim};
+use super::{EXACT, claim};
 
 const RUNS: u64 = 30;
 const SESSIONS: usize = 40_000;

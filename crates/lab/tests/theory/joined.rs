@@ -1,6 +1,6 @@
 //! How many hops a lookup takes in a network that made its tables itself.
 //!
-//! [`crate::kademlia`] draws tables as theory assumes them. Here peers join through three others
+//! [`super::kademlia`] draws tables as theory assumes them. Here peers join through three others
 //! and then refresh every bucket once, with the default parameters but alpha = 1: so what is
 //! compared with theory is how near the tables that the protocol builds come to full buckets of
 //! random members.
@@ -22,8 +22,8 @@ use peerglass_sim::{Frames, Latency, Network, Simulation, Start};
 use peerglass_stack::{Command, Config, Stack, Wire};
 use peerglass_trace::Off;
 
-use crate::lookups::{Found, exact, look_up};
-use crate::{NEAR, claim};
+use super::lookups::{Found, exact, look_up};
+use super::{NEAR, claim};
 
 /// A network in which everybody has joined and refreshed its buckets.
 fn joined(seed: u64, peers: u32) -> Simulation<Stack, Found, Off> {

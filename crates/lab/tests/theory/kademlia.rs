@@ -36,9 +36,9 @@ use std::collections::BTreeMap;
 
 use peerglass_sim::statistics::{Comparison, Interval, Tolerance, mean, t_interval};
 
-use crate::lookups::{exact, look_up};
-use crate::settled::settled;
-use crate::{EXACT, NEAR, claim};
+use super::lookups::{exact, look_up};
+use super::settled::settled;
+use super::{EXACT, NEAR, claim};
 
 const SIZES: [u32; 3] = [1_000, 10_000, 100_000];
 

@@ -25,7 +25,7 @@ use peerglass_sim::{Frames, Latency, Network, Simulation, Start};
 use peerglass_stack::{Command, Config, Event, Message, Stack, Timer, Wire};
 use peerglass_trace::Off;
 
-use crate::lookups::Found;
+use super::lookups::Found;
 
 /// A stack whose table is drawn when something first happens to it.
 pub(crate) struct Settled {

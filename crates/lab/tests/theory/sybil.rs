@@ -13,9 +13,9 @@
 use peerglass_core::{Peer, Rng};
 use peerglass_sim::statistics::{Comparison, Interval, Tolerance, mean, t_interval};
 
-use crate::lookups::{exact, look_up};
-use crate::settled::settled;
-use crate::{EXACT, claim};
+use super::lookups::{exact, look_up};
+use super::settled::settled;
+use super::{EXACT, claim};
 
 const PEERS: u32 = 5_000;
 const LOOKUPS: u32 = 150;

@@ -1,12 +1,11 @@
 //! Nodes on loopback, in directories of their own, with a limit on every wait.
 
 #![allow(
-    dead_code,
     unreachable_pub,
     missing_docs,
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "a part of each test binary, which uses a part of it"
+    reason = "test helpers are no API, and may panic as tests do"
 )]
 
 pub mod raw;

@@ -5,7 +5,7 @@ use peerglass_overlay::Chord;
 use peerglass_overlay::chord::Config;
 use peerglass_sim::{Detection, Network, PeerFault};
 
-use crate::world::{World, announce, churn, find, run, searching, steps, world, world_of};
+use super::world::{World, announce, churn, find, run, searching, steps, world, world_of};
 
 /// Peers that do not know who comes next on the ring of all living ones.
 fn astray(sim: &World<Chord>) -> Vec<Peer> {

@@ -7,7 +7,7 @@ use peerglass_overlay::Cyclon;
 use peerglass_overlay::cyclon::{Config, Message};
 use peerglass_sim::{Detection, Network, PeerFault};
 
-use crate::world::{
+use super::world::{
     World, announce, churn, find, reached, run, searching, steps, thing, world, world_of,
 };
 

@@ -8,7 +8,7 @@ use peerglass_overlay::neighbours::Config as Neighbours;
 use peerglass_overlay::{Flood, Ring, Walk, flood, walk};
 use peerglass_sim::PeerFault;
 
-use crate::world::{World, announce, ends, find, reached, run, searching, thing, world};
+use super::world::{World, announce, ends, find, reached, run, searching, thing, world};
 
 /// Links there are, each counted at both ends; and that both ends know of them.
 fn links(sim: &World<Flood>) -> u64 {
@@ -173,7 +173,7 @@ fn walkers_are_gone_soon_after_the_first_has_found_it() {
 fn the_state_of_a_flooding_peer_is_small_again_when_nobody_asks_any_more() {
     let mut sim = world::<Flood>(100, 6, flood::Config::default());
     run(&mut sim, 120);
-    let held = |sim: &World<Flood>| crate::world::held(sim).into_iter().max().unwrap();
+    let held = |sim: &World<Flood>| super::world::held(sim).into_iter().max().unwrap();
     let before = held(&sim);
     for i in 0..50 {
         find(&mut sim, Peer(i), u64::from(i), 1_000);

@@ -6,7 +6,7 @@ use peerglass_overlay::discovery::Event;
 use peerglass_overlay::lan::Config;
 use peerglass_sim::PeerFault;
 
-use crate::world::{announce, ends, find, run, searching, world};
+use super::world::{announce, ends, find, run, searching, world};
 
 /// Two LANs of 50 peers.
 fn config() -> Config {

@@ -6,7 +6,7 @@ use peerglass_overlay::discovery::Event;
 use peerglass_overlay::plumtree::Config;
 use peerglass_sim::{Detection, Network, PeerFault};
 
-use crate::world::{World, announce, churn, ends, find, reached, run, searching, world, world_of};
+use super::world::{World, announce, churn, ends, find, reached, run, searching, world, world_of};
 
 fn neighbours(plumtree: &Plumtree) -> Vec<Peer> {
     plumtree.neighbours().map(|(peer, _)| peer).collect()

@@ -5,7 +5,7 @@ use peerglass_overlay::Recursive;
 use peerglass_overlay::recursive::Config;
 use peerglass_sim::{Detection, Loss, Network};
 
-use crate::world::{announce, churn, find, run, searching, steps, world, world_of};
+use super::world::{announce, churn, find, run, searching, steps, world, world_of};
 
 /// For 1,000 peers and buckets of 8, a Monte Carlo program that is no part of this finds 2.36 steps
 /// to the peer nearest to a key, if all buckets are full of random peers.

@@ -7,7 +7,7 @@ use peerglass_overlay::{Chord, Cyclon, Discovery, Flood, Plumtree, Recursive};
 use peerglass_record::{Capture, Record, Recorder, What};
 use peerglass_sim::{Loss, Network};
 
-use crate::world::{churn, recorded, run};
+use super::world::{churn, recorded, run};
 
 /// Who knows whom, by the records.
 #[derive(Clone, Debug, Default)]

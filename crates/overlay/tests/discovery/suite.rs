@@ -11,7 +11,7 @@ use peerglass_overlay::discovery::{Discovery, Event};
 use peerglass_overlay::{Chord, Cyclon, Flood, Lan, Plumtree, Recursive, Ring, Tracker, Walk};
 use peerglass_sim::{Impairment, Loss, Network, PeerFault};
 
-use crate::world::{World, announce, ends, find, held, run, searching, world, world_of};
+use super::world::{World, announce, ends, find, held, run, searching, world, world_of};
 
 macro_rules! ways {
     ($($name:ident: $way:ty),* $(,)?) => {$(

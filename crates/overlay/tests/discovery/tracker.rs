@@ -8,7 +8,7 @@ use peerglass_overlay::discovery::Event;
 use peerglass_overlay::tracker::Config;
 use peerglass_sim::PeerFault;
 
-use crate::world::{announce, ends, find, run, searching, world};
+use super::world::{announce, ends, find, run, searching, world};
 
 #[test]
 fn a_search_takes_two_messages_however_many_peers_there_are() {

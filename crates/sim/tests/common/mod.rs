@@ -1,8 +1,7 @@
 //! A protocol for tests that does what it is told.
 #![allow(
-    dead_code,
     unreachable_pub,
-    reason = "each test file uses a part of it"
+    reason = "test helpers are no API, and may panic as tests do"
 )]
 
 use core::time::Duration;

@@ -31,7 +31,7 @@ use peerglass_record::Off;
 use peerglass_sim::statistics::{Comparison, Tolerance};
 use peerglass_sim::{Network, Simulation};
 
-use crate::{EXACT, NEAR, claim, replicate, world};
+use super::{EXACT, NEAR, claim, replicate, world};
 
 const ROUND: Duration = Duration::from_secs(1);
 

@@ -31,7 +31,7 @@ use peerglass_sim::network::{Packet, Verdict};
 use peerglass_sim::statistics::{Comparison, Tolerance, t_interval};
 use peerglass_sim::{Latency, Loss, Network};
 
-use crate::{EXACT, claim};
+use super::{EXACT, claim};
 
 const PACKETS: u64 = 100_000;
 const WARM_UP: usize = 1_000;

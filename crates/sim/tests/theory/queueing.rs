@@ -24,7 +24,7 @@ use peerglass_record::Off;
 use peerglass_sim::statistics::{Comparison, Tolerance};
 use peerglass_sim::{Access, Frames, Latency, Link, Network, Simulation, Start};
 
-use crate::{EXACT, claim, replicate};
+use super::{EXACT, claim, replicate};
 
 /// Bits a second: 10,000 bytes, the mean size, take 1 ms. So times in milliseconds are in units of
 /// 1/μ.

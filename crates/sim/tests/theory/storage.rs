@@ -19,7 +19,7 @@ use peerglass_core::{Cx, Describe, Peer, Protocol, Rng, Time};
 use peerglass_sim::Network;
 use peerglass_sim::statistics::{Comparison, Tolerance, wilson_interval};
 
-use crate::{EXACT, claim, world};
+use super::{EXACT, claim, world};
 
 /// Objects in each run, and runs.
 const GROUPS: u32 = 1_000;

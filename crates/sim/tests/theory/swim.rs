@@ -20,7 +20,7 @@ use peerglass_core::{Cx, Describe, Peer, Protocol, Time};
 use peerglass_sim::statistics::{Comparison, Tolerance};
 use peerglass_sim::{Detection, Network};
 
-use crate::{EXACT, claim, replicate, world};
+use super::{EXACT, claim, replicate, world};
 
 const PERIOD: Duration = Duration::from_secs(1);
 

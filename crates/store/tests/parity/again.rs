@@ -114,7 +114,7 @@ fn parity_is_rebuilt_although_a_file_was_edited() {
 
 #[test]
 fn a_copy_in_a_download_is_still_checked_by_its_time_after_a_collection() {
-    let world = support::World::new();
+    let world = crate::support::World::new();
     let file = world.import(&noise("twice", 2_500));
     let root = world.directory(&[("one", file), ("two", file)]);
     world.fetch(root, false).unwrap();

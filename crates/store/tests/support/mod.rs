@@ -1,9 +1,8 @@
 //! What the tests share.
 #![allow(
-    dead_code,
     unreachable_pub,
     clippy::unwrap_used,
-    reason = "each test binary uses a part"
+    reason = "test helpers are no API, and may panic as tests do"
 )]
 
 use std::io::Write;
@@ -58,11 +57,6 @@ impl Keystream {
         }
         let rest = self.block.split_off(count);
         std::mem::replace(&mut self.block, rest)
-    }
-
-    /// A reader of the first `count` bytes.
-    pub fn take_bytes(self, count: u64) -> std::io::Take<Self> {
-        std::io::Read::take(self, count)
     }
 
     fn next_block(&mut self) {

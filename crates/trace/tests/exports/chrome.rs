@@ -8,8 +8,8 @@ use peerglass_trace::Row;
 use peerglass_trace::export::Options;
 use serde_json::Value;
 
-use crate::outside::{self, skip};
-use crate::samples::{exported, made_up, nasty, row};
+use super::outside::{self, skip};
+use super::samples::{exported, made_up, nasty, row};
 
 /// The events of a timeline, checked.
 fn events(rows: &[Row], filter: Option<&str>) -> Vec<Value> {

@@ -5,9 +5,9 @@ use peerglass_trace::export::Options;
 use peerglass_trace::{Reader, Row, RunHeader};
 use proptest::prelude::*;
 
+use super::samples::{NASTY, bytes_of, header, made_up};
+use super::{chrome, mermaid, otlp, pcapng, shiviz, vega};
 use crate::cells::cells;
-use crate::samples::{NASTY, bytes_of, header, made_up};
-use crate::{chrome, mermaid, otlp, pcapng, shiviz, vega};
 
 fn text() -> impl Strategy<Value = String> {
     let words = proptest::collection::vec(

@@ -7,8 +7,8 @@ use peerglass_trace::Row;
 use peerglass_trace::export::{ExportError, Options};
 use serde_json::Value;
 
-use crate::outside::{self, skip};
-use crate::samples::{exported, made_up, nasty, row};
+use super::outside::{self, skip};
+use super::samples::{exported, made_up, nasty, row};
 
 const LIMIT: usize = 50_000;
 

@@ -7,8 +7,8 @@ use peerglass_trace::Row;
 use peerglass_trace::export::Options;
 use serde_json::Value;
 
-use crate::outside::{self, skip};
-use crate::samples::{exported, made_up, nasty};
+use super::outside::{self, skip};
+use super::samples::{exported, made_up, nasty};
 
 /// A span as a reader of OTLP's JSON finds it.
 #[derive(Debug)]

@@ -8,8 +8,8 @@ use peerglass_core::{Peer, Value};
 use peerglass_trace::Row;
 use peerglass_trace::export::{Options, dissector};
 
-use crate::outside::{file, said, skip};
-use crate::samples::{bytes, made_up, nasty, row};
+use super::outside::{file, said, skip};
+use super::samples::{bytes, made_up, nasty, row};
 
 /// A packet as a reader finds it.
 #[derive(Debug, PartialEq)]

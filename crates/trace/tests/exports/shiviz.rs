@@ -13,8 +13,8 @@ use peerglass_trace::export::{ExportError, Options};
 use proptest::prelude::*;
 use serde_json::Value;
 
-use crate::outside::{self, skip};
-use crate::samples::{exported, made_up, nasty, row};
+use super::outside::{self, skip};
+use super::samples::{exported, made_up, nasty, row};
 
 type Clock = BTreeMap<String, u64>;
 

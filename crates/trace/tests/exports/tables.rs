@@ -5,8 +5,8 @@ use std::process::Command;
 use peerglass_trace::export::{self, ExportError, Format, Options};
 use peerglass_trace::{Filter, ReadError, Reader};
 
-use crate::outside::{self, skip};
-use crate::samples::{bytes, exported, header, made_up, nasty, row};
+use super::outside::{self, skip};
+use super::samples::{bytes, exported, header, made_up, nasty, row};
 
 #[test]
 fn json_lines_are_the_records_again_with_the_filter_in_their_header() {

@@ -8,8 +8,8 @@ use peerglass_trace::Row;
 use peerglass_trace::export::{Format, Options, Plot};
 use serde_json::Value;
 
-use crate::outside::{self, skip};
-use crate::samples::{exported, made_up, nasty, row};
+use super::outside::{self, skip};
+use super::samples::{exported, made_up, nasty, row};
 
 const PLOTS: [Format; 4] = [
     Format::Vega(Plot::Messages),

@@ -2,8 +2,6 @@
 //! ours read them.
 #![allow(clippy::unwrap_used, reason = "helpers of tests are tests")]
 
-#[path = "../support/cells.rs"]
-mod cells;
 mod chrome;
 mod hostile;
 mod mermaid;

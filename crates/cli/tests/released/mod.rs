@@ -7,14 +7,12 @@
 
 mod first;
 mod second;
-#[path = "../support/mod.rs"]
-mod support;
 
 use std::fs;
 use std::path::PathBuf;
 
+use crate::support::{Ended, Home};
 use serde_json::Value;
-use support::{Ended, Home};
 
 /// The samples of the release with this commit.
 struct Release(&'static str);

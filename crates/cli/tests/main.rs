@@ -1,0 +1,30 @@
+//! The integration tests of this crate, in one program so that it is linked once.
+
+mod arriving;
+mod background;
+mod bad_input;
+mod chat;
+mod chunks;
+mod codes;
+mod commands;
+mod compare;
+mod copies;
+mod fetching;
+mod follow;
+mod full_disk;
+mod inspect;
+mod lan;
+mod laws;
+mod live;
+mod outputs;
+#[path = "../../trace/tests/exports/outside.rs"]
+#[allow(dead_code, reason = "these tests need only a part of it")]
+mod outside;
+mod reach;
+mod readers;
+mod released;
+mod repair;
+mod rules;
+mod sharing;
+mod suite;
+mod support;

@@ -1,0 +1,20 @@
+//! The integration tests of this crate, in one program so that it is linked once.
+
+mod bad_day;
+mod before;
+mod corruption;
+mod discovery;
+mod experiment;
+mod filters;
+mod first_look;
+mod labs;
+mod measures;
+mod newcomers;
+mod own_protocol;
+mod pathological;
+mod popular_files;
+mod protocols;
+mod theory;
+mod topology;
+mod values;
+mod watch;

@@ -1,0 +1,13 @@
+//! The integration tests of this crate, in one program so that it is linked once.
+
+mod byzantine;
+mod common;
+mod determinism;
+mod faults;
+mod flows;
+mod futures;
+mod laws;
+mod links;
+mod peers;
+mod saved;
+mod theory;

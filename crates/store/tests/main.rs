@@ -1,0 +1,14 @@
+//! The integration tests of this crate, in one program so that it is linked once.
+
+mod changed;
+mod disk;
+mod download;
+mod full;
+mod leaving_out;
+mod metadata;
+mod moved;
+mod parity;
+mod released;
+mod support;
+mod trees;
+mod vectors;
