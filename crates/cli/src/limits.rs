@@ -20,8 +20,8 @@ use crate::running::Home;
 pub(crate) struct ChangeArgs {
     #[command(flatten)]
     limits: LimitArgs,
-    /// Keep at most so many bytes of copies (`store`) and parity: 10G, or none for no limit. Without a
-    /// size, tell how many there are. It holds until it is changed
+    /// Disk quota for stored copies (`store`) and parity: 10G, or none for no limit. It persists
+    /// until changed. Without a size, show the current usage
     #[arg(long, value_name = "SIZE")]
     quota: Option<Option<Quota>>,
     #[command(flatten)]

@@ -17,19 +17,21 @@ use crate::commands::verify::VerifyArgs;
 use crate::limits::ChangeArgs;
 use crate::routers::InviteArgs;
 
-/// Share files without a server, and see through the network that does it.
+/// Share files without a server, and simulate and inspect peer-to-peer protocols
 #[derive(Debug, Parser)]
 #[command(
     name = "peerglass",
     version,
     max_term_width = 110,
-    after_help = "Start with `peerglass demo`. To share a file: `peerglass share FILE` on one \
-                  machine, then the `peerglass get …` that it prints on another.\n\n\
-                  Exit codes: 0 done; 1 failed; 2 the command line or an input file is wrong; 3 \
-                  not found; 4 a law is broken (sim --check, check, hunt) or an expectation of a scenario, or something is damaged (verify); 130 interrupted."
+    after_help = "Start with `peerglass demo`. To share a file, run `peerglass share FILE` on \
+                  one machine, then the `peerglass get …` that it prints on another.\n\n\
+                  Exit codes: 0 success; 1 failure; 2 invalid command line or input file; 3 not \
+                  found; 4 a law (invariant) is violated (sim --check, check, hunt), an \
+                  expectation of a scenario is not met, or data is damaged (verify); 130 \
+                  interrupted."
 )]
 pub(crate) struct Cli {
-    /// Print results as JSON, one object a line, for scripts
+    /// Print results as JSON, one object per line
     #[arg(long, global = true)]
     pub(crate) json: bool,
     #[command(subcommand)]
@@ -38,75 +40,72 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Watch it work: five real nodes share a real file, then 1,000 simulated peers run the same
-    /// code
+    /// Run a demo: five real nodes share a file, then 1,000 simulated peers run the same code
     #[command(
-        after_help = "Leaves records and summaries of both worlds in ./peerglass-demo/ and ends \
-                      by itself within a minute."
+        after_help = "Writes records and summaries of the real and the simulated run to \
+                      ./peerglass-demo/ and exits within a minute."
     )]
     Demo(DemoArgs),
     /// Share files or directories until Ctrl-C
     #[command(
-        after_help = "The files stay where they are: nothing is copied but very small ones, and \
-                      if another one changes it is no longer served. Prints a CID, a ticket (CID, peer id and \
-                      addresses, good for somebody elsewhere) and the exact command for the other \
-                      side.\n\n\
-                      What cannot be shared is left out and named, and so is what Peerglass keeps \
-                      for itself. Shares are remembered: `peerglass node` serves them again, \
-                      `peerglass list` shows them, `peerglass unshare` forgets them. While a \
-                      node runs, it takes the shares over, and this command returns; but not if \
-                      you name addresses or a relay, which that node may not have."
+        after_help = "Files are served in place: only very small ones are copied, and any other \
+                      file is no longer served once it changes. Prints a CID, a ticket (CID, \
+                      peer id and addresses, usable from other networks) and the exact command \
+                      for the recipient.\n\n\
+                      Entries that cannot be shared, and Peerglass's own files, are skipped and \
+                      listed. Shares persist: `peerglass node` serves them again, `peerglass \
+                      list` shows them and `peerglass unshare` removes them. If a node is \
+                      running, it takes over the shares and this command returns, unless you \
+                      specify addresses or a relay, which that node may not have."
     )]
     Share(ShareArgs),
-    /// See what somebody publishes (`share --publish`), now and when you search
+    /// Follow a publisher: list what they publish (`share --publish`) and include it in searches
     Follow(FollowArgs),
-    /// Follow somebody no longer
+    /// Stop following a publisher
     Unfollow(UnfollowArgs),
-    /// Find files by name: with the people whom you follow, on this network, and everywhere
+    /// Search for files by name: among publishers you follow, on this network, or everywhere
     Search(SearchArgs),
-    /// List what is shared, and whether others can still have it as it was; with --near what others
-    /// offer
+    /// List your shares and whether they are unchanged; with --near, list what others offer
     List(ListArgs),
-    /// Share something no longer; the files stay
+    /// Stop sharing; the files are not deleted
     Unshare(UnshareArgs),
-    /// Show the state of the node in the background and of every running `share`
+    /// Show the status of the daemon and of every running `share`
     Status(DataArgs),
-    /// Make an invitation to a closed group: a file for all who are to be in it
+    /// Create an invitation file for the members of a closed group
     Invite(InviteArgs),
-    /// Change how fast the node in the background and every running `share` transfer files, or show
-    /// it
+    /// Show or change the bandwidth limits of the daemon and of every running `share`
     Limit(ChangeArgs),
-    /// End the node in the background; what it shares stays noted
+    /// Stop the daemon; its shares are remembered
     Stop(DataArgs),
-    /// Keep a copy of files or directories here, under their CID
+    /// Copy files or directories into the content-addressed store
     Store(StoreArgs),
-    /// Give back what `store` keeps, verified
+    /// Verify a stored copy and write it out
     Retrieve(RetrieveArgs),
-    /// Let go a copy that `store` keeps
+    /// Remove a stored copy
     Discard(UnshareArgs),
-    /// Remove what nothing keeps any more
+    /// Garbage-collect data that no share or copy refers to
     Clean(DataArgs),
-    /// Read all that is kept, files where they lie too, and name what is damaged: exit code 4
+    /// Verify stored copies and shared files, and list what is damaged (exit code 4)
     Verify(VerifyArgs),
-    /// Mend what is damaged, from parity (`share --parity`) or else from peers
+    /// Repair damaged content from parity (`share --parity`) or, failing that, from peers
     #[command(
-        after_help = "A damaged file is made whole beside it, and keeps a second name: nothing is \
-                      destroyed. Only what is missing is fetched."
+        after_help = "The repaired file is built beside the damaged one, which is kept under \
+                      another name, so no data is destroyed. Only missing blocks are fetched."
     )]
     Repair(RepairArgs),
-    /// Fetch what somebody shares, by CID or ticket
+    /// Download shared content by code, ticket or CID
     #[command(
-        after_help = "Every block is verified against the CID. The output appears under its final \
-                      name only when it is whole; until then it grows as NAME.part. \
-                      Run the same command again to resume after an interruption."
+        after_help = "Every block is verified against the CID. The output is written to \
+                      NAME.part and renamed when it is complete. Run the same command again to \
+                      resume after an interruption."
     )]
     Get(GetArgs),
-    /// Run a node: serve what was shared before and keep its records alive, until told to stop
+    /// Run a node that serves earlier shares and republishes their records until it is stopped
     Node(NodeCommandArgs),
-    /// Talk with people on the same LAN, without a server
+    /// Chat with people on the same LAN, without a server
     #[command(
-        after_help = "Whoever runs the same command on the same LAN is found by itself. Type \
-                      HELP for what can be said and done; docs/chat.md has it in one page.\n\n\
+        after_help = "Users who run this command on the same LAN discover each other \
+                      automatically. Type HELP for the list of commands, or see docs/chat.md.\n\n\
                       Examples: peerglass chat --name alice\n          \
                       peerglass chat --discover\n          \
                       peerglass chat --meet pgi1…\n          \
@@ -122,40 +121,40 @@ pub(crate) enum Command {
                       peerglass sim labs/bad-day.toml --check"
     )]
     Sim(SimArgs),
-    /// Search many runs of a scenario, under random faults, for one in which a law is broken
+    /// Run a scenario under random faults to find and shrink a violation of a law (invariant)
     #[command(
-        after_help = "Every seed draws its own dice and its own faults. The first that breaks a \
-                      law is shrunk (fewer faults, peers and operations, shorter, simpler) to a \
-                      small scenario \
-                      that still breaks it, and written as a scenario file. The result does not \
-                      depend on the number of threads. Laws are explained in \
-                      docs/checking.md.\n\n\
-                      Exit codes: 0 no law is broken; 4 one is.\n\n\
+        after_help = "Each seed determines the RNG and the injected faults. The first run that \
+                      violates a law is shrunk (fewer faults, peers and operations; shorter; \
+                      simpler) to a small scenario that still violates it, and written as a \
+                      scenario file. The result does not depend on the number of threads. See \
+                      docs/checking.md for the laws.\n\n\
+                      Exit codes: 0 no violation; 4 a law is violated.\n\n\
                       Example: peerglass hunt labs/bad-day.toml --seeds 0..100"
     )]
     Hunt(HuntArgs),
-    /// Model-check a few peers: search the orders of events for the shortest run that violates a law
+    /// Model-check a few peers: find the shortest order of events that violates a law
     #[command(
-        after_help = "Explained in docs/checking.md. Exit codes: 0 no law is broken; 4 one is.\n\n\
+        after_help = "A bounded model checker; a law is an invariant. See docs/checking.md.\n\n\
+                      Exit codes: 0 no violation; 4 a law is violated.\n\n\
                       Example: peerglass check labs/leader.toml --peers 3 --events 12"
     )]
     Check(CheckArgs),
-    /// Run a scenario in several variants under the same seeds, and say what differs
+    /// Run variants of a scenario with the same seeds, and compare them statistically
     #[command(
-        after_help = "The file says what is compared, swept over and measured: \
+        after_help = "The file defines the variants, parameter sweeps and metrics; see \
                       docs/experiments.md.\n\n\
                       Examples: peerglass compare labs/how-many-at-once.toml\n          \
                       peerglass compare labs/how-many-at-once.toml --runs 30 --out found/ \
                       --report found.md"
     )]
     Compare(CompareArgs),
-    /// Lay out, try and grade assignments for a class; it needs the Python package
+    /// Create, verify and grade class assignments (needs the Python package)
     Assignment(AssignmentArgs),
-    /// Look at a recorded run: an overview, records that pass a filter, or counts
+    /// Inspect a recorded run: an overview, filtered records, or counts
     #[command(
-        after_help = "RUN is a directory that `peerglass sim --out` or `--record` left, finished \
-                      or not, or a file of JSON Lines. Filters are explained in \
-                      docs/filters.md.\n\n\
+        after_help = "RUN is a directory written by `peerglass sim --out` or `--record`, \
+                      finished or not, or a JSON Lines file. See docs/filters.md for the filter \
+                      syntax.\n\n\
                       Examples: peerglass inspect run/\n          \
                       peerglass inspect run/ --filter 'proto == kad && type == FIND_NODE && peer \
                       in 3..9 && time > 2s'\n          \
@@ -163,38 +162,36 @@ pub(crate) enum Command {
                       peerglass inspect run/ --follow p12:kad#7 --as mermaid -o lookup.mmd"
     )]
     Inspect(InspectArgs),
-    /// Go through one operation of a recorded run step by step: a lookup, a join, a fetch
+    /// Show one operation of a recorded run step by step: a lookup, a join, a fetch
     #[command(
-        after_help = "Without an operation, or with part of one, lists what there is.\n\n\
+        after_help = "Without an operation, or with a partial name, lists the matching \
+                      operations.\n\n\
                       Examples: peerglass trace run/ p12\n          \
                       peerglass trace run/ p12:kad#7"
     )]
     Trace(TraceArgs),
-    /// Who was there and who knew whom, at a time of a recorded run: measures, or the graph for
-    /// other tools
+    /// Show the overlay topology of a recorded run at a given time, as metrics or an exported graph
     #[command(
         after_help = "Examples: peerglass topology run/ --at '30 s'\n          \
                       peerglass topology run/ --as gexf -o run.gexf\n\n\
-                      GEXF holds the whole run up to that time, with spells; the other formats \
-                      the links of that time. networkx opens all of them, Gephi GraphML and GEXF, \
-                      Graphviz DOT."
+                      GEXF holds the whole run up to that time as a dynamic graph; the other \
+                      formats hold the links at that time. networkx reads all formats, Gephi reads \
+                      GraphML and GEXF, and Graphviz reads DOT."
     )]
     Topology(TopologyArgs),
     /// Compare two recorded runs: the first record that differs, and what changed
     Diff(DiffArgs),
-    /// Make one run of the runs of several real nodes: who received what from whom, and by how much
-    /// their clocks differ
+    /// Merge the runs of several real nodes, matching their messages and estimating clock offsets
     #[command(
-        after_help = "What one node sent and another received is matched by contents and order; \
-                      the difference of two clocks follows from the fastest messages in both \
-                      directions, as in NTP, and is known to half \
-                      of the least round trip. The result is a file of JSON Lines, which every \
-                      command that reads runs takes.\n\n\
+        after_help = "Sent and received messages are matched by content and order. As in NTP, \
+                      the offset between two clocks is estimated from the fastest message in \
+                      each direction, and is accurate to half the minimum round-trip time. The \
+                      result is a JSON Lines file, accepted by every command that reads runs.\n\n\
                       Example: peerglass merge a/ b/ c/ -o all.jsonl"
     )]
     Merge(MergeArgs),
-    /// Print what completes the words of this program in your shell
+    /// Print a shell completion script
     Completions(CompletionsArgs),
-    /// Write the manual pages of all commands
+    /// Write the man pages of all commands
     Man(ManArgs),
 }

@@ -17,35 +17,34 @@ use crate::output::{Output, name};
 /// What every command that runs a node takes for that.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct RouterArgs {
-    /// Peer that others can reach, and that passes them on to this machine if its router lets nobody
-    /// in: an address as `peerglass node` prints it there. May be given several times. The network is
-    /// then private, if --network says nothing else
+    /// Publicly reachable relay for NAT traversal: an address that `peerglass node` prints on the
+    /// relay; may be repeated. Makes private the default --network
     #[arg(long, value_name = "MULTIADDR")]
     pub(crate) relay: Vec<String>,
-    /// Have the router at home let others in to this machine as long as the node runs, if it takes such
-    /// wishes (UPnP). The network is then private, if --network says nothing else
+    /// Ask the home router (NAT) to forward a port with UPnP while the node runs. Makes private the
+    /// default --network
     #[arg(long)]
     pub(crate) upnp: bool,
-    /// Do not pass connections on for others; on --network private that is done as long as they can reach
-    /// this machine
+    /// Do not relay connections for other peers. By default, a reachable node on --network private
+    /// acts as a relay
     #[arg(long)]
     pub(crate) no_relaying: bool,
-    /// Relay at most this many bytes a day for others: 500M, 50G, or none for no limit. Default:
-    /// 10G
+    /// Maximum number of bytes to relay for other peers per day: 500M, 50G, or none for no limit.
+    /// Default: 10G
     #[arg(long, value_name = "SIZE")]
     pub(crate) relay_budget: Option<Quota>,
-    /// Talk only to those who have the same invitation (`peerglass invite`)
+    /// Connect only to peers that hold the same invitation (`peerglass invite`)
     #[arg(long, value_name = "FILE")]
     pub(crate) invited: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Those who have the file name it with --invited FILE, in `share`, `get` and \
-                        `node`. They talk to nobody else, and nobody else gets anything from them."
+    after_help = "Members pass the file with --invited FILE to `share`, `get` and `node`. Their \
+                  nodes then connect to and serve only other members."
 )]
 pub(crate) struct InviteArgs {
-    /// Where it goes: a name that is not taken
+    /// File to write the invitation to; must not exist
     #[arg(value_name = "FILE")]
     pub(crate) file: PathBuf,
 }

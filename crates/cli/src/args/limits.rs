@@ -9,10 +9,11 @@ use serde::{Deserialize, Serialize};
 /// What every command that runs a node takes.
 #[derive(Clone, Copy, Debug, Default, Args, Deserialize, Serialize)]
 pub(crate) struct LimitArgs {
-    /// Send at most so many bytes of files a second, to all together: 500K, 2M, or none for no limit
+    /// Upload limit for file data in bytes per second, over all peers: 500K, 2M, or none for no
+    /// limit
     #[arg(long, value_name = "RATE")]
     pub(crate) up: Option<Ceiling>,
-    /// Take at most so many
+    /// Download limit, in the same format
     #[arg(long, value_name = "RATE")]
     pub(crate) down: Option<Ceiling>,
 }

@@ -121,7 +121,7 @@ impl Parity {
 pub(crate) enum GraphFormat {
     /// GraphML: networkx, Gephi, yEd, igraph
     Graphml,
-    /// GEXF 1.3, with all that came and went: Gephi's timeline
+    /// GEXF 1.3, with every change over time: Gephi's timeline
     Gexf,
     /// Graphviz
     Dot,
@@ -196,15 +196,15 @@ impl FromStr for Seeds {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Contents {
-    /// Everything, and the bytes of messages on the wire
+    /// Everything, including the wire bytes of messages
     Wire,
-    /// Everything but those: messages with their contents, timers, and every step of every
+    /// Everything except wire bytes: messages with their contents, timers, and every step of every
     /// operation
     Full,
-    /// What was sent, received and lost, and timers, without contents; no steps
+    /// Sent, received and lost messages, and timers; no contents and no steps
     Summary,
-    /// No messages and no timers: operations step by step, what was asked and told, peers, links
-    /// and faults
+    /// Operations with their steps, commands and events, peers, links and faults; no messages and
+    /// no timers
     Operations,
 }
 

@@ -10,7 +10,7 @@ use crate::failure::{Code, Failure, While};
 #[derive(Debug, Args)]
 #[command(disable_help_flag = true)]
 pub(crate) struct AssignmentArgs {
-    /// new, grade, verify, handout or gradescope, and what these take
+    /// A subcommand (new, grade, verify, handout or gradescope) and its arguments
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     words: Vec<OsString>,
 }

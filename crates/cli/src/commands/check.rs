@@ -24,29 +24,28 @@ pub(crate) struct CheckArgs {
     /// The scenario file: its peers and workload. Its network and faults are ignored
     #[arg(value_name = "SCENARIO.toml")]
     scenario: PathBuf,
-    /// Which laws must hold: some of the protocol's, or panic, with commas between them
+    /// Laws (invariants) to check: a comma-separated list of the protocol's laws and panic
     #[arg(long, value_name = "LAWS", default_value = "all")]
     laws: Laws,
-    /// Look for the shortest run in which a peer tells its application of this, and not for a broken
-    /// law
+    /// Search for the shortest run in which a peer emits this event, instead of a violation
     #[arg(long, value_name = "EVENT", conflicts_with = "laws")]
     reach: Option<String>,
-    /// At most so many surprises in a run: lost and copied messages, crashes, and timers that fire
-    /// while messages are under way
+    /// Fault budget: the maximum number of lost or duplicated messages, crashes, and timers that
+    /// fire while messages are in flight, per run
     #[arg(long, value_name = "N", default_value_t = 2)]
     surprises: u32,
-    /// At most so many events in a run. Most protocols go on for ever, and only short runs of them
-    /// can all be seen
+    /// Maximum number of events in a run (the depth bound). Most protocols never terminate, so only
+    /// short runs can be searched exhaustively
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..))]
     events: Option<u32>,
-    /// Stop after so many states: a million take some hundred megabytes
+    /// Maximum number of states to explore; a million take a few hundred megabytes
     #[arg(long, value_name = "N", default_value_t = 2_000_000)]
     states: usize,
-    /// The number of peers, instead of the scenario's
+    /// Number of peers; overrides the scenario's
     #[arg(long, value_parser = value_parser!(u32).range(1..))]
     peers: Option<u32>,
-    /// Where the run goes that was found, as a scenario: a name that is not taken. Default:
-    /// SCENARIO.found.toml, in the current directory
+    /// Scenario file for the run that is found; must not exist. Default: SCENARIO.found.toml in the
+    /// current directory
     #[arg(short, long, value_name = "FILE")]
     out: Option<PathBuf>,
 }

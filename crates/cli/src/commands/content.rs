@@ -31,11 +31,11 @@ pub(crate) struct StoreArgs {
     /// Files or directories, or - for standard input
     #[arg(required_unless_present_any = ["parity", "chunks"], value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// All files of another content store: a folder of chunks with a `cas_index.json`
+    /// Import all files of another content store: a directory of chunks with a `cas_index.json`
     #[arg(long, value_name = "DIR", conflicts_with = "paths")]
     chunks: Option<PathBuf>,
-    /// Keep some more, so that `repair` can mend what a disk loses: for every 32 blocks 4 more, or
-    /// as many as you say
+    /// Store Reed-Solomon parity (erasure coding) so that `repair` can restore lost blocks. 32+4,
+    /// the default, adds 4 parity blocks for every 32 data blocks
     #[arg(long, value_name = "32+4", num_args = 0..=1, default_missing_value = "32+4")]
     parity: Option<Parity>,
     #[command(flatten)]
@@ -44,17 +44,18 @@ pub(crate) struct StoreArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct RetrieveArgs {
-    /// What: the CID that `store` printed, or the name; with the path of a file in it, that alone
+    /// The CID that `store` printed, or the name; append a path to retrieve a single file
     #[arg(value_name = "CID|NAME", required_unless_present = "chunks")]
     what: Option<PathBuf>,
-    /// Where to put it, or - for standard output, if it is a file. Default: its name, in the current directory
+    /// Output path, or - to write a file to standard output. Default: its name in the current
+    /// directory
     #[arg(short, long, value_name = "PATH")]
     out: Option<PathBuf>,
-    /// Replace OUT if it exists, once all of it is there
+    /// Replace the output if it exists, once the new content is complete
     #[arg(long)]
     overwrite: bool,
-    /// Put it, or all copies if none is named, into the folder of another content store: chunks and a
-    /// `cas_index.json`. What is in it stays
+    /// Export the named copy, or all copies, to another content store: a directory of chunks with a
+    /// `cas_index.json`. Its existing content is kept
     #[arg(long, value_name = "DIR", conflicts_with_all = ["out", "overwrite"])]
     chunks: Option<PathBuf>,
     #[command(flatten)]

@@ -18,14 +18,14 @@ use crate::running::{self, Home};
 
 #[derive(Debug, Args)]
 pub(crate) struct FollowArgs {
-    /// Whom: any ticket that they gave you, or the id of their node. Without it, all are listed whom
-    /// you follow
+    /// Publisher to follow: any of their tickets, or their peer id. Default: list the publishers
+    /// that you follow
     #[arg(value_name = "TICKET|ID")]
     who: Option<String>,
-    /// What you call them
+    /// Your name for the publisher
     #[arg(value_name = "NAME")]
     name: Option<String>,
-    /// How long to wait until somebody knows what they publish
+    /// Time to wait for the list of what they publish
     #[arg(long, value_name = "SECONDS", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..))]
     seconds: u64,
     #[command(flatten)]
@@ -34,7 +34,7 @@ pub(crate) struct FollowArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct UnfollowArgs {
-    /// What you call them
+    /// Your name for the publisher
     #[arg(value_name = "NAME")]
     name: String,
     #[command(flatten)]

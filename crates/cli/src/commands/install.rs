@@ -18,13 +18,13 @@ use crate::running::Home;
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Save them where your shell looks, after creating the folder with mkdir -p:\n  \
+    after_help = "Save the script where your shell loads it (create the directory with mkdir -p):\n  \
     bash  peerglass completions bash >~/.local/share/bash-completion/completions/peerglass\n  \
     fish  peerglass completions fish >~/.config/fish/completions/peerglass.fish\n  \
-    zsh   peerglass completions zsh >DIR/_peerglass, with a DIR out of $fpath"
+    zsh   peerglass completions zsh >DIR/_peerglass, where DIR is in $fpath"
 )]
 pub(crate) struct CompletionsArgs {
-    /// For which shell. Default: yours
+    /// Shell to generate the script for. Default: your shell
     #[arg(value_name = "SHELL")]
     shell: Option<Shell>,
 }
@@ -34,7 +34,7 @@ pub(crate) struct CompletionsArgs {
     after_help = "Example: peerglass man ~/.local/share/man/man1, then `man peerglass-share`"
 )]
 pub(crate) struct ManArgs {
-    /// The directory that they go into; made if it is not there
+    /// Output directory; created if it does not exist
     #[arg(value_name = "DIR")]
     directory: PathBuf,
 }

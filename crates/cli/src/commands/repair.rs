@@ -31,11 +31,11 @@ use report::{LEFT, LOST, MENDED, Shown, UNSHARED};
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct RepairArgs {
-    /// What: paths, names or CIDs of what is shared. Default: all that is kept, but for files that
-    /// somebody has written to, moved or deleted since
+    /// Paths, names or CIDs of shares. Default: all shares and copies, except files that have since
+    /// been modified, moved or deleted
     #[arg(value_name = "PATH|NAME|CID")]
     what: Vec<PathBuf>,
-    /// Give up when nothing has arrived for so many seconds
+    /// Idle timeout: fail when no data has arrived for this long
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = value_parser!(u64).range(1..))]
     patience: u64,
     #[command(flatten)]

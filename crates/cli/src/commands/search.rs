@@ -22,13 +22,13 @@ const STRANGERS: usize = 20;
 
 #[derive(Debug, Args)]
 pub(crate) struct SearchArgs {
-    /// Words that all stand in the name or path of a file
+    /// Words that must all occur in a file's name or path
     #[arg(value_name = "WORD", required = true)]
     words: Vec<String>,
-    /// Ask strangers too who let everybody find what they publish (`share --findable`)
+    /// Also search publishers that you do not follow, for shares made with `share --findable`
     #[arg(long)]
     everywhere: bool,
-    /// How long to wait for answers
+    /// Time to wait for responses
     #[arg(long, value_name = "SECONDS", default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..))]
     seconds: u64,
     #[command(flatten)]

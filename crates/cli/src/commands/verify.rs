@@ -27,7 +27,7 @@ const MAX_NAMED: usize = 20;
 
 #[derive(Debug, Args)]
 pub(crate) struct VerifyArgs {
-    /// What: paths, names or CIDs of what is shared. Default: all that is kept
+    /// Paths, names or CIDs of shares. Default: all shares and copies
     #[arg(value_name = "PATH|NAME|CID")]
     what: Vec<PathBuf>,
     #[command(flatten)]

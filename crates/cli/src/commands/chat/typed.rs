@@ -66,26 +66,26 @@ pub(super) enum Typed {
 }
 
 pub(super) const HELP: &str = "\
-DM NAME TEXT           say something to one person; after DM NAME alone all is for them, until DM
-LIST                   who is here
-INVITE                 a word for friends who are not on this LAN; they type MEET WORD
-POST TEXT              say something to everyone here; with --posts followers, to your followers
-FOLLOW NAME            also get the posts made while you are away; UNFOLLOW NAME
-LIKE NUMBER            like a post, by the number behind it, or NAME's last one; UNLIKE
-GROUP                  your groups
-GROUP CREATE ID NAME…  make one, or add somebody; GROUP REMOVE ID NAME; GROUP LEAVE ID
-GROUP ID TEXT          say something in it; GROUP ID alone: all that follows is for it
+DM NAME TEXT           send a direct message; DM NAME opens a conversation, DM closes it
+LIST                   list who is online
+INVITE                 print an invitation for friends outside this LAN; they type MEET WORD
+POST TEXT              post to everyone online; with --posts followers, to your followers
+FOLLOW NAME            also receive posts made while you are offline; UNFOLLOW NAME
+LIKE NUMBER            like a post by its number, or NAME's latest post; UNLIKE
+GROUP                  list your groups
+GROUP CREATE ID NAME…  create a group or add members; GROUP REMOVE ID NAME; GROUP LEAVE ID
+GROUP ID TEXT          send to a group; GROUP ID opens a conversation with it
 SEND FILE PATH NAME    offer a file or folder; ACCEPT or DECLINE one, also by number or sender
-PLAY NAME [PLACE]      tic-tac-toe: invite, look, or play at 0 to 8; PLAY NAME STOP gives up
-PROFILE                who you are; PROFILE NAME …, PROFILE STATUS …, PROFILE PICTURE PATH
-TRUST NAME#KEY         a friend has a new key: they get what waits for them
-BLOCK NAME             get nothing from them and send them nothing; UNBLOCK NAME
-HISTORY [NAME] [100]   what was said last: 20 entries, or so many
-SEARCH WORD [100]      the same, with that word in it
-VERBOSE                show every datagram, or no longer
-HELP                   this list
-QUIT                   the end
-POST and DM alone ask for what is missing. Tab completes commands, names and paths.
+PLAY NAME [PLACE]      tic-tac-toe: invite, show the board, or play at 0 to 8; PLAY NAME STOP resigns
+PROFILE                show your profile; PROFILE NAME …, PROFILE STATUS …, PROFILE PICTURE PATH
+TRUST NAME#KEY         accept a friend's new key and deliver the messages queued for them
+BLOCK NAME             block messages from and to NAME; UNBLOCK NAME
+HISTORY [NAME] [100]   show the latest messages: 20, or the given number
+SEARCH WORD [100]      show the latest messages that contain WORD
+VERBOSE                toggle the display of every datagram
+HELP                   show this list
+QUIT                   exit
+POST and DM alone prompt for their arguments. Tab completes commands, names and paths.
 Commands also work as /dm, /list and so on. In a conversation they need capitals or the slash.";
 
 /// The first word of every command.
