@@ -10,7 +10,7 @@ use thiserror::Error;
 #[derive(Debug, Error)]
 pub enum OpenError {
     /// It cannot be read or written.
-    #[error("{path} cannot be read or written: check that it is there, its rights and the disk")]
+    #[error("{path} cannot be read or written: check that it exists, its permissions and the disk")]
     Io {
         /// Which.
         path: PathBuf,
@@ -19,9 +19,9 @@ pub enum OpenError {
     },
     /// It holds something that would be lost.
     #[error(
-        "{0} holds files that are not of a run, or a run of the other kind (a node's, which cannot \
-         be made again, or a simulated one): choose a directory that is empty, or one of the same \
-         kind"
+        "{0} holds files that are not of a run, or a run of the other kind (a real node's, which \
+         cannot be reproduced, or a simulated one): choose an empty directory, or one with a run \
+         of the same kind"
     )]
     Occupied(PathBuf),
     /// It is no run.

@@ -128,7 +128,7 @@ fn what_is_left_out_is_named_by_every_run_and_the_exit_code_says_so() {
             1,
             &[
                 "album/two is left out",
-                "something else stands there",
+                "another entry exists at its path",
                 "--overwrite",
             ],
         );

@@ -431,7 +431,7 @@ fn what_is_no_node_that_runs_is_said() {
         .unwrap()
         .to_string();
     home.run(&["inspect", "--live", &nobody])
-        .fails(1, &["nobody answers", &nobody]);
+        .fails(1, &["cannot connect to", &nobody]);
     let (other, _bodies) = collector(&[200]);
     home.run(&["inspect", "--live", other.trim_start_matches("http://")])
         .fails(1, &["no node's control port", "--control"]);

@@ -29,7 +29,8 @@ const DEPTH: usize = 32;
 pub enum FormulaError {
     /// It is not written as formulas are.
     #[error(
-        "`{text}` is no formula: {why}; write names of the summary, numbers, + - * / and parentheses"
+        "`{text}` is not a valid formula: {why}; use metric names from the summary, numbers, + - \
+         * / and parentheses"
     )]
     Malformed {
         /// What was written.
@@ -38,7 +39,7 @@ pub enum FormulaError {
         why: String,
     },
     /// The run has no such number.
-    #[error("there is no number `{name}`{hint}; `peerglass sim FILE --json` shows all there are")]
+    #[error("there is no number `{name}`{hint}; `peerglass sim FILE --json` lists all metrics")]
     Unknown {
         /// The name.
         name: String,

@@ -38,15 +38,15 @@ use disturbed::{Disturbances, Disturbed};
 pub enum LiveError {
     /// Its protocol has a driver of its own.
     #[error(
-        "a scenario about `{0}` runs in the simulator only: real peers of it are those of \
-         `peerglass node`"
+        "a scenario about `{0}` runs in the simulator only: use `peerglass node` to run this \
+         protocol on real peers"
     )]
     OwnDriver(&'static str),
     /// Messages have no bytes.
-    #[error("`{0}` does not say what its messages are on the wire: give it a codec")]
+    #[error("`{0}` has no wire format for its messages: give it a codec")]
     NoCodec(&'static str),
     /// Only a simulated world can do this.
-    #[error("{0} can be had in the simulator only: take it out, or run without real peers")]
+    #[error("{0} is supported in the simulator only: remove it, or run without real peers")]
     Simulated(&'static str),
     /// What it shares cannot be read.
     #[error(transparent)]

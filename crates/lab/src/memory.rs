@@ -29,8 +29,8 @@ const BASE: u64 = 32 << 20;
 /// Why a scenario should not be started here.
 #[derive(Debug, Error)]
 #[error(
-    "{}:{line}: {peers} peers would need about {needed} of memory, and {available} are free: give \
-     fewer with --peers, or start all the same with --force",
+    "{}:{line}: {peers} peers would need about {needed} of memory, and {available} are free: use \
+     fewer with --peers, or start anyway with --force",
     file.display()
 )]
 pub struct MemoryError {

@@ -30,7 +30,7 @@ pub enum RunError {
     #[error(transparent)]
     Plan(#[from] PlanError),
     /// The network cannot be set up.
-    #[error("the network of the scenario cannot be: {0}")]
+    #[error("invalid network settings in the scenario: {0}")]
     Network(#[from] SetupError),
     /// The latencies cannot be read.
     #[error(transparent)]
@@ -40,7 +40,8 @@ pub enum RunError {
     Control(#[from] ControlError),
     /// An order that cannot be carried out.
     #[error(
-        "event {number} of [[order]] cannot be: {why}. The protocol may have changed since it was written"
+        "event {number} of [[order]] is impossible: {why}. The protocol may have changed since it \
+         was written"
     )]
     Order {
         /// Which event, from 1.

@@ -489,7 +489,7 @@ fn every_order_of_events_is_searched_and_what_is_found_runs_again() {
         .expect("it can be read")
         .start(1, Box::new(Off), None);
     let refused = refused.err().expect("nobody was asked").to_string();
-    assert!(refused.contains("of [[order]] cannot be"), "{refused}");
+    assert!(refused.contains("of [[order]] is impossible"), "{refused}");
 }
 
 #[test]

@@ -65,7 +65,7 @@ pub struct Card {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum CardError {
     /// It does not begin as cards do.
-    #[error("a card begins with `pgc1`: paste the whole word")]
+    #[error("a card begins with `pgc1`: paste the whole card")]
     Prefix,
     /// A letter is missing or wrong.
     #[error("the card is damaged or cut short: copy it again")]

@@ -64,16 +64,16 @@ impl fmt::Debug for Id {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// It is longer than they take.
-    #[error("it is longer than they take")]
+    #[error("the message exceeds the peer's size limit")]
     TooLong,
     /// They are to hold it for somebody whom they do not know, or for nobody of ours.
-    #[error("they hold nothing for that person")]
+    #[error("the peer does not store and forward messages for that recipient")]
     Stranger,
     /// They hold as much for others as they will.
-    #[error("they hold as much for others as they will")]
+    #[error("the peer's store-and-forward quota is full")]
     Full,
     /// It is for a key that they have no longer.
-    #[error("it cannot be opened any more")]
+    #[error("the recipient no longer has the key to decrypt the message")]
     Unreadable,
 }
 

@@ -17,7 +17,10 @@ use crate::swarm::transport::BuildError;
 #[derive(Debug, Error)]
 pub enum StartError {
     /// The data directory cannot be made.
-    #[error("the data directory {} cannot be made ({source}): choose another with --data-dir", path.display())]
+    #[error(
+        "the data directory {} cannot be created ({source}): choose another with --data-dir",
+        path.display()
+    )]
     DataDir {
         /// Which.
         path: PathBuf,
@@ -58,8 +61,8 @@ pub enum StartError {
     },
     /// An address that is of no use to others.
     #[error(
-        "{address} cannot be announced: {why}. It looks like /ip4/203.0.113.7/tcp/4001 or \
-         /dns4/home.example.org/tcp/4001"
+        "{address} cannot be announced: {why}. A valid address looks like \
+         /ip4/203.0.113.7/tcp/4001 or /dns4/home.example.org/tcp/4001"
     )]
     Announce {
         /// Which.
@@ -69,8 +72,8 @@ pub enum StartError {
     },
     /// A bootstrap address that cannot be dialled.
     #[error(
-        "{address} is not an address to join through: it looks like \
-         /ip4/192.0.2.1/tcp/4001/p2p/12D3…, and must fit the network `{network}`"
+        "{address} is not a valid bootstrap address: it must look like \
+         /ip4/192.0.2.1/tcp/4001/p2p/12D3… and fit the network `{network}`"
     )]
     Bootstrap {
         /// Which.
@@ -80,8 +83,8 @@ pub enum StartError {
     },
     /// A relay that cannot be asked.
     #[error(
-        "{address} cannot be a relay: {why}. It looks like \
-         /ip4/203.0.113.7/udp/4001/quic-v1/p2p/12D3…, as the relay prints it when it starts"
+        "{address} cannot be a relay: {why}. Use an address that the relay prints when it starts, \
+         such as /ip4/203.0.113.7/udp/4001/quic-v1/p2p/12D3…"
     )]
     Relay {
         /// Where.
@@ -159,13 +162,16 @@ pub enum RunError {
     #[error(transparent)]
     Stopped(#[from] Stopped),
     /// It runs already.
-    #[error("`{0}` runs on this node already: a node runs one peer of each protocol")]
+    #[error("`{0}` runs on this node already: a node runs one instance of each protocol")]
     Twice(&'static str),
     /// Its name cannot be that of a stream.
-    #[error("`{0}` cannot be the name of a protocol between peers: use letters and digits")]
+    #[error("`{0}` is not a valid protocol name: use letters and digits")]
     Name(&'static str),
     /// There is no place for what it saves.
-    #[error("the directory {path} for what protocols save cannot be made: {source}", path = path.display())]
+    #[error(
+        "the directory {path} for saved protocol state cannot be created: {source}",
+        path = path.display()
+    )]
     Directory {
         /// Which.
         path: PathBuf,
@@ -184,18 +190,21 @@ pub enum CodeError {
     #[error(transparent)]
     Stopped(#[from] Stopped),
     /// There are no codes without randomness.
-    #[error("the system gives no random numbers: {0}")]
+    #[error("the system's random number generator failed: {0}")]
     Dice(#[from] getrandom::Error),
     /// The words are wrong.
-    #[error("the words are wrong: somebody has a code with this number and other words. {}", advice(*.left))]
+    #[error(
+        "the words are wrong: a code with this number exists, but has other words. {}",
+        advice(*.left)
+    )]
     Refused {
         /// How many wrong tries are left.
         left: u32,
     },
     /// Somebody else is trying it.
     #[error(
-        "somebody has a code with the number {number}, and somebody else was typing it all the time: \
-             try again in a moment"
+        "the code with the number {number} is busy with another peer's attempt: try again in a \
+         moment"
     )]
     Busy {
         /// Of the code.
@@ -233,12 +242,14 @@ fn reached(asked: u32) -> String {
 #[derive(Debug, Error)]
 pub enum Ended {
     /// The node has stopped, or was told to end it.
-    #[error("the node runs it no longer")]
+    #[error("the node no longer runs this protocol")]
     Stopped,
     /// What it wanted saved could not be written, so it may not go on.
-    #[error("it stopped, because it could not save what others would have relied on: {0}")]
+    #[error(
+        "the protocol stopped because it could not save state that other peers would rely on: {0}"
+    )]
     Disk(#[source] SavedError),
     /// One of its handlers panicked.
-    #[error("it panicked: {0}")]
+    #[error("the protocol panicked: {0}")]
     Panicked(String),
 }

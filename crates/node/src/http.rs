@@ -23,18 +23,19 @@ const LONGEST: usize = 16 << 20;
 pub enum HttpError {
     /// The address cannot be used.
     #[error(
-        "{0} is not an address to connect to: it looks like 127.0.0.1:4180 or http://127.0.0.1:4318"
+        "{0} is not an address to connect to: use a form such as 127.0.0.1:4180 or \
+         http://127.0.0.1:4318"
     )]
     Address(String),
     /// The address asks for encryption.
     #[error(
-        "{0} asks for encryption, which this client does not speak: use http://, on the same \
-         machine or through a tunnel"
+        "{0} requires TLS encryption, which this client does not support: use http://, on the \
+         same machine or through a tunnel"
     )]
     Encrypted(String),
     /// Nobody is there.
     #[error(
-        "nobody answers at {address} ({why}): check the address, and that the program there runs"
+        "cannot connect to {address} ({why}): check the address, and that the server is running"
     )]
     Unreachable {
         /// Where.

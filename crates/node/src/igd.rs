@@ -49,7 +49,7 @@ pub(crate) enum IgdError {
     #[error("{why}, error {code}")]
     Refused { code: u16, why: String },
     /// Nobody can tell what it says.
-    #[error("what it answers makes no sense")]
+    #[error("the router's UPnP response is malformed")]
     Malformed,
 }
 

@@ -47,7 +47,7 @@ pub enum InvitationError {
         source: io::Error,
     },
     /// Something else is in it.
-    #[error("{} is no invitation, or a damaged one: copy the file again", path.display())]
+    #[error("{} is not an invitation, or is damaged: copy the file again", path.display())]
     Malformed {
         /// Which.
         path: PathBuf,
@@ -55,7 +55,8 @@ pub enum InvitationError {
     /// It cannot be written.
     #[error(
         "the invitation cannot be written to {} ({source}): choose a name that is not taken, in a \
-         folder that you may write to", path.display()
+         writable directory",
+        path.display()
     )]
     Unwritable {
         /// Where.

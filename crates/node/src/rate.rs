@@ -39,8 +39,8 @@ pub enum RateError {
     Text,
     /// Nothing would arrive.
     #[error(
-        "that is too slow: others give a peer up that takes more than a minute for a block. Take 20K \
-         or more, or end the sharing with `peerglass stop`"
+        "the rate is too slow: peers time out when a block takes more than a minute. Use 20K or \
+         more, or stop sharing with `peerglass stop`"
     )]
     TooSlow,
 }

@@ -44,15 +44,13 @@ pub struct Ticket {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum TicketError {
     /// It does not begin as tickets do.
-    #[error("a ticket begins with `pg1`: paste the whole word that `share` printed")]
+    #[error("a ticket begins with `pg1`: paste the whole ticket that `share` printed")]
     Prefix,
     /// It is longer than any ticket.
-    #[error(
-        "the ticket is longer than any ticket can be: paste only the word that `share` printed"
-    )]
+    #[error("the ticket exceeds the maximum length: paste only the ticket that `share` printed")]
     TooLong,
     /// A character that tickets do not have.
-    #[error("the ticket has a character that no ticket has, at position {0}: copy it again")]
+    #[error("the ticket has an invalid character at position {0}: copy it again")]
     Character(usize),
     /// The checksum is wrong.
     #[error("the ticket is damaged or cut short: copy it again")]

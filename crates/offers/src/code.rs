@@ -31,13 +31,13 @@ pub struct Code {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum CodeError {
     /// It does not begin with a number.
-    #[error("a code begins with a number and goes on with words, like 417-ocean-violin")]
+    #[error("a code begins with a number, followed by words, like 417-ocean-violin")]
     Number,
     /// Words are missing.
-    #[error("a code has at least two words behind its number, like 417-ocean-violin")]
+    #[error("a code has at least two words after its number, like 417-ocean-violin")]
     Short,
     /// There are too many words.
-    #[error("no code has so many words: type only the number and the words behind it")]
+    #[error("the code has too many words: type only the number and the words after it")]
     Long,
     /// A word that no code has.
     #[error("no code has the word `{word}`{}", .meant.map(|word| format!(": is it `{word}`?")).unwrap_or_default())]
@@ -205,7 +205,7 @@ mod tests {
         assert!(said("417-ocean").contains("at least two words"));
         assert!(said("417-oshean-violin").contains("is it `ocean`?"));
         assert!(said("417-xyzzyq-violin").ends_with("the word `xyzzyq`"));
-        assert!(said(&format!("1{}", "-ocean".repeat(9))).contains("so many words"));
+        assert!(said(&format!("1{}", "-ocean".repeat(9))).contains("too many words"));
     }
 
     #[test]

@@ -49,7 +49,7 @@ pub enum SetupError {
     },
     /// A plane without places.
     #[error(
-        "no places are given for peers: give at least one place, or a square to draw them from"
+        "no places are given for peers: give at least one place, or a square to sample them from"
     )]
     NoPlaces,
     /// A delay longer than any model takes.
@@ -63,7 +63,7 @@ pub enum SetupError {
         most: Duration,
     },
     /// A delay of zero where there must be some.
-    #[error("the {what} is zero: give more than that, and at most {most:?}")]
+    #[error("the {what} is zero: give a positive duration of at most {most:?}")]
     NoDelay {
         /// Which parameter.
         what: &'static str,

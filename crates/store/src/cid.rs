@@ -39,14 +39,12 @@ pub enum CidError {
     )]
     Empty,
     /// The text has a path behind the CID.
-    #[error(
-        "\"{0}\" has a path behind the CID: give the CID alone, it stands before the first slash"
-    )]
+    #[error("\"{0}\" has a path after the CID: give only the CID, the part before the first slash")]
     HasPath(String),
     /// A peer id in place of a CID.
     #[error(
-        "\"{0}\" is a peer id, not a CID: it says who, not what. Give the CID that `share` \
-         printed"
+        "\"{0}\" is a peer id, not a CID: it identifies a node, not content. Give the CID that \
+         `share` printed"
     )]
     PeerId(String),
     /// A link to something that changes.

@@ -29,8 +29,11 @@ pub enum StorageError {
         path: PathBuf,
     },
     /// Another failure of the file system.
-    #[error("could not {doing} {path}: {source}. Check that the place is there and takes files, \
-             or choose another", path = path.display())]
+    #[error(
+        "could not {doing} {path}: {source}. Check that the location exists and is writable, or \
+         choose another",
+        path = path.display()
+    )]
     Io {
         /// What was being done, as a verb.
         doing: &'static str,
@@ -40,8 +43,11 @@ pub enum StorageError {
         source: Arc<io::Error>,
     },
     /// The index refused; the blocks themselves are not touched by that.
-    #[error("the index {path} failed: {source}. If this stays after a restart, move the file away \
-             and share your files again", path = path.display())]
+    #[error(
+        "the index {path} failed: {source}. If the error persists after a restart, move the file \
+         away and share your files again",
+        path = path.display()
+    )]
     Index {
         /// The index file.
         path: PathBuf,

@@ -36,8 +36,8 @@ pub enum ExportError {
     },
     /// Blocks contradict each other.
     #[error(
-        "the content is malformed at block {cid}: {why}. Its author made it so; it cannot be \
-         repaired by fetching again"
+        "the content is malformed at block {cid}: {why}. The content itself is invalid, so it \
+         cannot be repaired by fetching again"
     )]
     Malformed {
         /// The block.

@@ -45,8 +45,11 @@ pub enum SavedError {
     #[error(transparent)]
     Disk(#[from] StorageError),
     /// The file is damaged, or of another version.
-    #[error("what this peer had saved in {path} cannot be used: {source}. Others may rely on it \
-             (on a vote, say), so do not go on without it: join as a new peer", path = path.display())]
+    #[error(
+        "this peer's saved state in {path} cannot be used: {source}. Other peers may rely on it \
+         (on a vote, for example), so do not continue without it: join as a new peer",
+        path = path.display()
+    )]
     Damaged {
         /// The file.
         path: PathBuf,

@@ -67,9 +67,11 @@ pub enum ReadError {
     #[error("the block {0} is not here")]
     NotFound(Cid),
     /// A shared file is not what it was when it was shared.
-    #[error("{path} has changed since it was shared, so its block {cid} is no longer there: share \
-             the file again if somebody has written to it; `peerglass repair` mends what a disk has \
-             lost", path = path.display())]
+    #[error(
+        "{path} has changed since it was shared, so its block {cid} is no longer there: share the \
+         file again if it was edited, or run `peerglass repair` if it is corrupt",
+        path = path.display()
+    )]
     SourceChanged {
         /// The file.
         path: PathBuf,
@@ -86,8 +88,11 @@ pub enum ReadError {
         cid: Cid,
     },
     /// A private key or an invitation lies in what was shared.
-    #[error("{path} holds a private key or an invitation, which nobody gets: share its folder again, then it is left \
-             out", path = path.display())]
+    #[error(
+        "{path} holds a private key or an invitation, which is never served: share its folder \
+         again to exclude it",
+        path = path.display()
+    )]
     Private {
         /// The file.
         path: PathBuf,

@@ -31,8 +31,8 @@ pub enum By {
 /// The text is nothing that records can be grouped by.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
-    "`{0}` is nothing to count by: give kind, type, peer, pair, or the length of an interval such \
-     as 100ms or 1s"
+    "cannot count by `{0}`: give kind, type, peer, pair, or the length of an interval such as \
+     100ms or 1s"
 )]
 pub struct UnknownBy(String);
 

@@ -58,8 +58,8 @@ pub enum HuntError {
     },
     /// The simulator or a law failed: a mistake in this program, and none of the simulated world.
     #[error(
-        "the simulator itself failed in the run with seed {seed}: {message}. This is a mistake in \
-         Peerglass and no finding about the scenario; please report it"
+        "the simulator itself failed in the run with seed {seed}: {message}. This is a bug in \
+         Peerglass, not a finding about the scenario; please report it"
     )]
     Engine {
         /// Of the run.

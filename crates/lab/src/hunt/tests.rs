@@ -366,7 +366,7 @@ fn a_fault_of_the_simulator_is_no_finding() {
     assert!(
         said.contains("out of paper")
             && said.contains("seed 7")
-            && said.contains("mistake in Peerglass"),
+            && said.contains("bug in Peerglass"),
         "{said}"
     );
 }

@@ -143,7 +143,10 @@ pub struct Laws {
 
 /// A law that nobody knows.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("there is no law `{name}`: there are {}; name some, with commas between them, or all", known().join(", "))]
+#[error(
+    "there is no law `{name}`: there are {}; give a comma-separated list of these, or all",
+    known().join(", ")
+)]
 pub struct UnknownLaw {
     /// What was asked for.
     pub name: String,

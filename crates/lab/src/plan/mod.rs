@@ -92,13 +92,13 @@ pub enum PlanError {
     #[error(transparent)]
     Trace(#[from] TraceError),
     /// Groups that the dice chose share peers.
-    #[error("{both} is on two sides of a partition: make its sides of groups that share nobody")]
+    #[error("{both} is on two sides of a partition: use disjoint groups for its sides")]
     TwoSides {
         /// Who.
         both: Scope,
     },
     /// It would not fit into memory.
-    #[error("the scenario asks for more than {most} {what}: make the run shorter, or them rarer")]
+    #[error("the scenario asks for more than {most} {what}: shorten the run, or lower their rate")]
     TooMuch {
         /// Of what.
         what: &'static str,

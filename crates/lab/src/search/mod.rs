@@ -60,15 +60,15 @@ pub struct Options {
 pub enum SearchError {
     /// The protocol does not take part.
     #[error(
-        "the states of `{0}` cannot be compared, so nobody can say whether all were seen: `peerglass \
-         hunt FILE` looks for broken laws there"
+        "the states of `{0}` cannot be compared, so it cannot be model-checked: use `peerglass \
+         hunt FILE` to search for law violations"
     )]
     NotComparable(&'static str),
     /// The plan cannot be made.
     #[error(transparent)]
     Plan(#[from] PlanError),
     /// A law is asked for that is about another protocol, or about the time in which things happen.
-    #[error("a search for broken laws of `{protocol}` knows no law `{name}`: there are {known}")]
+    #[error("the model checker for `{protocol}` knows no law `{name}`: there are {known}")]
     NoLaw {
         /// Of the scenario.
         protocol: &'static str,

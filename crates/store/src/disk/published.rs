@@ -45,8 +45,8 @@ pub enum PublishError {
     Storage(#[from] StorageError),
     /// The folder that there is cannot be read.
     #[error(
-        "the folder of what is published cannot be read ({0}): delete the file `published` in the \
-             data directory, and publish again"
+        "the directory of published shares cannot be read ({0}): delete the file `published` in \
+         the data directory, and publish again"
     )]
     Folder(#[from] ExportError),
 }

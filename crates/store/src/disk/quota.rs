@@ -15,8 +15,8 @@ use crate::{ImportError, ImportOptions, StorageError};
 pub enum QuotaError {
     /// It would be too much.
     #[error(
-        "it takes {}, and of the {} that may be kept here {} are left: let something go with \
-         `peerglass discard NAME`, or allow more with `peerglass limit --quota SIZE`",
+        "it takes {}, but the quota of {} has only {} left: remove a copy with `peerglass discard \
+         NAME`, or raise the quota with `peerglass limit --quota SIZE`",
         size(*needed), size(*quota), size(quota.saturating_sub(*used))
     )]
     Exceeded {

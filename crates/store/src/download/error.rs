@@ -27,17 +27,26 @@ pub enum DownloadError {
     #[error("the directory {path} for the output does not exist: create it or give another path", path = .0.display())]
     NoDirectory(PathBuf),
     /// Something else stands under the final name.
-    #[error("{path} exists already and is not this content: give another output path, or ask to \
-             overwrite it (a file does not take the place of a directory, nor the other way)", path = .0.display())]
+    #[error(
+        "{path} exists already and is not this content: give another output path, or ask to \
+         overwrite it (a file cannot replace a directory, or vice versa)",
+        path = .0.display()
+    )]
     OutputExists(PathBuf),
     /// A pipe, device or socket stands under the final name.
-    #[error("{path} is a pipe, a device or a socket, and a download would take its place: give \
-             another output path", path = .0.display())]
+    #[error(
+        "{path} is a pipe, a device or a socket, and a download would replace it: give another \
+         output path",
+        path = .0.display()
+    )]
     NotAFile(PathBuf),
     /// Something that this store knows nothing of stands under the temporary name.
-    #[error("{path} is in the way, and is not what this download wrote there: finish the download \
-             that it belongs to, give that up with --overwrite, move the file away if it is yours, or \
-             give another output path", path = .0.display())]
+    #[error(
+        "{path} is in the way, and was not written by this download: finish the download that it \
+         belongs to, discard that with --overwrite, move the file away if it is yours, or give \
+         another output path",
+        path = .0.display()
+    )]
     PartExists(PathBuf),
     /// The same output twice.
     #[error("{path} is being downloaded already: wait for it", path = .0.display())]
@@ -55,8 +64,8 @@ pub enum DownloadError {
     },
     /// A block is not part of a file system.
     #[error(
-        "block {cid} cannot be used: {source}. Fetching again does not help; the content was made \
-         so"
+        "block {cid} cannot be used: {source}. Fetching again does not help: the content itself \
+         is invalid"
     )]
     Node {
         /// The block.
@@ -66,8 +75,8 @@ pub enum DownloadError {
     },
     /// Blocks contradict each other.
     #[error(
-        "the content is malformed at block {cid}: {why}. Fetching again does not help; it was \
-         made so"
+        "the content is malformed at block {cid}: {why}. Fetching again does not help: the \
+         content itself is invalid"
     )]
     Malformed {
         /// The block.
@@ -77,12 +86,15 @@ pub enum DownloadError {
     },
     /// The DAG unfolds into too much.
     #[error(
-        "the content has more than {} parts: it was made to exhaust whoever fetches it",
+        "the content has more than {} parts: it is built to exhaust a downloader's resources",
         super::plan::MAX_ROLES
     )]
     TooManyBlocks,
     /// Somebody else writes to the same place.
-    #[error("something else goes on writing to {path}: stop it, then run the same command again", path = .0.display())]
+    #[error(
+        "another program keeps writing to {path}: stop it, then run the same command again",
+        path = .0.display()
+    )]
     Collision(PathBuf),
     /// Asked to finish too early.
     #[error("{missing} blocks are missing: fetch them first")]

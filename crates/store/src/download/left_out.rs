@@ -18,22 +18,22 @@ pub struct LeftOut {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Reason {
     /// Upper and lower case, or a dot at the end.
-    #[error("the disk takes its name for that of another entry")]
+    #[error("the file system treats its name as that of another entry")]
     SameName,
     /// Characters, or a length, that the disk does not have.
-    #[error("the disk takes no such name")]
+    #[error("the file system does not allow its name")]
     Name,
     /// A symbolic link on a disk without them.
-    #[error("the disk takes no symbolic links")]
+    #[error("the file system does not support symbolic links")]
     Link,
     /// Larger than the disk's files can be.
-    #[error("the disk takes no file so large")]
+    #[error("it exceeds the file system's maximum file size")]
     Size,
     /// What was there before is left alone.
-    #[error("something else stands there")]
+    #[error("another entry exists at its path")]
     Exists,
     /// It is there, but cannot be run.
-    #[error("it is there, but the disk does not keep that it is a program")]
+    #[error("it was written, but the file system cannot mark it as executable")]
     Program,
     /// Whatever else the system said.
     #[error("the system refused it: {0}")]

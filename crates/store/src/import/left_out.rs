@@ -28,7 +28,8 @@ pub enum Why {
     Unfinished,
     /// What stood in the place of a file that was mended.
     #[error(
-        "`repair` kept it when it mended the file beside it: delete it, or rename it to share it"
+        "`repair` kept it as a backup of the file that it repaired: delete it, or rename it to \
+         share it"
     )]
     Kept,
     /// Its name begins with a dot, and such names were not wanted.
@@ -38,10 +39,10 @@ pub enum Why {
     #[error("it is neither file, directory nor link")]
     Special,
     /// `/proc`, `/sys` and their like: there is no file whose bytes could be sent later.
-    #[error("the system makes up its contents whenever it is read")]
+    #[error("it is a virtual file whose contents the system generates on each read")]
     Generated,
     /// It was there when the directory was read.
-    #[error("it vanished meanwhile")]
+    #[error("it vanished during the import")]
     Vanished,
     /// It was written to while it was read.
     #[error("it changed while it was being read: share it again when nothing writes to it")]

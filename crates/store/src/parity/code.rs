@@ -28,8 +28,8 @@ impl Default for Code {
 /// A text or numbers that are no code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error(
-    "it is written as two numbers, like 32+4: for every 32 blocks (1 to 128) 4 more (2 to 64), so that \
-     any 4 may be lost"
+    "parity is given as two numbers, like 32+4: data blocks per stripe (1 to 128) and parity \
+     blocks (2 to 64). With 32+4, any 4 blocks of a stripe may be lost"
 )]
 pub struct CodeError;
 

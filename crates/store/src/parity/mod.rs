@@ -55,14 +55,14 @@ pub use verify::{Damage, Damaged, Report, Spare};
 pub enum ParityError {
     /// There is none.
     #[error(
-        "there is no parity for it: it has to come from somebody who has it. `peerglass share \
-         --parity PATH` makes some for the next time"
+        "there is no parity for it, so it must be fetched from a peer. `peerglass share --parity \
+         PATH` adds parity for future repairs"
     )]
     None,
     /// More is lost than it stands in for.
     #[error(
-        "too much is lost for its parity: {lost} of {all} shards in stripe {stripe}, and {spare} can \
-         be made again. It has to come from somebody who has it"
+        "too much is lost for its parity: {lost} of {all} shards in stripe {stripe}, and only \
+         {spare} can be reconstructed. It must be fetched from a peer"
     )]
     TooMuchLost {
         /// Which stripe, counted from 1.
@@ -75,10 +75,10 @@ pub enum ParityError {
         spare: usize,
     },
     /// The parity itself is not what it should be.
-    #[error("the parity cannot be used: {0}. `peerglass share --parity PATH` makes new one")]
+    #[error("the parity cannot be used: {0}. `peerglass share --parity PATH` recreates it")]
     Malformed(&'static str),
     /// The caller asked to stop.
-    #[error("it was cancelled")]
+    #[error("the operation was cancelled")]
     Cancelled,
     /// A block of the content cannot be read.
     #[error(transparent)]

@@ -9,12 +9,12 @@ use thiserror::Error;
 pub enum ExportError {
     /// The export could not be written.
     #[error(
-        "the export cannot be written: see that its target can be written to and has room, and \
+        "the export cannot be written: check that its target is writable and has free space, and \
          export again"
     )]
     Write(#[source] io::Error),
     /// The records could not be read.
-    #[error("the records cannot be read to their end, so what was written before is not whole")]
+    #[error("the records cannot be read to their end, so the export is incomplete")]
     Read(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// The records are not in order.
     #[error(
@@ -48,10 +48,9 @@ pub enum ExportError {
     },
     /// More charts than anybody looks at.
     #[error(
-        "{messages} messages and {notes} notes would be {parts} sequence charts, and {limit} are \
-         the most: \
-         keep fewer with a filter such as `operation == \"kad#7\"`, `peer == p3` or `time in \
-         2s..3s`, or with a limit"
+        "{messages} messages and {notes} notes would be {parts} sequence charts, and the maximum \
+         is {limit}: keep fewer with a filter such as `operation == \"kad#7\"`, `peer == p3` or \
+         `time in 2s..3s`, or with a limit"
     )]
     ManyCharts {
         /// How many messages they would have.

@@ -35,7 +35,7 @@ pub enum Problem {
     Empty,
     /// It is longer than [`MAX_LENGTH`].
     #[error(
-        "the filter has {length} bytes, and {MAX_LENGTH} are the most: use ranges such as `peer \
+        "the filter has {length} bytes, and the maximum is {MAX_LENGTH}: use ranges such as `peer \
          in 3..9` in place of long lists"
     )]
     TooLong {
@@ -44,21 +44,24 @@ pub enum Problem {
     },
     /// Parentheses and negations are nested deeper than [`MAX_DEPTH`].
     #[error(
-        "parentheses and `not` are nested more than {MAX_DEPTH} deep here: take out those that \
-         change nothing"
+        "parentheses and `not` are nested more than {MAX_DEPTH} deep here: remove the redundant \
+         ones"
     )]
     TooDeep,
     /// A character that begins nothing.
-    #[error("`{}` means nothing here{}", .0.escape_debug(), sign_hint(*.0))]
+    #[error("unexpected character `{}`{}", .0.escape_debug(), sign_hint(*.0))]
     Character(char),
     /// A text in quotes does not end.
     #[error("the quote that opens here is not closed")]
     OpenQuote,
     /// `\` before a character that has no such form.
-    #[error("`\\{}` means nothing: in quotes there are \\\" \\' \\\\ \\n \\r and \\t", .0.escape_debug())]
+    #[error(
+        "unknown escape `\\{}`: the escapes are \\\" \\' \\\\ \\n \\r and \\t",
+        .0.escape_debug()
+    )]
     Escape(char),
     /// Something else should stand here.
-    #[error("{wanted} should stand here, not {found}")]
+    #[error("expected {wanted} but found {found}")]
     Expected {
         /// What.
         wanted: String,
@@ -93,7 +96,7 @@ pub enum Problem {
         instead: String,
     },
     /// A value that the column never has.
-    #[error("`{found}` is no {what}: {allowed}")]
+    #[error("`{found}` is not a valid {what}: {allowed}")]
     Value {
         /// What was written.
         found: String,
@@ -111,7 +114,7 @@ pub enum Problem {
         what: &'static str,
     },
     /// A range that nothing is in.
-    #[error("nothing is in the range {range}: {hint}")]
+    #[error("the range {range} is empty: {hint}")]
     EmptyRange {
         /// The range.
         range: String,

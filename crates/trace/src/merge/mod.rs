@@ -61,7 +61,7 @@ use matching::{Match, Messages};
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum MergeError {
     /// A run does not tell whose it is.
-    #[error("run {run} does not tell whose it is: give the peer id of its node")]
+    #[error("run {run} does not identify its node: give the peer id of its node")]
     NoIdentity {
         /// Which, from 0.
         run: usize,

@@ -51,7 +51,7 @@ pub enum Rows {
 pub enum MatrixError {
     /// Something that is no number.
     #[error(
-        "line {line}, column {column}: `{found}` is no number: give milliseconds from 0 to \
+        "line {line}, column {column}: `{found}` is not a number: give milliseconds from 0 to \
          {MOST_MS}, such as 12.5, separated by commas"
     )]
     NoNumber {
@@ -64,8 +64,8 @@ pub enum MatrixError {
     },
     /// A number that is no latency.
     #[error(
-        "line {line}, column {column}: {value} ms is no latency: give milliseconds from 0 to \
-         {MOST_MS}"
+        "line {line}, column {column}: {value} ms is not a valid latency: give milliseconds from \
+         0 to {MOST_MS}"
     )]
     NoLatency {
         /// The line of the text.
@@ -276,16 +276,16 @@ mod tests {
         let refused = |text: &str| Matrix::parse(text).unwrap_err().to_string();
         assert_eq!(
             refused("0,1\n1,x"),
-            "line 2, column 2: `x` is no number: give milliseconds from 0 to 3600000, such as \
+            "line 2, column 2: `x` is not a number: give milliseconds from 0 to 3600000, such as \
              12.5, separated by commas"
         );
-        assert!(refused("0,,1").starts_with("line 1, column 2: `` is no number"));
+        assert!(refused("0,,1").starts_with("line 1, column 2: `` is not a number"));
         assert_eq!(
             refused("# c\n0,-1"),
-            "line 2, column 2: -1 ms is no latency: give milliseconds from 0 to 3600000"
+            "line 2, column 2: -1 ms is not a valid latency: give milliseconds from 0 to 3600000"
         );
-        assert!(refused("nan").contains("NaN ms is no latency"));
-        assert!(refused("inf").contains("inf ms is no latency"));
+        assert!(refused("nan").contains("NaN ms is not a valid latency"));
+        assert!(refused("inf").contains("inf ms is not a valid latency"));
         assert_eq!(
             refused("0,1\n1,0,2"),
             "line 2 has 3 columns, the first row has 2: give every row as many numbers as there \

@@ -53,10 +53,10 @@ fields.a-b == 3
 ^^^^^^^^^^ `fields.a-b` names no field: write `fields.` and a name of letters, digits and `_`, as in `fields.target`
 
 'kad'
-^^^^^ a condition, as in `peer == 7`, should stand here, not `'kad'`
+^^^^^ expected a condition, as in `peer == 7`, but found `'kad'`
 
 3 < seq
-^ a column (columns stand on the left, values on the right) should stand here, not `3`
+^ expected a column (columns stand on the left, values on the right) but found `3`
 "#);
 }
 
@@ -64,52 +64,52 @@ fields.a-b == 3
 fn a_value_that_the_column_never_has_is_refused() {
     say(r#"
 time > 3
-       ^ `3` is no time: it needs a unit, as in `3s`; there are ns, us, ms, s, min, h
+       ^ `3` is not a valid time: it needs a unit, as in `3s`; there are ns, us, ms, s, min, h
 
 time > 3x
-       ^^ `3x` is no time: there are ns, us, ms, s, min, h
+       ^^ `3x` is not a valid time: there are ns, us, ms, s, min, h
 
 time > 3Ms
-       ^^^ `3Ms` is no time: did you mean `3ms`? There are ns, us, ms, s, min, h
+       ^^^ `3Ms` is not a valid time: did you mean `3ms`? There are ns, us, ms, s, min, h
 
 time == soon
-        ^^^^ `soon` is no time: write a number and a unit, as in `3s`; there are ns, us, ms, s, min, h
+        ^^^^ `soon` is not a valid time: write a number and a unit, as in `3s`; there are ns, us, ms, s, min, h
 
 size > 1.5
-       ^^^ `1.5` is no size: it needs a unit, as in `1.5KiB`; there are B, KiB, MiB, GiB, kB, MB, GB
+       ^^^ `1.5` is not a valid size: it needs a unit, as in `1.5KiB`; there are B, KiB, MiB, GiB, kB, MB, GB
 
 size > 3kib
-       ^^^^ `3kib` is no size: did you mean `3KiB`? There are B, KiB, MiB, GiB, kB, MB, GB
+       ^^^^ `3kib` is not a valid size: did you mean `3KiB`? There are B, KiB, MiB, GiB, kB, MB, GB
 
 size > 99999999999GiB
        ^^^^^^^^^^^^^^ `99999999999GiB` is too large for a size of 64 bits
 
 kind == snt
-        ^^^ `snt` is no kind of record: did you mean `sent`? There are up, down, command, event, timer, sent, received, dropped, unreachable, link_up, link_down, step, fault
+        ^^^ `snt` is not a valid kind of record: did you mean `sent`? There are up, down, command, event, timer, sent, received, dropped, unreachable, link_up, link_down, step, fault
 
 kind == 'snt'
-        ^^^^^ `snt` is no kind of record: did you mean `sent`? There are up, down, command, event, timer, sent, received, dropped, unreachable, link_up, link_down, step, fault
+        ^^^^^ `snt` is not a valid kind of record: did you mean `sent`? There are up, down, command, event, timer, sent, received, dropped, unreachable, link_up, link_down, step, fault
 
 kind == FIND_NODE
-        ^^^^^^^^^ `FIND_NODE` is no kind of record: there are up, down, command, event, timer, sent, received, dropped, unreachable, link_up, link_down, step, fault
+        ^^^^^^^^^ `FIND_NODE` is not a valid kind of record: there are up, down, command, event, timer, sent, received, dropped, unreachable, link_up, link_down, step, fault
 
 proto == kda
-         ^^^ `kda` is no protocol: did you mean `kad`? One of your own that is called so stands in quotes, as in `proto == "kda"`
+         ^^^ `kda` is not a valid protocol: did you mean `kad`? One of your own that is called so stands in quotes, as in `proto == "kda"`
 
 proto == bitswap
-         ^^^^^^^ `bitswap` is no protocol: did you mean `transfer`? One of your own that is called so stands in quotes, as in `proto == "bitswap"`
+         ^^^^^^^ `bitswap` is not a valid protocol: did you mean `transfer`? One of your own that is called so stands in quotes, as in `proto == "bitswap"`
 
 operation == kad
-             ^^^ `kad` is no operation: write `operation == kad#7` for one, `proto == kad && kind == step` for all of a protocol
+             ^^^ `kad` is not a valid operation: write `operation == kad#7` for one, `proto == kad && kind == step` for all of a protocol
 
 peer == me
-        ^^ `me` is no peer: write `7` or `p7`
+        ^^ `me` is not a valid peer: write `7` or `p7`
 
 peer == p99999999999
         ^^^^^^^^^^^^ `p99999999999` is too large for the number of a peer, which has 32 bits
 
 seq == -1
-       ^^ `-1` is no number of a record: write digits, as in `seq == 17`
+       ^^ `-1` is not a valid number of a record: write digits, as in `seq == 17`
 
 fields.x == 99999999999999999999
             ^^^^^^^^^^^^^^^^^^^^ `99999999999999999999` is too large for a number of 64 bits
@@ -135,40 +135,40 @@ time ~ 3
      ^ `time` is no text and no list: there are ==, !=, <, <=, >, >= and in
 
 peer in 7
-        ^ a range such as `3..9` or a set such as `{1, 4, 9}` should stand here, not `7`
+        ^ expected a range such as `3..9` or a set such as `{1, 4, 9}` but found `7`
 
 peer in {}
-         ^ a value should stand here, not `}`
+         ^ expected a value but found `}`
 
 peer in {1, 2
-             ^ `,` or `}` should stand here, not the end
+             ^ expected `,` or `}` but found the end
 
 peer in 9..3
-        ^^^^ nothing is in the range `9..3`: did you mean `3..9`?
+        ^^^^ the range `9..3` is empty: did you mean `3..9`?
 
 peer in 3..3
-        ^^^^ nothing is in the range `3..3`: `..` leaves its end out, `3..=3` takes it in
+        ^^^^ the range `3..3` is empty: `..` leaves its end out, `3..=3` takes it in
 
 peer in 3..
-           ^ a value should stand here, not the end
+           ^ expected a value but found the end
 
 fields.x in 1..2s
-            ^^^^^ a range between two values of one type should stand here, not `1..2s`
+            ^^^^^ expected a range between two values of one type but found `1..2s`
 
 any == 3
-    ^^ `~`, as in `any ~ "timeout"`, should stand here, not `==`
+    ^^ expected `~`, as in `any ~ "timeout"`, but found `==`
 
 any ~ ''
-      ^^ what to search for should stand here, not `''`
+      ^^ expected what to search for but found `''`
 
 peer not in {1}
      ^^^ `peer` cannot be followed by `not`: `not` stands before the whole condition, as in `not peer in …`
 
 type starts_with GET
-     ^^^^^^^^^^^ `^=` should stand here, not `starts_with`
+     ^^^^^^^^^^^ expected `^=` but found `starts_with`
 
 peer eq 3
-     ^^ `==` should stand here, not `eq`
+     ^^ expected `==` but found `eq`
 "#);
 }
 
@@ -176,43 +176,43 @@ peer eq 3
 fn what_is_missing_or_too_much_is_named() {
     say(r#"
 peer ==
-       ^ a value should stand here, not the end
+       ^ expected a value but found the end
 
 peer = 3
-     ^ `=` means nothing here: did you mean `==`?
+     ^ unexpected character `=`: did you mean `==`?
 
 peer == 3 peer == 4
-          ^^^^ `&&`, `||` or the end should stand here, not `peer`
+          ^^^^ expected `&&`, `||` or the end but found `peer`
 
 peer == 3 &
-          ^ `&` means nothing here: did you mean `&&`?
+          ^ unexpected character `&`: did you mean `&&`?
 
 (peer == 3
-          ^ `&&`, `||` or `)` should stand here, not the end
+          ^ expected `&&`, `||` or `)` but found the end
 
 peer == 3)
-         ^ `&&`, `||` or the end should stand here, not `)`
+         ^ expected `&&`, `||` or the end but found `)`
 
 peer == 3 &&
-            ^ a condition, as in `peer == 7`, should stand here, not the end
+            ^ expected a condition, as in `peer == 7`, but found the end
 
 and peer == 3
-^^^ a condition, as in `peer == 7`, should stand here, not `and`
+^^^ expected a condition, as in `peer == 7`, but found `and`
 
 why == "loss
        ^^^^^ the quote that opens here is not closed
 
 why == 'a\d'
-         ^^ `\d` means nothing: in quotes there are \" \' \\ \n \r and \t
+         ^^ unknown escape `\d`: the escapes are \" \' \\ \n \r and \t
 
 type == FIND*
-            ^ `*` means nothing here: there are no wildcards, but `^=` (begins with) and `~` (contains, whatever the case)
+            ^ unexpected character `*`: there are no wildcards, but `^=` (begins with) and `~` (contains, whatever the case)
 
 peer in [1]
-        ^ `[` means nothing here: a set stands in braces, as in `peer in {1, 4, 9}`
+        ^ unexpected character `[`: a set stands in braces, as in `peer in {1, 4, 9}`
 
 type == GET_VALUE, type == VALUE
-                 ^ `&&`, `||` or the end should stand here, not `,`
+                 ^ expected `&&`, `||` or the end but found `,`
 "#);
 }
 
@@ -284,8 +284,8 @@ fn a_text_that_is_too_long_is_not_kept() {
     );
     assert_eq!(
         why.to_string(),
-        "the filter has 65537 bytes, and 65536 are the most: use ranges such as `peer in 3..9` in \
-         place of long lists"
+        "the filter has 65537 bytes, and the maximum is 65536: use ranges such as `peer in 3..9` \
+         in place of long lists"
     );
 }
 
