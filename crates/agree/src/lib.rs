@@ -1,8 +1,8 @@
-//! How peers come to agree, although some of them crash and messages are lost.
+//! Consensus algorithms: peers agree on values despite crashes and message loss.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | [`raft`] | Raft: one log, the same on every server |
+//! | [`raft`] | Raft: a log replicated on every server |
 
 pub mod raft;
 

@@ -1,40 +1,40 @@
-//! Runs on disk: the records of a run as Parquet, written while it happens, and read back.
+//! Runs on disk: writes the records of a run as Parquet while it runs, and reads them back.
 //!
-//! A run is a directory, whoever made it, the simulator or a real node:
+//! A run is a directory, with the same layout for the simulator and for a real node:
 //!
 //! ```text
 //!   run/
-//!     run.json                  what the run was, on what machine, and whether it ended
-//!     records/000000.parquet    a million records a file, in the order of their numbers
+//!     run.json                  the run's parameters, the machine, and whether it finished
+//!     records/000000.parquet    a million records per file, in sequence order
 //!     records/000001.parquet
 //!     operations/000000.parquet which operations have steps in the record file of that number, and where
 //! ```
 //!
-//! DuckDB, Polars and pandas read `records/*.parquet` as they are. An unclosed Parquet file is
-//! unreadable, so a file gets its name when it is whole: of a run that is killed, everything up to
-//! the last whole file can be read.
+//! DuckDB, Polars and pandas read `records/*.parquet` directly. An unclosed Parquet file is
+//! unreadable, so a file is renamed into place only when it is complete. If a run is killed,
+//! everything up to the last complete file is readable.
 //!
 //! ```text
 //!   driver ──Record──▶ Chunk ──channel──▶ thread: JSON, a page of each column ──16 pages──▶ row group ──▶ 000007.parquet.part ──whole──▶ 000007.parquet
 //!            copied                                                                                         └─▶ its operations
 //! ```
 //!
-//! The driver only copies; a thread does the rest. When that cannot keep up, the driver waits: a
-//! record is never lost silently, and memory stays within a row group and a few dozen chunks (4,096
-//! records or a megabyte of contents each).
+//! The driver only copies records; a writer thread does the rest. If that thread falls behind, the
+//! driver blocks (backpressure). No record is lost silently, and memory is bounded by one row group
+//! and a few dozen chunks (4,096 records or a megabyte of contents each).
 //!
-//! # Table of contents
+//! # Modules
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
 //! | [`recording`] | [`Recording`], the recorder that writes a run |
-//! | [`live`] | [`Live`], a recording that can be read while it goes on |
+//! | [`live`] | [`Live`], a recording that is readable while it is written |
 //! | [`manifest`] | [`Manifest`], `run.json` |
-//! | [`run`] | [`Run`], a run that is read |
-//! | [`recorded`] | [`Recorded`], records of any form: a run, or a file of JSON Lines |
+//! | [`run`] | [`Run`], a run opened for reading |
+//! | [`recorded`] | [`Recorded`], records in either form: a run directory or a JSON Lines file |
 //! | [`grid`] | [`Grid`], a table of results as Parquet and CSV |
-//! | [`whole`] | [`WholeFile`], a file for results that gets its name when it is whole |
-//! | [`batch`] | [`Batch`], some of its records, column by column |
+//! | [`whole`] | [`WholeFile`], a result file that is renamed into place when complete |
+//! | [`batch`] | [`Batch`], a columnar batch of a run's records |
 
 pub mod batch;
 mod chunk;

@@ -1,7 +1,7 @@
-//! Conversations on one LAN, without a server.
+//! Serverless chat on a LAN.
 //!
-//! The wire format is LSNP, the Local Social Networking Protocol: short texts in UDP datagrams, one
-//! message each, broadcast to find each other and sent straight to talk.
+//! The wire format is LSNP, the Local Social Networking Protocol: one short text message per UDP
+//! datagram, broadcast for discovery and unicast for conversations.
 //!
 //! ```text
 //!   alice ──PROFILE──▶ everybody              "alice is here"
@@ -10,31 +10,31 @@
 //!   alice ◀──ACK────── bob                    "delivered"
 //! ```
 //!
-//! [`Chat`] is one person's messenger: it knows who is here, sends what is written until it has
-//! arrived, keeps what was said, and says truthfully how far each message came. It owns no socket
-//! and no clock, so the same code runs in the simulator, where four of ten packets are lost, and on
-//! a real LAN.
+//! [`Chat`] is one user's messenger. It tracks presence, retransmits messages until they are
+//! acknowledged, stores the history, and reports each message's delivery state. It is a sans-IO
+//! state machine, so the same code runs on a real LAN and in the simulator, where it is tested with
+//! 40 % packet loss.
 //!
-//! Other programs speak dialects of LSNP; they are understood as far as they can be. None of them
-//! proves who somebody is. Between two peers of this crate messages are signed, and all but
-//! announcements are sealed ([`keys`]).
+//! Other programs implement dialects of LSNP, which are parsed on a best-effort basis. None of them
+//! authenticates the sender. Between two peers of this crate, messages are signed, and all except
+//! announcements are encrypted (*sealed*; see [`keys`]).
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | [`lines`], [`message`] | the text of a datagram, and what it is about |
+//! | [`lines`], [`message`] | the text of a datagram, and the message that it encodes |
 //! | [`user`] | user ids and tokens |
-//! | [`keys`] | signatures and sealed texts |
-//! | [`hosts`] | the one thing that a driver tells beyond the contract |
-//! | `people`, `pictures`, `presence` | who somebody is, what they look like, who is here |
-//! | `trust` | a friend's name with another key |
+//! | [`keys`] | signatures and encryption |
+//! | [`hosts`] | the only input that a driver supplies beyond the protocol contract |
+//! | `people`, `pictures`, `presence` | identities, profile pictures, presence |
+//! | `trust` | key changes of a known contact |
 //! | `clocks` | clock offsets, and clocks that are set back |
-//! | `blocking` | peers that are ignored |
-//! | `dialects`, `older` | how other programs are written to |
-//! | `inbox`, `outbox` | what comes in; what goes out, until it has arrived |
-//! | `posts`, `groups`, `files`, `games`, [`board`] | what people do beside talking to one another |
-//! | `relay` | members of a group who have no path to each other |
-//! | [`history`] | what was said, on disk |
-//! | `talk` | parameters, commands, events |
+//! | `blocking` | blocked peers |
+//! | `dialects`, `older` | encoding for other implementations |
+//! | `inbox`, `outbox` | incoming messages; outgoing messages until they are acknowledged |
+//! | `posts`, `groups`, `files`, `games`, [`board`] | features beyond direct messages |
+//! | `relay` | relaying between group members that have no direct path |
+//! | [`history`] | the message history on disk |
+//! | `talk` | configuration, commands, events |
 
 mod blocking;
 pub mod board;

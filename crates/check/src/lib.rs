@@ -1,46 +1,46 @@
-//! A bounded model checker: searches the orders of events of a small system for one that violates
-//! an invariant (a *law*). A *surprise* is an injected fault.
+//! A bounded model checker: searches the event orders of a small system for a counterexample to an
+//! invariant. A *law* is an invariant, and a *surprise* is an injected fault.
 //!
-//! A simulation is one run, and a thousand simulations are a thousand runs. A system of a few peers
-//! has only so many states, though, and a computer can look at all of them. This finds the mistake
-//! that needs two messages to pass each other in just one way.
+//! A simulation samples one execution. A system of a few peers has few enough states to explore
+//! them all, which finds the bug that needs two messages to interleave in one particular way.
 //!
 //! ```text
 //!   System ──start──▶ state ──deliver, fire, ask──▶ states ──▶ … all of them, each once
-//!                       │                                         laws are held against each
+//!                       │                                         laws are checked in each
 //!                       └─lose, copy, crash, early timer──▶ the next round: one surprise more
 //! ```
 //!
-//! # How it stays fast
+//! # Performance
 //!
-//! A state of the system is a number for each peer's state, and the messages under way. Peer states
-//! and messages are numbered when first seen, and a handler is called **once** for each pair of
-//! peer state and event: a Paxos of five peers has 750,000 steps, and some 500 of them call a
-//! handler. So a protocol written in Python is checked at nearly Rust's speed.
+//! A system state consists of an index for each peer's state, and the messages in flight. Peer
+//! states and messages are interned when first seen, and a handler is called **once** for each pair
+//! of peer state and event: Paxos with five peers has 750,000 transitions, of which about 500 call
+//! a handler. A protocol written in Python is therefore checked almost as fast as one in Rust.
 //!
-//! # What is found first
+//! # Search order
 //!
-//! The search goes in rounds. The first allows any order of messages, the next one surprise as well
-//! (a lost message, a copied one, a crash, a timer that fires while messages are under way), and so
-//! on. Each round is breadth-first. So what is found has the fewest surprises, and then the fewest
-//! events: it reads as an explanation.
+//! The search runs in rounds with a growing fault budget. The first round allows any message order,
+//! the next also one surprise (a lost or duplicated message, a crash, or a timer that fires while
+//! messages are in flight), and so on. Each round is breadth-first, so a counterexample has the
+//! fewest surprises and, among those, the fewest events.
 //!
 //! # What a search proves
 //!
-//! A search that skips a run within its limits says why, as a [`Gap`]. Only a search without gaps
-//! shows that the laws hold within the limits. `docs/checking.md` states the system model.
+//! A search that skips an execution within its limits reports the reason as a [`Gap`]. Only a
+//! search without gaps shows that the laws hold within the limits. `docs/checking.md` states the
+//! system model.
 //!
-//! # Table of contents
+//! # Modules
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | [`system`] | [`System`], what can be checked |
+//! | [`system`] | [`System`], the interface of a checkable system |
 //! | [`search`] | [`explore`], [`Limits`] and the [`Report`]; livelocks |
-//! | [`gap`] | [`Gap`], why a search is incomplete |
-//! | [`path`] | [`Moment`], one event of the run that broke a law |
-//! | [`native`] | [`Native`], a protocol of ours as a system |
-//! | `row` | the state of a system as numbers |
-//! | `world`, `local` | what they stand for, and what may happen to it |
+//! | [`gap`] | [`Gap`], the reason why a search is incomplete |
+//! | [`path`] | [`Moment`], one event of a counterexample |
+//! | [`native`] | [`Native`], a Rust protocol as a system |
+//! | `row` | the encoding of a system state as indices |
+//! | `world`, `local` | the interned states and their transitions |
 //! | `timers` | the orders in which a peer's timers can fire |
 
 pub mod gap;

@@ -16,8 +16,9 @@ use peerglass_core::{Acquaintances, Cx, Effect, Key, Known, Peer, Protocol, Rng,
 use crate::gap::{Gap, Gaps};
 use crate::system::{Event, Outcome, System};
 
-/// A peer between two events: its memory and its disk.
+/// The state of a peer between two events: its memory and its disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "incarnation")]
 pub struct Life<P> {
     /// Its protocol. Of a peer that is down, what its disk restores, or else its last memory.
     pub protocol: P,

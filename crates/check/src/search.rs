@@ -61,7 +61,8 @@ pub struct Laws<'a, S: System, E> {
     pub at_rest: &'a mut dyn FnMut(&[View<'_, S>]) -> Result<Option<String>, E>,
 }
 
-/// A function of the peers that returns how a law is broken, or `None` if it holds.
+/// An invariant: a function of the peers that describes a violation, or returns `None`.
+#[doc(alias = "invariant")]
 pub type Law<'a, S> =
     &'a mut dyn FnMut(&[View<'_, S>]) -> Result<Option<String>, <S as System>::Error>;
 

@@ -130,8 +130,9 @@ pub struct View<'a, S: System + ?Sized> {
     pub told: &'a [S::Told],
 }
 
-/// What a network or a computer may do, but seldom does.
+/// A fault that the model checker injects into the network or a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[doc(alias = "fault")]
 pub enum Surprise {
     /// A message is lost.
     Lost,

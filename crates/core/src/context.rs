@@ -263,8 +263,9 @@ impl<C: Protocol, P: Compose<C>> Sink<C> for Lift<'_, P, C> {
     }
 }
 
-/// What is known of other peers, by handle.
+/// The peer table: information about other peers, by handle.
 #[derive(Clone, Copy)]
+#[doc(alias = "PeerTable")]
 pub enum Acquaintances<'a> {
     /// Keys follow from the handle by a mixing function. In the simulator this beats a table that
     /// misses the cache.

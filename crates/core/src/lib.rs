@@ -1,9 +1,8 @@
-//! The contract between a protocol and its world.
+//! The sans-IO contract between a protocol and its driver.
 //!
-//! A peer-to-peer protocol is what *one* peer does when something happens to it: a message arrives,
-//! a timer fires, the local application asks for something. In Peerglass a protocol is written
-//! once, as a state machine that owns no socket, no clock and no dice, and is then driven by either
-//! of two drivers:
+//! A peer-to-peer protocol defines how *one* peer reacts to an input: a message arrives, a timer
+//! fires, or the local application issues a command. In Peerglass a protocol is written once, as a
+//! sans-IO state machine. A driver supplies I/O, time and randomness:
 //!
 //! ```text
 //!                 inputs: start, message, timer, command, unreachable
@@ -17,31 +16,31 @@
 //!                 effects: save, send, wake, event, step   (pushed into a Sink)
 //! ```
 //!
-//! Because both drivers speak nothing but inputs and effects, what a student watches in the
-//! simulator is the code that moves files for real.
+//! Both drivers exchange only inputs and effects with the protocol, so the code that runs in the
+//! simulator is the code that transfers real files.
 //!
 //! # The contract
 //!
-//! The eight rules that every protocol and every driver keeps stand in [`protocol`].
+//! [`protocol`] states the eight rules that every protocol and every driver follows.
 //!
-//! # Table of contents
+//! # Modules
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
 //! | [`protocol`] | the [`Protocol`] trait and the rules of the contract |
-//! | [`context`] | [`Cx`], what a handler may see and do, and composition of protocols |
+//! | [`context`] | [`Cx`], a handler's context, and composition of protocols |
 //! | [`effect`] | [`Effect`] and [`Sink`] |
-//! | [`saved`] | [`Saved`], what survives a crash |
-//! | [`describe`] | how messages, commands, events and steps tell what they hold |
-//! | [`value`] | what a field of theirs can hold |
+//! | [`saved`] | [`Saved`], persistent state that survives a crash |
+//! | [`describe`] | structured descriptions of messages, commands, events and steps |
+//! | [`value`] | the values of their fields |
 //! | [`key`] | 256-bit keys and the XOR metric |
 //! | [`time`] | [`Time`], nanoseconds on the peer's own clock |
 //! | [`rng`] | [`Rng`], seeded randomness |
 //! | [`codec`] | [`Codec`]: what a protocol's messages are on the wire |
 //! | [`wire`] | varints, frames and protobuf fields for hand-written codecs |
 //! | [`layout`] | which bytes of a message are which field |
-//! | [`plain`] | text of strangers, shown so that no terminal obeys it |
-//! | [`mod@prefetch`] | asking the processor for memory before it is needed |
+//! | [`plain`] | escaping of terminal control characters in untrusted text |
+//! | [`mod@prefetch`] | cache prefetch hints |
 
 pub mod codec;
 pub mod context;

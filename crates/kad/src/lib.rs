@@ -1,43 +1,43 @@
-//! Kademlia: finding peers, values and content among millions, with nobody in charge.
+//! Kademlia: a distributed hash table (DHT) for finding peers, values and content.
 //!
-//! A distributed hash table answers one question: *who is responsible for this key?* Kademlia
-//! (Petar Maymounkov and David Mazières, *Kademlia: A Peer-to-peer Information System Based on the
-//! XOR Metric*, IPTPS 2002) answers it in about log(N) steps with a table of about log(N) contacts,
-//! by one idea: peers and keys are numbers of 256 bits, and the distance of two numbers is their
-//! XOR. This crate is a complete Kademlia as it is spoken on libp2p networks, the public IPFS
-//! network among them, written as a protocol in the sense of [`peerglass_core`]: no sockets, no
-//! clock, no dice of its own, so that the same code runs in the simulator and on the Internet.
+//! A DHT answers one question: *which peers are responsible for this key?* Kademlia (Petar
+//! Maymounkov and David Mazières, *Kademlia: A Peer-to-peer Information System Based on the XOR
+//! Metric*, IPTPS 2002) answers it in about log(N) steps with a routing table of about log(N)
+//! contacts. Peer ids and keys are 256-bit numbers, and the distance between two of them is their
+//! XOR. This crate implements Kademlia as used on libp2p networks, including the public IPFS
+//! network. It is a sans-IO protocol in the sense of [`peerglass_core`], so the same code runs in
+//! the simulator and on the Internet.
 //!
-//! # The chapter, in reading order
+//! # Modules, in reading order
 //!
-//! | module | question |
+//! | module | contents |
 //! |---|---|
-//! | [`name`] | what is looked for? |
-//! | [`bucket`], [`table`] | whom does a peer remember? |
-//! | [`lookup`], [`paths`] | how does it find those it does not remember? |
-//! | [`message`] | what do peers say to each other? |
-//! | [`event`] | what can the application ask for, and what is it told? |
-//! | [`validator`] | which values are believed? |
-//! | [`preimage`] | how does one search for a random key? |
+//! | [`name`] | lookup targets |
+//! | [`bucket`], [`table`] | k-buckets and the routing table |
+//! | [`lookup`], [`paths`] | iterative lookups, and disjoint paths |
+//! | [`message`] | requests and responses |
+//! | [`event`] | commands and events of the application |
+//! | [`validator`] | validation of value records |
+//! | [`preimage`] | preimages for lookups of random keys |
 //! | [`config`] | all parameters and bounds, with their sources |
-//! | [`wire`] | the bytes of libp2p's `/kad/1.0.0` |
-//! | [`Kad`] | the protocol; its rooms are `search`, `join`, `upkeep`, `server`, `values`, `providers`, `republish`, `requests` |
+//! | [`wire`] | the wire format of libp2p's `/kad/1.0.0` |
+//! | [`Kad`] | the protocol, implemented in `search`, `join`, `upkeep`, `server`, `values`, `providers`, `republish`, `requests` |
 //!
-//! # Why a lookup is short
+//! # Lookup length
 //!
-//! The contact a peer knows in the target's direction shares, of k in that bucket, the one bit that
-//! defines the bucket and then, being the best of k random ones, about log2(k) + 0.33 bits more. So
-//! every hop gains log2(k) + 1.33 bits, out of log2(N/k) that have to be gained before the target's
-//! neighbourhood is known completely:
+//! The best contact in the target's bucket shares with the target the one bit that defines the
+//! bucket and, as the best of k random contacts, about log2(k) + 0.33 further bits. Each hop
+//! therefore gains log2(k) + 1.33 bits, of the log2(N/k) bits needed before the target's
+//! neighbourhood is fully known:
 //!
 //! ```text
 //!   hops  =  (log2 N − log2 k) / (log2 k + 1.333) + 1        k = 20:  2.0 at N = 1,000   2.6 at 10,000   3.8 at 1,000,000
 //! ```
 //!
-//! The test `a_lookup_takes_the_hops_that_theory_says` measures it in a network of this crate's
+//! The test `a_lookup_takes_the_hops_that_theory_says` measures this in a network of this crate's
 //! peers.
 //!
-//! # Use
+//! # Example
 //!
 //! ```
 //! use peerglass_core::{Acquaintances, Cx, Effect, Peer, Protocol, Rng, Time};
@@ -50,7 +50,7 @@
 //! kad.start(&mut cx);
 //! kad.join(&[Peer(1)], &mut cx);
 //!
-//! // It asks the contact for its own surroundings …
+//! // The peer asks its contact for the peers closest to its own id.
 //! let asked = effects.iter().find_map(|effect| match effect {
 //!     Effect::Send { to: Peer(1), message: Message::Request { id, request } } => Some((*id, request.clone())),
 //!     _ => None,
@@ -58,7 +58,7 @@
 //! let Some((id, request)) = asked else { panic!() };
 //! assert_eq!(request, Request::FindNode { target: Target::Peer(Peer(0)) });
 //!
-//! // … and when that one knows nobody else, the network has two members.
+//! // The contact knows no other peer, so the network has two members.
 //! effects.clear();
 //! let mut cx = Cx::new(Time::from_millis(50), Peer(0), &config, Acquaintances::derived(7), &mut rng, &mut effects);
 //! kad.on_message(Peer(1), Message::Response { id, response: Response::Nodes { closer: vec![] } }, &mut cx);

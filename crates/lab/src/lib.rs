@@ -1,4 +1,4 @@
-//! Scenario files, workloads and reports: any protocol run in the simulator.
+//! Scenario files, workloads and reports: runs any protocol in the simulator.
 //!
 //! ```text
 //!   labs/*.toml ──▶ Scenario ──▶ Plan: who does what, when ──▶ Simulation of a protocol ──▶ records
@@ -6,25 +6,26 @@
 //!                                                                  └──▶ Findings, as text and as JSON
 //! ```
 //!
-//! The lab knows protocols by what they say of themselves ([`subject`]); a scenario names one
-//! ([`registry`]). Without a name it is about sharing files ([`files`]).
+//! A *subject* adapts a protocol to scenarios ([`subject`]), and a scenario selects one by name
+//! ([`registry`]). The default is file sharing ([`files`]). A *law* is an invariant, and a *hunt*
+//! is randomized fault injection with shrinking.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | [`scenario`], [`units`] | what a person writes |
-//! | `check` | how it is read, and what may not be asked for |
-//! | [`plan`], [`distribution`] | the cast, the times, and what goes wrong when |
-//! | `table` | tables as spreadsheets save them |
-//! | `network`, `strike` | what a scenario says of the network and of faults, in the engine |
-//! | [`memory`] | whether it fits into this computer |
+//! | [`scenario`], [`units`] | the scenario file format |
+//! | `check` | parsing and validation |
+//! | [`plan`], [`distribution`] | peer selection, timing and the fault schedule |
+//! | `table` | CSV tables as spreadsheets save them |
+//! | `network`, `strike` | translation of a scenario's network and faults for the engine |
+//! | [`memory`] | the estimate of a run's memory use |
 //! | [`subject`], [`registry`] | how a protocol comes into the lab |
 //! | `study`, `plain` | what the lab knows of a protocol when it runs one |
-//! | [`watch`] | how peers fare besides: the load of each, who knows whom |
-//! | [`live`] | the same scenario, carried out by real peers |
-//! | [`run`], [`runner`], [`summary`] | carrying it out, with types and without, and what came of it |
-//! | [`laws`], [`hunt`] | what must hold in every run, and the search for a run in which it does not |
-//! | [`expect`], [`formula`] | what a scenario says must come of it; numbers computed from a summary |
-//! | [`to_come`] | which numbers a run will have, known before it begins |
+//! | [`watch`] | optional metrics: load per peer, overlay topology |
+//! | [`live`] | running a scenario on real peers |
+//! | [`run`], [`runner`], [`summary`] | typed and type-erased execution, and its results |
+//! | [`laws`], [`hunt`] | invariants, and the search for a run that violates one |
+//! | [`expect`], [`formula`] | a scenario's assertions; metrics derived from a summary |
+//! | [`to_come`] | the metrics that a run will produce, known before it starts |
 //! | [`experiment`] | variants of a scenario, compared with each other |
 //! | [`files`] | file sharing: contents, values, its laws and its summary |
 //! | `subjects` | the other protocols: SWIM, Raft |

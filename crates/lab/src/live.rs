@@ -56,8 +56,9 @@ pub enum LiveError {
     Plan(#[from] PlanError),
 }
 
-/// Something that a driver does to a real peer.
+/// A scheduled action that a driver applies to a real peer.
 #[derive(Debug)]
+#[doc(alias = "action")]
 pub enum Deed {
     /// It comes up: with what it had saved, or as on its first day.
     Up {

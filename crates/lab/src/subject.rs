@@ -46,8 +46,10 @@ pub type Config<S> = <<S as Subject>::Protocol as Protocol>::Config;
 /// What they tell.
 pub type Event<S> = <<S as Subject>::Protocol as Protocol>::Event;
 
-/// A protocol as scenarios see it. Its fields are the keys of the protocol's own table; give the
-/// type `#[serde(default, deny_unknown_fields)]`, and `Default` for a file without the table.
+/// The adapter that lets scenarios run a protocol. Its fields are the keys of the protocol's own
+/// table; give the type `#[serde(default, deny_unknown_fields)]`, and `Default` for a file without
+/// the table.
+#[doc(alias = "adapter")]
 pub trait Subject: Default + DeserializeOwned + Send + Sync + 'static {
     /// What one peer runs.
     type Protocol: Protocol<

@@ -35,8 +35,9 @@ const AROUND: usize = 80;
 /// What a signature covers begins with this, so that it means nothing elsewhere.
 const DOMAIN: &[u8] = b"mail-card-v1\0";
 
-/// Where somebody may be reached: an address, as the carrier writes it.
+/// An address at which a peer may be reachable, in its transport's notation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(alias = "address")]
 pub struct Hint {
     /// The carrier's name.
     pub carrier: String,
@@ -44,8 +45,9 @@ pub struct Hint {
     pub address: String,
 }
 
-/// Who somebody is and how to reach them, signed by them.
+/// A signed contact record: a peer's identity and addresses.
 #[derive(Clone, PartialEq, Eq)]
+#[doc(alias = "contact")]
 pub struct Card {
     /// Who.
     pub key: Public,

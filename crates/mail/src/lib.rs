@@ -1,4 +1,4 @@
-//! Messages that arrive once, over whatever leads to somebody.
+//! Reliable, end-to-end encrypted messaging over any transport.
 //!
 //! ```text
 //!   alice                                                            bob
@@ -7,48 +7,51 @@
 //!   delivered ◀──────────── sealed: "it is on my disk" ◀──────────────┘
 //! ```
 //!
-//! [`Mail`] is one person's messages: it keeps what is said until it has arrived, chooses by which
-//! carrier, keeps what comes until it is accepted, and says truthfully how far everything is. It owns
-//! no socket, clock or dice. So the same code runs on real carriers and in the simulator, where
-//! packets are lost, carriers fail and programs are killed.
+//! [`Mail`] is one user's messaging endpoint. It stores outgoing messages until they are
+//! acknowledged, selects a transport, stores incoming messages until the application accepts them,
+//! and reports each message's delivery state. It is a sans-IO state machine, so the same code runs
+//! on real transports and in the simulator, under packet loss, transport failures and crashes.
 //!
-//! # What is promised
+//! A *carrier* is a transport, a *card* is a signed contact record, a *letter* is a message, and
+//! *sealed* means encrypted and authenticated.
 //!
-//! 1. **Once.** A message is handed over once, and again only after a restart that came before it was
-//!    accepted; then it says so.
-//! 2. **Truth.** What is called delivered is on the receiver's disk.
-//! 3. **Arrival.** What is on the sender's disk arrives before its life is over, if there is ever a
-//!    way for long enough, directly or through one friend.
-//! 4. **At most once.** A request never runs twice, unless it is marked as repeatable.
+//! # Guarantees
 //!
-//! `tests/mail` tries to break them: on carriers that lose four packets of ten, with crashes at any
-//! moment.
+//! 1. **No duplicates.** A message is delivered to the application once. It is redelivered only if
+//!    the receiver restarts before accepting it, and is then marked as a redelivery.
+//! 2. **Durability.** A message that is reported as delivered is on the receiver's disk.
+//! 3. **Eventual delivery.** A message on the sender's disk arrives before it expires, provided
+//!    that a path exists for long enough, directly or through one store-and-forward relay.
+//! 4. **At-most-once requests.** A request never runs twice, unless it is marked as repeatable.
+//!
+//! `tests/mail` checks these on transports with 40 % packet loss and with crashes at any moment.
 //!
 //! # What acknowledgements prove
 //!
 //! | signal | proves |
 //! |---|---|
-//! | a carrier took the bytes | nothing |
-//! | a friend holds it | that a third party has it, and may lose it |
-//! | the receiver's program got it | that a crash now would lose it |
+//! | a transport accepted the bytes | nothing |
+//! | a relay holds the message | that a third party has it, and may lose it |
+//! | the receiver's process got it | that it is in memory, where a crash would lose it |
 //! | **the receiver's disk has it** | that it has arrived |
 //!
-//! Only the last is called delivered. It comes sealed: nobody else can say it.
+//! Only the last counts as delivered. That acknowledgement is sealed, so no other peer can forge
+//! it.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
 //! | `mail` | [`Mail`] |
-//! | `talk` | parameters, commands, events |
-//! | [`card`], `keys`, `seal` | who somebody is; what is sealed for them |
-//! | [`frame`], `parcel` | what is on the wire; what is inside |
-//! | `outbox`, `inbox` | what was said; what came |
-//! | `people`, `paths` | contacts; the ways to them, and the choice |
-//! | `sending`, `flight` | what leaves when, and what is done about silence |
-//! | `receiving`, `arriving` | what comes; parcels in parts |
-//! | `presence` | announcements, and the search for contacts |
-//! | `holding`, `forwarding` | store and forward through friends |
-//! | `calendar` | dates that survive clock corrections |
-//! | `requests` | questions and answers |
+//! | `talk` | configuration, commands, events |
+//! | [`card`], `keys`, `seal` | identities and encryption |
+//! | [`frame`], `parcel` | the wire format, and the encrypted envelope inside it |
+//! | `outbox`, `inbox` | outgoing and incoming messages |
+//! | `people`, `paths` | contacts; paths to them, and path selection |
+//! | `sending`, `flight` | send scheduling and retransmission |
+//! | `receiving`, `arriving` | the receive path; reassembly of fragments |
+//! | `presence` | announcements, and discovery of contacts |
+//! | `holding`, `forwarding` | store-and-forward through contacts |
+//! | `calendar` | timestamps that survive clock corrections |
+//! | `requests` | requests and responses |
 
 mod arriving;
 mod calendar;

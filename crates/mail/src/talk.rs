@@ -380,8 +380,9 @@ pub enum Unanswered {
     Refused(String),
 }
 
-/// A message that came.
+/// A received message.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "message")]
 pub struct Letter {
     /// Its number here, to accept it by.
     pub number: u64,

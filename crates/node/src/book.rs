@@ -90,8 +90,9 @@ struct Row {
     addresses: Vec<Address>,
 }
 
-/// Everything known of peers, by handle.
+/// The address book: everything known about peers, by handle.
 #[derive(Debug)]
+#[doc(alias = "AddressBook")]
 pub struct Book {
     bounds: Bounds,
     scope: Scope,

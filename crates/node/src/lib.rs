@@ -1,6 +1,6 @@
-//! The real network: the stack driven by libp2p, a disk and a clock.
+//! The driver for real networks: runs the protocol stack on libp2p, a disk and a clock.
 //!
-//! The protocols live in other crates and know no socket. This crate gives them a world:
+//! The protocols are sans-IO state machines in other crates. This crate performs their I/O:
 //!
 //! ```text
 //!   Node ── requests ──▶ driver ──▶ Stack (Kademlia, block exchange)
@@ -13,26 +13,26 @@
 //!                                        disk: blocks, keys
 //! ```
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | [`node`] | [`Node`], what the command line and tests call |
-//! | [`options`], [`profile`], [`scope`] | how to start one; networks; which addresses count |
-//! | [`reach`], [`way`] | who can reach a node; how peers are connected |
-//! | [`forwarding`] | a router at home that is asked to let others in |
+//! | [`node`] | [`Node`], the handle that applications and tests call |
+//! | [`options`], [`profile`], [`scope`] | start-up options; network profiles; address scopes |
+//! | [`reach`], [`way`] | reachability; connection types |
+//! | [`forwarding`] | port forwarding on a home router (NAT) with UPnP |
 //! | `nat`, `interfaces` | relay problems and the relay budget; container bridges |
-//! | `within` | what stands at a path below a CID |
-//! | `proof` | how a peer shows that it knows a CID without disclosing it |
-//! | [`rate`] | how fast blocks are sent and taken |
+//! | `within` | resolution of a path below a CID |
+//! | `proof` | proof that a peer knows a CID, without disclosing it |
+//! | [`rate`] | upload and download rate limits |
 //! | [`run`] | running any other protocol on a node |
-//! | [`identity`], [`ticket`] | who it is; how to hand content on as one word |
+//! | [`identity`], [`ticket`] | the node's key; tokens that name content and its provider |
 //! | [`invitation`] | closed groups |
-//! | [`codes`], [`near`] | codes to say on the phone; what is offered openly around |
-//! | [`book`] | what stands behind a peer handle |
-//! | [`swarm`] | the base over libp2p: connections and raw streams |
+//! | [`codes`], [`near`] | short transfer codes; listings of nearby shares |
+//! | [`book`] | the address book behind peer handles |
+//! | [`swarm`] | the layer over libp2p: connections and raw streams |
 //! | [`streams`] | tasks that frame messages |
-//! | [`driver`] | the task that feeds the stack |
-//! | [`control`], [`otlp`], [`http`] | how a running node is looked at |
-//! | [`notice`], [`error`] | what it tells, and what can go wrong |
+//! | [`driver`] | the task that drives the stack |
+//! | [`control`], [`otlp`], [`http`] | monitoring of a running node |
+//! | [`notice`], [`error`] | notifications and errors |
 
 mod asked;
 mod blocking;

@@ -16,8 +16,9 @@ use std::fmt;
 use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, PeerId};
 
-/// How a peer is connected. The lesser is the better.
+/// The type of a connection to a peer. Lower values are preferred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(alias = "ConnectionType")]
 pub enum Way {
     /// One of the two can be reached by the other.
     Direct,

@@ -1,21 +1,21 @@
-//! How people hand on what they share.
+//! Short transfer codes (SPAKE2) and share listings.
 //!
-//! A ticket says everything that a machine needs, and nobody can say it on the phone. Here are the
-//! two ways that need no ticket:
+//! A ticket holds everything needed to fetch a share, but is too long to read aloud. This crate
+//! provides two ways to obtain one:
 //!
 //! ```text
-//!   "417 ocean violin"        said by one person to another: whoever knows it gets the ticket
-//!   "what is there?"          asked of everybody around: whoever offers something openly answers
+//!   "417 ocean violin"        a code: any peer that knows it receives the ticket
+//!   "what is there?"          a query to nearby peers, which answer with their listed shares
 //! ```
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | [`code`] | codes: made, written, and read as people type them |
-//! | [`handover`] | the protocol by which a code becomes a ticket, and guesses become nothing |
-//! | [`listing`] | the protocol by which people see what is offered around them |
-//! | [`parcel`] | what both hand on: names, sizes and tickets |
+//! | [`code`] | generation, formatting and lenient parsing of codes |
+//! | [`handover`] | the protocol that exchanges a code for a ticket, and limits guessing |
+//! | [`listing`] | the protocol that lists the shares of nearby peers |
+//! | [`parcel`] | the payload of both: names, sizes and tickets |
 //!
-//! What a ticket is, these protocols do not know: they carry it as text.
+//! These protocols treat a ticket as opaque text.
 
 pub mod code;
 pub mod handover;

@@ -1,20 +1,20 @@
-//! How peers come to know each other, find what others have, and notice who has gone.
+//! Overlay networks: membership, content discovery, broadcast and failure detection.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
 //! | [`swim`] | SWIM: membership with failure detection by random probes |
-//! | [`discovery`] | what all ways to find things have in common, so that they can be compared |
-//! | [`tracker`] | a tracker: one knows who has what |
-//! | [`neighbours`] | a random graph, for floods and walks |
-//! | [`flood`] | a flood: everybody is asked |
-//! | [`ring`] | an expanding ring: a flood that begins small |
-//! | [`walk`] | random walks: a few questions that wander about |
-//! | [`lan`] | announcements to everybody on the same link |
-//! | [`chord`] | Chord: a ring, on which each thing belongs to whoever comes next |
-//! | [`recursive`] | Kademlia whose questions travel from peer to peer |
-//! | [`cyclon`] | Cyclon: ever new random acquaintances, and searches among them |
-//! | [`hyparview`] | HyParView: few neighbours, and many others to take their places |
-//! | [`plumtree`] | Plumtree: a tree that tells everybody |
+//! | [`discovery`] | the interface shared by all discovery protocols, so that they can be compared |
+//! | [`tracker`] | a central tracker that indexes the providers |
+//! | [`neighbours`] | a random graph for flooding and random walks |
+//! | [`flood`] | flooding: a query goes to every peer |
+//! | [`ring`] | expanding ring search: floods of growing radius |
+//! | [`walk`] | random walks |
+//! | [`lan`] | broadcast announcements on the local link |
+//! | [`chord`] | Chord: a ring in which each key belongs to its successor |
+//! | [`recursive`] | Kademlia with recursive routing |
+//! | [`cyclon`] | Cyclon: random peer sampling, and searches among the sampled peers |
+//! | [`hyparview`] | HyParView: a small active view, repaired from a large passive view |
+//! | [`plumtree`] | Plumtree: epidemic broadcast trees |
 
 pub mod chord;
 pub mod cyclon;

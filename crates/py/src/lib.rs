@@ -1,9 +1,9 @@
-//! The glue between Python and Peerglass.
+//! The native extension module of the Python package.
 //!
-//! Only what has to be Rust stands here: running scenarios, experiments, nodes and protocols,
-//! searching their runs, reading records, handing tables over. Everything that a person sees is `python/peerglass`, which
-//! calls this module as `peerglass._native`. Long calls let go of the interpreter and ask it now
-//! and then whether the user wants to stop.
+//! It contains only what must be Rust: running scenarios, experiments, nodes and protocols,
+//! searching their runs, reading records and exporting tables. The public API is
+//! `python/peerglass`, which imports this module as `peerglass._native`. Long calls release the GIL
+//! and periodically check for signals such as Ctrl-C.
 
 mod check;
 mod class;

@@ -1,40 +1,40 @@
-//! The record stream: what happened, to whom, when and because of what.
+//! The record stream: a causally linked event log of a run.
 //!
-//! One record stream is the primary artefact of every run, simulated or real. A driver (the
-//! simulator, the real node) makes a [`Record`] of every input that a peer gets and of every effect
-//! it has, and hands it to a [`Recorder`]. Everything else (sequence charts, topologies, metrics)
-//! is a view computed from records, in the crate `peerglass-trace`.
+//! The record stream is the primary artefact of every run, simulated or real. A driver (the
+//! simulator or the real node) creates a [`Record`] for every input and every effect of a peer, and
+//! passes it to a [`Recorder`]. Everything else (sequence charts, topologies, metrics) is a view
+//! computed from records, in the crate `peerglass-trace`.
 //!
 //! ```text
-//!   driver ──Record──▶ Recorder ─┬─ Off          nobody looks: the driver builds no records at all
+//!   driver ──Record──▶ Recorder ─┬─ Off          recording is off: the driver builds no records
 //!                                ├─ Vec<Record>  tests and live inspection
-//!                                ├─ JsonLines    one line a record, any io::Write, bounded memory ──▶ read::Reader
+//!                                ├─ JsonLines    one line per record, any io::Write, bounded memory ──▶ read::Reader
 //!                                ├─ Csv          the same columns as a table
-//!                                ├─ Counting     how many records of which kind
-//!                                └─ Tee          two at once
+//!                                ├─ Counting     counts by kind
+//!                                └─ Tee          two recorders at once
 //! ```
 //!
-//! Every record names its cause, the record that led to it, so "why did this happen" walks back
-//! across peers to a command or a fault:
+//! Every record names the record that caused it, so a causal chain can be followed back across
+//! peers to a command or a fault:
 //!
 //! ```text
 //!   #7 command at p1 ◀── #8 sent p1→p2 ◀── #12 received at p2 ◀── #13 sent p2→p1 ◀── #20 received at p1 ◀── #21 event at p1
 //! ```
 //!
-//! # Table of contents
+//! # Modules
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
 //! | [`record`] | [`Record`], [`What`] happened, [`DropCause`], and the flat [`View`] that all tables share |
 //! | [`kind`](mod@kind) | [`Kind`] of record |
-//! | [`recorder`] | [`Recorder`], [`Capture`] and the recorders that keep records in memory |
-//! | [`journal`] | [`Journal`], with which drivers write |
-//! | [`header`] | [`RunHeader`]: what a run was, so that it can be replayed |
+//! | [`recorder`] | [`Recorder`], [`Capture`] and the in-memory recorders |
+//! | [`journal`] | [`Journal`], through which drivers write records |
+//! | [`header`] | [`RunHeader`]: the parameters needed to replay a run |
 //! | [`json`], [`csv`] | the two text formats |
-//! | [`read`] | reading JSON Lines back |
-//! | [`line`](mod@line), [`columns`] | a record as a line for people, and as what writers of formats need |
-//! | [`ranges`] | [`Ranges`]: many peers in few words |
-//! | [`totals`] | [`Totals`]: counts that drivers keep even when nobody records |
+//! | [`read`] | the JSON Lines reader |
+//! | [`line`](mod@line), [`columns`] | a record as a human-readable line, and as columns for exporters |
+//! | [`ranges`] | [`Ranges`]: a compact notation for sets of peers |
+//! | [`totals`] | [`Totals`]: counters that drivers keep even when recording is off |
 
 pub mod columns;
 pub mod csv;

@@ -1,4 +1,5 @@
-//! Running a scenario with its records, under laws: one call, for the command line and for Python.
+//! Scenario runner with recording and invariant (*law*) checks, shared by the command line and
+//! Python.
 //!
 //! ```
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -20,13 +21,13 @@
 //! # }
 //! ```
 //!
-//! What a run leaves in its directory:
+//! A run writes these files to its directory:
 //!
-//! | file | holds |
+//! | file | contents |
 //! |---|---|
 //! | `run.json`, `records/`, `operations/` | the records: [`peerglass_archive`] |
-//! | `scenario.toml` | what was run: the same seed, the same peers |
-//! | `summary.json` | what came of it: the [`Outcome`] |
+//! | `scenario.toml` | the scenario as run, with its seed and number of peers |
+//! | `summary.json` | the results: the [`Outcome`] |
 
 mod error;
 mod outcome;

@@ -48,7 +48,8 @@ pub struct Simulation<P: Protocol, H, R> {
     pub(crate) rules: u32,
 }
 
-/// Something to be done to a simulation at its time.
+/// An action that is applied to a simulation at a scheduled time.
+#[doc(alias = "action")]
 pub type Deed<P, H, R> = Arc<dyn Fn(&mut Simulation<P, H, R>) + Send + Sync>;
 
 /// What is on the agenda.

@@ -1,8 +1,7 @@
-//! The discrete-event simulator: event queue, virtual clock, network model, peers that come and go.
+//! A deterministic discrete-event simulator: event queue, virtual clock, network model and churn.
 //!
-//! It drives any [`Protocol`](peerglass_core::Protocol) through the same trait as the real node
-//! does, and knows none of them. Nothing runs at "real" speed here: the clock jumps from event to
-//! event.
+//! It drives any [`Protocol`](peerglass_core::Protocol) through the same trait as the real node,
+//! and depends on no particular protocol. Time is virtual: the clock jumps from event to event.
 //!
 //! ```text
 //!                  ┌────────────────────────── Simulation ──────────────────────────┐
@@ -16,22 +15,22 @@
 //!
 //! # Determinism
 //!
-//! A run is a function of (engine version, setup, what is asked of it). Every event has a place in
-//! one total order, (time, destination, source, the source's own counter), that does not depend on
-//! who computes it, and the dice of every step derive from (seed, peer, the peer's own counter).
-//! There is no global stream of random numbers and no iteration over hash maps.
+//! A run is a function of the engine version, the setup and the caller's requests. Events are
+//! totally ordered by (time, destination, source, the source's counter), independently of which
+//! thread computes them. The RNG of each step is derived from (seed, peer, the peer's counter).
+//! There is no global random stream and no iteration over hash maps.
 //!
-//! # What the simulated world does
+//! # System model
 //!
-//! A message passes the sender's uplink, the network and the receiver's downlink ([`network`]). A
-//! peer that is down gets nothing and loses its timers; who sends to it is told so after a while
-//! ([`Detection`]). A panic in a handler is that peer's crash, and no other's ([`Panic`]). Failures
-//! of the simulated world are data; only mistakes of the caller are errors ([`SetupError`],
+//! A message passes through the sender's uplink, the network and the receiver's downlink
+//! ([`network`]). A peer that is down receives nothing and loses its timers; senders are notified
+//! after a delay ([`Detection`]). A panic in a handler crashes only that peer ([`Panic`]).
+//! Simulated failures are data; only invalid requests of the caller are errors ([`SetupError`],
 //! [`ControlError`]).
 //!
 //! # Example
 //!
-//! Two peers of a protocol that answers every ping with a pong, 20 ms apart:
+//! Two peers, 20 ms apart, run a protocol that answers every ping with a pong:
 //!
 //! ```
 //! # use peerglass_core::{Cx, Describe, Peer, Protocol, Time};
@@ -64,24 +63,24 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! # Table of contents
+//! # Modules
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | [`fault`], `disturb` | what can go wrong, and how to ask for it |
-//! | [`queue`] | the order of events, and the windowed queue that keeps it |
-//! | [`network`] | what happens to a packet: access links, loss, latency, jitter, impairment |
+//! | [`fault`], `disturb` | faults, and how to inject them |
+//! | [`queue`] | the event order, and the windowed queue that maintains it |
+//! | [`network`] | the packet model: access links, loss, latency, jitter, impairment |
 //! | [`host`] | [`Host`], the local application of one peer |
-//! | `engine`, `world`, `shard` | [`Simulation`] and its step; what all peers share; a share of the peers |
-//! | `effects`, `deliver`, `lifecycle` | what a step does: handlers and their effects; messages; joins, crashes, faults and panics |
-//! | `disk` | what protocols save, and get back after a crash |
+//! | `engine`, `world`, `shard` | [`Simulation`] and its step; state shared by all peers; a subset of the peers |
+//! | `effects`, `deliver`, `lifecycle` | one step: handlers and their effects; message delivery; joins, crashes, faults and panics |
+//! | `disk` | persistent state, restored after a crash |
 //! | `bulk` | large messages as flows that share access links |
-//! | `condition`, `clock`, `link_rules` | peers that stand still, are slow or have a wrong clock; rules of links |
-//! | `adversary`, [`byzantine`] | [`Adversary`], Byzantine peers; behaviours that need to know no protocol |
-//! | `control` | what callers ask for: run, join, command, inspect |
-//! | `parallel`, `fork` | several threads with the result of one; two futures of one past |
-//! | [`laws`] | what must hold in every run, checked while it goes on |
-//! | [`statistics`] | what replicated runs say: intervals, and comparisons with theory |
+//! | `condition`, `clock`, `link_rules` | paused and slow peers; clock errors; per-link rules |
+//! | `adversary`, [`byzantine`] | [`Adversary`], Byzantine peers; protocol-independent behaviours |
+//! | `control` | the caller's API: run, join, command, inspect |
+//! | `parallel`, `fork` | deterministic multithreading; forking a simulation |
+//! | [`laws`] | invariants (*laws*), checked during the run |
+//! | [`statistics`] | confidence intervals over replicated runs, and comparisons with theory |
 
 mod adversary;
 mod bulk;

@@ -21,8 +21,9 @@ pub type Tap<P> = Arc<
         + Sync,
 >;
 
-/// What a [`Tap`] does to a packet.
+/// The action that a [`Tap`] takes on an intercepted packet.
 #[derive(Clone, Debug, PartialEq)]
+#[doc(alias = "interception")]
 pub enum Meddling<M> {
     /// What may befall a packet on any link: it is dropped, held, doubled, damaged.
     Fault(LinkFault),

@@ -1,8 +1,8 @@
-//! One composed peer: Kademlia and block exchange put together.
+//! The protocol stack of one peer: Kademlia composed with block exchange.
 //!
-//! This is the only place where protocols meet. Protocol crates never name each other: block
-//! exchange says "sources wanted for X" and does not know that a DHT exists; Kademlia finds
-//! providers and does not know what for. The stack carries the question over and the answer back:
+//! This is the only place where protocols meet, because protocol crates never depend on each other.
+//! Block exchange requests sources for a CID without knowing that a DHT exists, and Kademlia finds
+//! providers without knowing why. The stack routes the request and the response between them:
 //!
 //! ```text
 //!                    Command: share, fetch, find, put, get
@@ -17,11 +17,11 @@
 //!              Event: found, fetched, "is this block here?", …
 //! ```
 //!
-//! Both drivers run exactly this type: the simulator's labs and the real node.
+//! The simulator and the real node both run exactly this type.
 //!
-//! Blocks themselves are the driver's business. The stack asks [`Event::Lookup`] whether a block is
-//! here and the driver answers with [`Command::Local`]; the real driver looks into its store on
-//! disk, the simulator's host into a set of bits.
+//! The driver stores the blocks. The stack emits [`Event::Lookup`] to ask whether a block is
+//! available locally, and the driver responds with [`Command::Local`]. The real driver consults its
+//! disk store, and the simulator's host a bit set.
 
 mod asks;
 mod command;

@@ -1,22 +1,22 @@
 //! Content identifiers, UnixFS DAGs, and block stores on disk and in memory.
 //!
-//! A file is cut into blocks; each block is named by the hash of its bytes (its [`Cid`]); blocks of
-//! names tie them together up to one root. Whoever has the root's name can check every byte that
-//! anybody sends. This crate makes such DAGs, keeps their blocks, and turns them back into files.
-//! It knows no network, and it is the only crate below the node that touches the file system.
+//! A file is split into blocks, each addressed by the hash of its bytes (its [`Cid`]). Blocks of
+//! links join them into a Merkle DAG with one root, so the root CID is enough to verify every byte
+//! from any peer. This crate builds such DAGs, stores their blocks and turns them back into files.
+//! It has no networking, and is the only crate below the node that accesses the file system.
 //!
-//! | module | what it does |
+//! | module | contents |
 //! |---|---|
-//! | [`cid`], [`hash`] | names: parsing them, making them, checking bytes against them; [`Block`] = checked bytes |
-//! | [`dag_pb`], [`unixfs`], [`hamt`], [`metadata`] | what is in a block: links, files, directories small and large |
+//! | [`cid`], [`hash`] | parsing and computing CIDs, and verifying bytes against them; a [`Block`] is verified bytes |
+//! | [`dag_pb`], [`unixfs`], [`hamt`], [`metadata`] | block formats: links, files, plain and sharded directories |
 //! | [`import`] | files to blocks, in one pass, into any [`BlockSink`] |
 //! | [`export`] | blocks to bytes and listings, from any [`BlockSource`] |
-//! | [`disk`] | the store on disk: survives a kill at any moment, refers to shared files where they lie |
-//! | [`download`] | a fetch that writes straight into the final file's place, and resumes |
-//! | [`parity`] | mending what a disk lost, and telling what it is |
+//! | [`disk`] | the crash-safe disk store, which references shared files in place |
+//! | [`download`] | resumable downloads, written directly at the destination |
+//! | [`parity`] | Reed–Solomon erasure coding: damage detection and repair |
 //! | [`private`] | files and directories that only their owner can read |
-//! | [`saved`] | what protocols save, so that it survives a crash |
-//! | [`memory`], [`dag`] | a store in memory; a DAG of sizes and links only, for the simulator |
+//! | [`saved`] | persistent protocol state that survives a crash |
+//! | [`memory`], [`dag`] | an in-memory store; a DAG of sizes and links only, for the simulator |
 
 pub mod cid;
 pub mod dag;

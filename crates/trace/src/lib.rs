@@ -1,34 +1,34 @@
-//! The glass: views of the records of a run.
+//! Tracing and inspection tools: views of the records of a run.
 //!
 //! Every run, simulated or real, is a stream of records (the crate `peerglass-record`, whose items
-//! are handed on here). A view is computed from records alone: it knows no protocol, but for what
-//! messages, events and steps tell of themselves ([`Describe`](peerglass_core::Describe)).
+//! are re-exported here). A view is computed from records alone. It knows a protocol only through
+//! the descriptions of its messages, events and steps ([`Describe`](peerglass_core::Describe)).
 //!
 //! ```text
-//!   records ─┬─ filter, tally        which, and how many
-//!            ├─ walk, pairs, follow  one operation, questions and answers, causes
-//!            ├─ topology             who knows whom
-//!            ├─ anomalies, diff      what is odd, what differs
-//!            └─ export               the same for other programs
+//!   records ─┬─ filter, tally        selection and counts
+//!            ├─ walk, pairs, follow  one operation, requests and responses, causes
+//!            ├─ topology             the overlay graph
+//!            ├─ anomalies, diff      anomalies in a run, differences between runs
+//!            └─ export               formats of other tools
 //! ```
 //!
-//! # Table of contents
+//! # Modules
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
 //! | [`record`], [`recorder`], [`journal`], [`header`], [`json`], [`csv`], [`read`], [`totals`] | the record stream: see `peerglass-record` |
-//! | [`filter`] | [`Filter`]: which records to keep, in one line of text |
-//! | [`export`] | records in the formats of other programs: charts, packets, timelines, plots |
+//! | [`filter`] | [`Filter`]: a one-line expression that selects records |
+//! | [`export`] | exports for other tools: charts, packet captures, timelines, plots |
 //! | [`tally`] | [`Tallies`]: counts by kind, type, peer, pair or interval, from records alone |
-//! | [`walk`] | [`Walk`]: one operation step by step, with the messages it cost |
-//! | [`outline`] | [`Outline`]: an operation in a line: what it is, of what, how it ended |
-//! | [`topology`] | who is there and who knows whom, at any time; graph measures; graph formats |
-//! | [`pairs`] | [`Pairs`]: questions and their answers, found by cause: round trips, losses, repetitions |
-//! | [`anomalies`] | [`Anomalies`]: what is odd, from unanswered questions to damaged records |
-//! | [`diff`] | [`Diff`]: where two runs part, and what changed |
-//! | [`follow`] | [`Follow`]: what a record led to; [`why`](follow::why): what led to it |
-//! | [`merge`] | the runs of several real nodes as one, by their causes, with their clocks set right |
-//! | [`quantiles`] | [`Quantiles`]: how long things took, in bounded memory |
+//! | [`walk`] | [`Walk`]: one operation step by step, with its messages |
+//! | [`outline`] | [`Outline`]: a one-line summary of an operation: kind, target, outcome |
+//! | [`topology`] | the overlay graph at any time; graph metrics; graph formats |
+//! | [`pairs`] | [`Pairs`]: requests matched with responses by cause: round trips, losses, retransmissions |
+//! | [`anomalies`] | [`Anomalies`]: from unanswered requests to corrupt records |
+//! | [`diff`] | [`Diff`]: where two runs diverge, and what changed |
+//! | [`follow`] | [`Follow`]: the effects of a record; [`why`](follow::why): its causes |
+//! | [`merge`] | causal merge of the runs of several real nodes, with clock offsets corrected |
+//! | [`quantiles`] | [`Quantiles`]: quantiles of durations, in bounded memory |
 
 pub mod anomalies;
 mod causes;

@@ -1,8 +1,8 @@
-//! Block exchange between peers: Bitswap 1.2 as a state machine without sockets, clock or dice.
+//! Block exchange between peers: Bitswap 1.2 as a sans-IO state machine.
 //!
-//! A file is a tree (a DAG) of blocks, each named by the hash of its bytes, its [`Cid`]. Whoever
-//! knows the root's name can ask anybody for the blocks, because what arrives proves itself.
-//! Bitswap is the conversation: *"I want these"*, *"I have it"*, *"I do not"*, and the blocks.
+//! A file is a Merkle DAG of blocks, each addressed by the hash of its bytes, its [`Cid`]. A peer
+//! that knows the root CID can request the blocks from any peer, because every block is verifiable.
+//! Bitswap's messages carry wants, HAVE and DONT_HAVE responses, and the blocks.
 //!
 //! ```text
 //!        fetching side                                         serving side
@@ -14,38 +14,38 @@
 //!      │ links of what arrived                              DONT_HAVE
 //! ```
 //!
-//! **Bytes never pass through here.** A [`Block`] is a name and a size. The driver reads the bytes
-//! when the stream is writable, and on arrival has checked the hash and stored them before the
-//! protocol hears of it; so memory stays bounded, and the simulator moves terabytes that exist only
-//! as sizes.
+//! **Block data never passes through this crate.** A [`Block`] is a CID and a size. The driver
+//! reads the bytes when the stream is writable; on arrival it verifies and stores them before it
+//! notifies the protocol. Memory therefore stays bounded, and the simulator can transfer terabytes
+//! that exist only as sizes.
 //!
-//! # A fetch, in words
+//! # How a fetch works
 //!
-//! 1. The [`walk`] hands out the names of the DAG depth first and in order, so that a file arrives
-//!    from its front. It looks ahead only as far as the windows of the sources allow.
-//! 2. Each name is looked up locally first ([`Event::Lookup`]), which is all that resuming takes.
-//! 3. What is missing is asked as *want-block* from **one** source at a time, chosen by the
-//!    [`schedule`] as the one that will deliver it first. Sources of which it is not known that
-//!    they have everything are asked *want-have*.
-//! 4. The source answers, or is late by its own measured rate (when another is idle: later than its
-//!    answers have varied so far), or says DONT_HAVE, or sends rubbish, or is gone: then the next
-//!    source is asked. Whoever still has the want after the block came gets a cancel.
-//! 5. A block that links to others is looked up once more, to learn its links, and the walk goes
-//!    on.
+//! 1. The [`walk`] yields the CIDs of the DAG depth first and in order, so that a file arrives from
+//!    its start. It looks ahead only as far as the windows of the sources allow.
+//! 2. Each CID is looked up locally first ([`Event::Lookup`]). Resuming needs nothing more.
+//! 3. A missing block is requested with *want-block* from **one** source at a time: the one that
+//!    the [`schedule`] expects to deliver it first. Sources that are not known to have everything
+//!    receive *want-have*.
+//! 4. The next source is tried if this one answers DONT_HAVE, sends invalid data, disconnects, or
+//!    is late by its own measured rate (or, when another source is idle, later than the variation
+//!    of its responses so far). Once the block arrives, other sources that hold the want receive a
+//!    cancel.
+//! 5. A block that links to others is looked up again to learn its links, and the walk continues.
 //!
-//! # Table of contents
+//! # Modules
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | [`message`], [`event`], [`config`] | what crosses the network, what the application says and hears, the bounds |
+//! | [`message`], [`event`], [`config`] | network messages; commands and events; bounds |
 //! | [`transfer`] | [`Transfer`], the protocol: dispatch |
-//! | `client`, `session`, `want` | fetches, their sources, and what is wanted for them |
-//! | [`walk`] | the order of a DAG, as a pure iterator |
-//! | [`schedule`] | which block from whom, as pure functions |
-//! | `link`, `pace` | what is measured of a source: window, timeouts, rate |
-//! | `server`, `wantlist` | what others want of us |
-//! | [`ledger`] | who gave and took how much |
-//! | [`wire`] | the bytes |
+//! | `client`, `session`, `want` | fetches, their sources and their wants |
+//! | [`walk`] | DAG traversal, as a pure iterator |
+//! | [`schedule`] | block and source selection, as pure functions |
+//! | `link`, `pace` | per-source estimates: window, timeouts, rate |
+//! | `server`, `wantlist` | the wants of other peers |
+//! | [`ledger`] | bytes sent to and received from each peer |
+//! | [`wire`] | the wire format |
 
 mod client;
 pub mod config;

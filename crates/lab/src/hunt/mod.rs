@@ -69,7 +69,8 @@ pub enum HuntError {
     },
 }
 
-/// What is hunted for, and where.
+/// The settings of a hunt: randomized fault injection with shrinking.
+#[doc(alias("fuzz", "shrink"))]
 pub struct Hunt {
     scenario: Scenario,
     laws: Laws,

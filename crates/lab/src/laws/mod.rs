@@ -131,8 +131,9 @@ fn damages(scenario: &Scenario) -> bool {
     scenario.network.corrupt.0 > 0.0 || scenario.fault.iter().any(|fault| by_fault(&fault.what))
 }
 
-/// Some of the laws. As text: their names with commas between them, or `all`.
+/// A selection of laws (invariants). Its text form is a comma-separated list of names, or `all`.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "invariants")]
 pub struct Laws {
     /// Every law that the protocol of a run knows.
     all: bool,

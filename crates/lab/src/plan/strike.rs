@@ -14,9 +14,10 @@ use peerglass_sim::LinkRule;
 use crate::scenario::{Behaviour, DiskState};
 use crate::units::Rate;
 
-/// One change at one instant. They are carried out in the order of
+/// A scheduled fault event: one change at one instant. Strikes are applied in the order of
 /// [`Plan::strikes`](super::Plan::strikes).
 #[derive(Clone, Debug, PartialEq)]
+#[doc(alias = "fault")]
 pub enum Strike {
     /// Something goes wrong with a peer, or goes well again.
     Peer {

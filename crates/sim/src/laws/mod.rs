@@ -93,7 +93,8 @@ pub use watch::Watch;
 /// What a law has to say of what it is shown.
 pub type Verdict = Result<(), Breach>;
 
-/// Something that must hold in every run of protocol `P` with local applications `H`.
+/// An invariant that must hold in every run of protocol `P` with local applications `H`.
+#[doc(alias("invariant", "property"))]
 pub trait Law<P: Protocol, H> {
     /// What it is called: one word, or a few with hyphens.
     fn name(&self) -> &'static str;

@@ -36,8 +36,9 @@ impl Breach {
     }
 }
 
-/// The first time in a run that a law was broken.
+/// The first violation of a law (invariant) in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "counterexample")]
 pub struct Violation {
     /// The name of the law.
     pub law: &'static str,

@@ -11,8 +11,9 @@ use super::ParityError;
 /// of a multiple of 64 bytes give the same parity as whole shards.
 const COLUMN: usize = 64 << 10;
 
-/// A stripe of so many shards with content, and so many that stand in for any that are lost.
+/// A Reed–Solomon erasure code: the number of data and parity shards in a stripe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias("erasure", "Reed-Solomon"))]
 pub struct Code {
     data: usize,
     spare: usize,
