@@ -1,8 +1,9 @@
-//! [`Cx`]: everything a handler may see and do, lent by the driver for the length of one call.
+//! [`Cx`]: a handler's inputs and effect sink, lent by the driver for one call.
 //!
-//! Why a lent sink and not poll-style or returned lists: in one toy at a million peers, the sink
-//! and a returned small vector tie, poll-style with per-peer queues is 1.8 times slower and costs
-//! about 320 bytes a peer. The sink also reads as prose.
+//! Effects go into a borrowed sink rather than being polled or returned. In a prototype with a
+//! million peers, the sink was as fast as returning a small vector, while polling per-peer queues
+//! was 1.8 times slower and cost about 320 bytes per peer. Handlers that use a sink are also easier
+//! to read.
 //!
 //! # Composition
 //!
@@ -17,7 +18,7 @@
 //!             child's Event ───────────▶ `events`, for the parent to act on
 //! ```
 //!
-//! Nothing is stored: the translation lives on the stack of the call.
+//! Nothing is stored: the translation lives on the call stack.
 
 use core::cell::Cell;
 use core::time::Duration;

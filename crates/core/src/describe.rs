@@ -1,8 +1,8 @@
-//! How messages, commands, events and steps tell what they hold, so that every record can be read,
-//! filtered and exported without knowing the protocol that made it.
+//! Structured descriptions of messages, commands, events and steps, so that every record can be
+//! read, filtered and exported without knowing its protocol.
 //!
-//! A thing has a name in the field's own words (`FIND_NODE`, `WANT`) and named, typed fields. Both
-//! are only asked for when somebody records.
+//! A description consists of a name in the protocol's own terms (`FIND_NODE`, `WANT`) and named,
+//! typed fields. Both are computed only while recording.
 
 use core::fmt;
 

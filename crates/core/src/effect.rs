@@ -1,4 +1,4 @@
-//! Effects: what a handler wants done, and the [`Sink`] it pushes them into.
+//! Effects: the actions that a handler requests, and the [`Sink`] that collects them.
 
 use core::fmt;
 use core::time::Duration;

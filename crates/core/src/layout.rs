@@ -1,9 +1,8 @@
-//! The layout of a message on the wire: which of its bytes are which field.
+//! The wire layout of a message: which bytes belong to which field.
 //!
-//! A wire format is described by a table of its fields ([`Format`]), once, beside its codec;
-//! [`parts`] walks over the bytes of a frame with it. A codec is made to be fast and to refuse;
-//! this is made to be looked at. So it says something of every byte, of messages that were damaged
-//! or cut too:
+//! A wire format is described once, beside its codec, by a table of its fields ([`Format`]);
+//! [`parts`] dissects a frame with it. A codec is built to be fast and to reject bad input, whereas
+//! the dissector accounts for every byte, even of a corrupt or truncated message:
 //!
 //! ```text
 //!   25                      length   37
@@ -14,8 +13,8 @@
 //!     12 08 04 0a …           address  …
 //! ```
 //!
-//! Of a captured frame the end may be missing: the data of blocks is never kept with records. What
-//! is missing is told, and not taken for damage.
+//! A captured frame may lack its end, because block data is never stored in records. The missing
+//! part is reported as missing, not as corruption.
 
 use core::ops::Range;
 

@@ -1,13 +1,14 @@
-//! Text of strangers as text: names, reasons and errors that a terminal shows and never obeys.
+//! Escapes terminal control characters in untrusted text.
 //!
-//! Names of files, agent versions, errors of remote peers and titles of scenarios are chosen by
-//! others. Printed raw they can clear a screen, hide what follows, turn it around ("Trojan Source",
-//! Boucher and Anderson 2021) or pretend to be a line of the program's own. Here each such
-//! character becomes its escape, as in `\u{1b}` or `\n`; all others, of whatever alphabet, stay.
+//! File names, agent versions, errors of remote peers and scenario titles are chosen by others.
+//! Printed raw, they can clear the screen, hide or reverse the text that follows ("Trojan Source",
+//! Boucher and Anderson 2021), or imitate a line of the program's own output. Each such character
+//! is replaced by its escape, such as `\u{1b}` or `\n`; all other characters, in any script, are
+//! kept.
 //!
-//! Whoever puts a stranger's text into a sentence shows it with [`one_line`]. The command line
-//! shows everything that it prints with [`lines`] too, which cannot know whose line ends are whose.
-//! Files and JSON are no terminals: they hold what was said.
+//! Use [`one_line`] to embed untrusted text in a sentence. The command line also passes all of its
+//! output through [`lines`], which cannot tell trusted from untrusted line breaks. Files and JSON
+//! hold the original text.
 
 use core::fmt::{self, Display, Write};
 

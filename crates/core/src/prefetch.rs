@@ -1,9 +1,9 @@
-//! Asking the processor for memory before it is needed.
+//! Cache prefetch hints.
 //!
-//! A simulator of many peers spends most of its time waiting for memory: hardly anything that an
-//! event needs is still in the cache. So it says some events ahead what it will need
-//! ([`Protocol::prefetch`]), and the waits overlap. A plain read would
-//! do as well, were it not that the processor cannot go on for long past a read that it waits for.
+//! A simulation of many peers spends most of its time waiting for memory, because little of what an
+//! event needs is still cached. The simulator therefore prefetches a few events ahead
+//! ([`Protocol::prefetch`]), so that the cache misses overlap. A plain read is less effective,
+//! because the processor soon stalls behind a pending load.
 
 use crate::{Acquaintances, Peer, Protocol};
 

@@ -1,22 +1,22 @@
-//! The contract: what a protocol is, and what it may rely on.
+//! The contract between a protocol and its driver.
 //!
 //! # The eight rules
 //!
-//! 1. **A handler never blocks and sees the world only through [`Cx`].** No sockets, files, clocks,
-//!    threads or globals.
-//! 2. **`now` never goes back.** It is the peer's own clock: the simulator may make it drift from
+//! 1. **A handler never blocks and accesses its environment only through [`Cx`].** No sockets,
+//!    files, clocks, threads or globals.
+//! 2. **`now` is monotonic.** It is the peer's own clock: the simulator may make it drift from
 //!    other peers' clocks.
-//! 3. **Effects take hold in the order pushed, after the handler returns.**
-//! 4. **A timer may fire late or stale and must then do nothing.** So there is no cancel: a timer
-//!    carries what it needs to recognise that it is no longer wanted.
-//! 5. **No handler panics on any message, whatever a hostile peer sends.** Broken invariants of our
-//!    own may assert.
+//! 3. **Effects are applied in the order pushed, after the handler returns.**
+//! 4. **A timer may fire late or stale and must then do nothing.** Timers cannot be cancelled: a
+//!    timer carries the data needed to recognise that it is obsolete.
+//! 5. **No handler panics on any message, whatever a hostile peer sends.** Internal invariants may
+//!    be asserted.
 //! 6. **Every collection is bounded, and the bound is in `Config`.**
 //! 7. **Nothing depends on a hasher's iteration order.** The same inputs give the same effects, on
 //!    every machine.
-//! 8. **Only what is saved survives a crash.** What a handler saves ([`Cx::save`]) is on disk, all
-//!    of it, before anything else that the handler wanted takes hold; if the disk refuses, the peer
-//!    goes down and nobody hears of it. After a restart a protocol gets that back and nothing else
+//! 8. **Only saved state survives a crash.** Everything that a handler saves ([`Cx::save`]) is on
+//!    disk before any of its other effects is applied; if the write fails, the peer goes down and
+//!    those effects are discarded. After a restart, a protocol receives that state and nothing else
 //!    ([`Protocol::restore`]).
 //!
 //! # A protocol in twenty lines

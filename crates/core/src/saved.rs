@@ -1,7 +1,7 @@
-//! What survives a crash: [`Saved`], a small dictionary of bytes that a driver keeps on disk.
+//! [`Saved`]: persistent state, a small key-value map of bytes that the driver keeps on disk.
 //!
-//! A crash loses memory and keeps the disk. A protocol that made a promise (a vote, an entry of a
-//! log) has to remember it all the same, so it saves it first:
+//! A crash loses memory but not the disk. A protocol that makes a promise (a vote, a log entry)
+//! must remember it after a crash, so it saves it first:
 //!
 //! ```text
 //!   handler ──save("vote", …)──▶ disk ──done──▶ messages, timers, events of the same handler
@@ -9,12 +9,12 @@
 //!   crash, restart                └──▶ Protocol::restore(saved): a new peer that knows only this
 //! ```
 //!
-//! What one call of a handler saves is written as a whole, before anything else that the call
-//! wanted takes hold. So nobody has ever heard of a promise that a crash can undo, and no restart
-//! finds half of a change.
+//! The saves of one handler call are written atomically, before the call's other effects are
+//! applied. No peer therefore learns of a promise that a crash can undo, and no restart finds a
+//! partial update.
 //!
-//! Values are bytes because both drivers then do the same with them: what cannot be read back in
-//! the simulator could not be read back on a real node either.
+//! Values are bytes so that both drivers treat them alike: state that cannot be restored on a real
+//! node cannot be restored in the simulator either.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -1,12 +1,12 @@
-//! Text as people save it: what an editor or a spreadsheet puts before and around the letters.
+//! Decodes text files as editors and spreadsheets save them.
 //!
-//! | a file begins with | it is |
+//! | first bytes | encoding |
 //! |---|---|
-//! | `EF BB BF` | UTF-8 with a byte order mark, as Notepad and Excel write it |
-//! | `FF FE`, `FE FF` | UTF-16, as Excel's "Unicode text" |
-//! | anything else | UTF-8; if it is none, a code page such as Latin-1 |
+//! | `EF BB BF` | UTF-8 with a byte order mark, as written by Notepad and Excel |
+//! | `FF FE`, `FE FF` | UTF-16, as in Excel's "Unicode text" |
+//! | anything else | UTF-8 or, if that is invalid, a code page such as Latin-1 |
 //!
-//! Where lines end by a carriage return alone, as in Excel's "CSV (Macintosh)", they end here as others do.
+//! Lines that end in a bare carriage return, as in Excel's "CSV (Macintosh)", are normalized.
 
 /// A text of which only numbers matter: letters of a code page may come out wrong.
 #[must_use]

@@ -1,15 +1,15 @@
-//! [`Value`]: what a field of a record holds, and its form as bytes.
+//! [`Value`]: the value of a record's field, and its binary form.
 //!
-//! A value is told once and read rarely, at the rate of a simulation that is recorded. So it is
-//! told straight into a run of bytes ([`Encoded`]), without a `Value` in between, and read from
-//! there without copying ([`ValueRef`]):
+//! A recorded simulation writes values at a high rate and rarely reads them. They are therefore
+//! encoded directly into bytes ([`Encoded`]), without an intermediate `Value`, and read without
+//! copying ([`ValueRef`]):
 //!
 //! ```text
 //!   Peer(7)  ──ToValue::encode──▶  [6, 7, 0, 0, 0]  ──ValueRef::take──▶  ValueRef::Peer(Peer(7))  ──to_value──▶  Value::Peer(Peer(7))
 //! ```
 //!
-//! One byte says the type, what follows is little-endian; texts, bytes and lists begin with their
-//! length in four bytes. The form lives in memory only: files have forms of their own.
+//! A one-byte type tag is followed by little-endian data; strings, bytes and lists have a four-byte
+//! length prefix. This form exists only in memory; files have their own formats.
 
 use core::fmt;
 use core::time::Duration;

@@ -1,24 +1,24 @@
-//! How long things last: sessions, absences, the time between arrivals.
+//! Distributions of durations: session lengths, downtimes and inter-arrival times.
 //!
 //! | distribution | P(X ≤ x) | mean | used for |
 //! |---|---|---|---|
-//! | constant | 0 or 1 | its value | what must be predictable |
-//! | exponential | `1 − e^(−x/m)` | `m` | no memory: the textbook's churn |
+//! | constant | 0 or 1 | its value | predictable timing |
+//! | exponential | `1 − e^(−x/m)` | `m` | memoryless churn, as in textbooks |
 //! | Weibull | `1 − e^(−(x/λ)^k)` | `λ Γ(1 + 1/k)` | measured sessions: k ≈ 0.3 to 0.6 (Stutzbach and Rejaie, *Understanding Churn in Peer-to-Peer Networks*, IMC 2006) |
 //! | Pareto | `1 − (s/x)^a`, x ≥ s | `a s / (a − 1)`, a > 1 | heavier tails (Saroiu, Gummadi and Gribble, MMCN 2002) |
-//! | trace | of its lines | of its lines | what somebody measured |
+//! | trace | empirical | empirical | measured data |
 //!
-//! Samples are drawn by inversion: a uniform number goes through the quantile function. One number
-//! is one sample, whatever the distribution, so that two scenarios that differ only in the
-//! distribution throw the same dice. All functions are those of `libm`, the same on every computer.
+//! Samples are drawn by inverse transform sampling. Every distribution uses one uniform number per
+//! sample, so two scenarios that differ only in the distribution use the same random numbers. All
+//! mathematical functions come from `libm` and give the same results on every machine.
 //!
-//! # What is left of it
+//! # Residual life
 //!
-//! Who looks at a network at a random instant meets long sessions more often than short ones: the
-//! session that is met has density `x f(x) / E[X]`, and what is left of it is a uniform part. That
-//! is the *residual* life, with mean `E[X²] / 2 E[X]`, for Weibull with k < 1 far longer than a
-//! whole session's mean. A simulation that starts with fresh sessions is not in equilibrium for
-//! several of these; [`Distribution::residual`] starts it there.
+//! An observer at a random instant meets long sessions more often than short ones (the inspection
+//! paradox): the observed session has density `x f(x) / E[X]`, and a uniform fraction of it
+//! remains. This *residual* life has mean `E[X²] / 2 E[X]`, which for Weibull with k < 1 far
+//! exceeds the mean of a whole session. A simulation that starts with fresh sessions takes several
+//! such periods to reach steady state; [`Distribution::residual`] starts it there.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! [`Expectation`]: what a scenario says must come of it, so that it checks itself.
+//! [`Expectation`]: an assertion that a scenario makes about its own results.
 //!
 //! ```toml
 //! [[expect]]

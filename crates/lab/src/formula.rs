@@ -1,8 +1,8 @@
-//! [`Formula`]: a number computed from what came of a run, in one line of text.
+//! [`Formula`]: a one-line expression that derives a metric from the summary of a run.
 //!
-//! Names are paths into the summary as JSON has it, with points between: `lookups.hops.mean`. A part
-//! with spaces or signs in it stands in quotes: `contents."a film".whole`. With `+`, `-`, `*`, `/`
-//! and parentheses they make measures that no summary has:
+//! Names are dot-separated paths into the JSON summary: `lookups.hops.mean`. A component with
+//! spaces or punctuation is quoted: `contents."a film".whole`. Names combine with `+`, `-`, `*`,
+//! `/` and parentheses:
 //!
 //! ```
 //! use peerglass_lab::formula::{Formula, Numbers};

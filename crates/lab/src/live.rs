@@ -1,15 +1,15 @@
-//! A scenario for real peers: the same plan, the same faults, the same report as in the simulator,
-//! carried out by whoever can run real peers.
+//! Runs a scenario on real peers, with the same plan, faults and report as in the simulator. The
+//! caller supplies the driver.
 //!
 //! ```text
-//!   Scenario ──▶ Live ──deeds──▶ driver: who comes up, who goes down, who is asked for what, and when
+//!   Scenario ──▶ Live ──deeds──▶ driver: scheduled starts, stops and commands
 //!                 │ ◀──▶ peer, gone  ──▶ real nodes
 //!                 └──▶ findings: what the simulator would have reported
 //! ```
 //!
-//! Peers have the numbers of the scenario, so whoever runs them sees to it that a handle means the
-//! same peer everywhere. What the network of the scenario loses, and partitions, is kept back at the
-//! sender (`live/disturbed.rs`); delays are those of the real network.
+//! Peers are numbered as in the scenario, so the driver must ensure that a handle means the same
+//! peer on every node. Loss and partitions are emulated by dropping messages at the sender
+//! (`live/disturbed.rs`); delays are those of the real network.
 
 mod disturbed;
 

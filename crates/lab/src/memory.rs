@@ -1,8 +1,8 @@
-//! Whether a scenario fits into this computer's memory, before it starts.
+//! Estimates whether a scenario fits into this machine's memory before it starts.
 //!
-//! A run that is killed after ten minutes for want of memory has said nothing. The estimate is
-//! linear: so many bytes a peer, an operation, a fault, a block. It is rough on purpose and errs on
-//! the large side; `peerglass sim --force` starts all the same.
+//! A run that is killed after ten minutes for lack of memory yields no result. The estimate is
+//! linear in the number of peers, operations, faults and blocks. It is deliberately rough and
+//! conservative; `peerglass sim --force` overrides it.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Carries a scenario out: builds the network, lets the plan happen, and sums up.
+//! Runs a scenario: builds the network, executes the plan and summarizes the results.
 
 use std::sync::Arc;
 use std::time::Duration;

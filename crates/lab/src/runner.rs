@@ -1,4 +1,4 @@
-//! Protocols and runs without their types: for a command line, a hunt, another language.
+//! Type-erased protocols and runs, for the command line, hunts and language bindings.
 //!
 //! ```text
 //!   AnyProtocol ──prepare──▶ Prepared ──start──▶ Runner ──▶ Findings

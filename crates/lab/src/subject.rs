@@ -1,7 +1,7 @@
-//! [`Subject`]: what the author of a protocol tells the lab, so that scenario files can name it.
+//! [`Subject`]: the adapter that lets scenario files name a protocol.
 //!
-//! With it, and a row in [`crate::registry`], a protocol runs under every network, fault, churn and
-//! law there is:
+//! With it, and a row in [`crate::registry`], a protocol runs under every network model, fault,
+//! churn model and law:
 //!
 //! ```toml
 //! protocol = "ping"          # Subject::NAME
@@ -16,11 +16,11 @@
 //!
 //! ```text
 //!   [ping] ──▶ Subject ──config──▶ all peers          ──▶ measure ──▶ the summary
-//!                │ ──peer, join──▶ each on its first day      ▲
+//!                │ ──peer, join──▶ each at its first start    ▲
 //!                └ ──OPERATIONS──▶ commands ──▶ events ───────┘ (and `ended`: which operation is done)
 //! ```
 //!
-//! A whole one, with its protocol, is in `crates/lab/tests/own_protocol.rs`.
+//! `crates/lab/tests/own_protocol.rs` has a complete example.
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;

@@ -1,7 +1,7 @@
-//! What came of a run, in numbers: for people as text, for programs as JSON.
+//! The metrics of a run, as text and as JSON.
 //!
-//! Everything here is a function of version, scenario and seed; how long the computer took is not,
-//! and does not stand here.
+//! Everything here is a function of version, scenario and seed. Wall-clock time is not, and is
+//! therefore excluded.
 
 mod report;
 

@@ -1,13 +1,13 @@
-//! [`ToCome`]: which numbers runs of a scenario will have, known before any time is spent on them.
+//! [`ToCome`]: the metrics that runs of a scenario will produce, known before they start.
 //!
-//! What `[[expect]]` and `[experiment.measures]` are made of are names in a summary that does not
-//! exist yet. A slip in one would be told after the run, or after a night of runs. So every protocol
-//! says what it measures in this scenario (`Study::to_come`), and names are held
+//! `[[expect]]` and `[experiment.measures]` refer to names in a summary that does not exist yet. A
+//! typo would otherwise be reported only after the run, or after a night of runs. Every protocol
+//! therefore declares what it measures in a scenario (`Study::to_come`), and names are validated
 //! against that.
 //!
-//! Which messages will be sent nobody can list: that comes of what happens. Where a name is about one,
-//! ten peers of the scenario are run, which takes a moment. A name that is nearly one of theirs is a
-//! slip; any other may be that of a rare message.
+//! The message types that a run will send cannot be listed in advance. If a name refers to one, the
+//! scenario is run briefly with ten peers. A name that nearly matches one of their metrics is a
+//! typo; any other may belong to a rare message.
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;

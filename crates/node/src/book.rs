@@ -1,25 +1,26 @@
-//! The address book: what stands behind a [`Peer`] handle.
+//! The address book: the information behind a [`Peer`] handle.
 //!
-//! Protocols know peers as four-byte handles; the book has a row for each: the libp2p id, its place
-//! in the key space, the group its addresses put it in, and where it can be reached. Wire codecs
-//! intern the ids and addresses that arrive, so no protocol ever touches an address.
+//! Protocols refer to peers by four-byte handles. The book has a row for each: the libp2p id, the
+//! position in the key space, the group derived from its addresses, and the addresses themselves.
+//! Wire codecs intern incoming ids and addresses, so no protocol handles an address.
 //!
 //! # Bounds
 //!
-//! The book is bounded, and everybody can make us hear of peers. So rows are swept: the driver
-//! shows which handles protocols and connections still hold (mark), and all other rows go (sweep).
-//! Handles are given out in sequence and not used again, so one that is kept by mistake means
-//! nobody, never somebody else.
+//! The book is bounded, yet any peer can report other peers. Rows are therefore garbage-collected
+//! by mark and sweep: the driver marks the handles that protocols and connections still hold, and
+//! all other rows are removed. Handles are sequential and never reused, so a stale handle refers to
+//! no peer rather than to the wrong one.
 //!
-//! A peer's addresses are bounded too, and what it says of itself (identify, or a connection that
-//! worked) never yields to hearsay: otherwise anybody could make a peer unreachable by naming it
-//! with eight wrong addresses.
+//! A peer's addresses are bounded too. First-hand addresses (from identify, or a successful
+//! connection) are never evicted by third-party reports; otherwise an attacker could make a peer
+//! unreachable by advertising eight wrong addresses for it.
 //!
-//! # Which addresses count
+//! # Accepted addresses
 //!
-//! Those in the [`Scope`] of the network. On a LAN also global ones beside our own: many networks
-//! give every machine one, with IPv6 nearly all. And whatever the local user named, mDNS found, or
-//! a connection proved; but that is kept to ourselves, unless it is in the scope.
+//! The book accepts addresses in the [`Scope`] of the network. On a LAN it also accepts global
+//! addresses close to this node's own, because many networks give every machine one, and nearly all
+//! do with IPv6. It also accepts addresses given by the local user, found by mDNS or confirmed by a
+//! connection, but does not advertise these unless they are in scope.
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;

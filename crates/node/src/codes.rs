@@ -1,4 +1,4 @@
-//! [`Codes`]: what is shared, handed on by a code that can be said on the phone.
+//! [`Codes`]: short transfer codes for shares, which can be read out on the phone.
 //!
 //! ```no_run
 //! # use std::time::Duration;
@@ -18,8 +18,9 @@
 //! # }
 //! ```
 //!
-//! The protocol is [`peerglass_offers::handover`]. Whoever takes a code asks all peers that the node
-//! is connected to, which on a LAN are those around; and those that the DHT names for the number:
+//! The protocol is [`peerglass_offers::handover`]. The recipient of a code queries all connected
+//! peers, which on a LAN are the nearby ones, and the providers that the DHT returns for the code's
+//! number:
 //!
 //! ```text
 //!   giver   announces  sha2-256("peerglass/code/1/417/HOUR")     the number is public, the words are not

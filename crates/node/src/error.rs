@@ -1,4 +1,4 @@
-//! What can go wrong, one enum per operation, each variant with what to do about it.
+//! Errors: one enum per operation, each variant with its remedy.
 
 use std::io;
 use std::path::PathBuf;

@@ -1,16 +1,15 @@
-//! [`Forwarding`]: a router at home that lets others in, because this node asked it to (UPnP, Internet
-//! Gateway Device).
+//! [`Forwarding`]: port forwarding on a home router (NAT) with UPnP (Internet Gateway Device).
 //!
 //! ```text
-//!   we listen at 192.168.1.5:4001 ──▶ who is the router? ──▶ "forward 4001 to 192.168.1.5:4001"
+//!   we listen at 192.168.1.5:4001 ──▶ discover a gateway ──▶ "forward 4001 to 192.168.1.5:4001"
 //!        ▲                                                              │
 //!        │ other addresses, or five minutes have passed                 ▼
-//!        └───────────────────────────────── 203.0.113.7:4001 stands in tickets
+//!        └───────────────────────────────── 203.0.113.7:4001 goes into tickets
 //! ```
 //!
-//! Only when the user says so, and only as long as this machine listens on a private address:
-//! without one there is no such router. A mapping has a lease of an hour, so the mapping of a
-//! killed node expires. A node that ends removes its mappings.
+//! Forwarding is opt-in, and is active only while this machine listens on a private address,
+//! because otherwise there is no NAT. A mapping has a lease of one hour, so the mapping of a killed
+//! node expires. A node that shuts down removes its mappings.
 //!
 //! Some routers accept only permanent mappings. Those of killed nodes are found in the router's
 //! table and removed when the next node starts at the same address.

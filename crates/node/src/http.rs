@@ -1,5 +1,4 @@
-//! A small client for HTTP/1.1 without encryption: for the control port of a node, and for a
-//! collector of traces.
+//! A minimal HTTP/1.1 client without TLS, for a node's control port and for trace collectors.
 
 use std::time::{Duration, SystemTime};
 

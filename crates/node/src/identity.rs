@@ -1,11 +1,11 @@
-//! Who this node is: an Ed25519 key that is made on first start and kept in
+//! The node's identity: an Ed25519 key that is generated on first start and stored in
 //! `<data-dir>/identity.key`.
 //!
 //! The file holds libp2p's protobuf encoding of the private key (libp2p specification, peer-ids),
-//! so other software can read it. It is written to a temporary file of mode 0600 first, whose name
-//! no other start shares, and then moved to its final name, which fails if another start was
-//! faster: two nodes that start in one directory at the same moment agree on one key, and a crash
-//! never leaves half a key behind.
+//! so other software can read it. It is first written to a uniquely named temporary file with mode
+//! 0600, then moved to its final name, which fails if another process was faster. Two nodes that
+//! start concurrently in one directory therefore agree on one key, and a crash never leaves a
+//! partial key.
 
 use std::fs::{self, File};
 use std::io::{self, Read};

@@ -1,15 +1,15 @@
-//! [`Invitation`]: a secret that the members of a closed group have, and how they recognize each other.
+//! [`Invitation`]: the shared secret with which members of a closed group authenticate each other.
 //!
-//! A node that has one talks only to peers that have the same. The secret never goes over the wire:
-//! each peer shows a code that only somebody with the secret can make, and that is good for its own
-//! id alone. The handshake has proved that id before, so a code that somebody copied is worth nothing.
+//! A node with an invitation communicates only with peers that hold the same one. The secret is
+//! never transmitted: each peer presents a MAC of its own peer id under the secret. The handshake
+//! has already authenticated that id, so a copied MAC is useless to another peer.
 //!
 //! ```text
-//!   A ─── identify: "peerglass/0.1.0 invited/" + MAC(secret, id of A) ──▶ B   makes the same, compares
+//!   A ─── identify: "peerglass/0.1.0 invited/" + MAC(secret, id of A) ──▶ B   recomputes and compares
 //!   A ◀── identify: "peerglass/0.1.0 invited/" + MAC(secret, id of B) ─── B
 //! ```
 //!
-//! Until then neither opens a stream to the other, nor listens to one (`driver::guard`).
+//! Until then, neither peer opens or accepts a stream (`driver::guard`).
 
 use std::fmt;
 use std::fs::File;

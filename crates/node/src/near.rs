@@ -1,7 +1,7 @@
-//! [`Near`]: what people around offer openly, and what this node offers to them.
+//! [`Near`]: the shares that nearby peers list, and those that this node lists for them.
 //!
-//! The protocol is [`peerglass_offers::listing`]. It asks the peers that the node is connected to,
-//! which on the network `lan` are those that mDNS finds.
+//! The protocol is [`peerglass_offers::listing`]. It queries the connected peers, which on the
+//! `lan` network are those discovered by mDNS.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! [`Node`]: a real peer, as the command line and tests use it.
+//! [`Node`]: the handle of a peer on a real network.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

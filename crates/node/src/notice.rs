@@ -1,4 +1,4 @@
-//! [`Notice`]: what a node tells whoever listens, beside the answers to what was asked.
+//! [`Notice`]: notifications that a node sends to subscribers, apart from responses to requests.
 
 use std::path::PathBuf;
 

@@ -1,11 +1,11 @@
 //! [`Otlp`]: sends a running node's traces to an OpenTelemetry collector, as OTLP over HTTP with
 //! JSON.
 //!
-//! It watches the node as anybody may ([`Node::watch`]), makes spans of the records, and posts
-//! those that are over, in batches. The node never waits for it: while the collector is away,
-//! batches wait in a bounded queue; what finds it full is let go, and counted.
+//! The exporter subscribes to the node's records ([`Node::watch`]), turns them into spans, and
+//! posts finished spans in batches. It never blocks the node: while the collector is unavailable,
+//! batches wait in a bounded queue, and any overflow is dropped and counted.
 //!
-//! What is sent again, and when, is as in the protocol's specification (`waits`).
+//! Retries follow the OTLP specification (`waits`).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,9 +1,9 @@
-//! Networks as profiles: which DHT to join, how to find the first peer, which addresses count.
+//! Network profiles: which DHT to join, how to bootstrap, and which addresses to accept.
 //!
-//! Two DHTs with one protocol id merge for ever on the first contact between any two of their
-//! members, so each profile has its own id and only `ipfs` uses Amino's. There a node is a client
-//! unless told otherwise: a server must be reachable from everywhere (libp2p kad-dht specification,
-//! "client and server mode").
+//! Two DHTs with the same protocol id merge permanently on the first contact between their members,
+//! so each profile has its own id and only `ipfs` uses Amino's. There a node is a client by
+//! default, because a server must be publicly reachable (libp2p kad-dht specification, "client and
+//! server mode").
 //!
 //! | | `lan` | `private` | `ipfs` |
 //! |---|---|---|---|

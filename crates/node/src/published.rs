@@ -1,10 +1,10 @@
-//! What people see who follow a node: a folder of its shares, which is found by the node's id alone.
+//! Published shares: a directory that followers of a node resolve from its peer id alone.
 //!
 //! ```text
 //!   node's id  ──IPNS record, signed──▶  CID of a folder  ──▶  names and CIDs of shares
 //! ```
 //!
-//! The record stands in the DHT. Other IPFS programs understand it: `ipfs ls /ipns/ID`.
+//! The record is stored in the DHT. Other IPFS implementations can resolve it: `ipfs ls /ipns/ID`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,18 +1,19 @@
-//! [`Rates`]: how many bytes of blocks a node sends and takes in a second.
+//! [`Rates`]: a node's upload and download limits, in bytes of blocks per second.
 //!
-//! All streams of a direction share one limit. Whoever wants to move a block waits for its turn, first
-//! come, first served, and moves it; the next waits until that block is paid for:
+//! All streams in one direction share one limit. Blocks are admitted in FIFO order, and each waits
+//! until the previous one has been paid for at the configured rate:
 //!
 //! ```text
 //!   owed  ┤█▆▅▃▁ █▆▅▃▁ █▆▅▃▁      a block is owed when it moves, and paid off at the rate
 //!         └──────────────────▶ time
 //! ```
 //!
-//! A block is sent evenly over that time. In one burst, the first would make the receiver take the sender
-//! for fast, the second for lost, and all that follow would be asked of others too.
+//! A block is paced evenly over that time. Sent in one burst, the first block would make the
+//! receiver overestimate the sender's speed. It would then consider the second lost, and request
+//! all later blocks from other peers too.
 //!
-//! Only blocks count. Questions, pings and the DHT are small, and would only make everything slow. What
-//! is relayed for others does not count either: it has a [budget](crate::RelayBudget) of its own.
+//! Only blocks count. Requests, pings and DHT traffic are small, and throttling them would only add
+//! latency. Relayed traffic does not count either: it has its own [budget](crate::RelayBudget).
 
 use std::fmt;
 use std::str::FromStr;

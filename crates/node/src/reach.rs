@@ -1,24 +1,24 @@
-//! Who can reach this node: what its addresses promise, and what other peers see of it.
+//! Reachability: the scope of this node's addresses, and NAT detection.
 //!
-//! An address says how far it leads:
+//! An address determines from where it is reachable:
 //!
-//! | address | leads there |
+//! | address | reachable from |
 //! |---|---|
-//! | loopback | programs on this machine |
-//! | private, carrier-grade NAT, unique local | machines on the same network |
-//! | global, a name, or announced by hand | everybody, unless a firewall is in the way |
-//! | through a relay | the machines that reach the relay |
+//! | loopback | this machine |
+//! | private, carrier-grade NAT, unique local | the same network |
+//! | global, a DNS name, or announced manually | everywhere, unless a firewall blocks it |
+//! | through a relay | the machines that can reach the relay |
 //!
-//! Whether a router stands between this node and others, it can only learn from them. Identify
-//! tells how a peer sees it:
+//! A node can detect a NAT only with the help of other peers. The identify protocol reports the
+//! address that a peer observes:
 //!
 //! ```text
 //!   this node 192.168.1.5 ──▶ router 203.0.113.7 ──▶ peer: "you are 203.0.113.7"
 //! ```
 //!
-//! That is none of its own addresses, so it was translated on the way, and the peer cannot come
-//! back. A node that most peers outside see so is of no use to them in their routing tables; unless
-//! its address was named by hand, or somebody from outside did get through.
+//! If that is not one of the node's own addresses, it was translated, and the peer cannot dial
+//! back. A node that most outside peers observe this way is useless in their routing tables, unless
+//! its address was announced manually or an inbound connection from outside has succeeded.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

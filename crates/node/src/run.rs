@@ -1,8 +1,8 @@
-//! Running any protocol between real peers.
+//! Runs any protocol on real peers.
 //!
-//! What runs in the simulator runs here unchanged: give a node the protocol, its parameters and its
-//! codec. The node finds the peers, carries the messages, keeps the time, and writes to disk what
-//! the protocol saves, before anybody hears of it.
+//! A protocol that runs in the simulator runs here unchanged: pass a node the protocol, its
+//! configuration and its codec. The node discovers peers, transports messages, runs timers, and
+//! persists what the protocol saves before it applies any other effect.
 //!
 //! ```no_run
 //! # use peerglass_node::run::News;
@@ -21,9 +21,9 @@
 //! # }
 //! ```
 //!
-//! Others are met by themselves on the network `lan`, or through [`Node::meet`]. Parameters that
-//! name peers, as Raft's do, mean the same peers on all nodes if these start with the same
-//! [`Options::group`](crate::Options::group).
+//! Peers are discovered automatically on the `lan` network, or added with [`Node::meet`]. A
+//! configuration that names peers, as Raft's does, refers to the same peers on all nodes if they
+//! start with the same [`Options::group`](crate::Options::group).
 
 use std::any::Any;
 use std::io;

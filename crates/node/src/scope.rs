@@ -1,9 +1,9 @@
-//! Which addresses count on a network.
+//! Address scopes: which addresses are valid on a network.
 //!
-//! Every network sees addresses that mean nothing on it: a private address in a public DHT is
-//! useless to others and tells them about our network; a public one on a LAN leads out of it. They
-//! are left out both of what we believe and of what we give to others. What our transports cannot
-//! dial is left out everywhere.
+//! Every network sees addresses that are meaningless on it. A private address in a public DHT is
+//! useless to other peers and leaks the local network's layout; a public address on a LAN leads out
+//! of it. Such addresses are neither accepted nor advertised. Addresses that the transports cannot
+//! dial are excluded on every network.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 

@@ -1,15 +1,15 @@
-//! [`Ticket`]: everything needed to fetch something from somebody, as one word to paste.
+//! [`Ticket`]: a token that holds everything needed to fetch content from a peer.
 //!
-//! A CID alone needs the DHT to find who has the content; a ticket also says whom to ask and where.
-//! No standard text form holds all three, so this one is our own:
+//! A CID alone needs the DHT to find a provider; a ticket also holds the provider's peer id and
+//! addresses. No standard text format holds all three, so Peerglass defines one:
 //!
 //! ```text
 //!   pg1 ‖ base32( body ‖ first 4 bytes of SHA2-256(body) )        lower case, no padding
 //!   body = protobuf { 1: CID, 2: peer id, 3: multiaddr, repeated }, all in their binary forms
 //! ```
 //!
-//! Parsing skips what mail and chat programs insert when they wrap a long word, and is otherwise
-//! strict: one text for one ticket. The checksum catches a word that lost a letter.
+//! Parsing skips the characters that mail and chat programs insert when they wrap a long token. It
+//! is otherwise strict: each ticket has one text form. The checksum detects lost characters.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,15 +1,15 @@
-//! [`Way`]: how two peers are connected, and addresses that lead through a relay.
+//! [`Way`]: the type of a connection between two peers, and relayed addresses.
 //!
 //! ```text
-//!   direct    A ───────────────────────▶ B      B can be reached, or is on the same network
-//!   punched   A ──▶ router ◀┄┄┄▶ router ◀── B   both dial in the same moment, and both routers take
-//!                                               what comes for an answer
-//!   relayed   A ──▶ relay ◀── B                 a peer that both reach passes everything on
+//!   direct    A ───────────────────────▶ B      B is reachable, or on the same network
+//!   punched   A ───▶ NAT ◀┄┄┄▶ NAT ◀─── B       hole punching: both dial at once, so each NAT
+//!                                               takes the inbound packets for a response
+//!   relayed   A ──▶ relay ◀── B                 a peer that both can reach forwards the traffic
 //! ```
 //!
-//! An address through a relay is that of the relay, its id, and the word `p2p-circuit`:
-//! `/ip4/203.0.113.9/udp/4001/quic-v1/p2p/12D3…/p2p-circuit`. What two peers say to each other there is
-//! encrypted between them: the relay sees how much it is, and when.
+//! A relayed address consists of the relay's address, its peer id and `p2p-circuit`:
+//! `/ip4/203.0.113.9/udp/4001/quic-v1/p2p/12D3…/p2p-circuit`. Relayed traffic is encrypted end to
+//! end: the relay sees only its volume and timing.
 
 use std::fmt;
 

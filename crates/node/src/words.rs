@@ -1,4 +1,4 @@
-//! Binary ids and addresses as people write them.
+//! Text forms of binary peer ids and addresses.
 
 use libp2p::{Multiaddr, PeerId};
 

@@ -1,17 +1,17 @@
-//! Byzantine behaviours that need to know no protocol ([`Adversary`]).
+//! Protocol-independent Byzantine behaviours ([`Adversary`]).
 //!
-//! | behaviour | what becomes of a message that the honest peer sends |
+//! | behaviour | effect on a message that the honest peer would send |
 //! |---|---|
-//! | [`Silent`] | nothing: it hears everything and says nothing |
-//! | [`Drop`] | nothing, with a probability, or if it is of a kind |
-//! | [`Delay`] | it is sent much later |
-//! | [`Replay`] | it is sent, and so is one that was sent before, to somebody it was not for |
-//! | [`Equivocate`] | what is sent is altered, differently for each receiver, but always in the same way for the same one |
-//! | [`Lie`] | what is sent is altered |
+//! | [`Silent`] | dropped: the peer receives everything and sends nothing |
+//! | [`Drop`] | dropped with a probability, or if it is of a given type |
+//! | [`Delay`] | sent much later |
+//! | [`Replay`] | sent, along with an earlier message to a peer that it was not meant for |
+//! | [`Equivocate`] | altered differently for each receiver, but consistently for the same one |
+//! | [`Lie`] | altered |
 //!
-//! A lie that a receiver cannot see through by its form has to be told in the protocol's own words;
-//! so the last two are given the alteration by whoever knows the protocol. All leave timers, events
-//! and steps alone: a Byzantine peer is no less alive than an honest one.
+//! A well-formed lie depends on the protocol, so the caller supplies the alteration for the last
+//! two. No behaviour affects timers, events or steps: a Byzantine peer keeps running like an honest
+//! one.
 
 use core::time::Duration;
 

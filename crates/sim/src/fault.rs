@@ -1,16 +1,16 @@
-//! What can go wrong, as data: faults of peers and of links.
+//! Faults of peers and links, as data.
 //!
-//! A fault takes effect at one instant of virtual time, to the nanosecond, before anything else
-//! happens at that instant. What lasts is ended by another fault: a plan says `Slow` at 10 s and
-//! `Slow` of nothing at 20 s. Scopes (a fraction, a group), durations and repetition are resolved
-//! by whoever makes the plan; here is only what the engine carries out.
+//! A fault takes effect at one nanosecond of virtual time, before any other event at that instant.
+//! A lasting fault is ended by another fault: a plan has `Slow` at 10 s and a `Slow` of zero at 20
+//! s. The planner resolves scopes (a fraction, a group), durations and repetition; this module
+//! holds only what the engine applies.
 //!
 //! ```text
 //!   PeerFault ──▶ one peer         crash, restart, freeze, slow, clock, access, disk, adversary
 //!   LinkRule  ──▶ packets that go from one set of peers to another, from when it is set until it is lifted
 //! ```
 //!
-//! Rules of links look at a packet when it is sent. All rules that match it apply: cuts first, then
+//! Link rules are evaluated when a packet is sent. All matching rules apply: cuts first, then
 //! losses, then delays, which add up.
 
 use core::fmt;

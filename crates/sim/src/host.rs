@@ -1,14 +1,14 @@
 //! [`Host`]: the local application of one simulated peer.
 //!
-//! In the real node the application is a person, a file store, a control API. In the simulator it
-//! is a value that lives next to the protocol, hears its events in order, at the instant they
-//! happen, and asks for things through commands:
+//! On a real node, the application is a user, a file store or a control API. In the simulator it is
+//! a value beside the protocol that receives its events in order, at the instant they occur, and
+//! issues commands:
 //!
 //! ```text
 //!   Protocol ──event──▶ Host::on_event ──command──▶ the same peer's on_command, at the same instant, as an event of its own in the queue
 //! ```
 //!
-//! `()` is the host that listens to nothing.
+//! `()` is the host that ignores all events.
 
 use core::time::Duration;
 

@@ -1,17 +1,16 @@
-//! Content identifiers: reading them from text that a person typed, and from bytes that a stranger
-//! sent.
+//! Content identifiers (CIDs): parsing from user input and from untrusted bytes.
 //!
-//! A CID names a block by what is in it. Version 1 is four parts, version 0 only the last of them
-//! (then the codec is dag-pb):
+//! A CID addresses a block by its content. Version 1 has four parts; version 0 has only the last,
+//! and implies the codec dag-pb:
 //!
 //! ```text
 //!   varint version | varint codec | varint hash function | varint digest length | digest
 //!        1         |  0x55 raw    |     0x1e blake3      |         32           | ...
 //! ```
 //!
-//! As text, version 1 has a letter for the base in front (`b` = base32, the default) and version 0
-//! is base58 and starts with `Qm`. People paste CIDs with `ipfs://` or `/ipfs/` before them and
-//! paths behind them, cut them short, or paste a peer id instead: [`parse_cid`] says which it was.
+//! As text, version 1 has a multibase prefix (`b` = base32, the default), and version 0 is base58
+//! and starts with `Qm`. Users paste CIDs with an `ipfs://` or `/ipfs/` prefix or a trailing path,
+//! truncate them, or paste a peer id instead; [`parse_cid`] distinguishes these cases.
 //!
 //! Specification: <https://github.com/multiformats/cid>.
 

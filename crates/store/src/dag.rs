@@ -1,12 +1,12 @@
-//! A DAG without its bytes: which blocks there are, how large, and what links to what.
+//! A DAG without its data: only blocks, their sizes and their links.
 //!
-//! The simulator moves terabytes that exist only as sizes. A [`Dag`] is made once, from a real file
-//! or of a given size, and shared by all simulated peers; blocks have dense indices, so that what a
-//! peer has is a set of bits:
+//! The simulator transfers terabytes that exist only as sizes. A [`Dag`] is built once, from a real
+//! file or for a given size, and shared by all simulated peers. Blocks have dense indices, so a
+//! peer's holdings are a bit set:
 //!
 //! ```text
 //!   index    0    1    2    3         a peer that has the first two leaves and the root:  1 1 0 1
-//!   block  leaf leaf leaf root        (children stand before parents, a repeated block has one index)
+//!   block  leaf leaf leaf root        (children come before parents, a repeated block has one index)
 //! ```
 
 use std::collections::HashMap;

@@ -1,15 +1,15 @@
-//! dag-pb: the protobuf that blocks with links are written in.
+//! dag-pb: the protobuf encoding of blocks with links.
 //!
 //! ```text
-//!   PBNode: Links = 2 (repeated PBLink), Data = 1 (bytes)        Links stand BEFORE Data although their number is higher
+//!   PBNode: Links = 2 (repeated PBLink), Data = 1 (bytes)        Links come BEFORE Data although their number is higher
 //!   PBLink: Hash = 1 (binary CID), Name = 2 (string), Tsize = 3 (varint)
 //! ```
 //!
-//! A block is named by its hash, so a node must have exactly one encoding: the encoder writes that
-//! one, the decoder refuses what it would not have written (unknown fields, repeated fields,
-//! lengths padded with zeroes), except that it takes Data before Links, which old programs wrote.
-//! "Absent" and "empty" are different for Data and for Name, and differ in their hash: links from a
-//! file to its chunks carry a name that is empty *and present*.
+//! A block is addressed by its hash, so a node must have one canonical encoding. The encoder writes
+//! it, and the decoder rejects anything else (unknown fields, repeated fields, zero-padded
+//! lengths), except that it accepts Data before Links, as old implementations wrote. An absent Data
+//! or Name differs from an empty one, also in the hash: links from a file to its chunks have a name
+//! that is empty *and present*.
 //!
 //! Specification: <https://ipld.io/specs/codecs/dag-pb/spec/>.
 

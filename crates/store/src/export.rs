@@ -1,9 +1,9 @@
-//! Reading files and directories out of a store.
+//! Reads files and directories from a store.
 //!
-//! Every block is understood strictly (see [`crate::unixfs`]), and a child must have exactly the
-//! size that its parent said. So the size in a file's root is the truth about the whole file,
-//! reading stops after that many bytes, and a DAG that links to the same block a million times over
-//! cannot make a reader do more work than the bytes it writes.
+//! Every block is decoded strictly (see [`crate::unixfs`]), and a child must have exactly the size
+//! that its parent declares. The size in a file's root is therefore authoritative, and reading
+//! stops after that many bytes. A DAG that links to the same block a million times cannot make a
+//! reader do more work than the bytes it writes.
 
 use std::io::{self, Write};
 use std::ops::Range;

@@ -1,13 +1,13 @@
-//! Hash functions, and blocks that are known to be what their CID says.
+//! Hash functions, and blocks that are verified against their CID.
 //!
 //! BLAKE3 is the default: on a processor without SHA instructions it is seventeen times faster than
-//! SHA-256. Of other IPFS programs Kubo verifies it; Helia does when it is given that hasher, and
-//! DHT servers written in JavaScript or Python may refuse keys made with it. SHA-256 is there for
-//! all of these; it goes through `ring`, which is twice as fast as portable Rust.
+//! SHA-256. Among other IPFS implementations, Kubo verifies it, Helia does when it is given that
+//! hasher, and DHT servers written in JavaScript or Python may reject keys made with it. SHA-256
+//! exists for those cases; it uses `ring`, which is twice as fast as portable Rust.
 //!
-//! Data from a stranger is checked once, at the door, and the check is kept in the type: a
-//! [`Block`] can only be made by hashing its bytes. What takes a `Block` (the stores, a download)
-//! needs no second look, and what only has bytes and a claim cannot call it.
+//! Untrusted data is verified once, on arrival, and the type records that: a [`Block`] can only be
+//! constructed by hashing its bytes. Code that takes a `Block` (the stores, a download) need not
+//! verify it again, and cannot be called with unverified bytes.
 
 use bytes::Bytes;
 use multihash::Multihash;

@@ -1,19 +1,19 @@
-//! What a file has beside its bytes: permission bits and time (UnixFS 1.5).
+//! File metadata: permission bits and modification time (UnixFS 1.5).
 //!
-//! Both stand in the root node of a file or directory, behind the fields of [`crate::unixfs`]:
+//! Both are stored in the root node of a file or directory, after the fields of [`crate::unixfs`]:
 //!
 //! ```text
 //!   7  mode    permission bits, as chmod takes them
 //!   8  mtime   1: seconds from the Unix epoch, signed; 2: nanoseconds, left out if 0
 //! ```
 //!
-//! A raw leaf has no room for them. A file of one leaf that has something to say gets a root with
-//! one link; its leaf keeps its CID.
+//! A raw leaf cannot hold them. A single-leaf file with metadata gets a root with one link; the
+//! leaf keeps its CID.
 //!
-//! Metadata changes the CID of the root. So [`Metadata::of_file`] says nothing of ordinary files,
-//! and of others only that they are programs, as git does, or that nobody but their owner may read
-//! them: a private key must not arrive open to all. Most files have the same CID, whatever umask
-//! their owners have and whenever they were copied.
+//! Metadata changes the root's CID. [`Metadata::of_file`] therefore records nothing for ordinary
+//! files. For others it records only that they are executable, as git does, or readable by their
+//! owner alone, because a private key must not arrive world-readable. Most files thus have the same
+//! CID regardless of the umask and of when they were copied.
 //!
 //! Specification: <https://specs.ipfs.tech/unixfs/>, optional metadata.
 

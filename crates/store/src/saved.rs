@@ -1,18 +1,18 @@
-//! [`SavedFile`]: what protocols save, on the disk of a real node.
+//! [`SavedFile`]: persistent protocol state on the disk of a real node.
 //!
-//! A driver opens it before it starts a protocol. If [`Saved`] is not empty, it calls
-//! [`Protocol::restore`](peerglass_core::Protocol::restore) with it, else `start`. From then on it
-//! writes what each call of a handler saves, and lets the call's effects take hold only after
+//! A driver opens the file before it starts a protocol. If [`Saved`] is not empty, it calls
+//! [`Protocol::restore`](peerglass_core::Protocol::restore) with it, and otherwise `start`. It then
+//! writes the saves of each handler call, and applies the call's effects only after
 //! [`SavedFile::write`] has returned:
 //!
 //! ```text
 //!   handler ──▶ saves ──write──▶ disk ──Ok──▶ send, wake, events
-//!                                  └───Err──▶ the peer stops, and nobody hears of it
+//!                                  └───Err──▶ the peer stops; the effects are discarded
 //! ```
 //!
-//! The file is a small redb database with one table. One call is one transaction, so a crash
-//! leaves all of it or nothing. A deleted value stays in the file's free pages for an unknown time;
-//! [`SavedFile::write_and_erase`] is for secrets that must not.
+//! The file is a small redb database with one table. Each call is one transaction, so it is atomic
+//! across a crash. A deleted value stays in the file's free pages for an unknown time; use
+//! [`SavedFile::write_and_erase`] for secrets that must not.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;

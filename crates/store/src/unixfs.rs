@@ -8,10 +8,10 @@
 //!   HAMTShard  dag-pb, part of a directory too large for one block: see [`crate::hamt`]
 //! ```
 //!
-//! [`Node::decode`] takes blocks from strangers. Their hash was checked, which proves only that
-//! they are what the author of the root made, and the author may be hostile: sizes that do not add
-//! up, names that climb out of a directory (`..`, `a/b`) and names that stand twice are refused
-//! here, so that nothing above has to think of them.
+//! [`Node::decode`] takes untrusted blocks. A verified hash proves only that a block is what the
+//! root's author created, and the author may be hostile. Inconsistent sizes, path traversal in
+//! names (`..`, `a/b`) and duplicate names are rejected here, so that higher layers need not handle
+//! them.
 //!
 //! Specification: <https://specs.ipfs.tech/unixfs/>. Its text says "File (0)" and "Raw (2)" in one
 //! place; the published blocks have 2 and 0.

@@ -1,8 +1,8 @@
-//! What a record led to, and what led to it.
+//! The effects and the causes of a record.
 //!
-//! Causes go back in time, so the two directions differ. What a record led to is found in one pass
-//! over the records ([`Follow`]), by remembering which of them belong to it. What led to a record
-//! is a chain, and a chain needs its links one by one ([`why`]):
+//! Cause links point back in time, so the two directions work differently. The effects of a record
+//! are found in one pass that tracks which records descend from it ([`Follow`]). Its causes form a
+//! chain, which is looked up link by link ([`why`]):
 //!
 //! ```text
 //!   Follow::everything_after(7):   #7 ─┬─▶ #8 sent ──▶ #12 received ─┬─▶ #13 sent ──▶ …
@@ -11,9 +11,9 @@
 //!   why(13):                       #7 command ◀── #8 sent ◀── #12 received ◀── #13
 //! ```
 //!
-//! A timer stands in between: it fires because it was set, and it was set because of something
-//! else, in the end because the peer came up. Mostly one wants to know that a timer did it,
-//! sometimes all of it, so one says how far ([`Until`]).
+//! A timer links a chain to an earlier one: it fires because it was set, which had its own cause,
+//! and so on back to the peer's start. Usually it is enough to know that a timer fired, so the
+//! caller chooses where to stop ([`Until`]).
 
 use std::collections::BTreeMap;
 

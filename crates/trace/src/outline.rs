@@ -1,4 +1,4 @@
-//! [`Outline`]: an operation in a line: what it is, of what, and how it ended.
+//! [`Outline`]: a one-line summary of an operation: its kind, target and outcome.
 //!
 //! ```text
 //!   find node of a8e64f21…, 2 hops, found
@@ -8,10 +8,10 @@
 //!   find providers of 3f9a0c11…, open
 //! ```
 //!
-//! It is made from what any protocol tells of itself, in three records: the first step, which says
-//! what is begun (its field `job`, or else the step's name) and of what (the first field that names
-//! a thing); the last step; and the event that the application was told because of it, if there is
-//! one. A first step may name, as its `aim`, the step that means success.
+//! The summary is protocol-independent and uses three records. The first step gives the kind (its
+//! `job` field, or else the step's name) and the target (the first field that names an object). The
+//! last step, and the application event that it caused, if any, give the outcome. A first step may
+//! name, as its `aim`, the step that means success.
 
 use core::fmt;
 

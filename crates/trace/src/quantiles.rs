@@ -1,16 +1,16 @@
-//! [`Quantiles`]: how long things took, in bounded memory.
+//! [`Quantiles`]: quantiles of durations, in bounded memory.
 //!
-//! A run has more round trips than anybody keeps, so lengths of time are counted in buckets that
-//! grow with what they hold, 64 to each doubling:
+//! A run has too many round trips to store, so durations are counted in a log-linear histogram with
+//! 64 buckets per doubling:
 //!
 //! ```text
 //!   ns     0 1 2 … 63 | 64 65 … 127 | 128 130 … 254 | 256 260 … 508 | …     3,776 buckets to the end of 64 bits
 //! ```
 //!
-//! A quantile is the middle of its bucket, so it is right within one part in 128, which is under
-//! one per cent; the smallest, the largest and the mean are exact. All of it is whole numbers: the
-//! same run has the same quantiles on every machine, which a logarithm of floating point would not
-//! promise.
+//! A quantile is the midpoint of its bucket, so its relative error is at most one part in 128,
+//! under one per cent; the minimum, maximum and mean are exact. All arithmetic is on integers, so a
+//! run has the same quantiles on every machine, which a floating-point logarithm would not
+//! guarantee.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

@@ -1,5 +1,5 @@
-//! [`Tallies`]: how many records, messages and bytes there were by kind, type, peer, pair or
-//! interval, from records alone.
+//! [`Tallies`]: counts of records, messages and bytes by kind, type, peer, pair or interval,
+//! computed from records alone.
 
 use core::fmt;
 use core::str::FromStr;

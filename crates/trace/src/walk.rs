@@ -1,9 +1,8 @@
-//! [`Walk`]: one operation from its first step to its last, with the messages that it cost, to be
-//! gone through forwards and backwards.
+//! [`Walk`]: one operation and its messages, to step through forwards and backwards.
 //!
-//! An operation (a lookup, a join, a fetch) tells its steps. The messages that it sends are found
-//! by cause, without knowing its protocol: when a step names a peer, what is sent to that peer
-//! because of the same record is its request, and from there the causes lead on to the answer:
+//! An operation (a lookup, a join, a fetch) records its steps. Its messages are found by causality,
+//! without knowing the protocol. When a step names a peer, the message sent to that peer with the
+//! same cause is the request, and cause links lead from there to the response:
 //!
 //! ```text
 //!   input ◀─cause─ step `query peer=p4`
@@ -13,7 +12,7 @@
 //!                    └─ or dropped                     └─ or dropped
 //! ```
 //!
-//! `{walk}` is the text that a student reads first (`walk/show.rs`).
+//! `{walk}` formats it as the text that a student reads first (`walk/show.rs`).
 
 mod show;
 

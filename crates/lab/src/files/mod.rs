@@ -1,16 +1,16 @@
-//! File sharing, the first protocol of the lab: peers of the real stack (Kademlia and Bitswap)
-//! share contents, fetch them, look keys up, and put and get values.
+//! File sharing, the default protocol of scenarios: peers that run the real stack (Kademlia and
+//! Bitswap) share and fetch content, look up keys, and put and get values.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | [`scenario`], `check` | `[kademlia]`, `[[content]]`, `[[lookup]]`, and what workloads are about |
-//! | [`content`] | what is shared: real files, as sizes and links |
-//! | `value` | what is put into the DHT, and the rule that tells right values from wrong ones |
+//! | [`scenario`], `check` | `[kademlia]`, `[[content]]`, `[[lookup]]`, and the targets of workloads |
+//! | [`content`] | shared content: real files, as sizes and links |
+//! | `value` | DHT values, and their validator |
 //! | [`host`] | the local application of a simulated peer |
-//! | [`plan`] | who is asked for what, and when |
-//! | `adversaries` | lies that need to know the protocol |
-//! | [`laws`], [`summary`] | what must hold, and what came of a run |
-//! | [`suite`], [`suite_sim`] | the conformance suite, and the simulator's way of running it |
+//! | [`plan`] | the schedule of commands for each peer |
+//! | `adversaries` | protocol-specific Byzantine behaviours |
+//! | [`laws`], [`summary`] | invariants, and the results of a run |
+//! | [`suite`], [`suite_sim`] | the conformance suite, and its runner for the simulator |
 
 mod adversaries;
 mod check;

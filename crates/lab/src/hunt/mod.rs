@@ -1,19 +1,19 @@
-//! The hunt: many runs of a scenario, each with other dice and other troubles, until a law is
-//! broken; then the smallest case of it that can be had.
+//! Randomized fault injection with shrinking (a *hunt*): runs a scenario with many seeds and random
+//! faults until a law (invariant) is violated, then minimizes the failing case.
 //!
 //! ```text
 //!   seeds ──▶ draw: a plan of faults for each ──▶ run, under laws ──▶ all hold
-//!             (a function of the seed)                │ one is broken
+//!             (a function of the seed)                │ one is violated
 //!                                                     ▼
 //!                                              shrink: fewer faults, peers, operations; shorter, simpler ──▶ a scenario file
 //! ```
 //!
-//! What is found is a plain scenario: the drawn faults are `[[fault]]`s like any other, and
-//! `peerglass sim FILE --check` breaks the law again.
+//! The result is an ordinary scenario: the random faults become `[[fault]]` tables, and
+//! `peerglass sim FILE --check` reproduces the violation.
 //!
-//! Seeds run side by side on several threads, each in a simulation of its own. The result does not
-//! depend on how many: the violation that is reported is that of the smallest seed that has one,
-//! and shrinking is a function of that seed alone.
+//! Seeds run in parallel, each in its own simulation. The result does not depend on the number of
+//! threads: the reported violation is that of the smallest failing seed, and shrinking is a
+//! function of that seed alone.
 
 mod case;
 mod draw;

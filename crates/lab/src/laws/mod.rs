@@ -1,18 +1,18 @@
-//! Laws by their names: what must hold in every run of every scenario, whatever goes wrong.
+//! Invariants (*laws*) by name. They must hold in every run of every scenario, under any faults.
 //!
-//! | law | says | seen at |
+//! | law | statement | checked at |
 //! |---|---|---|
-//! | `conservation` | what is sent is delivered, dropped or under way | every record, and looks |
-//! | `silence` | nothing comes from a peer that is down, or from a life that is over | every record |
+//! | `conservation` | every sent message is delivered, dropped or in flight | every record, and state checks |
+//! | `silence` | nothing comes from a peer that is down, or from an earlier incarnation | every record |
 //! | `panic` | no handler panics | every record |
-//! | `tables` | routing tables hold peers that have come in, each once and in its place | looks |
-//! | `blocks` | no block is accepted whose hash is wrong | looks |
-//! | `values` | what was stored can be read once its replicas meet | the end |
+//! | `tables` | routing tables hold only peers that have joined, each once and in the right bucket | state checks |
+//! | `blocks` | no block with a wrong hash is accepted | state checks |
+//! | `values` | a stored value can be read once its replicas meet | the end |
 //!
-//! The first three hold for any protocol and are the simulator's ([`peerglass_sim::laws`]); the
-//! others are those of file sharing (`crate::files::laws`). Other protocols bring laws of their own
-//! ([`Subject::LAWS`](crate::subject::Subject::LAWS)). A look comes twenty times in a run, and at
-//! its end.
+//! The first three hold for any protocol and belong to the simulator ([`peerglass_sim::laws`]); the
+//! rest belong to file sharing (`crate::files::laws`). Other protocols define their own
+//! ([`Subject::LAWS`](crate::subject::Subject::LAWS)). The state is checked twenty times during a
+//! run, and at its end.
 //!
 //! ```
 //! use peerglass_lab::laws::{Laws, WatchedRun};
@@ -26,7 +26,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! A law of one's own ([`peerglass_sim::Law`]) is added with [`Run::under`].
+//! Add a custom law ([`peerglass_sim::Law`]) with [`Run::under`].
 
 #[cfg(test)]
 pub(crate) mod tests;

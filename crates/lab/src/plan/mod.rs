@@ -1,9 +1,11 @@
-//! From scenario to plan: which peer does what, what befalls it, and when, to the nanosecond.
+//! Turns a scenario into a plan: each peer's commands and faults, scheduled to the nanosecond.
 //!
-//! The dice are thrown here, once, before the run: who publishes, who fetches, who dies. The plan
-//! is a function of scenario and seed alone, so two runs that differ in a parameter of the network
-//! still have the same cast; and every part has dice of its own, so that changing one fault leaves
-//! the others as they are.
+//! All random choices, such as which peers publish, fetch or crash, are made here, once, before the
+//! run. The plan is a function of the scenario and the seed alone, so two runs that differ in a
+//! network parameter select the same peers. Each part has its own RNG stream, so changing one fault
+//! does not affect the others.
+//!
+//! A *strike* is a scheduled fault event, and a *spell* is the interval during which a fault lasts.
 //!
 //! ```text
 //!   [join]                       ──▶ joins      ◀── sybil, eclipse

@@ -1,10 +1,9 @@
-//! Scenario files: what is simulated, as a person writes it.
+//! The scenario file format.
 //!
-//! A scenario is a TOML file. It says how many peers there are, what the network between them is
-//! like, what they share and look for, and what goes wrong. Reading one checks everything that can
-//! be wrong before anything runs; every error names the file and the line and says what is allowed.
-//! What a program has made of one, a smaller scenario that still fails, is written as a file again:
-//! [`Scenario::to_toml`] and [`Scenario::parse`] are inverses.
+//! A scenario is a TOML file that specifies the number of peers, the network, the workload and the
+//! faults. It is fully validated when it is read, before anything runs; every error names the file,
+//! the line and the allowed values. A generated scenario, such as a shrunk failing case, can be
+//! written back as a file: [`Scenario::to_toml`] and [`Scenario::parse`] are inverses.
 //!
 //! | file | tables |
 //! |---|---|

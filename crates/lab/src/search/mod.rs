@@ -1,8 +1,8 @@
-//! Searching every order of events of a small scenario: `peerglass check`.
+//! Bounded model checking of a small scenario: `peerglass check`.
 //!
-//! A run is one story, and a hunt a thousand. Three servers that are asked for two things have only so
-//! many states, though, and all of them can be looked at. A scenario says who is there and what is
-//! asked; its network, faults and times are ignored, and the checker's own fault model applies
+//! A run samples one execution, and a hunt many. A system such as three servers with two requests
+//! has few enough states to explore them all. The scenario supplies the peers and the requests; its
+//! network, faults and times are ignored, and the checker's own fault model applies
 //! ([`peerglass_check`]).
 //!
 //! ```text
@@ -11,9 +11,9 @@
 //!                                                                         `peerglass sim` runs
 //! ```
 //!
-//! A protocol takes part with one line in its [`Subject`]: `const SEARCH: Option<Searcher> =
-//! Some(search::of::<Self>)`. The compiler asks then that its states, messages, timers and events can
-//! be compared.
+//! A protocol opts in with one line in its [`Subject`]:
+//! `const SEARCH: Option<Searcher> = Some(search::of::<Self>)`. The compiler then requires that its
+//! states, messages, timers and events are comparable.
 
 mod counterexample;
 mod order;

@@ -1,9 +1,9 @@
-//! Durations, sizes, rates and the like as people write them in scenario files: `"1.5 s"`,
-//! `"8 MiB"`, `"20 Mbit/s"`, `"5 /s"`.
+//! Durations, sizes, rates and other quantities as written in scenario files: `"1.5 s"`, `"8 MiB"`,
+//! `"20 Mbit/s"`, `"5 /s"`.
 //!
-//! Each is a thin type that parses from text, so that a wrong unit is reported by the TOML reader
-//! with the line it stands on, and that is written as text which parses to exactly the same: a
-//! scenario that a program has made is a file like any other.
+//! Each is a newtype that parses from text, so that the TOML reader reports a wrong unit with its
+//! line. Each also formats as text that parses to exactly the same value, so generated scenarios
+//! are ordinary files.
 
 mod number;
 

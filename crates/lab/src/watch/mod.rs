@@ -1,6 +1,5 @@
-//! `[watch]`: what a run tells of its peers besides what came of their operations: how the work is
-//! spread, how fast newcomers find others, what the graph of who knows whom is like, and how it gets
-//! over crashes and partitions.
+//! `[watch]`: optional metrics beyond the outcomes of operations: load distribution, how fast new
+//! peers find contacts, the overlay graph, and its resilience to crashes and partitions.
 //!
 //! ```text
 //!   simulation ──records──▶ Watching ─┬─▶ Load, Contacts: counted as they come
@@ -8,15 +7,15 @@
 //!   findings ◀── Watched ◀── at the end
 //! ```
 //!
-//! All of it is made of records, as a run that is recorded has them, but none is kept. So it costs
-//! time, and is done where a scenario asks for it.
+//! The metrics are computed from the same records as in a recorded run, but no record is kept. This
+//! costs time, so it is done only if the scenario requests it.
 //!
 //! | module | measures |
 //! |---|---|
-//! | `load` | messages and bytes of each peer, and how unevenly they are spread |
-//! | `contacts` | who knows whom: how soon, how many, in what sort of graph |
-//! | `breaking` | how many peers may go before the others fall apart |
-//! | `healing` | how a partition is got over |
+//! | `load` | messages and bytes per peer, and their imbalance |
+//! | `contacts` | the overlay: time to find contacts, their number, and the graph's structure |
+//! | `breaking` | how many peers can fail before the overlay is disconnected |
+//! | `healing` | recovery from a partition |
 
 mod breaking;
 mod contacts;

@@ -1,20 +1,19 @@
-//! The control port: how a running node is looked at, over HTTP/1.1.
+//! The control port: read-only monitoring of a running node over HTTP/1.1.
 //!
-//! | path | gives |
+//! | path | response |
 //! |---|---|
-//! | `/` | what there is, as text |
-//! | `/status` | how the node stands, as JSON |
-//! | `/metrics` | counts for Prometheus, as OpenMetrics text |
+//! | `/` | an index of the endpoints, as text |
+//! | `/status` | the node's status, as JSON |
+//! | `/metrics` | counters for Prometheus, as OpenMetrics text |
 //! | `/topology` | routing table and connections, as node-link JSON |
-//! | `/records?capture=…&filter=…` | every record from now on, as JSON Lines, until somebody hangs up |
+//! | `/records?capture=…&filter=…` | a stream of all new records, as JSON Lines, until the connection closes |
 //!
-//! It only tells: nothing can be changed through it. It is meant for the same machine. A page in a
-//! browser must not read it by way of a name that points here (DNS rebinding), nor keep it busy, so
-//! requests must name an address or `localhost` as their host, and come from no other page.
+//! Nothing can be changed through the port, and it is intended for the local machine. A web page
+//! must not be able to read it through DNS rebinding or to keep it busy, so the host of a request
+//! must be an IP address or `localhost`, and cross-origin requests are rejected.
 //!
-//! Whoever connects is bounded in what it can take: connections, the length of a request, the time
-//! to send one and to hear the answer, and what waits for it. A newcomer always finds a place
-//! (`places`).
+//! Clients are limited in the number of connections, the request length, the time to send a request
+//! and read the response, and the data queued for them. A new client is always admitted (`places`).
 
 mod answers;
 mod metrics;

@@ -1,4 +1,4 @@
-//! The driver: one task that owns the peer's [`Stack`] and feeds it, exactly as the simulator does.
+//! The driver: one task that owns the peer's [`Stack`] and feeds it inputs, as the simulator does.
 //!
 //! ```text
 //!    sockets ─▶ Swarm ─▶ stream tasks ─┐
@@ -9,26 +9,26 @@
 //!   queues of tasks   timers        answers to the API       recorder
 //! ```
 //!
-//! The task never waits for anything but its inputs: no disk, no hashing, no full queue of somebody
-//! else. What a queue does not take is dropped and recorded as dropped, with the reason, as a
-//! network would.
+//! The task waits only for its inputs, never for the disk, hashing or another task's full queue. A
+//! message that does not fit into a queue is dropped, as a network would drop it, and recorded with
+//! the reason.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | `inputs` | what stream tasks report |
-//! | `network` | what the swarm reports: connections, streams, who serves what |
-//! | `messages` | the two wires: from stream to stack and back |
-//! | `effects` | what the stack wants done |
-//! | `guests` | protocols that run beside the stack |
-//! | `requests` | what the API asks, and who waits for which answer |
-//! | `reaching` | who can reach us, whom fetches ask, where lost peers are |
+//! | `inputs` | reports from stream tasks |
+//! | `network` | swarm events: connections, streams, supported protocols |
+//! | `messages` | the two wire protocols, between streams and the stack |
+//! | `effects` | execution of the stack's effects |
+//! | `guests` | hosted protocols that run beside the stack |
+//! | `requests` | API requests, and the callers that wait for them |
+//! | `reaching` | reachability, sources for fetches, rediscovery of lost peers |
 //! | `proofs` | which peers may learn the CIDs of a fetch |
-//! | `guard` | who may talk to us, in a closed group |
-//! | `relays`, `tries` | routers, ours and theirs; the ways to a peer |
+//! | `guard` | access control in a closed group |
+//! | `relays`, `tries` | NAT traversal on either side; the paths to a peer |
 //! | `relay_problems` | which relays are unavailable or limited |
-//! | `gateway` | our router, asked to let others in |
-//! | `attempts` | what came of reaching the peers that the user named |
-//! | `watchers` | who gets records while the node runs |
+//! | `gateway` | port forwarding on the local router |
+//! | `attempts` | outcomes of dialling the peers that the user specified |
+//! | `watchers` | subscribers to live records |
 //! | `connections`, `clock`, `record` | the state behind these |
 
 pub(crate) mod attempts;

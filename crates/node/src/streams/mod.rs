@@ -1,4 +1,4 @@
-//! Tasks that turn raw streams into messages: one task for each stream, bounded channels to the
+//! Tasks that turn raw streams into messages: one task per stream, with bounded channels to the
 //! driver.
 //!
 //! ```text
@@ -12,11 +12,11 @@
 //!               disk, on blocking threads                        disk, on blocking threads
 //! ```
 //!
-//! What a remote can make us hold is bounded at every arrow: streams per connection and protocol
-//! (the handler), bytes in frames (the [`Budget`]), messages in channels. When a channel is full
-//! the task waits, its stream is not read, and the remote's window closes: backpressure reaches
-//! whoever sends too fast. The driver never waits for a task: what does not fit into an outbound
-//! queue is dropped, and recorded as dropped.
+//! The resources that a remote peer can occupy are bounded at every arrow: streams per connection
+//! and protocol (the handler), bytes in frames (the [`Budget`]), and messages in channels. When a
+//! channel is full, the task stops reading its stream and the remote's flow-control window closes,
+//! so backpressure reaches the sender. The driver never waits for a task: a message that does not
+//! fit into an outbound queue is dropped and recorded as dropped.
 //!
 //! [`Budget`]: frame::Budget
 

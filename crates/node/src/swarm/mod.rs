@@ -1,8 +1,8 @@
-//! The base of the driver over libp2p: connections, and raw streams on them.
+//! The driver's layer over libp2p: connections, and raw streams on them.
 //!
-//! libp2p supplies transports, encryption, multiplexing, identify and mDNS. What it
-//! lends our protocols is one thing only: a raw stream of bytes under a negotiated protocol id. One
-//! behaviour and one connection handler of our own do that, and nothing else:
+//! libp2p supplies transports, encryption, multiplexing, identify and mDNS. Protocols need only one
+//! thing from it: a raw byte stream with a negotiated protocol id. One custom behaviour and one
+//! connection handler provide exactly that:
 //!
 //! ```text
 //!   driver ── open(connection, protocol) ──▶ Streams ──▶ Handler ──▶ substream request
@@ -11,23 +11,23 @@
 //!   Substream ──▶ a task of its own that frames messages; bytes never pass through swarm events
 //! ```
 //!
-//! Why not `libp2p-stream`: it drops inbound streams silently when its one-slot channel is full
-//! (measured: 2 of 40 arrived), opens one stream at a time, picks a connection at random and tells
-//! nobody why an open failed. Why not `request-response`: one request and one answer per stream,
-//! but Kademlia's ADD_PROVIDER has no answer, Go peers send many requests on a stream, and Bitswap
-//! is one-way.
+//! `libp2p-stream` is unsuitable: it silently drops inbound streams when its one-slot channel is
+//! full (measured: 2 of 40 arrived), opens one stream at a time, picks a connection at random and
+//! does not report why an open failed. `request-response` allows one request and one response per
+//! stream, but Kademlia's ADD_PROVIDER has no response, Go peers send many requests on a stream,
+//! and Bitswap is one-way.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | [`behaviour`] | [`Streams`]: tokens, connections, the queue of what the swarm should do |
+//! | [`behaviour`] | [`Streams`]: tokens, connections, the queue of actions for the swarm |
 //! | [`handler`] | one per connection: negotiation and the caps on inbound streams |
 //! | [`upgrade`] | the list of protocol ids as an upgrade that reads no bytes |
-//! | [`substream`] | [`Substream`], which gives its place back when it is dropped |
-//! | `ping`, `activity` | whether the remote is still there; what moves on a connection |
-//! | `crowd` | who has to go when there is no room |
+//! | [`substream`] | [`Substream`], which releases its slot when it is dropped |
+//! | `ping`, `activity` | liveness of the remote peer; traffic on a connection |
+//! | `crowd` | the eviction policy at the connection limit |
 //! | [`muxer`], `frames` | Yamux with bounded windows, and with frames of any length |
-//! | `security`, `door` | TLS or Noise; how connections come in and go out |
-//! | [`routers`] | relays, hole punching, and who can be reached |
+//! | `security`, `door` | TLS or Noise; admission of inbound and outbound connections |
+//! | [`routers`] | NAT traversal: relays, hole punching, reachability |
 //! | `metered`, `driven` | the bytes relayed for others; the limits that other relays state |
 //! | [`transport`] | TCP and QUIC, DNS, and the composed behaviour |
 

@@ -1,8 +1,8 @@
-//! Laws: what must hold in every run, checked while the run goes on.
+//! Invariants (*laws*), checked while a run is in progress.
 //!
-//! A test says what comes of one scenario. A law says what may never come of any, whatever goes
-//! wrong: it watches a run from its beginning, and the run stops where the law is first broken. A
-//! law may look at two things, at either or at both:
+//! A test asserts the outcome of one scenario. A law must hold in every scenario, under any faults.
+//! It observes a run from the start, and the run stops at the first violation. A law can check
+//! every record, the state of all peers (a *look*), or both:
 //!
 //! ```text
 //!   every record, as it is made       ──▶ Law::on_record ─┐
@@ -11,18 +11,17 @@
 //!   intervals and at the end
 //! ```
 //!
-//! Laws that hold for every protocol are here, one a file; laws about a protocol stand with those
-//! who know it. They are handed to a [`Watch`], a recorder around whatever recorder the run has, so
-//! a run without laws does not know that there are any. A law sees and changes nothing of the run:
-//! under laws it is the same run, and a violation comes again, at the same record, whenever the
-//! same seed is run under the same laws.
+//! This module has the laws that hold for every protocol, one per file; protocol-specific laws are
+//! defined with their protocols. Laws are added to a [`Watch`], which wraps the run's recorder, so
+//! a run without laws pays nothing for them. A law never changes the run: the same seed under the
+//! same laws reproduces a violation at the same record.
 //!
-//! What a law finds is about the simulated world. A law that panics, like anything else that is no
-//! handler of a protocol or host, ends the run as the fault of the program that it is.
+//! A violation is a finding about the simulated system. A panic in a law, like any panic outside
+//! the handlers of a protocol or host, is a bug in the program and ends the run as such.
 //!
-//! # A law of one's own
+//! # Writing a law
 //!
-//! Nobody hears the same peer twice within a millisecond:
+//! This law requires that no peer receives from the same sender twice within a millisecond:
 //!
 //! ```
 //! # use peerglass_core::{Cx, Describe, Peer, Protocol, Time};
@@ -49,7 +48,7 @@
 //!
 //! impl<P: Protocol, H> Law<P, H> for Patience {
 //!     fn name(&self) -> &'static str { "patience" }
-//!     fn says(&self) -> &'static str { "nobody hears the same peer twice within a millisecond" }
+//!     fn says(&self) -> &'static str { "messages from one sender arrive at least a millisecond apart" }
 //!     fn on_record(&mut self, record: &Record) -> Verdict {
 //!         let What::Received { from, .. } = record.what else { return Ok(()) };
 //!         let before = self.0.insert((record.peer, from), record.time).filter(|before| record.time < *before + core::time::Duration::from_millis(1));

@@ -1,24 +1,23 @@
-//! The network: what happens to a packet between two peers.
+//! The network model: the path of a packet between two peers.
 //!
 //! ```text
 //!   sender ──▶ uplink queue ──▶ loss ──▶ latency + jitter ──▶ impairment ──▶ downlink queue ──▶ receiver
 //!              Link::admit     ╰─────────── Network::verdict ───────────╯    Link::admit
-//!              (tail drop)              from the packet's own dice           (in order of arrival,
+//!              (tail drop)              from the packet's own RNG            (in order of arrival,
 //!                                                                             tail drop)
 //! ```
 //!
-//! The uplink's and the network's verdicts fall when the packet is sent; the downlink's when it
-//! arrives, because only then it is known what arrived before. The dice of a packet derive from
-//! (seed, sender, the sender's own counter), so they do not depend on the order in which peers are
-//! computed.
+//! The uplink and the network decide a packet's outcome when it is sent. The downlink decides on
+//! arrival, because only then are the earlier arrivals known. A packet's RNG is derived from (seed,
+//! sender, the sender's counter), so it does not depend on the order in which peers are computed.
 //!
-//! Each model is a small piece that knows nothing of the others: [`Loss`], [`Latency`], [`Jitter`],
-//! [`Impairment`], [`Link`]. A peer's messages to itself pass none of them and take
-//! [`Network::loopback`]. Beside the packets stand [`Nat`], which says who may reach whom, and
-//! [`Flows`], which moves bulk data without packets.
+//! The models are small and independent: [`Loss`], [`Latency`], [`Jitter`], [`Impairment`],
+//! [`Link`]. A peer's messages to itself bypass them and take [`Network::loopback`]. In addition,
+//! [`Nat`] determines which peers can reach each other, and [`Flows`] moves bulk data without
+//! packets.
 //!
-//! A [`Packet`] goes in, a [`Verdict`] comes out: whatever else is to befall packets is a function
-//! of the same shape around [`Network::verdict`].
+//! The model maps a [`Packet`] to a [`Verdict`]. To add another effect, wrap [`Network::verdict`]
+//! in a function of the same shape.
 
 mod check;
 pub mod flow;

@@ -1,19 +1,21 @@
-//! [`Queue`]: all that is still to happen, in one total order.
+//! [`Queue`]: all pending events, in one total order.
 //!
 //! # The order
 //!
 //! Events are ordered by their [`Stamp`]: time, then destination, then source, then the source's
-//! own counter. No two pending events have equal stamps, and none of the four depends on who
-//! computes the event or in which order peers are computed: one thread and many agree.
+//! counter. No two pending events have equal stamps, and no component depends on which thread
+//! computes the event or in which order peers are computed. Any number of threads therefore gives
+//! the same result.
 //!
 //! # Why windows
 //!
-//! A binary heap of a million pending events misses the cache at every level: measured, 0.8 million
-//! events a second. But nearly all events of a network simulation are arrivals, and an arrival is
-//! never sooner than the smallest latency. So time is cut into windows shorter than that:
+//! A binary heap of a million pending events misses the cache at every level, and was measured at
+//! 0.8 million events per second. But nearly all events of a network simulation are arrivals, and
+//! no arrival is sooner than the minimum latency. Time is therefore divided into windows shorter
+//! than that:
 //!
 //! ```text
-//!          late heap               ring: one unsorted bucket a window            far: one bucket an epoch
+//!          late heap               ring: one unsorted bucket per window          far: one bucket per epoch
 //!   ──────────┬───────────┬──────┬──────┬──────┬─────  …  ──┬──────┬───────────────┬───────────────┬── …
 //!     past    │   open    │ next │      │      │            │      │   epoch e+2   │   epoch e+3   │
 //!             │ (sorted)  │      │      │      │            │      │               │               │
@@ -21,15 +23,15 @@
 //!                         └──── epochs e and e+1, 4096 windows each ┘
 //! ```
 //!
-//! Adding an event appends it to the bucket of its window: no comparison at all. When a window
-//! opens, its bucket is sorted once, in cache. What falls into the open window or before it (a
-//! host's command, a timer of no delay, a latency below the window's width) goes to a small heap
-//! that is merged in order. So the width decides the speed and never the order; a latency of zero
-//! is right, just slower. Buckets further ahead than two epochs share one bucket an epoch, and are
-//! dealt out to the ring when their epoch comes near: a calendar queue (Brown, CACM 1988) of two
-//! levels. A property test compares the order with a plain binary heap's.
+//! Inserting an event appends it to the bucket of its window, without any comparison. When a window
+//! opens, its bucket is sorted once, in cache. Events in or before the open window (a host's
+//! command, a zero-delay timer, a latency below the window width) go to a small heap that is merged
+//! in order. The width thus affects speed but never order; a latency of zero is correct, only
+//! slower. Windows more than two epochs ahead share one bucket per epoch, which is distributed to
+//! the ring when its epoch approaches. This is a two-level calendar queue (Brown, CACM 1988). A
+//! property test compares the order with that of a plain binary heap.
 //!
-//! Nothing is allocated per event: buckets are chains of chunks that are used again.
+//! There is no allocation per event: buckets are chains of reused chunks.
 
 mod chunks;
 mod late;

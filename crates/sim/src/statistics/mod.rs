@@ -1,27 +1,26 @@
-//! What replicated runs say: intervals of confidence, and whether a run agrees with theory.
+//! Statistics over replicated runs: confidence intervals, and comparisons with theory.
 //!
-//! One run proves nothing. Messages within a run are not independent of each other (they share a
-//! network, a queue, a churn), so the unit of observation is the *run*: the same experiment under
-//! seeds of its own each time, one number a run. From these numbers follow an estimate and an
-//! interval that holds the true value with a stated confidence, over all seeds that might have
-//! been:
+//! Messages within a run are not independent (they share the network, queues and churn), so the
+//! unit of observation is the *run*. The same experiment is repeated with different seeds, and each
+//! run yields one number. These give an estimate, and an interval that covers the true value over
+//! all possible seeds with a stated confidence:
 //!
 //! ```text
 //!   seed 1 ──▶ run ──▶ x₁ ┐
 //!   seed 2 ──▶ run ──▶ x₂ ├──▶ mean ± t · s/√R        (means)               [`t_interval`]
-//!     …                 … ├──▶ resampled means        (means that are skewed) [`bootstrap_interval`]
-//!     …                 … ├──▶ Wilson's interval      (shares of trials)    [`wilson_interval`]
+//!     …                 … ├──▶ resampled means        (skewed means)        [`bootstrap_interval`]
+//!     …                 … ├──▶ Wilson's interval      (proportions)         [`wilson_interval`]
 //!   seed R ──▶ run ──▶ x_R┘──▶ resampled medians      (medians)             [`median_interval`]
 //! ```
 //!
-//! Law and Kelton, *Simulation Modeling and Analysis*, chapter 9, is the textbook; Jansen, Tracey
-//! and Goldberg, *Once is Never Enough* (USENIX Security 2021), shows what happens in network
-//! simulation without. At least ten runs for a mean, thirty for a median.
+//! See Law and Kelton, *Simulation Modeling and Analysis*, chapter 9. Jansen, Tracey and Goldberg,
+//! *Once is Never Enough* (USENIX Security 2021), show how network simulations mislead without
+//! replication. Use at least ten runs for a mean and thirty for a median.
 //!
-//! [`Comparison`] puts such an interval beside what a formula says.
+//! [`Comparison`] compares such an interval with the value of a formula.
 //!
-//! Everything is a function of its arguments, with transcendental functions in pure Rust: the same
-//! numbers give the same verdict on every machine.
+//! All functions are pure, and transcendental functions are implemented in Rust, so the same input
+//! gives the same result on every machine.
 
 mod comparison;
 mod quantile;

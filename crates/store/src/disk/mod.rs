@@ -1,4 +1,4 @@
-//! The store on disk.
+//! The block store on disk.
 //!
 //! ```text
 //!   data directory/
@@ -11,16 +11,15 @@
 //!     get/bafk…/        a store of a fetch, until it is complete
 //! ```
 //!
-//! *Shared files are not copied*: the index notes that a block lies in this file at that offset.
-//! Every read checks the hash, so a file that has changed is noticed and never served, and the
-//! error names it.
+//! *Shared files are not copied.* The index stores the file and offset of each block. Every read
+//! verifies the hash, so a modified file is detected and never served, and the error names it.
 //!
-//! *Acknowledged means durable.* When [`DiskStore::put`] returns, the bytes and their entry in the
-//! index have been flushed; a kill or a power cut after that loses nothing. A kill before leaves
-//! either nothing or a file that nobody refers to. Many threads may put at once and share one flush
-//! (group commit: `commit.rs`).
+//! *Acknowledged means durable.* When [`DiskStore::put`] returns, the bytes and their index entry
+//! have been flushed, and survive a kill or a power failure. An earlier kill leaves either nothing
+//! or an unreferenced file. Many threads may put concurrently and share one flush (group commit:
+//! `commit.rs`).
 //!
-//! Nothing here knows the time: who shares something says when.
+//! The store has no clock: the caller supplies the time of a share.
 
 mod beside;
 mod check;

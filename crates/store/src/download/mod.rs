@@ -1,24 +1,23 @@
-//! Downloads: blocks go straight into the final file's place.
+//! Resumable downloads that write blocks directly at the destination.
 //!
-//! A block is written once, to where it belongs in `<output>.part` (a file, or a directory for a
-//! directory), and the index refers to it there: it can be served to others while the rest is still
-//! coming. When all is there, everything is flushed and the `.part` gets its final name. Nothing
-//! half-written ever stands under that name.
+//! Each block is written once, at its final position in `<output>.part` (a file or a directory).
+//! The index refers to it there, so it can be served to other peers while the download continues.
+//! When the download is complete, everything is flushed and the `.part` is renamed. Partial content
+//! never appears under the final name.
 //!
 //! ```text
 //!   begin(root, out) ──► local(root)? ──no──► fetched: accept(root) ──► links ──► local(..)? / accept(..) in any order ──► finish()
 //!                           │ yes: already in the part file, or in the store from elsewhere: copied, not fetched
 //! ```
 //!
-//! The network layer drives it: it asks [`Download::local`] for each block before it fetches it,
-//! and hands what it fetched, already hashed, to [`Download::accept`]. After a kill,
-//! [`Download::begin`] with the same root and output goes on: `local` finds what the `.part` holds
-//! by hashing it, so it does not matter what had been noted when the kill came.
+//! The network layer drives the download. It calls [`Download::local`] before it fetches a block,
+//! and passes each fetched and verified block to [`Download::accept`]. After a kill,
+//! [`Download::begin`] with the same root and output resumes: `local` finds the content of the
+//! `.part` by hashing it, so it does not matter what the index held at the time of the kill.
 //!
-//! Blocks of different parts may be accepted by several threads at once; the writing happens
-//! outside of the lock. The same block may come from two peers at once: then one thread writes it,
-//! and the other waits until it is in place. After an error of `accept` or `local` the download
-//! should be dropped and begun again.
+//! Several threads may accept blocks of different parts concurrently; writes happen outside the
+//! lock. If the same block arrives from two peers at once, one thread writes it and the other waits
+//! for it. After an error from `accept` or `local`, drop the download and begin it again.
 
 mod ahead;
 mod arrive;

@@ -1,9 +1,9 @@
-//! Turning files and directories into DAGs.
+//! Imports files and directories as DAGs.
 //!
-//! One pass, children before parents, in the shape of the profile `unixfs-v1-2025` (IPIP-499). Other
-//! IPFS programs that import with this profile make the same CIDs, if the hash is SHA2-256; Kubo
-//! has to be told to, since its own default is the older `unixfs-v0-2015`. With BLAKE3, our
-//! default, the shape is the same and the names are others.
+//! The import makes one pass, children before parents, and follows the profile `unixfs-v1-2025`
+//! (IPIP-499). With SHA2-256, other IPFS implementations that use this profile produce the same
+//! CIDs; Kubo must be configured for it, since it defaults to the older `unixfs-v0-2015`. With
+//! BLAKE3, the default here, the shape is the same but the CIDs differ.
 //!
 //! ```text
 //!                   root                       chunks of 1 MiB as raw blocks, 1,024 links a node,
@@ -13,15 +13,14 @@
 //!    chunk ...     ...       chunk             is over 256 KiB; symbolic links stay symbolic links
 //! ```
 //!
-//! * The memory needed does not depend on the size of the file: one open node per level and a few
-//!   chunks per hashing thread.
-//! * The path that the user names is followed if it is a symbolic link; those found below it are
-//!   kept as links. Programs stay programs ([`Metadata`]).
-//! * What cannot be imported is left out and named, with the reason ([`LeftOut`]), and the rest goes
-//!   on: sockets, files that cannot be read, those that change while they are read (a DAG of
-//!   something that never existed helps nobody). If it is the very thing that was to be imported,
-//!   it is an error.
-//! * What Peerglass keeps for itself is never imported, by whatever path it is reached.
+//! * Memory use is independent of the file size: one open node per level and a few chunks per
+//!   hashing thread.
+//! * The path that the user gives is followed if it is a symbolic link; links below it are kept as
+//!   links. Executable files stay executable ([`Metadata`]).
+//! * Entries that cannot be imported are skipped and reported with the reason ([`LeftOut`]):
+//!   sockets, unreadable files, and files that change while they are read (their DAG would describe
+//!   content that never existed). If the root of the import is such an entry, the import fails.
+//! * Peerglass's own files are never imported, by whatever path they are reached.
 
 mod directory;
 mod file;

@@ -1,29 +1,30 @@
-//! Parity: a little more than the content, from which lost blocks are made again.
+//! Reed–Solomon erasure coding: parity from which lost blocks are reconstructed.
 //!
-//! The blocks of the content stay as they are, under the CID that they have anyway. Beside them
-//! lies a [`Manifest`] that other IPFS programs can keep, and need not understand:
+//! The content's blocks and CID are unchanged. A separate [`Manifest`] links to the parity; other
+//! IPFS implementations can store it without understanding it:
 //!
 //! ```text
 //!   manifest ─┬─ of       the content itself, under its own CID
-//!             ├─ parity   for every 32 shards of it, 4 that stand in for any 4 of the 36
-//!             └─ tree     its inner nodes, once more: whoever loses one would lose all below it
+//!             ├─ parity   for every 32 shards of it, 4 that can replace any 4 of the 36
+//!             └─ tree     a copy of its inner nodes: losing one would lose everything below it
 //! ```
 //!
-//! A shard is what is lost and mended as one. Each different leaf of the content lies in one shard,
-//! in the order of the DAG, and one that no longer fits begins the next: so small files share a
-//! shard and cost little. Shards end in zeroes, and so does the last stripe.
+//! A shard is the unit of loss and repair. Each distinct leaf of the content belongs to one shard,
+//! in DAG order, and a leaf that does not fit starts the next shard. Small files therefore share a
+//! shard and cost little. Shards and the last stripe are padded with zeroes.
 //!
 //! The code is that of Irving Reed and Gustave Solomon (*Polynomial Codes over Certain Finite
-//! Fields*, 1960). It finds no errors, but a block's own name does: what does not match it is lost.
+//! Fields*, 1960). It is used only for erasures: a block that does not match its CID counts as
+//! lost.
 //!
-//! | file | what it does |
+//! | file | contents |
 //! |---|---|
-//! | `code` | how many shards stand in for how many; the arithmetic |
-//! | `layout`, `tree`, `manifest` | which leaf lies in which shard; inner nodes; what ties all together |
-//! | `protect` | makes parity |
-//! | `mending` | reads content of which blocks are lost, as if none were |
-//! | `files`, `verify` | which file has which blocks, and which of them are damaged |
-//! | `repair` | puts back what was lost, without destroying anything |
+//! | `code` | the numbers of data and parity shards; the arithmetic |
+//! | `layout`, `tree`, `manifest` | the mapping of leaves to shards; inner nodes; the manifest |
+//! | `protect` | computes parity |
+//! | `mending` | reads content, reconstructing lost blocks transparently |
+//! | `files`, `verify` | the blocks of each file, and which of them are damaged |
+//! | `repair` | restores lost data without destroying anything |
 //! | `reshare` | keeps parity, and notices corrupt files, when a path is shared again |
 
 mod code;

@@ -1,30 +1,30 @@
-//! [`Anomalies`]: what is odd in a run.
+//! [`Anomalies`]: unusual events in a run.
 //!
-//! Odd is not wrong. A network that loses, doubles and reorders messages does all of this, and a
-//! protocol is made for it; but who looks for a fault begins here. Some of it cannot happen in a
-//! run as it was written, and tells that the records are damaged.
+//! An anomaly is not necessarily an error: networks lose, duplicate and reorder messages, and
+//! protocols are designed for that. It is a starting point for debugging. Some anomalies cannot
+//! occur in an intact run, and indicate corrupt records.
 //!
-//! | kind | what is odd |
+//! | kind | anomaly |
 //! |---|---|
-//! | unanswered | a question arrived and was given up without an answer, though others of its type are answered |
+//! | unanswered | a request arrived and timed out without a response, although others of its type are answered |
 //! | doubled | a message was received twice |
-//! | overtaken | between two peers a message arrived after one that was sent later |
+//! | overtaken | a message arrived after one that was sent later between the same two peers |
 //! | no fate | a message was sent and neither received nor dropped |
-//! | answer to nobody | a peer answered, and the asker was not there any more, or nobody had asked |
-//! | no such cause | a record names one that is not in the run (damaged) |
-//! | cause not older | a record names one that is not older (damaged) |
-//! | number goes back | a record's number is not higher than the one before (damaged) |
+//! | answer to nobody | a peer responded, but the requester was gone or there was no request |
+//! | no such cause | a record's cause is not in the run (corrupt) |
+//! | cause not older | a record's cause is not older than the record (corrupt) |
+//! | number goes back | a record's sequence number does not exceed the previous one (corrupt) |
 //!
-//! A type of message that nobody ever answers asks for nothing, so whether a question is unanswered
-//! shows at the end. A real node records its own side: there every message is without a fate, which
-//! is not odd, an answer may have no cause, and of a question without an answer it is not known
-//! whether it arrived.
+//! A message type that is never answered is not a request, so unanswered requests are known only at
+//! the end. A real node records only its own side. There, no message has a recorded outcome, which
+//! is not an anomaly; a response may have no cause; and it is unknown whether an unanswered request
+//! arrived.
 //!
 //! # Memory
 //!
-//! What was sent within the horizon, as for [`Pairs`]; a pair of peers while one has sent to the
-//! other within the horizon; and of each kind, the first examples and how many there are. A message
-//! that arrives later than the horizon is not judged.
+//! The analysis keeps the messages sent within the horizon, as [`Pairs`] does; each pair of peers
+//! that has communicated within the horizon; and the first examples and a count of each kind. A
+//! message that arrives later than the horizon is not judged.
 
 mod report;
 #[cfg(test)]

@@ -1,19 +1,19 @@
-//! [`Diff`]: where two runs part, and what changed.
+//! [`Diff`]: where two runs diverge, and what changed.
 //!
-//! A run is a function of engine, scenario and seed, so two runs that should be the same are the
-//! same record by record, and the first that differs is where to look: everything before it was
-//! equal, everything after it follows from it. Two runs that should differ (another seed, another
-//! version, one parameter) differ early, and what is to be compared are their counts:
+//! A run is a function of engine, scenario and seed. Two runs that should be equal are therefore
+//! equal record by record, and the first difference is the place to look: every later one follows
+//! from it. Two runs that should differ (in seed, version or a parameter) diverge early, and are
+//! compared by their counts:
 //!
 //! ```text
 //!   A  #0 #1 #2 … #941 │ #942 #943 …  ──▶ counts of A ─┐
 //!       =  =  =     =  │  ≠                            ├──▶ changes: sent, received, dropped, bytes, events, steps, mean round trips
 //!   B  #0 #1 #2 … #941 │ #942 #943 …  ──▶ counts of B ─┘
-//!                      └── parted here
+//!                      └── diverged here
 //! ```
 //!
-//! Both runs are read in lock-step until they part, then each to its end. What is kept is one
-//! record of each, the counts, and what [`Pairs`] keeps.
+//! Both runs are read in lock-step until they diverge, then each to its end. Memory holds one
+//! record of each, the counts, and the state of [`Pairs`].
 
 #[cfg(test)]
 mod tests;

@@ -1,5 +1,5 @@
-//! Records in the formats of other programs: [`write()`] turns the rows of a run into sequence
-//! charts, packets, timelines, plots and tables.
+//! Exports for other tools: [`write()`] turns the rows of a run into sequence charts, packet
+//! captures, timelines, plots and tables.
 //!
 //! ```
 //! use peerglass_trace::export::{self, Format, Options};
@@ -21,26 +21,26 @@
 //!                                                              └─ …
 //! ```
 //!
-//! # Which rows to give
+//! # Input rows
 //!
-//! An exporter applies the filter itself and wants *all* rows of the run where it can have them,
-//! because what passes depends on what does not: the fate of a message stands in another record,
-//! and what happened before what goes through records that are not shown
-//! ([`Format::looks_around`]). Rows that were filtered before (an archive that skips groups of
-//! records) are fine too; then the fates and links that would come from the missing ones are
-//! missing.
+//! An exporter applies the filter itself and should be given *all* rows of the run if possible,
+//! because selected records depend on others: a message's outcome is in another record, and causal
+//! order runs through records that are not shown ([`Format::looks_around`]). Prefiltered rows (from
+//! an archive that skips row groups) are accepted too, but the outcomes and links from the skipped
+//! records are then missing.
 //!
-//! A message is shown whole: it is shown when its `sent` record passes or its `received` or
-//! `dropped` one. In tables every record stands for itself.
+//! A message is shown as a whole if its `sent`, `received` or `dropped` record matches. In tables,
+//! each record is selected on its own.
 //!
-//! # What all exports have in common
+//! # Properties of all exports
 //!
-//! - They say where they come from: engine, seed, scenario and its hash, filter, limit ([`about`]);
-//!   a CSV table, which has no place for it, needs that line beside it.
+//! - They state their provenance: engine, seed, scenario and its hash, filter, limit ([`about`]).
+//!   CSV has no place for it, so keep that line beside the table.
 //! - The same rows give the same bytes.
-//! - They are written while they are read, in memory that does not grow with the run. What a format
-//!   can only hold whole is bounded, and refused beyond ([`ExportError`]): nothing is cut silently.
-//! - Texts may come from hostile peers: nothing in them leaves its place.
+//! - They are streamed, in memory that does not grow with the run. Whatever a format must hold in
+//!   full is bounded, and exceeding the bound is an error ([`ExportError`]): nothing is truncated
+//!   silently.
+//! - Text may come from hostile peers, and is always escaped.
 
 mod about;
 mod bins;

@@ -1,4 +1,4 @@
-//! The filter language of records: which of them to keep, in one line of text.
+//! The filter language: one-line expressions that select records.
 //!
 //! ```
 //! use peerglass_trace::{Filter, Row};
@@ -9,11 +9,10 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! It is made in the spirit of Wireshark's display filters, for the same people: those who look at
-//! a protocol and ask it questions, at a prompt, in a hurry. So there is one condition per idea,
-//! the words are those of the records, everything is checked when it is read, and what is wrong is
-//! answered with the way out. The same text means the same to the command line, to this library and
-//! to a live node, because they all come here.
+//! The language is modelled on Wireshark's display filters and designed for interactive use. There
+//! is one way to write each condition, the vocabulary is that of the records, everything is checked
+//! at parse time, and every error suggests a fix. The command line, this library and live nodes all
+//! use this implementation, so a filter means the same everywhere.
 //!
 //! ```text
 //!   text ──lexer──▶ words ──parser──▶ Expr ─┬─ evaluate   does this record pass?        Filter::matches
@@ -40,23 +39,22 @@
 //! value      = word | text           (what is allowed depends on the place)
 //! ```
 //!
-//! `docs/filters.md` tells people what they can write; [`Expr`] is what programs see.
+//! `docs/filters.md` is the user's reference; [`Expr`] is the syntax tree.
 //!
-//! # Decisions
+//! # Design decisions
 //!
-//! - What is not there passes no condition, not even `!=`; only `not` turns an answer round. So
-//!   `why != loss` is about messages that were lost otherwise, not about all other records. Values
-//!   of types that cannot be compared are treated alike. See [`Check`].
-//! - A bare number is no time: seconds and nanoseconds are both plausible. A bare number is a size
-//!   in bytes.
-//! - Kinds of records are a closed set and checked. Names of protocols and messages are open; what
-//!   is almost the name of a protocol that every node speaks is taken for a slip unless it is quoted.
-//! - Text is equal when its case is, as in the records, where `FIND_NODE` is a message and
-//!   `find_node` a command. `~` does not look at the case.
-//! - There are no regular expressions: `^=` and `~` answer what is asked, in time linear in the
-//!   record.
-//! - A filter may come from a stranger (a live node takes them): its length and depth are bounded,
-//!   and so is the work per record by their product.
+//! - A missing value satisfies no condition, not even `!=`; only `not` inverts a result. So
+//!   `why != loss` selects messages dropped for other reasons, not all other records. Values of
+//!   incomparable types are treated the same way. See [`Check`].
+//! - A bare number is not a time, because seconds and nanoseconds are both plausible. As a size, it
+//!   means bytes.
+//! - Record kinds are a closed set and are validated. Protocol and message names are open, but a
+//!   near miss of a protocol that every node runs is treated as a typo unless it is quoted.
+//! - Equality is case-sensitive, as in the records, where `FIND_NODE` is a message and `find_node`
+//!   a command. `~` is case-insensitive.
+//! - There are no regular expressions: `^=` and `~` cover the need, in time linear in the record.
+//! - A filter may be untrusted (a live node accepts them). Its length and depth are bounded, and
+//!   their product bounds the work per record.
 
 mod bounds;
 mod condition;

@@ -1,9 +1,8 @@
-//! Runs of several real nodes, merged into one.
+//! Merges the runs of several real nodes into one.
 //!
-//! A real node records its own side. With the records of several nodes that talked to each other
-//! there is more in them than any one of them knows: which receipt is of which message, how the
-//! clocks stand to each other, and so why something happened, across peers. A merged run has the
-//! form of a simulated one, and every view of it works:
+//! A real node records only its own side. Combined, the records of communicating nodes reveal which
+//! receipt belongs to which sent message, the offsets between their clocks, and hence causality
+//! across peers. A merged run has the same form as a simulated one, so every view works on it:
 //!
 //! ```text
 //!   run A ─┐   Survey                                             Woven
@@ -12,7 +11,7 @@
 //!                              (matching)           (clocks)
 //! ```
 //!
-//! The runs are read twice, first each by itself ([`Survey`]), then together ([`Plan::weave`]):
+//! The runs are read twice, first separately ([`Survey`]), then together ([`Plan::weave`]):
 //!
 //! ```
 //! use peerglass_trace::{Row, merge::Survey};
@@ -32,8 +31,8 @@
 //!
 //! # Memory
 //!
-//! The survey keeps some fifty bytes for each message to or from somebody, until it is known who is
-//! who; weaving keeps sixteen for each record, because a cause may lie far back.
+//! The survey keeps about fifty bytes per sent or received message until the nodes are identified.
+//! Merging keeps sixteen bytes per record, because a cause may lie far back.
 
 mod clocks;
 mod identity;

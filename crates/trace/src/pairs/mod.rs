@@ -1,7 +1,7 @@
-//! [`Pairs`]: questions and their answers, found by cause, whatever the protocol.
+//! [`Pairs`]: matches requests with responses by causality, for any protocol.
 //!
-//! A peer that is asked answers because it was asked, and the records say so. Nothing of the
-//! protocol has to be known:
+//! The records show that a response was caused by its request, so no knowledge of the protocol is
+//! needed:
 //!
 //! ```text
 //!   peer A    sent S1 ─────────┐                       ┌────▶ received          round trip: S1 to the end
@@ -10,18 +10,19 @@
 //!                                            cause
 //! ```
 //!
-//! Between the receipt and the answer the peer may have asked its application, so commands and
-//! events that led from the receipt count as it. Not all that is sent back is the answer: who is
-//! asked by a stranger may ask back. An answer is of another type than its question and has its
-//! number, where messages have numbers; more of the same type is part of the answer. An answer is
-//! not a question: what is sent because of it begins a new exchange.
+//! Between the receipt and the response, the peer may have consulted its application, so commands
+//! and events caused by the receipt count as part of it. Not every message sent back is a response:
+//! a peer may send a request of its own to an unknown requester. A response has a different type
+//! than its request and, where messages have ids, the same id; further messages of its type are
+//! part of the response. A response is not a request: a message that it causes starts a new
+//! exchange.
 //!
-//! A message that asks for nothing looks like a question that is not answered; a type of message
-//! that is never answered is a notice, and the [`Summary`] shows it.
+//! A one-way message looks like an unanswered request. A message type that is never answered is
+//! classified as a notice, and the [`Summary`] shows that.
 //!
-//! A real node records its own side only, and where the wire tells (Kademlia's does), the receipt
-//! of an answer names the question as its cause. So of what it asks the round trip is known, and of
-//! what it is asked the service time:
+//! A real node records only its own side. Where the wire format allows (Kademlia's does), the
+//! receipt of a response names the request as its cause. This gives the round-trip time of outgoing
+//! requests and the service time of incoming ones:
 //!
 //! ```text
 //!   node asks     sent S1 ◀──cause── received          node is asked     received ◀──cause── sent
@@ -29,12 +30,12 @@
 //!
 //! # Memory
 //!
-//! A question is given up when it is older than the horizon, 30 seconds unless told otherwise, and
-//! everything that led from it is forgotten at the same age. So what is kept is what was sent
-//! within the horizon, and the contents of twice that as one number each, by which a repetition is
-//! known. An exchange is handed out when nothing can change it any more: when its answer arrives,
-//! else when it is given up. A network that doubles messages may lose one copy and deliver the
-//! other; then it was not lost.
+//! A request expires when it is older than the horizon, 30 seconds by default, and everything that
+//! it caused is forgotten at the same age. Memory therefore holds the messages sent within the
+//! horizon, plus one number for the contents of each message within twice that, to detect
+//! retransmissions. An exchange is emitted once it is final: when its response arrives, or when it
+//! expires. If the network duplicates a message and delivers either copy, the message does not
+//! count as lost.
 
 mod exchange;
 mod summary;

@@ -1,42 +1,41 @@
-//! [`Topology`]: who is there and who knows whom, at any time of a run, from its records alone.
+//! [`Topology`]: the overlay graph at any time of a run, reconstructed from its records.
 //!
-//! Protocols tell each change of what they know as a step of their upkeep, and drivers tell who
-//! comes and goes:
+//! Protocols record each change of their contacts as a maintenance step, and drivers record when
+//! peers go up and down:
 //!
 //! ```text
 //!   record                      the topology
-//!   up, down                    the peer is there, or is not; who is down knows nobody
+//!   up, down                    the peer is up or down; a peer that is down has no contacts
 //!   step `admit` of a peer      a link of kind contact, into a bucket
 //!   step `replace` of a peer    the same, in the place of one that was evicted
 //!   step `evict` of a peer      that link is gone
-//!   step `resume`               a restarted peer still knows whom it knew
+//!   step `resume`               a restarted peer keeps its contacts
 //!   link_up, link_down          a link of kind connection (real nodes)
 //!   step `block` from a peer    a link of kind transfer: content came from there
 //!   event `mode`                the peer's role: server or client
-//!   sent                        a message more on the way between the two
+//!   sent                        one more message between the two peers
 //!   fault `cut`                 a partition begins or ends: links lead across it
 //! ```
 //!
-//! Feed it records in order, all those before the time that is wanted; whatever [`Topology::add`]
-//! gives back is a change. A topology is what the records say, and a test of the lab holds it
-//! against the true state of the simulated peers: every contact of every peer, at every instant
-//! that is looked at.
+//! Add the records in order, up to the time of interest; [`Topology::add`] returns the changes. A
+//! test in the lab compares the reconstruction with the true state of the simulated peers: every
+//! contact of every peer, at every sampled instant.
 //!
-//! Each protocol that knows peers makes an overlay of its own. A topology is of one of them, the
-//! first that has contacts unless another is named ([`Topology::following`]), so that two overlays
-//! do not melt into one graph; [`Topology::others`] names the rest.
+//! Each protocol with contacts forms its own overlay. A topology tracks one of them, so that two
+//! overlays are not mixed: the first that has contacts, unless another is selected
+//! ([`Topology::following`]). [`Topology::others`] lists the rest.
 //!
-//! Steps are needed: a run that was recorded with [`Capture::Summary`](crate::Capture::Summary)
-//! tells only who is up, and who wrote to whom.
+//! Steps are required: a run recorded with [`Capture::Summary`](crate::Capture::Summary) shows only
+//! which peers are up and which exchanged messages.
 //!
-//! # Table of contents
+//! # Modules
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
 //! | this | [`Topology`], [`Change`] |
-//! | [`measures`] | [`Measured`](measures::Measured): the links of one kind, with measures that every change keeps true |
+//! | [`measures`] | [`Measured`](measures::Measured): the links of one kind, with incrementally updated metrics |
 //! | [`graph`] | [`Graph`](graph::Graph): the links of one kind at one time, for betweenness |
-//! | [`partition`] | [`Partitions`]: who cannot reach whom |
+//! | [`partition`] | [`Partitions`]: which peers cannot reach each other |
 //! | [`draw`] | GraphML, GEXF, DOT and node-link JSON |
 
 pub mod draw;
