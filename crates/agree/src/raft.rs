@@ -1,57 +1,57 @@
-//! Raft: several servers keep one log, and lose nothing as long as a majority of them is up.
+//! Raft: a replicated log that loses nothing as long as a majority of servers is up.
 //!
-//! An application that runs on one machine is gone when the machine is. Run it on five, give each
-//! the same commands in the same order, and any two may fail. All that is left to do is to agree on
-//! the order: on a *log*. Raft (Ongaro, Ousterhout: *In Search of an Understandable Consensus
-//! Algorithm*, USENIX ATC 2014) does this by electing a leader, through which everything goes:
+//! An application on one machine fails with that machine. If five machines apply the same commands
+//! in the same order (state machine replication), any two may fail. They only have to agree on the
+//! order: a *log*. Raft (Ongaro, Ousterhout: *In Search of an Understandable Consensus Algorithm*,
+//! USENIX ATC 2014) elects a leader, which orders all commands:
 //!
 //! ```text
 //!   client ──PROPOSE──▶ leader ──APPEND──▶ followers      the entry is in the leader's log
 //!                         ◀────APPENDED───                 a majority has it: it is *committed*
-//!                         ──APPEND──▶                      all hear so, and give it to their application
+//!                         ──APPEND──▶                      followers learn that, and apply it
 //! ```
 //!
-//! # Who leads (section 5.2, [`election`])
+//! # Leader election (section 5.2, [`election`])
 //!
-//! Time is cut into *terms*, numbered, each with one leader at most. A follower that hears from no
-//! leader for a while begins a new term and asks for votes:
+//! Time is divided into numbered *terms*, each with at most one leader. A follower that hears from
+//! no leader within its election timeout starts a new term and requests votes:
 //!
 //! ```text
-//!              hears nothing for a while            has a majority of the votes
+//!              election timeout                     has a majority of the votes
 //!   Follower ─────────────────────────▶ Candidate ──────────────────────────────▶ Leader
-//!      ▲                                  │   └─ hears nothing: a new term           │
-//!      └────── somebody else leads, or the term of any message is greater ───────────┘
+//!      ▲                                  │   └─ timeout: start a new term           │
+//!      └────── another server leads, or the term of any message is greater ──────────┘
 //! ```
 //!
-//! A server has one vote in each term. Two majorities share a server, so two leaders of one term
-//! cannot be. That is worth only as much as the server's memory: it [saves](Cx::save) its vote
-//! before it says it, or it could crash, forget, and vote again.
+//! A server has one vote per term. Any two majorities intersect, so a term cannot have two leaders.
+//! This depends on persistent state: a server [saves](Cx::save) its vote before sending it, or it
+//! could crash, forget the vote and vote again.
 //!
-//! # What is in the log (sections 5.3 and 5.4, [`replication`])
+//! # Log replication (sections 5.3 and 5.4, [`replication`])
 //!
-//! Each entry bears the term in which it was made. A leader sends entries along with the term of
-//! the one before them; a follower whose log has another there refuses, and the leader goes back
-//! until both agree. So logs that agree in one place agree in all before it. And nobody votes for a
-//! candidate whose log is behind its own: every leader has every committed entry, as a majority
-//! has them and a majority voted.
+//! Each entry carries the term in which it was created. A leader sends entries with the term of the
+//! preceding entry; a follower with a different term there rejects them, and the leader backs up
+//! until both agree. Logs that match at one index therefore match at all earlier ones. No server
+//! votes for a candidate whose log is behind its own, so every leader has every committed entry: a
+//! majority holds them, and a majority voted.
 //!
-//! # What must hold (figure 3, [`laws`])
+//! # Invariants (figure 3, [`laws`])
 //!
-//! Five properties hold in every run, whatever crashes and whatever is lost. The tests look for a
-//! run in which one does not, and find it as soon as a server forgets its vote
-//! (`tests/raft.rs` of this crate).
+//! Five safety properties hold in every run, under any crashes and message loss. The tests search
+//! for a violation, and find one as soon as a server forgets its vote (`tests/raft.rs` of this
+//! crate).
 //!
 //! # The application
 //!
-//! It hears of committed commands in order ([`Event::Committed`]) and applies them to a state of
-//! its own. Now and then it hands back this state ([`Command::Snapshot`]), which takes the place of
-//! all entries up to there; a server that was away for long gets it instead of them (section 7).
-//! After a restart it begins with the last snapshot ([`Event::Restored`]) and hears the rest
-//! again.
+//! The application receives committed commands in order ([`Event::Committed`]) and applies them to
+//! its own state. Occasionally it submits that state as a snapshot ([`Command::Snapshot`]), which
+//! replaces all entries up to that point; a server that has fallen far behind receives the snapshot
+//! instead of them (section 7). After a restart, the application starts from the last snapshot
+//! ([`Event::Restored`]) and receives the remaining entries again.
 //!
-//! A proposal can be lost, with the leader it went to, and a message can arrive twice: a client
-//! that wants its command applied exactly once puts a number of its own into it and proposes it
-//! until it is committed, and the application skips numbers that it had (section 8).
+//! A proposal can be lost with its leader, and a message can be duplicated. For exactly-once
+//! semantics, a client includes a unique number in its command and proposes it until it is
+//! committed, and the application skips numbers that it has already seen (section 8).
 
 pub mod election;
 pub mod laws;

@@ -1,5 +1,4 @@
-//! [`Batch`]: some records of a run, column by column, and [`RowRef`], one of them, without its
-//! being copied.
+//! [`Batch`]: a columnar batch of a run's records, and [`RowRef`], a borrowed view of one of them.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;

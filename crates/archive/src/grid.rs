@@ -1,7 +1,7 @@
 //! [`Grid`]: a table of results, as Parquet and as CSV.
 //!
-//! Records have tables of their own, which are written while a run goes on. A grid is what comes of
-//! many runs: small enough for memory, with columns that are known only when it is made.
+//! Records have their own tables, which are written during a run. A grid holds the results of many
+//! runs: it fits in memory, and its columns are known only when it is built.
 
 use std::io::{self, Write};
 use std::sync::Arc;

@@ -1,10 +1,10 @@
-//! [`Live`]: a recording that can be read while it goes on, and loses little when its process is
-//! killed. For nodes, which are slow and never end.
+//! [`Live`]: a recording that is readable while it is written, and loses little if its process is
+//! killed. It is meant for nodes, which record slowly and run indefinitely.
 //!
-//! A file of records is begun and ended in steady intervals, and each is readable from then on. A
-//! node that runs for months must not leave millions of files, so the interval grows with the run:
-//! it is a hundredth of the time so far, and at least [`FIRST`]. After a day there are some 600
-//! files, and a node that is killed then loses the last quarter of an hour at most.
+//! Record files are rotated at regular intervals, and each is readable once it is closed. A node
+//! that runs for months must not leave millions of files, so the interval grows with the run: it is
+//! a hundredth of the elapsed time, and at least [`FIRST`]. After a day there are about 600 files,
+//! and a kill loses at most the last quarter of an hour.
 
 use std::io;
 use std::path::Path;

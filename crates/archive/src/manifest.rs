@@ -1,8 +1,7 @@
-//! [`Manifest`]: `run.json`, what a run was.
+//! [`Manifest`]: `run.json`, the metadata of a run.
 //!
-//! It holds the header that every record file of ours begins with, and with it what only a
-//! directory has: how much was captured, the machine, and whether the run ended. It is written when
-//! a run begins and replaced when it ends, each time as a whole.
+//! It holds the header with which every record file begins, plus the capture level, the machine,
+//! and whether the run finished. It is written atomically when a run starts and again when it ends.
 
 use std::fs;
 use std::io::{self, Write};

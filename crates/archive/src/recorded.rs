@@ -1,4 +1,4 @@
-//! [`Recorded`]: the records of a run to look at, whatever they were written as.
+//! [`Recorded`]: read access to the records of a run, in any stored format.
 //!
 //! ```
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -1,7 +1,7 @@
-//! [`Run`]: a run that is read.
+//! [`Run`]: a run opened for reading.
 //!
-//! Opening reads the manifest and the foot of every file, which says what stands in which row
-//! group. A question then goes the way that is shortest:
+//! Opening a run reads the manifest and every file's footer, which describes its row groups. A
+//! query then reads as little as possible:
 //!
 //! ```text
 //!   filter ──bounds──▶ row groups that may hold an answer ──columns that the filter needs──▶ rows that pass ──all columns──▶ batches

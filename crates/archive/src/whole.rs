@@ -1,16 +1,16 @@
-//! [`WholeFile`]: a file for results that gets its name only when it is whole.
+//! [`WholeFile`]: a result file that is renamed into place only when it is complete.
 //!
-//! What is written goes into a file beside the named one, which takes its place at the end. So a
-//! command that fails leaves what was there before, one that is killed leaves no half result, and
-//! one that reads what it replaces reads it to the end.
+//! Output goes to a temporary file beside the destination, which it replaces at the end. A command
+//! that fails therefore keeps the previous content, one that is killed leaves no partial result,
+//! and one that reads the file it replaces can read all of it.
 //!
-//! | what has the name | what happens |
+//! | destination | behaviour |
 //! |---|---|
-//! | nothing | the result gets it |
-//! | a file | the result takes its place, its permissions and its owner |
-//! | a link to a file | the same at the end of the link, which stays |
-//! | a pipe, a device, anything below `/dev` | it is written into |
-//! | a directory, a link to nowhere, a file that may not be written | refused |
+//! | does not exist | it is created |
+//! | a file | it is replaced, keeping its permissions and owner |
+//! | a link to a file | the link's target is replaced, and the link stays |
+//! | a pipe, a device, anything below `/dev` | it is written to directly |
+//! | a directory, a dangling link, a file that is not writable | an error |
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Write};

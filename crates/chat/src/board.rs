@@ -1,4 +1,4 @@
-//! Tic-tac-toe: the board, and who may move.
+//! Tic-tac-toe: the board and its turn rules.
 //!
 //! ```text
 //!    0 | 1 | 2       X | X | X
@@ -8,7 +8,7 @@
 //!    6 | 7 | 8       6 | 7 | 8
 //! ```
 //!
-//! There is no referee: each player keeps a board, and believes it more than what the other says.
+//! There is no referee: each player keeps a board and trusts it over the opponent's claims.
 
 use core::fmt;
 

@@ -1,7 +1,7 @@
-//! `History`: everything that was said and done, on disk, and how far it came.
+//! `History`: the persistent log of all messages and actions, with their delivery states.
 //!
-//! What somebody else said is an entry before it is acknowledged, so "delivered" on their side means
-//! that it is on this disk. What one says oneself is an entry before it leaves.
+//! An incoming message is stored before it is acknowledged, so "delivered" at the sender means that
+//! it is on this disk. An outgoing message is stored before it is sent.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
-//! [`Hosts`]: on which machine a peer is.
+//! [`Hosts`]: the IP address of each peer.
 //!
-//! LSNP writes addresses into its messages (`alice@192.168.1.11`), and holds them against where a
-//! datagram came from. Protocols know peers as handles only, so this is the one thing that the
-//! driver has to tell beyond the contract.
+//! LSNP embeds addresses in its messages (`alice@192.168.1.11`) and checks them against a
+//! datagram's source. Protocols know peers only as handles, so this is the only input that the
+//! driver supplies beyond the contract.
 
 use core::fmt::Debug;
 

@@ -1,31 +1,32 @@
-//! Who somebody is, proved: signed messages, and sealed ones that only their receiver can read.
+//! Authentication and encryption: signed messages, and *sealed* ones that only their recipient can
+//! read.
 //!
-//! Plain LSNP has neither. Anybody on a LAN can write `FROM: alice@…`, and everybody can read what
-//! others say. Peers that know how add lines that others ignore:
+//! Plain LSNP has neither: any host on a LAN can forge `FROM: alice@…` and read all messages.
+//! Peerglass peers add lines that other implementations ignore:
 //!
-//! | line | holds |
+//! | line | contents |
 //! |---|---|
 //! | `PUBKEY` | the sender's Ed25519 key (RFC 8032) |
-//! | `SIG` | its signature over all other lines, in their order |
-//! | `ENC` | how `DATA` is sealed, which then holds all lines of the message |
+//! | `SIG` | its signature over all other lines, in order |
+//! | `ENC` | the encryption scheme of `DATA`, which then holds all lines of the message |
 //!
-//! # Sealing
+//! # Encryption
 //!
-//! Everything for one person who has a key is sealed. Others on the LAN see its type, its length and
-//! who signed it.
+//! Every message for a single recipient with a known key is encrypted. Other hosts on the LAN see
+//! its type, its length and its signer.
 //!
 //! ```text
 //!   ephemeral x25519 key ──▶ shared secret with the receiver's key ──SHA-256──▶ ChaCha20-Poly1305
 //!   DATA = base64( ephemeral public key ‖ ciphertext ‖ tag )
 //! ```
 //!
-//! The receiver's key is its signing key, taken to the other form of the same curve; that one key
-//! serves both is shown to be sound by Thormarker (*On using the same key pair for Ed25519 and an
-//! X25519 based KEM*, ePrint 2021/509). The ephemeral key follows from the sender's secret and from
-//! all that is sealed, as nonces do in Ed25519: a message sent again is the same bytes, and no two
+//! The recipient's key is its signing key, converted to the other form of the same curve.
+//! Thormarker (*On using the same key pair for Ed25519 and an X25519 based KEM*, ePrint 2021/509)
+//! shows that this dual use is sound. The ephemeral key is derived from the sender's secret and the
+//! whole plaintext, like nonces in Ed25519: a retransmission has the same bytes, and no two
 //! messages share a key.
 //!
-//! Whoever steals a receiver's secret can read what was sealed for it before.
+//! There is no forward secrecy: a recipient's stolen secret decrypts earlier messages to it.
 
 use core::fmt;
 

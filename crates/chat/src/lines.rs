@@ -1,7 +1,7 @@
-//! [`Lines`]: `KEY: VALUE`, one a line, in the order they were written.
+//! [`Lines`]: ordered `KEY: VALUE` pairs, one per line.
 //!
-//! This is all the syntax that LSNP has. Programs in the wild differ in the details, so the reader
-//! forgives much and writes down what it forgave ([`Oddity`]):
+//! This is LSNP's entire syntax. Implementations differ in the details, so the parser is lenient
+//! and records each deviation that it accepted ([`Oddity`]):
 //!
 //! ```text
 //!   TYPE: DM            spaced, as the RFC has it
@@ -10,9 +10,9 @@
 //!   FROM: mallory@…     a key that was there already: the first one stays
 //! ```
 //!
-//! The last rule matters. Where the last value wins, a line break inside a text forges its sender.
+//! The last rule matters: if the last value won, a line break inside a text could forge its sender.
 //!
-//! What is saved on disk has the same form, so that there is one parser to trust.
+//! Saved state has the same format, so that there is only one parser to trust.
 
 use core::fmt::Display;
 use std::borrow::Cow;

@@ -1,8 +1,8 @@
-//! [`Message`]: one datagram of LSNP, and [`Kind`], what it is about.
+//! [`Message`]: one LSNP datagram, and [`Kind`], its type.
 //!
-//! A message is its lines; which of them a type needs stands where it is made and where it is
-//! read. That keeps what others added to theirs, which a signature may cover, and lets a message be
-//! understood that lacks what is not needed.
+//! A message is just its lines; the code that builds or reads a type decides which lines it needs.
+//! This preserves lines added by other implementations, which a signature may cover, and accepts
+//! messages that lack lines that are not needed.
 
 use core::fmt::Display;
 

@@ -1,7 +1,7 @@
-//! User ids (`alice@192.168.1.11`), and tokens, which say what their bearer may do and until when.
+//! User ids (`alice@192.168.1.11`), and tokens, which state a scope and an expiry time.
 //!
-//! A plain token proves nothing: anybody can write one. It only bounds how long a message can be
-//! repeated by others. What proves something is a signature ([`keys`](crate::keys)).
+//! A plain token proves nothing, because any peer can forge one. It only bounds how long a message
+//! can be replayed. Authentication requires a signature ([`keys`](crate::keys)).
 
 use core::fmt;
 

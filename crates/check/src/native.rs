@@ -1,8 +1,8 @@
-//! [`Native`]: a protocol of ours as a system that can be checked.
+//! [`Native`]: a Rust protocol as a checkable system.
 //!
 //! A [`Life`] is a peer with its disk. After a crash the peer is restored from the disk, as in the
-//! simulator. A protocol that restores nothing restarts in both ways that the simulator has: as a
-//! new peer, and with its memory.
+//! simulator. A protocol that restores nothing restarts in both ways that the simulator supports:
+//! as a new peer, and with its memory.
 
 use core::cell::Cell;
 use core::fmt::{self, Debug};

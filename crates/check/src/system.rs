@@ -1,4 +1,4 @@
-//! [`System`]: what can be checked.
+//! [`System`]: the interface of a system that can be model-checked.
 
 use core::fmt::Debug;
 use core::hash::Hash;

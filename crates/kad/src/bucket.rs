@@ -1,7 +1,7 @@
 //! [`Contact`]: one entry of a k-bucket, in eight bytes.
 //!
 //! A peer of a million-peer network holds about 330 contacts, and a simulation holds a million such
-//! peers, so every byte of a contact is a third of a gigabyte. An entry is a handle and a stamp:
+//! peers, so each byte of a contact costs a third of a gigabyte. An entry is a handle and a stamp:
 //!
 //! ```text
 //!   ┌──────────── 32 bits ───────────┐   ┌──────────── 30 bits ──────────┬─ 2 bits ─┐
@@ -9,8 +9,8 @@
 //!   └────────────────────────────────┘   └───────────────────────────────┴──────────┘
 //! ```
 //!
-//! Four seconds are fine enough to tell who has been silent for minutes. The key of a contact is
-//! not stored: it follows from the handle.
+//! A resolution of four seconds is enough to tell which contacts have been silent for minutes. The
+//! key of a contact is not stored: it is derived from the handle.
 
 use core::time::Duration;
 

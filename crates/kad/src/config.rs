@@ -19,7 +19,7 @@
 //! | `republish_interval` | 22 h | 22 h | libp2p |
 //! | `quorum` | 8 | 16 | ours; go |
 //!
-//! Every collection that a stranger can make grow has its bound here (rule 6 of the contract).
+//! Every collection that a remote peer can grow is bounded here (rule 6 of the contract).
 
 use core::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What the local application asks for and is told, and what the timers mean.
+//! Commands, events and timers.
 
 use std::sync::Arc;
 

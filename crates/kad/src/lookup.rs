@@ -1,9 +1,9 @@
 //! [`Lookup`]: the iterative search for the peers closest to a key, as a pure iterator.
 //!
-//! This is the heart of Kademlia (Maymounkov and Mazières, 2002, section 2.3). Nobody knows the
-//! whole network, but everybody knows many peers near themselves and a few far away; so whoever is
-//! asked for a key can name somebody closer. A lookup repeats that, alpha questions at a time,
-//! until nobody can name anybody closer:
+//! This is the core of Kademlia (Maymounkov and Mazières, 2002, section 2.3). No peer knows the
+//! whole network, but each knows many peers close to itself and a few far away, so a queried peer
+//! can name peers closer to the key. A lookup repeats this, with alpha queries in flight, until no
+//! closer peer is found:
 //!
 //! ```text
 //!   shortlist, sorted by distance to the key        next()            on_answer / on_failure
@@ -15,32 +15,30 @@
 //!                                                                  Failed Slow ───────────┘
 //! ```
 //!
-//! * It is *converged* when the `beta` closest reachable candidates have all answered: then nobody
-//!   closer is to be expected. With `beta = k` this is the classic rule; Amino uses 3 and then asks
-//!   the rest of the k closest once more (the *follow-up*), whose answers add nobody, so that k
-//!   peers have been contacted at the end.
-//! * A candidate that does not answer within `patience` is *slow*: it gives its slot back and is
-//!   not waited for, but a late answer counts.
-//! * Starvation is success: in a network smaller than k the lookup ends when everybody heard of has
-//!   answered or is silent. But if *most* are silent, the lookup is in the dark: they may be late
-//!   and not dead, and know everybody else. Then it waits for them until their requests fail, unless what it looks
-//!   for has been found already.
+//! * The lookup has *converged* when the `beta` closest reachable candidates have all answered; no
+//!   closer peer is then expected. With `beta = k` this is the classic rule. Amino uses 3 and then
+//!   queries the rest of the k closest (the *follow-up*), whose responses add no candidates, so
+//!   that k peers have been contacted in the end.
+//! * A candidate that does not answer within the soft timeout `patience` is *slow*: it frees its
+//!   slot and is not waited for, but a late response still counts.
+//! * Starvation is success: in a network smaller than k, the lookup ends when every known candidate
+//!   has answered or is silent. If *most* are silent, however, they may be late rather than dead,
+//!   and may know all other peers. The lookup then waits until their requests fail, unless it has
+//!   already found its target.
 //!
-//! Nothing is sent from here and nothing waits: the caller asks [`Lookup::next`] what to do and
-//! feeds in what came of it. So the rules above can be tested as properties, against every hostile
-//! answer that a generator can think of (`lookup/tests.rs`).
+//! This module neither sends nor waits: the caller asks [`Lookup::next`] what to do and feeds in
+//! the results. The rules above can therefore be property-tested against generated hostile
+//! responses (`lookup/tests.rs`).
 //!
-//! Distances are given as their first 64 bits: that orders all keys but those that agree in as many
-//! bits with each other, which takes 2^64 tries to bring about on purpose; such a pair is ordered
-//! by handle.
+//! Distances are truncated to their first 64 bits. That orders all keys except those that share as
+//! many bits, which takes 2^64 tries to arrange; such a pair is ordered by handle.
 //!
-//! Only those who were asked and the k closest of the others are kept in order (`lookup/near.rs`).
-//! Whoever is farther waits in an unsorted reserve until so many of the closer ones have failed
-//! that fewer than k are left. So a step costs little, and a search through a network full of dead
-//! peers still finds those who live.
+//! Only the queried candidates and the k closest of the others are kept sorted (`lookup/near.rs`).
+//! More distant ones wait in an unsorted reserve until failures leave fewer than k closer ones. A
+//! step is therefore cheap, and a lookup in a network full of dead peers still finds the live ones.
 //!
-//! It always ends: each candidate is queried once, candidates are bounded by [`Shape::shortlist`],
-//! and one that was queried is never forgotten.
+//! A lookup always terminates: each candidate is queried once, the number of candidates is bounded
+//! by [`Shape::shortlist`], and a queried candidate is never forgotten.
 
 use core::time::Duration;
 

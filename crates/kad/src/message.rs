@@ -1,8 +1,8 @@
-//! What Kademlia peers say to each other.
+//! Kademlia's requests and responses.
 //!
-//! Five requests, in two families. FIND_NODE is the search itself; GET_VALUE and GET_PROVIDERS are
-//! searches that may find what they look for on the way, so every answer carries the closer peers
-//! too:
+//! There are five requests, in two families. FIND_NODE is the lookup itself. GET_VALUE and
+//! GET_PROVIDERS are lookups that may find their target on the way, so their responses also carry
+//! closer peers:
 //!
 //! | request | answer | libp2p |
 //! |---|---|---|
@@ -12,12 +12,12 @@
 //! | PUT_VALUE | STORED (an echo), or REJECTED | 0 |
 //! | ADD_PROVIDER | none | 2 |
 //!
-//! A peer in client mode, which serves nothing, rejects every request. On a libp2p wire a rejection
-//! is not a message: the stream is reset.
+//! A peer in client mode serves nothing and rejects every request. On a libp2p connection a
+//! rejection is not a message but a stream reset.
 //!
-//! Messages hold handles, not ids and addresses; [`crate::wire`] translates. They are small (tested
-//! below: at most 48 bytes) because a simulation holds millions of them in flight, and moves each
-//! of them a dozen times. So what only a few of them carry is boxed.
+//! Messages hold handles, not ids and addresses; [`crate::wire`] translates. They are small (at
+//! most 48 bytes, as tested below) because a simulation has millions in flight and moves each a
+//! dozen times. Rarely used payloads are therefore boxed.
 
 use std::sync::Arc;
 

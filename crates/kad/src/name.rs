@@ -1,18 +1,16 @@
-//! [`Name`] and [`Target`]: what a lookup looks for.
+//! [`Name`] and [`Target`]: the target of a lookup.
 //!
-//! The key space is made of SHA2-256 digests, but the wire never carries a digest: it carries the
-//! *pre-image* (a binary peer id, a multihash, a record key) and every peer hashes it for itself.
-//! So whoever wants to search for a point of the key space must know some bytes that hash to it. A
-//! [`Name`] keeps such bytes together with their key, hashed once, behind one reference-counted
-//! pointer:
+//! The key space consists of SHA2-256 digests, but the wire never carries a digest. It carries the
+//! *pre-image* (a binary peer id, a multihash, a record key), which every peer hashes itself. To
+//! look up a point of the key space, a peer must therefore know bytes that hash to it. A [`Name`]
+//! holds such bytes and their key, hashed once, behind one reference-counted pointer:
 //!
 //! ```text
 //!   Name { first 64 bits of the key } ──▶ { key: SHA2-256(bytes), bytes: "/pk/…" | multihash | peer id }
 //! ```
 //!
-//! Peers of a simulation have no pre-image (their keys are mixed from their handles), and peers of
-//! a real network have their id in the address book, so a peer as target stays a handle:
-//! [`Target::Peer`].
+//! Simulated peers have no pre-image (their keys are derived from their handles), and real peers
+//! have their id in the address book, so a peer as a target remains a handle: [`Target::Peer`].
 
 use core::cmp::Ordering;
 use core::fmt;

@@ -1,8 +1,8 @@
 //! [`Paths`]: one lookup, or several over disjoint paths.
 //!
-//! A lookup believes what it is told: one liar on its way can lead it astray. S/Kademlia (Baumgart
-//! and Mies, 2007, section 4.4) therefore walks `d` paths at once and uses each peer on one path
-//! only, so that a liar can spoil one path but not the others:
+//! A lookup trusts its responses, so one malicious peer on its path can misdirect it. S/Kademlia
+//! (Baumgart and Mies, 2007, section 4.4) therefore follows `d` paths at once and uses each peer on
+//! only one of them, so that such a peer can spoil only one path:
 //!
 //! ```text
 //!                ┌─▶ s1 ─▶ a ─▶ b ─┐
@@ -10,11 +10,11 @@
 //!                └─▶ s3 ─▶ c ─▶ d ─┘
 //! ```
 //!
-//! When two paths come upon the same peer, it is asked once, for the path that came first; the
-//! other path learns only whether it answered, not whom it named. Alpha is shared out among the
-//! paths, each getting one query at least.
+//! If two paths reach the same peer, it is queried once, for the first; the other path learns only
+//! whether it answered, not which peers it returned. Alpha is divided among the paths, with at
+//! least one query each.
 //!
-//! With one path this is a plain [`Lookup`], and nothing is kept on the side.
+//! With one path this is a plain [`Lookup`], with no extra state.
 
 use peerglass_core::{Peer, Time};
 use smallvec::SmallVec;

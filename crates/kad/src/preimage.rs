@@ -1,18 +1,18 @@
-//! [`Preimages`]: names whose keys fall where one wants.
+//! [`Preimages`]: names whose keys have a chosen prefix.
 //!
-//! To refresh a bucket one looks up a random key in it. But a request carries bytes that the other
-//! side hashes, so one needs bytes whose *hash* begins with the wanted bits, and SHA2-256 does not
-//! run backwards. The way out (as in the Go and JavaScript implementations) is a table of
-//! pre-images, found by trying:
+//! A bucket is refreshed by looking up a random key in it. But a request carries bytes that the
+//! receiver hashes, so the sender needs bytes whose *hash* has the required prefix, and SHA2-256
+//! cannot be inverted. The solution, as in the Go and JavaScript implementations, is a table of
+//! pre-images found by brute force:
 //!
 //! ```text
 //!   wanted first 14 bits ──▶ counter c  with  SHA2-256(12 20 ‖ c as 4 bytes ‖ 28 zero bytes) beginning with them
 //! ```
 //!
-//! The names have the form of a SHA2-256 multihash, which is what every implementation takes for a
-//! peer id. To fill 2^14 places by chance takes about 2^14 · ln 2^14 ≈ 160,000 hashes: some ten
-//! milliseconds, once, shared by all peers of a configuration, and only when the first bucket is
-//! refreshed. Deeper buckets lie in the owner's neighbourhood, which the lookup of its own key
+//! The names have the form of a SHA2-256 multihash, which every implementation accepts as a peer
+//! id. Filling 2^14 slots at random takes about 2^14 · ln 2^14 ≈ 160,000 hashes, or about ten
+//! milliseconds. The table is built once, at the first bucket refresh, and shared by all peers of a
+//! configuration. Deeper buckets are in the owner's neighbourhood, which the lookup of its own key
 //! covers.
 
 use std::sync::{Arc, OnceLock};

@@ -1,10 +1,10 @@
 //! [`Table`]: the routing table of one peer.
 //!
-//! Bucket *i* holds up to k contacts that share exactly *i* leading bits with the owner's key, so
-//! half the network belongs into bucket 0, a quarter into bucket 1, and so on: the table knows its
-//! own neighbourhood well and the rest of the world coarsely. The last bucket covers everything
-//! nearer than the buckets before it, and *splits* when it is full (Kademlia, section 2.4), so a
-//! table has about log2(N/k) + 2 buckets and not 256:
+//! Bucket *i* holds up to k contacts that share exactly *i* leading bits with the owner's key. Half
+//! of the network belongs to bucket 0, a quarter to bucket 1, and so on, so the table covers its
+//! own neighbourhood densely and the rest sparsely. The last bucket covers everything closer than
+//! the preceding buckets and *splits* when it is full (Kademlia, section 2.4), so a table has about
+//! log2(N/k) + 2 buckets rather than 256:
 //!
 //! ```text
 //!   shared bits      0                 1            2          3 and more
@@ -12,38 +12,35 @@
 //!               ├──────────────────┼─────────┼────┼┼┤        after the last bucket has split: 3, and 4 and more
 //! ```
 //!
-//! # In memory
+//! # Memory layout
 //!
-//! All contacts stand in one list, bucket after bucket, and within a bucket in the order in which
-//! they came in. A bucket is the position where it ends, and a sketch of the keys in it
-//! (`table/sketch.rs`). List and sketches share one piece of memory that grows by a few entries at
-//! a time (`table/contacts.rs`).
+//! All contacts are in one list, bucket after bucket, and in insertion order within a bucket. A
+//! bucket consists of its end position and a sketch of its keys (`table/sketch.rs`). The list and
+//! the sketches share one allocation that grows by a few entries at a time (`table/contacts.rs`).
 //!
-//! # Who stays
+//! # Admission and eviction
 //!
-//! *Seniority*: a contact that answers is never given up for a newer one. Peers that have been up
-//! long are likely to stay up (Kademlia, section 2.1), and an attacker cannot flush a table with
-//! fresh identities. A newcomer to a full bucket waits in a small *replacement cache* while the
-//! least recently seen contact is asked for a sign of life; only when that fails too often does the
-//! replacement take its place. (Contacts know when they were seen to four seconds; of equals the
-//! one that came in first counts as the least recently seen.)
+//! *Seniority*: a responsive contact is never evicted for a newer one. Long-lived peers are likely
+//! to stay up (Kademlia, section 2.1), and an attacker cannot flush a table with fresh identities.
+//! A candidate for a full bucket waits in a small *replacement cache* while the least recently seen
+//! contact is probed, and replaces it only after too many failures. (Last-seen times have a
+//! resolution of four seconds; among equals, the oldest entry counts as least recently seen.)
 //!
-//! *Spread*: a lookup for a random key in a far bucket ends with the k peers closest to that key, a
-//! tiny corner of the bucket. If they filled it, every later lookup that goes there would have to
-//! begin in that corner, and lookups at 10,000 peers would take a fifth more hops than theory says.
-//! So a far bucket takes only two contacts from each of its sixteenths until others had their
-//! chance. Near buckets take everybody: they must be complete.
+//! *Spread*: a lookup for a random key in a far bucket ends at the k peers closest to that key, a
+//! tiny part of the bucket's range. If they filled the bucket, every later lookup in that range
+//! would start there, and lookups at 10,000 peers would take a fifth more hops than theory
+//! predicts. A far bucket therefore takes only two contacts from each sixteenth of its range until
+//! others have had their chance. Near buckets take every peer, because they must be complete.
 //!
-//! *Diversity*: peers of one [`Group`] (by address) take at most a few places per table and per
-//! bucket.
+//! *Diversity*: peers of one address [`Group`] occupy at most a few slots per table and per bucket.
 //!
 //! # The hot path
 //!
-//! [`Table::closest`] runs for every request. Relative to a target, every bucket is an interval of
-//! distances and the intervals do not overlap, so it walks buckets from near to far and takes whole
-//! buckets unseen, unless one of their contacts is not to be named. Of the last bucket, which it
-//! takes a part of, the sketch tells who is nearer; keys are worked out only for the one or two of
-//! whom it does not.
+//! [`Table::closest`] runs for every request. Relative to a target, the buckets are disjoint
+//! intervals of distances, so it visits them from near to far and takes whole buckets without
+//! examining them, unless one of their contacts must be excluded. In the last bucket, of which it
+//! takes only a part, the sketch determines which contacts are closer; keys are computed only for
+//! the one or two that it cannot decide.
 
 use core::ops::Range;
 

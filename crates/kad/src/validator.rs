@@ -1,10 +1,10 @@
-//! [`Validator`]: which values may stand under a key, and which of several is best.
+//! [`Validator`]: which values are valid under a key, and which of several is best.
 //!
-//! Anybody can send anything under any key, so a table of values is worth only what its rules are
-//! worth. A record key begins with a namespace, `/pk/…`, and each namespace has a validator. Every
-//! way a value can come in or go out passes through it: PUT_VALUE, the answer to GET_VALUE, serving
-//! what is held, and the choice between an old and a new value. A key whose namespace has no
-//! validator is refused.
+//! Any peer can send any value under any key, so stored values are only as trustworthy as their
+//! validation. A record key begins with a namespace, such as `/pk/…`, and each namespace has a
+//! validator. It is applied wherever a value enters or leaves: PUT_VALUE, responses to GET_VALUE,
+//! serving a stored value, and choosing between an old and a new value. A key whose namespace has
+//! no validator is rejected.
 //!
 //! ```text
 //!   put ────────────┐                      ┌──▶ store

@@ -1,13 +1,13 @@
-//! [`Card`]: all that is needed to write to somebody, signed by them, as one word to paste.
+//! [`Card`]: a signed contact record, encoded as one token to paste.
 //!
 //! ```text
 //!   pgc1 ‖ base64url( protobuf { 1: what is signed, 2: signature } )
 //!   what is signed = { 1: identity key, 2: sealing key, 3: number, 4: name, 5: hint, repeated }
 //! ```
 //!
-//! A card goes from hand to hand: as a word in another messenger, as a QR code, over a carrier. It
-//! proves that its key says what stands on it. Who the person behind the key is, nothing proves but
-//! the way by which the card came.
+//! A card is exchanged through another messenger, as a QR code, or over a transport. Its signature
+//! binds its contents to its key. Only the channel through which the card arrived vouches for the
+//! person behind that key.
 
 use core::fmt;
 use core::str::FromStr;

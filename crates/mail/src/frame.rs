@@ -1,15 +1,15 @@
-//! What peers say to each other on the wire: three kinds of frames.
+//! The wire format: three types of frame.
 //!
-//! | frame | says |
+//! | frame | contents |
 //! |---|---|
-//! | `HERE` | who is at this address: a signed card. Others answer with theirs |
-//! | `PART` | some bytes of a sealed parcel |
-//! | `GOT` | which parts of a parcel have come, so that the others can be sent again |
+//! | `HERE` | the signed card of the peer at this address; receivers respond with theirs |
+//! | `PART` | a fragment of an encrypted envelope (*parcel*) |
+//! | `GOT` | the fragments received so far, so that the others can be retransmitted |
 //!
-//! All that matters is inside parcels or signed. A forged or replayed frame can only cost time.
+//! Everything important is inside parcels or signed. A forged or replayed frame can only cost time.
 //!
-//! Parcels are cut into units of 1,024 bytes. A carrier takes frames of 1,200 bytes at least, and
-//! of as many units as it likes.
+//! Parcels are split into units of 1,024 bytes. A transport must accept frames of at least 1,200
+//! bytes, and may carry any number of units in one frame.
 
 use bytes::Bytes;
 use peerglass_core::codec::Codec;

@@ -1,11 +1,12 @@
-//! [`Code`]: what one person says and another types, as in `417-ocean-violin`.
+//! [`Code`]: a short transfer code that one user reads out and another types, such as
+//! `417-ocean-violin`.
 //!
-//! The number is public. It says which of several codes around is meant, and nothing else. The
-//! words are the secret: two of 2,048, so a guess is right once in four million.
+//! The number is public, and only distinguishes concurrent codes. The words are the secret: two of
+//! 2,048, so a guess succeeds once in four million.
 //!
-//! The words are those of BIP 39 (Marek Palatinus and others: *Mnemonic code for generating
-//! deterministic keys*, 2013): English, short, common, and told apart by their first four letters.
-//! So a word may be typed to its fourth letter, or with a wrong ending.
+//! The word list is that of BIP 39 (Marek Palatinus and others: *Mnemonic code for generating
+//! deterministic keys*, 2013): short, common English words that are unique in their first four
+//! letters. A word may therefore be abbreviated to four letters, or have a wrong ending.
 
 use core::fmt;
 use core::str::FromStr;

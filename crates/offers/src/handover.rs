@@ -1,11 +1,11 @@
-//! [`Handover`]: a code becomes a ticket.
+//! [`Handover`]: exchanges a code for a ticket, using a password-authenticated key exchange.
 //!
-//! One side made a code and says it. The other side types it, asks everybody around who has a code
-//! with that number, and both prove that they know the words (`proof.rs`). Only then are names,
-//! sizes and tickets told.
+//! The sender (*giver*) creates a code and reads it out. The recipient (*taker*) types it and asks
+//! nearby peers for a code with that number. Both then prove that they know the words (`proof.rs`).
+//! Only after that are names, sizes and tickets disclosed.
 //!
 //! ```text
-//!   taker                        giver of 417                  somebody else
+//!   taker                        giver of 417                  another peer
 //!     ── OPEN 417 ─────────────────▶ ·························────▶ OPEN 417
 //!     ◀───────────────── ANSWER 417 ──                        ◀──── ABSENT 417
 //!     ── PROOF 417 ────────────────▶       wrong: WRONG 417, and one try less
@@ -16,15 +16,15 @@
 //!     ◀───────────────── ABSENT 417 ──     and there is nothing more
 //! ```
 //!
-//! # Why guessing gets nowhere
+//! # Resistance to guessing
 //!
-//! Two words are one of four million. Each guess costs an exchange, exchanges with one code take
-//! turns, and after ten wrong ones the code is dead ([`Command::Give`]): somebody who tries them all
-//! is lucky once in 400,000 codes. Who answers under a number that is not theirs has one guess too, and
-//! a taker tells no more than three peers a proof ([`Config::givers`]).
+//! Two words have four million combinations. Each guess costs one exchange, exchanges for one code
+//! are serialized, and ten wrong guesses invalidate the code ([`Command::Give`]). An attacker who
+//! uses all ten succeeds for one code in 400,000. A peer that impersonates the giver also gets one
+//! guess, and a taker sends a proof to at most three peers ([`Config::givers`]).
 //!
-//! The price is that a vandal can use up a code. People then see that, and make another one, with more
-//! words and more tries if need be.
+//! The cost is that an attacker can exhaust a code. The users notice, and create another, with more
+//! words and more tries if necessary.
 
 mod giving;
 mod message;

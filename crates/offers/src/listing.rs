@@ -1,10 +1,10 @@
-//! [`Listing`]: what people around offer to everybody.
+//! [`Listing`]: the shares that nearby peers offer to everyone.
 //!
-//! Nothing is told of what somebody shares, unless they offer it openly; then whoever asks gets names,
-//! sizes and tickets. Nobody passes it on, and nobody keeps it: what is seen is what is there now.
+//! A share is disclosed only if its owner lists it; any peer that asks then receives names, sizes
+//! and tickets. Listings are neither forwarded nor cached, so they are always current.
 //!
 //! ```text
-//!   A ── LOOK ──▶ everybody around
+//!   A ── LOOK ──▶ all nearby peers
 //!   B ── HERE "anna's laptop": holiday.mp4, 1.2 GB ──▶ A       B offers something
 //!                                                              C shares too, but not openly: silence
 //! ```

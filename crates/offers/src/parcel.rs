@@ -1,4 +1,4 @@
-//! [`Parcel`]: what is handed on, as names, sizes and tickets.
+//! [`Parcel`]: the payload of a code or listing: names, sizes and tickets.
 
 use peerglass_core::layout::{Format, Holds, Kind, Known};
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};

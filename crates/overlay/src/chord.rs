@@ -1,11 +1,12 @@
-//! Chord: everybody stands on a ring, and each thing belongs to whoever comes next after its key.
+//! Chord: peers form a ring, and each key belongs to its successor.
 //!
-//! A [tracker](crate::tracker) answers at once and knows everything; a [flood](crate::flood) needs
-//! nobody and asks everybody. A *distributed hash table* divides the tracker's work among all, by a
-//! rule that everybody can apply alone. Chord's is the simplest there is (Ion Stoica, Robert Morris,
-//! David Karger, Frans Kaashoek, Hari Balakrishnan: *Chord: A Scalable Peer-to-peer Lookup Service
-//! for Internet Applications*, SIGCOMM 2001). The hashes of peers and of things are points on one
-//! circle, and a thing's *successor*, the first peer clockwise from its key, knows who has it:
+//! A [tracker](crate::tracker) answers immediately but is centralized; a [flood](crate::flood)
+//! needs no server but queries every peer. A *distributed hash table* divides the tracker's work
+//! among all peers, by a rule that each can apply locally. Chord's rule is the simplest (Ion
+//! Stoica, Robert Morris, David Karger, Frans Kaashoek, Hari Balakrishnan: *Chord: A Scalable
+//! Peer-to-peer Lookup Service for Internet Applications*, SIGCOMM 2001). The hashes of peers and
+//! items are points on one circle. An item's *successor*, the first peer clockwise from its key,
+//! stores its providers:
 //!
 //! ```text
 //!              N1
@@ -17,18 +18,18 @@
 //!             ● N38
 //! ```
 //!
-//! # Why it is fast
+//! # Finger tables
 //!
-//! To know who comes next would be enough to find everything, in n / 2 steps. So each peer has
-//! *fingers* too: number i points to the first peer after the point 2^i away. One of them always
-//! leads over at least half of the way that is left, so a search takes ½ log₂ n steps on average,
-//! and one more to the successor itself. Only some log₂ n of the fingers differ from each other.
+//! Successor pointers alone would find every key, in n / 2 hops. Each peer therefore also has
+//! *fingers*: finger i points to the first peer after the point at distance 2^i. One of them always
+//! covers at least half of the remaining distance, so a lookup takes ½ log₂ n hops on average, plus
+//! one to the successor itself. Only about log₂ n fingers are distinct.
 //!
-//! # Why it holds together
+//! # Stabilisation
 //!
-//! Right fingers make searches fast; right successors make them right. So only these are looked
-//! after with care. In each period a peer asks the next one who comes before *that*: if it is
-//! somebody else, who must have come in between, this is the next peer from now on. This step,
+//! Correct fingers make lookups fast, but correct successors make them correct, so only successors
+//! are maintained carefully. In each period a peer asks its successor for its predecessor. If that
+//! is another peer, which must have joined in between, it becomes the new successor. This step,
 //! *stabilisation*, links in peers that have joined. Peers crash without notice, so each keeps a
 //! list of successors, several consecutive peers store each record, and holders republish theirs.
 //!
@@ -38,24 +39,24 @@
 //! incorrect under its own assumptions, and proves a version with corrected operations and
 //! initialisation. This module is not that version: its recovery is tested, not proved.
 //!
-//! What stabilisation cannot do is to make one ring of two, which come about when a network was cut
-//! in half. For this a peer now and then asks one that it knew when it came in who it thinks comes
-//! next.
+//! Stabilisation cannot merge the two rings that a partition leaves. For that, a peer occasionally
+//! asks one of its bootstrap contacts to look up its successor.
 //!
-//! # Who walks
+//! # Routing
 //!
-//! The search is *iterative*: the peer that looks asks each of the others itself. So it notices when
-//! one does not answer, and asks the second best. [Recursive Kademlia](crate::recursive) has the question travel.
+//! Lookups are *iterative*: the initiator queries each hop itself. It therefore notices when a peer
+//! does not answer, and tries the next best. [Recursive Kademlia](crate::recursive) forwards the
+//! query instead.
 //!
-//! # What it costs
+//! # Cost
 //!
 //! Computed by `chord/tests.rs`, for 1,000 peers:
 //!
-//! | for | messages |
+//! | activity | messages |
 //! |---|---|
-//! | a search | 2 for each step: 5.8 steps with fingers alone, and fewer as successors help |
-//! | a thing that is announced | a search, and 2 for each copy, in each `refresh` |
-//! | being there | 2 in each `stabilise`, and a search in each `fix` |
+//! | a lookup | 2 per hop: 5.8 hops with fingers alone, and fewer with successor lists |
+//! | an announced item | a lookup, and 2 per replica, in each `refresh` |
+//! | maintenance | 2 in each `stabilise`, and a lookup in each `fix` |
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

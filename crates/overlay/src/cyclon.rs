@@ -1,29 +1,29 @@
-//! Cyclon: everybody knows a few others, and always different ones.
+//! Cyclon: gossip-based peer sampling, in which each peer knows a small, changing set of others.
 //!
-//! A [random graph](crate::neighbours) is all that a flood needs. But who draws it, when nobody knows
-//! everybody, and who draws it again when peers come and go? In Cyclon (Spyros Voulgaris, Daniela
-//! Gavidia, Maarten van Steen: *CYCLON: Inexpensive Membership Management for Unstructured P2P
-//! Overlays*, 2005) each peer has a *view* of some others, and keeps shuffling it like a hand of
-//! cards. In each period it takes out the oldest entry and swaps some cards with that peer:
+//! A flood needs only a [random graph](crate::neighbours), but that graph must be built without
+//! global knowledge and maintained under churn. In Cyclon (Spyros Voulgaris, Daniela Gavidia,
+//! Maarten van Steen: *CYCLON: Inexpensive Membership Management for Unstructured P2P
+//! Overlays*, 2005) each peer has a partial *view* and continually shuffles it. In each period it
+//! removes the oldest entry and exchanges some entries with that peer:
 //!
 //! ```text
 //!   A: B₇ C D E F      SHUFFLE A₀ D F ──▶      B: G H I J K
-//!   A: C E G H I       ◀── SHUFFLED G H I      B: A₀ D F J K         who is old is asked first:
-//!                                                                    who has gone falls out
+//!   A: C E G H I       ◀── SHUFFLED G H I      B: A₀ D F J K         the oldest entry is contacted first,
+//!                                                                    so departed peers drop out
 //! ```
 //!
-//! Every peer has its name in about as many views as any other, and each view is a fresh handful out
-//! of everybody. That is called *peer sampling*: whoever wants to ask somebody at random asks its
-//! view.
+//! Every peer appears in about the same number of views, and each view is a fresh random sample of
+//! all peers. This is *peer sampling*: a protocol that needs a random peer takes one from its view.
 //!
-//! # How to find things with random peers
+//! # Searching with random peers
 //!
-//! Among 23 people two share a birthday more often than not, though a year has 365 days. So whoever
-//! has something tells some √n peers, whoever looks for it asks some √n, and somebody was told *and*
-//! asked. With q · √n on both sides it goes wrong in one of e^(q²) cases: in one of 55 for q = 2.
-//! This is how *BubbleStorm* searches (Wesley Terpstra, Jussi Kangasharju, Christof Leng, Alejandro
-//! Buchmann, 2007). No message goes to more peers than it is meant for, as each of them is told how
-//! many others it is to reach, and shares that out among a few of its view:
+//! By the birthday paradox, two of 23 people more often than not share a birthday, although a year
+//! has 365 days. Likewise, if a provider informs about √n peers and a searcher queries about √n,
+//! some peer is probably in both sets. With q · √n on both sides, a search fails in one of e^(q²)
+//! cases: one of 55 for q = 2. This is how *BubbleStorm* searches (Wesley Terpstra, Jussi
+//! Kangasharju, Christof Leng, Alejandro Buchmann, 2007). No message reaches more peers than
+//! intended, because each carries the number of peers still to reach, which the receiver divides
+//! among a few peers of its view:
 //!
 //! ```text
 //!                  ┌──reach 5──▶ C ─▶ …          told:   A B C D …        one of them
@@ -31,19 +31,19 @@
 //!                  └──reach 5──▶ D ─▶ …
 //! ```
 //!
-//! # What it costs
+//! # Cost
 //!
-//! More than a distributed hash table, and far less than a flood; there is no order that could break,
-//! and one could look for words as well as for names. How many peers there are has to be known, about
-//! ([`Config::peers`]); a scenario says so. What shuffling cannot do is to make one network of two
-//! that have forgotten each other. Computed by `tests/discovery/cyclon.rs` of this crate, for 1,000
-//! peers and q = 2:
+//! Cyclon costs more than a distributed hash table and far less than a flood. It has no structure
+//! that could break, and could support keyword search as well as exact names. The network size must
+//! be known approximately ([`Config::peers`]); a scenario supplies it. Shuffling cannot merge two
+//! partitions that have forgotten each other. Computed by `tests/discovery/cyclon.rs` of this
+//! crate, for 1,000 peers and q = 2:
 //!
-//! | for | messages |
+//! | activity | messages |
 //! |---|---|
-//! | a search | 64 at most, and mostly fewer as time goes by |
-//! | things that are announced | 64 in each `refresh`, for up to 40 things of one peer |
-//! | being there | 2 in each `period` |
+//! | a search | at most 64, and usually fewer over time |
+//! | announced items | 64 in each `refresh`, for up to 40 items of one peer |
+//! | maintenance | 2 in each `period` |
 
 use core::time::Duration;
 use std::collections::BTreeSet;

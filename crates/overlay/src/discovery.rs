@@ -1,10 +1,10 @@
-//! One face for all ways to find things: a peer joins, announces what it has, and finds who has
-//! what it wants.
+//! The interface of all discovery protocols: a peer joins, announces its items, and finds
+//! providers.
 //!
-//! Somebody among a thousand peers has a film, and you want it. Whom do you ask? Everybody (a
-//! flood), one who knows everything (a tracker), or somebody who knows somebody who is nearer (a
-//! distributed hash table)? Each way pays at another place: for each search, for each thing that is
-//! announced, for being there at all, or by what breaks when one peer goes.
+//! To find which of a thousand peers has a film, a peer can query all of them (a flood), a central
+//! index (a tracker), or successively closer peers (a distributed hash table). Each protocol pays
+//! in a different place: per search, per announced item, in maintenance, or in what breaks when a
+//! peer fails.
 //!
 //! ```text
 //!                  who has it?                 what does it cost?
@@ -14,19 +14,17 @@
 //!                  flood, tracker, Kademlia, …
 //! ```
 //!
-//! As all ways answer the same commands, they can be run with the same peers, the same things and
-//! the same luck, and what then differs is the way itself. `labs/discovery.toml` does so.
+//! All protocols accept the same commands, so they can be compared with the same peers, items and
+//! random numbers. `labs/discovery.toml` does this.
 //!
-//! # A new way
+//! # Adding a discovery protocol
 //!
-//! It is one file and one row. The file holds the protocol, with [`Command`] and [`Event`] for its
-//! own, and says of itself what [`Discovery`] asks. The row stands in the lab's registry:
-//! `row::<Way<Flood>>()`. With them the way has a name in scenario files, a table of parameters,
-//! the workloads `announce` and `find`, and the same measures as all others. [`crate::tracker`] is
-//! the shortest to copy from.
+//! It takes one file and one row. The file holds the protocol, which uses [`Command`] and [`Event`]
+//! and implements [`Discovery`]. The row goes into the registry: `row::<Way<Flood>>()`. The
+//! protocol then has a name in scenario files, a table of parameters, the workloads `announce` and
+//! `find`, and the same metrics as the others. [`crate::tracker`] is the shortest example.
 //!
-//! What all of them need is here too: [`Finds`] keeps the searches that are under way, and tells
-//! their beginning and end to whoever watches.
+//! [`Finds`] is shared by all of them: it tracks pending searches and records their start and end.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

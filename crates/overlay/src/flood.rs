@@ -1,35 +1,34 @@
-//! A flood: ask everybody you know, and have them ask everybody they know.
+//! Flooding: every peer forwards a query to all of its neighbours.
 //!
-//! The first way without a server that millions used, after courts had closed Napster's: Gnutella
-//! (Justin Frankel and Tom Pepper, 2000; *The Gnutella Protocol Specification v0.4*). Nobody says
-//! what it has, and nobody needs to know where anything is. A question goes to all
-//! [neighbours], from each of them to all of its own, and so on; whoever has the
-//! thing says so, and the answer goes back the way that the question came:
+//! Gnutella (Justin Frankel and Tom Pepper, 2000; *The Gnutella Protocol Specification v0.4*) was
+//! the first serverless search that millions used, after courts had shut down Napster's server.
+//! Peers announce nothing and keep no index. A query goes to all [neighbours], from them to all of
+//! theirs, and so on. A peer that has the item responds along the reverse path:
 //!
 //! ```text
-//!             ┌──QUERY──▶ B ──QUERY──▶ D          a question has a number, and so many
-//!   A, ttl 3 ─┤                        │ HIT      steps to live (ttl): 3 here, 2 at B, 1 at D
+//!             ┌──QUERY──▶ B ──QUERY──▶ D          a query has an id and a time to live
+//!   A, ttl 3 ─┤                        │ HIT      (ttl): 3 hops here, 2 at B, 1 at D
 //!             └──QUERY──▶ C ◀────HIT───┘
-//!   A ◀────────HIT─────── C                       who has seen the number drops the question
+//!   A ◀────────HIT─────── C                       a peer that has seen the id drops the query
 //! ```
 //!
-//! # Two rules that keep it from going on for ever
+//! # Termination
 //!
-//! * **The number.** Each peer remembers the questions of the last seconds, and from whom they came.
-//!   It passes each of them on once, however often it comes.
-//! * **The steps.** Each step costs one, and a question without steps left goes no further. With d
-//!   neighbours each, `ttl` steps reach some d · (d − 1)^(ttl − 1) peers: 7 steps of 4 neighbours
-//!   would do for 3,000, and as many peers outside that horizon are never asked.
+//! * **Duplicate suppression.** Each peer remembers the ids of the last few seconds' queries, and
+//!   their senders. It forwards each query once, however often it arrives.
+//! * **Time to live.** Each hop decrements the ttl, and a query with none left is not forwarded.
+//!   With d neighbours per peer, `ttl` hops reach about d · (d − 1)^(ttl − 1) peers: 7 hops with 4
+//!   neighbours cover 3,000. Peers beyond that horizon are never queried.
 //!
-//! # What it costs
+//! # Cost
 //!
-//! Each link carries each question at least once, and mostly in vain: in a network of n peers with
-//! d neighbours each a search costs about n · (d − 1) messages, wherever the thing is. A network
-//! twice as large, in which twice as many search, has four times the messages: of this Gnutella
-//! nearly died in August 2000 (Jordan Ritter: *Why Gnutella Can't Scale. No, Really*, 2001).
+//! Each link carries each query at least once, mostly in vain: with n peers of d neighbours each, a
+//! search costs about n · (d − 1) messages, wherever the item is. A network of twice the size, with
+//! twice the searches, carries four times the messages. This nearly brought Gnutella down in August
+//! 2000 (Jordan Ritter: *Why Gnutella Can't Scale. No, Really*, 2001).
 //!
-//! What it has for that: nothing has to be announced, nothing is kept in order, and it finds what is
-//! there as long as the graph holds together, whoever goes.
+//! In return there are no announcements and no structure to maintain, and a search succeeds under
+//! any churn as long as the graph is connected.
 
 use core::time::Duration;
 use std::collections::BTreeSet;

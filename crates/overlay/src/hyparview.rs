@@ -1,11 +1,10 @@
-//! HyParView: few neighbours, and many others to take their places.
+//! HyParView: membership with a small active view, repaired from a large passive view.
 //!
-//! Whoever passes messages on wants few neighbours, for each of them costs something, and wants to
-//! be reached whatever happens, which asks for many. HyParView (João Leitão, José Pereira, Luís
-//! Rodrigues: *HyParView: a membership protocol for reliable gossip-based broadcast*, DSN 2007) keeps
-//! two views. The *active* one is small, both sides know of each link in it, and each notices soon
-//! when the other has gone. The *passive* one is large and costs nearly nothing: names, for when a
-//! neighbour is missing.
+//! A broadcast protocol wants few neighbours, because each costs traffic, but needs many to stay
+//! connected under failures. HyParView (João Leitão, José Pereira, Luís Rodrigues: *HyParView: a
+//! membership protocol for reliable gossip-based broadcast*, DSN 2007) keeps two views. The
+//! *active* view is small, its links are symmetric, and failures in it are detected quickly. The
+//! *passive* view is large and nearly free: it holds candidates to replace failed neighbours.
 //!
 //! ```text
 //!   newcomer ──JOIN──▶ B ──FORWARD_JOIN──▶ C ──▶ D ──▶ E      E is far from B, and takes it too:
@@ -15,18 +14,18 @@
 //!   passive: J K L M N O P …                   ◀──ACCEPT──
 //! ```
 //!
-//! # Nobody is shut out
+//! # Admission
 //!
-//! A peer that has room accepts, and one that has none refuses. But whoever has no neighbour at all,
-//! or has only just come, is taken always: another one has to go for it, is told so, and looks for a
-//! new neighbour in its passive view. That view stays fresh by shuffles. A few names wander some
-//! steps over the active links, and whoever they come to gives as many names back.
+//! A peer accepts a neighbour if it has room, and otherwise refuses. A peer that has no neighbours
+//! or has just joined is always accepted: another neighbour is disconnected for it, is notified,
+//! and looks for a replacement in its passive view. Shuffles keep that view fresh: a few entries
+//! take a short random walk over active links, and the last peer returns as many of its own.
 //!
-//! The paper has each link be a TCP connection, which tells when the other side is gone. Here
-//! neighbours give each other a sign of life, and three that are missing say the same.
+//! In the paper, each link is a TCP connection, which serves as the failure detector. Here
+//! neighbours exchange heartbeats, and three missed ones count as a failure.
 //!
-//! This is a part of other protocols, and not one that is run by itself: they lend it their context
-//! ([`Cx::child`]), and are told who becomes a neighbour and who is none any more.
+//! This is a component of other protocols and does not run on its own. They lend it their context
+//! ([`Cx::child`]) and are notified when neighbours are added and removed.
 
 use core::time::Duration;
 

@@ -1,30 +1,29 @@
-//! On one LAN: say it to everybody at once.
+//! Discovery on one LAN by multicast.
 //!
-//! Whoever is on the same link needs no names, no servers and no routes: a message to the link's
-//! multicast address comes to all. So printers are found, and files between two laptops in a train
-//! (Stuart Cheshire and Marc Krochmal: *Multicast DNS*, RFC 6762, 2013). There are two ways to use
-//! it, and this protocol uses both:
+//! Peers on the same link need no names, servers or routes: a message to the link's multicast
+//! address reaches them all. This is how printers are found, or files on two laptops in a train
+//! (Stuart Cheshire and Marc Krochmal: *Multicast DNS*, RFC 6762, 2013). This protocol uses both
+//! announcements and queries:
 //!
 //! ```text
 //!   A ══HERE film══▶ everybody     announced at once, and again in each period: B remembers it
-//!   C ══WANTED song══▶ everybody   nobody has told C of the song, so C asks
-//!   D ──ANSWER song──▶ C           and whoever has it says so
+//!   C ══WANTED song══▶ everybody   C has no announcement of the song, so it asks
+//!   D ──ANSWER song──▶ C           a peer that has it responds
 //! ```
 //!
-//! # What a LAN is in the simulator
+//! # LANs in the simulator
 //!
-//! Protocols have no way to send to everybody, and simulated networks have no links. So here peers
-//! with neighbouring numbers are on one LAN: those from 0 on, then as many again
-//! ([`Config::hosts`]), and so on. A message to the link is one message to each of the others there.
-//! A real one is sent once, however many hear it; but each of them has to receive and read it, as
-//! here, and that is what a link full of talkative hosts suffers from.
+//! Protocols have no multicast primitive, and simulated networks have no shared links. Peers with
+//! consecutive numbers therefore form a LAN: the first [`Config::hosts`] peers from 0 on, then the
+//! next as many, and so on. A multicast is one message to each other peer of the LAN. A real
+//! multicast is sent only once, but every host must still receive and process it, as here, and that
+//! is the cost on a busy link.
 //!
-//! # What it costs
+//! # Cost
 //!
-//! In each period every peer that has something is heard by all others: for n peers n² messages, so
-//! it is for links and not for the Internet, where no such messages are passed on. Searches are
-//! nearly free: mostly the answer is known before anybody asks. And what is not on the LAN is never
-//! found.
+//! In each period, every peer with items is heard by all others: n² messages for n peers. The
+//! protocol suits a link but not the Internet, which does not forward such messages. Searches are
+//! nearly free, because the answer is usually cached. Items outside the LAN are never found.
 
 use core::ops::Range;
 use core::time::Duration;

@@ -1,27 +1,25 @@
-//! Neighbours: a random graph in which everybody can reach everybody, and nobody knows more than a
-//! few.
+//! Neighbours: a connected random graph of small degree.
 //!
-//! Floods and walks need nothing but somebody to pass a question on to. So each peer keeps a
-//! handful of *neighbours*, whoever they are, and both sides of each link know of it. If everybody
-//! looks for three or four, the graph holds together, and from any peer to any other it is about
-//! log n / log d steps, for d neighbours each. This is how Gnutella's peers were connected
-//! (*The Gnutella Protocol Specification v0.4*, 2000).
+//! Floods and walks need only peers to forward a query to. Each peer therefore keeps a few
+//! arbitrary *neighbours*, over symmetric links. If every peer seeks three or four, the graph is
+//! connected, and with d neighbours per peer its paths have about log n / log d hops. Gnutella's
+//! peers were connected this way (*The Gnutella Protocol Specification v0.4*, 2000).
 //!
 //! ```text
 //!   newcomer ──CONNECT──▶ B      B has room:  ◀──ACCEPT, and I know C, D──
 //!                                B has none:  ◀──REFUSE, but I know C, D──   so C is next
-//!   neighbours ◀──PING──▶ each period, both ways: a sign of life, and the name of one more peer
+//!   neighbours ◀──PING──▶ each period, both ways: a heartbeat, and the name of one more peer
 //! ```
 //!
-//! Whoever has no neighbour at all is not refused: one of B's has to go instead, and gets the REFUSE.
-//! So nobody is shut out of a network that is full (João Leitão, José Pereira, Luís Rodrigues:
-//! *HyParView*, DSN 2007, has the same rule).
+//! A peer without any neighbour is never refused: one of B's neighbours is dropped instead, and
+//! receives the REFUSE. A full network therefore excludes no peer (João Leitão, José Pereira, Luís
+//! Rodrigues: *HyParView*, DSN 2007, has the same rule).
 //!
-//! Whoever is silent for three periods, or cannot be reached, is no neighbour any more, and another
-//! takes the place. A PING from somebody who is none is taken for a wish to be one: the two sides of
-//! a link may have come to think differently when an answer was lost.
+//! A neighbour that is silent for three periods, or unreachable, is replaced. A PING from a
+//! non-neighbour is treated as a request to connect, because a lost response can leave the two ends
+//! of a link in disagreement.
 //!
-//! This is a part of other protocols, and not one that is run by itself: they lend it their context
+//! This is a component of other protocols and does not run on its own. They lend it their context
 //! ([`Cx::child`]).
 
 use core::time::Duration;

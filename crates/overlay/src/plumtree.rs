@@ -1,44 +1,44 @@
-//! Plumtree: tell everybody, by a tree that grows where the news comes first.
+//! Plumtree: epidemic broadcast over a tree that forms along the fastest links.
 //!
-//! If everybody knows what everybody has, no search costs anything. So the question is how to tell
-//! everybody. A [flood](crate::flood) comes to all and to most of them several times; a tree comes to
-//! each once, but half of it misses the news when one branch breaks. Plumtree (João Leitão, José
-//! Pereira, Luís Rodrigues: *Epidemic Broadcast Trees*, SRDS 2007) has both, over the few neighbours
-//! that [HyParView](crate::hyparview) keeps:
+//! If every peer knows all items, searches are free, and the problem becomes broadcast. A
+//! [flood](crate::flood) reaches every peer, most of them several times. A tree reaches each once,
+//! but one broken branch cuts off a whole subtree. Plumtree (João Leitão, José Pereira, Luís
+//! Rodrigues: *Epidemic Broadcast Trees*, SRDS 2007) combines both, over the few neighbours that
+//! [HyParView](crate::hyparview) maintains:
 //!
 //! ```text
-//!            ┌═GOSSIP═▶ B ═GOSSIP═▶ D        ═══  eager: the news itself
-//!   A has it ┤          │                    ───  lazy: only "there is news"
+//!            ┌═GOSSIP═▶ B ═GOSSIP═▶ D        ═══  eager: the payload
+//!   A has it ┤          │                    ───  lazy: only the message id
 //!            └═GOSSIP═▶ C ──I_HAVE─▶ D
 //!
 //!   the first time:  D has it from B, then from C as well   ──PRUNE──▶ C: only hints from now on
-//!   B crashes:       D has a hint from C, and no news       ──GRAFT──▶ C: eager again, and the news
+//!   B crashes:       D has a hint from C, and no payload    ──GRAFT──▶ C: eager again, and the payload
 //! ```
 //!
-//! # How the tree grows
+//! # Tree construction
 //!
-//! At first all links are eager, and the first news is a flood. Whoever hears news twice prunes the
-//! link on which it came late. What is left is a tree, and as it is made of those links that were
-//! first, it is a fast one. The other links carry hints: the numbers of what was heard in the last
-//! second, all in one message. They are what the tree is mended with.
+//! Initially all links are eager, so the first broadcast is a flood. A peer that receives a
+//! duplicate prunes the link on which it arrived. The remaining links form a tree, and a fast one,
+//! because they delivered first. The other links carry hints: the ids of the messages received in
+//! the last second, batched into one message. The hints are used to repair the tree.
 //!
-//! # What is kept
+//! # State
 //!
-//! Each peer writes down who has what, so most searches are over before a message is sent. Who came
-//! in late, or has been away, asks its neighbours. Nobody says goodbye in a crash, so whoever has
-//! things says so again and again, all of them together.
+//! Each peer records the providers of every item, so most searches end without a message. A peer
+//! that joined late or was offline asks its neighbours. Crashed peers send no notice, so each
+//! provider periodically re-announces all of its items together.
 //!
-//! # What it costs
+//! # Cost
 //!
-//! Searches nothing, and everything else a lot: it is for few things that many look for. Computed by
-//! `tests/discovery/plumtree.rs` of this crate, for 300 peers:
+//! Searches are free and everything else is expensive, which suits a few items that many peers
+//! want. Computed by `tests/discovery/plumtree.rs` of this crate, for 300 peers:
 //!
-//! | for | messages |
+//! | activity | messages |
 //! |---|---|
-//! | a search | none; for a newcomer 10, to its neighbours and back |
-//! | things that are announced | 1 for each peer, and some 3 short hints; in each `refresh` |
-//! | being there | 5 in each `ping` |
-//! | state | all things that there are, at every peer |
+//! | a search | none; for a new peer 10, to its neighbours and back |
+//! | announced items | 1 per peer, and about 3 short hints, in each `refresh` |
+//! | maintenance | 5 in each `ping` |
+//! | state | all items, at every peer |
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,49 +1,50 @@
-//! Recursive Kademlia: the question travels, and the answer comes straight back.
+//! Recursive Kademlia: the query is forwarded, and the response returns directly.
 //!
-//! Kademlia (Petar Maymounkov and David Mazières: *Kademlia: A Peer-to-peer Information System Based
-//! on the XOR Metric*, IPTPS 2002) gives each thing to the peers whose keys are nearest to its own,
-//! and every peer knows somebody nearer to any key, or is the nearest itself. Its lookups are
-//! *iterative*: the peer that looks asks each of the others. Here they are *recursive*, as Frank
-//! Dabek and others compared the two (*Designing a DHT for Low Latency and High Throughput*, NSDI
-//! 2004): whoever gets the question passes it on.
+//! Kademlia (Petar Maymounkov and David Mazières: *Kademlia: A Peer-to-peer Information System
+//! Based on the XOR Metric*, IPTPS 2002) stores each item at the peers closest to its key, and
+//! every peer either knows a peer closer to a given key or is the closest itself. Its lookups are
+//! *iterative*: the initiator queries each hop. Here they are *recursive*: each hop forwards the
+//! query. Frank Dabek and others compare the two (*Designing a DHT for Low Latency and High
+//! Throughput*, NSDI 2004).
 //!
 //! ```text
-//!   iterative   A ──▶ B ──▶ A ──▶ C ──▶ A ──▶ D ──▶ A       6 ways through the network
+//!   iterative   A ──▶ B ──▶ A ──▶ C ──▶ A ──▶ D ──▶ A       6 one-way trips
 //!   recursive   A ──▶ B ──▶ C ──▶ D ──▶ A                   4
 //! ```
 //!
-//! # Who notices what is lost
+//! # Loss detection
 //!
-//! The peer that looks sees nothing of the way. So each peer says at once that it has a question,
-//! and whoever does not hear that in time takes the next best peer instead. That costs a message for
-//! each step but no time. What is lost with a peer that had already taken the question, only the
-//! asker can notice, and asks again.
+//! The initiator does not see the path. Each hop therefore acknowledges a query immediately, and a
+//! sender that receives no acknowledgement in time tries the next best peer. This costs one message
+//! per hop but no latency. If a peer fails after acknowledging, only the initiator can notice, and
+//! it retries.
 //!
-//! # Where the way ends
+//! # Termination
 //!
-//! At a peer that knows nobody nearer: it answers for the key. Those who come next after it were
-//! told of the thing too, for peers come and go. So if it knows of nobody it passes the question to
-//! the next nearest, until [`Config::copies`] have seen it.
+//! A query ends at a peer that knows no closer one, which answers for the key. Because of churn,
+//! the next closest peers also store the item. If the peer knows no provider, it therefore forwards
+//! the query to the next closest, until [`Config::copies`] peers have seen it.
 //!
-//! # How tables fill
+//! # Table maintenance
 //!
-//! An iterative search brings a table many answers. Here only the last peer answers, so tables are
-//! looked after: a peer now and then looks for others in one of its buckets and for those nearest to
-//! itself, and asks the contact of whom it has heard nothing for longest whether it is there. And
-//! every question that passes by names somebody who is there now: whoever asked it.
+//! An iterative lookup fills the routing table from many responses. Here only the last peer
+//! responds, so tables need explicit maintenance. A peer periodically looks up one of its buckets
+//! and its own neighbourhood, and pings its least recently seen contact. Every forwarded query also
+//! names a live peer: its initiator.
 //!
-//! Those nearest to itself matter most. A far bucket may lack many, for any of it leads on; but a
-//! question ends where nobody nearer is *known*, and if one is missing there, that is the wrong end.
+//! The closest contacts matter most. A far bucket may be incomplete, because any of its contacts
+//! makes progress. But a query ends where no closer peer is *known*, so a missing close contact
+//! ends it at the wrong peer.
 //!
-//! # What it costs
+//! # Cost
 //!
 //! Computed by `tests/discovery/recursive.rs` of this crate, for 1,000 peers:
 //!
-//! | for | messages |
+//! | activity | messages |
 //! |---|---|
-//! | a search | 2 for each step, and the answer: about 2 steps |
-//! | a thing that is announced | the same, and 2 for each copy, in each `refresh` |
-//! | being there | 2 in each `ping`, and two searches in each `explore` |
+//! | a search | 2 per hop, and the response: about 2 hops |
+//! | an announced item | the same, and 2 per replica, in each `refresh` |
+//! | maintenance | 2 in each `ping`, and two searches in each `explore` |
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,35 +1,35 @@
-//! An expanding ring: a flood that begins small, and grows as long as nothing is found.
+//! Expanding ring search: a flood that starts small and grows until the item is found.
 //!
-//! A [flood] asks a thousand peers even if the one next door has the thing. Whoever
-//! does not know how far away it is can try near by first (Qin Lv, Pei Cao, Edith Cohen, Kai Li,
-//! Scott Shenker: *Search and Replication in Unstructured Peer-to-Peer Networks*, ICS 2002,
-//! section 4.1; the idea is older, and known from routers that look for the nearest server):
+//! A [flood] queries a thousand peers even if a neighbour has the item. A searcher that does not
+//! know the distance can try nearby peers first (Qin Lv, Pei Cao, Edith Cohen, Kai Li, Scott
+//! Shenker: *Search and Replication in Unstructured Peer-to-Peer Networks*, ICS 2002, section 4.1;
+//! the idea is older, and is used by routers to find the nearest server):
 //!
 //! ```text
 //!        ╭───────────────╮
-//!        │  ╭─────────╮  │      1 step:   nobody answers in time
-//!        │  │  ╭───╮  │  │      3 steps:  nobody
-//!        │  │  │ A │  │  │      5 steps:  here it is
+//!        │  ╭─────────╮  │      1 hop:   no response in time
+//!        │  │  ╭───╮  │  │      3 hops:  no response
+//!        │  │  │ A │  │  │      5 hops:  found
 //!        │  │  ╰───╯  │  │
-//!        │  ╰─────────╯ ✱│      what is inside a ring is asked again by the next one
+//!        │  ╰─────────╯ ✱│      each ring queries the inner peers again
 //!        ╰───────────────╯
 //! ```
 //!
-//! # What it costs
+//! # Cost
 //!
-//! The first rings reach few peers. Of what many have, one of those has it: a search costs a small
-//! part of a flood. Even for what only one has, rings mostly end before the widest, where a flood
-//! goes on although the thing was found. But what nobody has is looked for in every ring, and that is
-//! dearer than one flood. And it takes longer, because each ring has to be waited for. Computed by
+//! The first rings reach few peers, so a search for a popular item costs a small fraction of a
+//! flood. Even with a single provider, the search usually ends before the widest ring, whereas a
+//! flood continues after the item is found. A search for a missing item runs every ring, and costs
+//! more than one flood. Latency is higher, because each ring must time out. Computed by
 //! `tests/discovery/graph.rs` of this crate, for 300 peers:
 //!
-//! | so many have it | messages, beside those of a flood |
+//! | providers | messages, relative to a flood |
 //! |---|---|
 //! | 30 | less than a quarter |
 //! | 1 | about half |
-//! | nobody | more than twice as many |
+//! | none | more than twice as many |
 //!
-//! This peer is a flooding one in all else: it holds a [`Flood`] and says how far it may go.
+//! In all other respects this is a flooding peer: it wraps a [`Flood`] and sets its time to live.
 
 use peerglass_core::{Compose, Cx, Peer, Protocol};
 

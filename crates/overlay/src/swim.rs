@@ -1,72 +1,71 @@
-//! SWIM: every peer of a group knows who is in it, and notices within seconds who has crashed.
+//! SWIM: group membership with failure detection within seconds.
 //!
-//! The oldest way to notice a crash is the heartbeat: everybody tells everybody else "I am here",
-//! so a group twice as large sends four times the messages. SWIM (Das, Gupta, Motivala: *SWIM:
-//! Scalable Weakly-consistent Infection-style Process Group Membership Protocol*, DSN 2002) does
-//! with the same few messages for each peer, whatever the size of the group. It has two halves.
+//! The classic failure detector is the all-to-all heartbeat, in which a group of twice the size
+//! sends four times the messages. SWIM (Das, Gupta, Motivala: *SWIM: Scalable Weakly-consistent
+//! Infection-style Process Group Membership Protocol*, DSN 2002) needs a small constant number of
+//! messages per peer, whatever the group size. It has two components.
 //!
-//! # Noticing (section 3.1)
+//! # Failure detection (section 3.1)
 //!
-//! Once in a *period* a peer picks one member and pings it. If no answer comes in time, the fault
-//! may lie with the path between the two, so a few others are asked to try theirs:
+//! Once per *period*, a peer picks one member and pings it. If no response arrives in time, the
+//! path between the two may be at fault, so a few other members are asked to probe indirectly:
 //!
 //! ```text
 //!   A ──PING──▶ B     no answer        one period
 //!   A ──PING_REQ──▶ C ──PING──▶ B
-//!   A ◀────ACK───── C ◀──ACK─── B      an answer by any way will do
+//!   A ◀────ACK───── C ◀──ACK─── B      a response by any path is enough
 //!   A: no answer at all ⇒ A suspects B
 //! ```
 //!
-//! Each peer goes through its list in random order and shuffles it after each round (section 4.3).
-//! So nobody is left out for long, and a crash is noticed by *somebody* after e/(e − 1) ≈ 1.58
-//! periods on average.
+//! Each peer probes its list in random order and shuffles it after each round (section 4.3). No
+//! member is skipped for long, and *some* peer detects a crash after e/(e − 1) ≈ 1.58 periods on
+//! average.
 //!
-//! # Telling (sections 4.1 and 4.2)
+//! # Dissemination (sections 4.1 and 4.2)
 //!
-//! News costs no messages of its own: every ping and every answer carries a few pieces, those first
-//! that were told least often. Like a rumour, a piece reaches everybody after some log n periods,
-//! and is dropped after a small multiple of that.
+//! Updates need no messages of their own: a few are piggybacked on every ping and response, least
+//! often sent first. As in any gossip protocol, an update reaches all members after about log n
+//! periods, and is dropped after a small multiple of that.
 //!
-//! A lost packet must not throw anybody out. So a member that does not answer is only *suspected*
-//! at first, and has some periods to object. It does so by a greater *incarnation*, a number that
-//! nobody but the member itself may raise. What is believed of a member is this number and a
-//! status, and **where two beliefs meet, the greater wins**, by number first and status second:
+//! A lost packet must not evict a member. An unresponsive member is therefore only *suspected* at
+//! first, and has some periods to refute the suspicion. It does so with a higher *incarnation*, a
+//! number that only the member itself may increase. A member's state is this number and a status,
+//! and **of two conflicting states the greater wins**, by number first and status second:
 //!
 //! ```text
 //!   alive 0 < suspect 0 < dead 0 < alive 1 < suspect 1 < …
-//!             └─ somebody heard nothing   └─ the member itself: "I am here"
+//!             └─ a probe failed           └─ the member refutes
 //! ```
 //!
-//! It does not matter in which order, or how often, a peer hears the news: all end at the same
-//! belief.
+//! All peers converge on the same state, regardless of the order and duplication of updates.
 //!
-//! # What it gives
+//! # Results
 //!
 //! Computed by `tests/swim.rs` of this crate, in the simulator:
 //!
 //! | | 8 peers | 32 peers | 128 peers |
 //! |---|---|---|---|
-//! | messages of a peer in a period | 2 | 2 | 2 |
+//! | messages per peer and period | 2 | 2 | 2 |
 //!
-//! | 30 peers, 5 minutes, 1 of 10 packets lost | verdicts against peers that were there |
+//! | 30 peers, 5 minutes, 1 of 10 packets lost | live peers declared dead |
 //! |---|---|
-//! | with time to object | none |
+//! | with time to refute | none |
 //! | without (`suspicion` = 0) | more than 100 |
 //!
-//! # Where this differs from the paper
+//! # Differences from the paper
 //!
-//! * There, a dead member is dead for good and comes back under a new name. Here peers keep their
-//!   names, so a greater incarnation also beats death. A peer [saves](Cx::save) its incarnation and
-//!   raises it when it restarts: news of its former life cannot harm the new one.
-//! * Whoever is pinged hears first what is said against it, so that it can object at once
+//! * In the paper, death is final and a member rejoins under a new name. Here peers keep their
+//!   names, so a higher incarnation also overrides death. A peer [saves](Cx::save) its incarnation
+//!   and increases it on restart, so updates about its previous incarnation cannot harm it.
+//! * A ping carries any suspicion of its target first, so that the target can refute it immediately
 //!   (Dadgar, Phillips, Currey: *Lifeguard*, 2018).
-//! * Once in a round one of the dead is pinged too. So two halves of a group that was cut in two
-//!   find each other again.
-//! * Where many come in at once, there is more news than fits on the messages. News that could throw
-//!   somebody out, or save them, goes first. Of newcomers a peer also hears otherwise: each message says
-//!   how many members its sender knows, and who knows fewer asks for the list.
+//! * Once per round, one dead member is pinged too, so that the two sides of a partition find each
+//!   other again.
+//! * When many peers join at once, there are more updates than fit into messages. Updates that
+//!   could evict a member or refute a suspicion take priority. Joins also spread another way: each
+//!   message carries its sender's member count, and a peer that knows fewer requests the list.
 //!
-//! SWIM trusts what members say: one liar can declare anybody dead.
+//! SWIM trusts its members: one malicious member can declare any other dead.
 
 mod message;
 mod wire;

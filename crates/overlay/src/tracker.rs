@@ -1,32 +1,32 @@
-//! A tracker: one peer knows who has what, and everybody asks it.
+//! A tracker: one central peer indexes the providers of all items.
 //!
-//! The first way that worked for millions. Napster (1999) kept the names of all its users' songs on
-//! its own servers and moved the songs between the users; BitTorrent (Bram Cohen: *Incentives Build
-//! Robustness in BitTorrent*, 2003) calls that server a *tracker*. Whoever has something says so,
-//! whoever wants it asks, and one answer is enough:
+//! This was the first design that worked for millions. Napster (1999) indexed its users' songs on
+//! its own servers and transferred the songs between users; BitTorrent (Bram Cohen: *Incentives
+//! Build Robustness in BitTorrent*, 2003) calls such a server a *tracker*. Providers announce their
+//! items, and a search is one request and one response:
 //!
 //! ```text
 //!   A ──ANNOUNCE film──▶ tracker ◀──ASK film── B        film: A, since 12 s
 //!                           └──ANSWER A──▶ B            B then talks to A
 //! ```
 //!
-//! Nothing is cheaper: two messages for each search, however many peers there are. And nothing
-//! breaks so easily. The tracker bears the whole load, knows who wants what, and when it is gone,
-//! by a fault or by a court as in 2001, nobody finds anything.
+//! No protocol is cheaper: two messages per search, for any number of peers. None is more fragile
+//! either. The tracker carries the whole load, sees every search, and is a single point of failure,
+//! whether through a fault or a court order as in 2001.
 //!
 //! # Soft state
 //!
-//! Nobody says goodbye in a crash. So what the tracker knows is forgotten after three times
-//! [`Config::refresh`], and whoever still has a thing says so again once in that time. In between,
-//! the tracker names peers that have gone.
+//! Crashed peers send no notice. The tracker's entries therefore expire after three times
+//! [`Config::refresh`], and providers re-announce their items once per refresh interval. Until an
+//! entry expires, the tracker may return a peer that has left.
 //!
-//! # What it costs
+//! # Cost
 //!
-//! | for | messages |
+//! | activity | messages |
 //! |---|---|
 //! | a search | 2 |
-//! | a thing that is announced | 2 in each `refresh` |
-//! | being there | none |
+//! | an announced item | 2 in each `refresh` |
+//! | maintenance | none |
 //! | the tracker | all of them |
 
 use core::time::Duration;

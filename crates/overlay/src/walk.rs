@@ -1,9 +1,9 @@
-//! Random walks: a few questions that wander about, instead of one that goes everywhere.
+//! Random walks: a few queries that each follow a random path.
 //!
-//! A [flood](crate::flood) doubles at every step, and most of its messages come to peers that were
-//! asked already. A *walker* is a question that never doubles: each peer passes it on to one
-//! [neighbour](crate::neighbours), which the dice choose. One would take for ever, so several set
-//! out at once (Qin Lv, Pei Cao, Edith Cohen, Kai Li, Scott Shenker: *Search and Replication in
+//! A [flood](crate::flood) multiplies at every hop, and most of its messages reach peers that were
+//! already queried. A *walker* is a query that never multiplies: each peer forwards it to one
+//! random [neighbour](crate::neighbours). A single walker would be too slow, so several start at
+//! once (Qin Lv, Pei Cao, Edith Cohen, Kai Li, Scott Shenker: *Search and Replication in
 //! Unstructured Peer-to-Peer Networks*, ICS 2002, section 4.2):
 //!
 //! ```text
@@ -12,20 +12,19 @@
 //!        └─WALK─▶ C ─▶ G ─▶ D                     D has it:  ──HIT──▶ A
 //! ```
 //!
-//! # How walkers end
+//! # Termination
 //!
-//! No walker hears that another has found the thing. So after every few steps the peer that has it
-//! asks the one that looks: if that one has found what it wants, has given up or is no more, there
-//! is no answer, and the walker is gone. It needs no other limit. And if a walker is not heard of in
-//! time, it was lost on the way or with a peer, and a new one sets out in its place.
+//! A walker does not learn that another has found the item. Every few hops, the peer that holds it
+//! therefore checks with the initiator. If the initiator has found the item, has given up or has
+//! failed, there is no response and the walker ends. No other limit is needed. A walker that does
+//! not check in on time was lost in transit or with a peer, and the initiator replaces it.
 //!
-//! # What it costs
+//! # Cost
 //!
-//! Nearly every message comes to a peer that has not been asked yet, until most have been. So what
-//! one in a hundred has is found after some hundred steps, however large the network is: of all
-//! walkers together, and with each taking its share, soon. What only one of n peers has takes about
-//! n steps, and the time of n / k for k walkers. A walker is slower than a flood, which goes all ways
-//! at once.
+//! Nearly every message reaches a new peer, until most have been queried. An item that one peer in
+//! a hundred has is found after about a hundred hops, whatever the network size, and the walkers
+//! share those hops. An item that only one of n peers has takes about n hops, and time n / k with k
+//! walkers. Walks are slower than a flood, which takes all paths at once.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

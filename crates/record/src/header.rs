@@ -1,9 +1,9 @@
-//! [`RunHeader`]: what a run was. With it and the records' schema, anybody can read the records;
-//! with seed, scenario and engine version, anybody can make them again.
+//! [`RunHeader`]: the metadata of a run. The header and the schema suffice to read the records; the
+//! seed, scenario and engine version suffice to reproduce them.
 //!
-//! It is the first line of a JSON Lines file, and a file of its own next to a CSV table, which has
-//! no place for it. Numbers of 64 bits are written as strings, because JavaScript and spreadsheets
-//! lose digits above 2^53.
+//! It is the first line of a JSON Lines file, and a separate file beside a CSV table, which has no
+//! place for it. Numbers of 64 bits are written as strings, because JavaScript and spreadsheets
+//! lose precision above 2^53.
 
 use std::io::{self, Write};
 

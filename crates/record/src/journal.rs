@@ -1,7 +1,7 @@
-//! [`Journal`]: numbers records, builds those that are wanted, and hands them to a recorder. Both
-//! drivers write with one.
+//! [`Journal`]: numbers records, builds the requested ones and passes them to a recorder. Both
+//! drivers use it.
 //!
-//! Contents are filled into the same memory again and again: a record is only lent to its recorder.
+//! The buffer for a record's contents is reused, so a recorder only borrows each record.
 
 use std::io;
 

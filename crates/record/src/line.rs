@@ -1,4 +1,4 @@
-//! A record as a line of text, for people: `{row}`.
+//! A record as a human-readable line: `{row}`.
 //!
 //! ```text
 //! #17     2.500000 s  p5 → p8      sent      FIND_NODE   71 B  id=3 target=3f3f3f3f…  (#16)
@@ -6,8 +6,8 @@
 //! #19     2.561204 s  p8           step      kad#0 admit  peer=p5 bucket=0 contacts=12  (#18)
 //! ```
 //!
-//! Number, time, whose and with whom, what, its contents, and in parentheses the record that led to
-//! it. Contents are shortened: what is whole stands in every other form.
+//! The columns are the sequence number, time, peers, kind, contents and, in parentheses, the cause.
+//! Contents are abbreviated; every other format has them in full.
 
 use core::fmt;
 

@@ -1,4 +1,4 @@
-//! [`Ranges`]: many peers in few words, as the records of faults name them.
+//! [`Ranges`]: a compact notation for sets of peers, as used in fault records.
 //!
 //! ```text
 //!   cut from {p0-p99} to {p100-p149 p160}

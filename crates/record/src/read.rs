@@ -1,8 +1,8 @@
-//! Reading JSON Lines back: [`Reader`] gives the header, then one [`Row`] after the other.
+//! The JSON Lines reader: [`Reader`] returns the header, then each [`Row`].
 //!
-//! A row is a [`Record`] with owned names, flat as the tables are. A file may come from a run that
-//! was killed: rows up to the cut are read, and the cut is reported as [`ReadError::Truncated`]. A
-//! file may also come from somebody else: lines are bounded, and nothing in them panics.
+//! A row is a flat [`Record`] with owned names. If a run was killed, rows up to the cut are read,
+//! and the cut is reported as [`ReadError::Truncated`]. Files may be untrusted: line length is
+//! bounded, and no input causes a panic.
 
 use core::fmt;
 use core::time::Duration;

@@ -1,7 +1,7 @@
-//! [`Record`]: one thing that happened to one peer.
+//! [`Record`]: one event at one peer.
 //!
-//! Records are numbered from 0 in the order in which a driver made them; their times never go back.
-//! A record names its *cause*, the earlier record that led to it:
+//! Records are numbered from 0 in the order in which the driver created them, and their times never
+//! decrease. A record names its *cause*, the earlier record that led to it:
 //!
 //! | record | its cause |
 //! |---|---|
@@ -13,9 +13,9 @@
 //! | up, fault | none |
 //! | down | the input that crashed the peer, none when the crash came from outside |
 //!
-//! So each sent record has exactly one fate: a received record, a dropped record, or none yet,
-//! while the message is under way. Where the simulated network doubles a message, its copy has a
-//! fate of its own with the same cause.
+//! Each sent record therefore has exactly one delivery outcome (*fate*): a received record, a
+//! dropped record, or none yet while the message is in flight. If the simulated network duplicates
+//! a message, the copy has its own outcome with the same cause.
 
 use std::borrow::Cow;
 

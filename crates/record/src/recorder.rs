@@ -1,9 +1,9 @@
-//! [`Recorder`]: where records go, and the recorders that need no format.
+//! [`Recorder`]: the sink for records, and the recorders that need no format.
 //!
-//! A driver asks [`Recorder::wants`] once, when the run starts, and builds only what is wanted:
-//! with [`Capture::Off`] no record is ever made. A recorder that fails (a full disk) keeps its
-//! first error, drops what follows, and says so through [`Recorder::error`] and
-//! [`Recorder::finish`]; the run itself goes on or stops as its driver decides. Nothing is lost
+//! A driver calls [`Recorder::wants`] once, when the run starts, and builds only the requested
+//! records: with [`Capture::Off`], none at all. A recorder that fails (on a full disk, for example)
+//! keeps its first error, drops later records, and reports the error through [`Recorder::error`]
+//! and [`Recorder::finish`]. The driver decides whether the run continues. No record is lost
 //! silently.
 
 use std::io;

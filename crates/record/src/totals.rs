@@ -1,13 +1,13 @@
-//! [`Totals`]: counts of messages, bytes, losses and events, kept by every driver even when nobody
-//! records.
+//! [`Totals`]: counts of messages, bytes, losses and events, kept by every driver even when
+//! recording is off.
 //!
-//! A simulator counts several million messages a second, so a count must not hash a string. Names
-//! are `&'static str`s of a small fixed set per protocol: a driver asks once per message for the
-//! name's [`MessageKind`], found by comparing addresses in a table of a dozen rows, and counts by
-//! that number from then on. Equal names at different addresses (the compiler may keep two copies
-//! of a literal) are found by their text.
+//! A simulator counts several million messages per second, so counting must not hash a string.
+//! Names are `&'static str`s from a small fixed set per protocol. For each message, a driver looks
+//! up the name's [`MessageKind`] once, by comparing addresses in a table of a dozen rows, and then
+//! counts by that index. Equal names at different addresses (the compiler may duplicate a literal)
+//! are matched by their text.
 //!
-//! One law holds at all times and is checked by drivers: *sent = delivered + dropped + in flight*.
+//! Drivers check one invariant, which always holds: *sent = delivered + dropped + in flight*.
 
 use core::fmt;
 

@@ -1,8 +1,8 @@
-//! [`Config`]: every bound and every time of block exchange, in one place.
+//! [`Config`]: all bounds and timeouts of block exchange.
 //!
-//! The defaults mirror what the Go implementation does where others would notice (Bitswap
-//! reference, section 2), and are ours where they do not: the window, and timeouts that know how
-//! many bytes are on their way.
+//! The defaults follow the Go implementation where other peers would notice a difference (Bitswap
+//! reference, section 2). They differ elsewhere: in the window, and in timeouts that account for
+//! the bytes in flight.
 
 use core::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What the local application asks for ([`Command`]) and is told ([`Event`]), and what ends a
+//! The application's commands ([`Command`]) and events ([`Event`]), and the errors that end a
 //! fetch.
 
 use core::time::Duration;

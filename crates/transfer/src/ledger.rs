@@ -1,8 +1,9 @@
-//! Who gave and took how much: the [`Ledger`].
+//! The [`Ledger`]: how much was sent to and received from each peer.
 //!
-//! Every peer keeps accounts of its own, which nobody else needs to believe (Cohen: *Incentives
-//! Build Robustness in BitTorrent*, 2003, and the Bitswap paper's pairwise ledgers). Here they are
-//! statistics: nothing is refused by them. The peers that were quiet longest are forgotten first.
+//! Every peer keeps its own accounts, which no other peer needs to trust (Cohen: *Incentives Build
+//! Robustness in BitTorrent*, 2003, and the Bitswap paper's pairwise ledgers). Here they are only
+//! statistics, and never a reason to refuse a request. The least recently active peers are evicted
+//! first.
 
 use std::collections::BTreeMap;
 

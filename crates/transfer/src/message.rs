@@ -1,8 +1,8 @@
-//! [`Message`]: what one peer says to another (Bitswap 1.2, section "Bitswap 1.2.0: wire format").
+//! [`Message`]: a Bitswap message (Bitswap 1.2, section "Bitswap 1.2.0: wire format").
 //!
-//! Bitswap is not request and answer. Each side keeps telling the other how its wants change (a
-//! *delta*, or now and then the *full* list), and the other side sends blocks and presences
-//! whenever it has them. One message may carry all of it.
+//! Bitswap is not a request-response protocol. Each side sends the changes to its wantlist (a
+//! *delta*, or occasionally the *full* list), and the other side sends blocks and presences
+//! whenever it has them. One message may carry all of these.
 
 use peerglass_core::{Describe, Fields, Value};
 use peerglass_store::Cid;

@@ -1,15 +1,15 @@
-//! Which block from whom, as pure functions.
+//! Chooses the source for each block, as pure functions.
 //!
-//! Every block is asked of one source at a time. With several sources, the question is who delivers
-//! it first: that depends on how many bytes the source owes already, on its measured rate and on
-//! its latency. Giving each want to the source with the earliest expected arrival among those with
-//! room in their window makes shares follow rates, with no shares to compute: a fast source empties
-//! its window sooner and so is asked more often (list scheduling; Graham, *Bounds for certain
-//! multiprocessing anomalies*, 1966, bounds how far from optimal this can be).
+//! Every block is requested from one source at a time. The source that will deliver it first
+//! depends on each source's outstanding bytes, measured rate and latency. Each want goes to the
+//! source with the earliest expected arrival among those with room in their window. The load then
+//! follows the rates without explicit quotas: a fast source drains its window sooner and receives
+//! more requests. This is list scheduling; Graham (*Bounds for certain multiprocessing
+//! anomalies*, 1966) bounds its distance from the optimum.
 //!
-//! What remains is the end. When nothing is left to ask for, a slow source may still hold wants
-//! that a fast, idle one would deliver long before. Those are *moved*: cancelled at the slow source
-//! and asked of the fast one, so that even then a want is outstanding at one source only.
+//! The endgame needs care. When nothing is left to request, a slow source may still hold wants that
+//! a fast, idle one would deliver much sooner. These are *moved*: cancelled at the slow source and
+//! requested from the fast one, so that a want is still outstanding at only one source.
 //!
 //! ```text
 //!   fast ████████████████████████████ ▒▒   ▒ moved: worth it when the gain is more than the cost of one more transfer

@@ -1,8 +1,8 @@
-//! [`Transfer`]: the protocol. Here is only who gets to hear what; fetching is in `client`, serving
-//! in `server`.
+//! [`Transfer`]: the protocol. This module only dispatches inputs; fetching is in `client`, and
+//! serving in `server`.
 //!
-//! Every entry ends in the same way: what became possible is done (`settle`), and what there is to
-//! say to each peer goes out as few messages as can be (`outbox`).
+//! Every handler ends in the same way: it does the work that has become possible (`settle`), and
+//! batches the output for each peer into as few messages as possible (`outbox`).
 
 use peerglass_core::{Cx, Operation, Peer, Protocol};
 use peerglass_store::Cid;

@@ -1,9 +1,9 @@
-//! The order of a DAG: [`Walk`], a pure iterator over the names of its blocks.
+//! [`Walk`]: a pure iterator over the CIDs of a DAG.
 //!
-//! Depth first and in order is the order of a file's bytes, so a player can start before the end is
-//! here. But a name is known only once the block that links to it has arrived, and waiting for each
-//! in turn would leave the pipe empty. So the walk hands out what it knows and leaves a *hole*
-//! where the links of a block under way belong:
+//! Depth-first order is the order of a file's bytes, so a media player can start before the
+//! download ends. But a CID is known only once the block that links to it has arrived, and waiting
+//! for each in turn would leave the connection idle. The walk therefore yields the CIDs that it
+//! knows and leaves a *hole* for the links of each block in flight:
 //!
 //! ```text
 //!   known            handed out so far                      when A's links come
@@ -11,14 +11,14 @@
 //!   [A B C D]        root A B             →  (A) (B) [C D]   [a1 a2 a3] (B) [C D]      next: a1, then a2, …
 //! ```
 //!
-//! `( )` is a hole. The next name is always the first one known in order: filling a hole puts its
+//! `( )` is a hole. The next CID is always the first known one in order: filling a hole puts its
 //! children before everything that follows.
 //!
-//! Bounds: a DAG of 1 TiB has a million names. The walk holds only links not yet followed, in
-//! levels; once those, together with what the holes are expected to bring, pass `links_ahead`, it
-//! hands out no more blocks that may link to others (unless there is no hole at all). A sub-DAG met
-//! a second time is skipped, so a hostile DAG in which every level links twice to the next costs
-//! its distinct blocks and not 2^depth.
+//! Bounds: a DAG of 1 TiB has a million CIDs. The walk holds only the links that it has not yet
+//! followed, in levels. Once these, plus the links expected from the holes, exceed `links_ahead`,
+//! it yields no more blocks that may have links (unless there is no hole). A repeated sub-DAG is
+//! skipped, so a hostile DAG in which every level links twice to the next costs its distinct blocks
+//! rather than 2^depth.
 
 use std::collections::{BTreeSet, VecDeque};
 

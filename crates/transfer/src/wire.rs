@@ -1,4 +1,4 @@
-//! The bytes of Bitswap: protobuf in frames (Bitswap 1.2.0, section "Wire format").
+//! Bitswap's wire format: length-prefixed protobuf (Bitswap 1.2.0, section "Wire format").
 //!
 //! ```text
 //!   frame     = varint length ‖ Message                                                    at most 4 MiB
@@ -7,17 +7,17 @@
 //!   Block     = prefix 1 | data 2           Presence = cid 1 | type 2
 //! ```
 //!
-//! A block travels without its name: the *prefix* says how to compute it ([`Prefix`]), so nobody
-//! can claim that bytes are something else.
+//! A block is sent without its CID. The receiver computes it from the *prefix* ([`Prefix`]) and the
+//! data, so a sender cannot mislabel bytes.
 //!
-//! **No copy of a block.** Writing: [`split`] gives the bytes before and after the data of a
-//! message's one block, and the driver streams the data itself from where it lies. Reading: the
-//! driver collects a frame into one `Bytes`, growing as bytes really arrive ([`frame_length`] says
-//! how many to expect), and [`WireMessage::decode`] cuts the blocks out of it without copying.
-//! Hashing the blocks is the driver's, on another thread; [`WireMessage::into_message`] then makes
-//! the protocol's message of the names it computed.
+//! **Zero-copy.** For writing, [`split`] returns the bytes before and after the data of a message's
+//! single block, and the driver streams the data from its storage. For reading, the driver collects
+//! a frame into one `Bytes`, which grows only as bytes arrive ([`frame_length`] returns how many to
+//! expect), and [`WireMessage::decode`] slices the blocks out of it without copying. The driver
+//! hashes the blocks on another thread; [`WireMessage::into_message`] then builds the protocol's
+//! message from the computed CIDs.
 //!
-//! **Older versions.** 1.1 and 1.0 know neither want-have nor presences: [`downgrade`] rewrites a
+//! **Older versions.** 1.1 and 1.0 have neither want-have nor presences: [`downgrade`] rewrites a
 //! message for them.
 
 mod decode;
