@@ -1,7 +1,7 @@
 //! [`Subject`]: the adapter that lets scenario files name a protocol.
 //!
-//! With it, and a row in [`crate::registry`], a protocol runs under every network model, fault,
-//! churn model and law:
+//! With it, and a row in [`crate::registry`], a protocol runs under every network, fault, churn and
+//! law there is:
 //!
 //! ```toml
 //! protocol = "ping"          # Subject::NAME

@@ -144,10 +144,7 @@ pub struct Laws {
 
 /// A law that nobody knows.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error(
-    "there is no law `{name}`: there are {}; give a comma-separated list of these, or all",
-    known().join(", ")
-)]
+#[error("there is no law `{name}`: there are {}; name some, with commas between them, or all", known().join(", "))]
 pub struct UnknownLaw {
     /// What was asked for.
     pub name: String,
