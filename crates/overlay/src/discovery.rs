@@ -20,9 +20,9 @@
 //! # Adding a discovery protocol
 //!
 //! It takes one file and one row. The file holds the protocol, which uses [`Command`] and [`Event`]
-//! and implements [`Discovery`]. The row goes into the registry: `row::<Way<Flood>>()`. The
-//! protocol then has a name in scenario files, a table of parameters, the workloads `announce` and
-//! `find`, and the same metrics as the others. [`crate::tracker`] is the shortest example.
+//! and implements [`Discovery`]. The row goes into `peerglass-catalog`: `discovery_row::<Flood>()`.
+//! The protocol then has a name in scenario files, a table of parameters, the workloads `announce`
+//! and `find`, and the same metrics as the others. [`crate::tracker`] is the shortest example.
 //!
 //! [`Finds`] is shared by all of them: it tracks pending searches and records their start and end.
 
