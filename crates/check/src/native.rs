@@ -1,8 +1,8 @@
-//! [`Native`]: a protocol of ours as a system that can be checked.
+//! [`Native`]: a Rust protocol as a checkable system.
 //!
 //! A [`Life`] is a peer with its disk. After a crash the peer is restored from the disk, as in the
-//! simulator. A protocol that restores nothing restarts in both ways that the simulator has: as a
-//! new peer, and with its memory.
+//! simulator. A protocol that restores nothing restarts in both ways that the simulator supports:
+//! as a new peer, and with its memory.
 
 use core::cell::Cell;
 use core::fmt::{self, Debug};
@@ -16,8 +16,9 @@ use peerglass_core::{Acquaintances, Cx, Effect, Key, Known, Peer, Protocol, Rng,
 use crate::gap::{Gap, Gaps};
 use crate::system::{Event, Outcome, System};
 
-/// A peer between two events: its memory and its disk.
+/// The state of a peer between two events: its memory and its disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "incarnation")]
 pub struct Life<P> {
     /// Its protocol. Of a peer that is down, what its disk restores, or else its last memory.
     pub protocol: P,

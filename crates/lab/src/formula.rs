@@ -1,8 +1,8 @@
-//! [`Formula`]: a number computed from what came of a run, in one line of text.
+//! [`Formula`]: a one-line expression that derives a metric from the summary of a run.
 //!
-//! Names are paths into the summary as JSON has it, with points between: `lookups.hops.mean`. A part
-//! with spaces or signs in it stands in quotes: `contents."a film".whole`. With `+`, `-`, `*`, `/`
-//! and parentheses they make measures that no summary has:
+//! Names are dot-separated paths into the JSON summary: `lookups.hops.mean`. A component with
+//! spaces or punctuation is quoted: `contents."a film".whole`. Names combine with `+`, `-`, `*`,
+//! `/` and parentheses:
 //!
 //! ```
 //! use peerglass_lab::formula::{Formula, Numbers};
@@ -29,7 +29,8 @@ const DEPTH: usize = 32;
 pub enum FormulaError {
     /// It is not written as formulas are.
     #[error(
-        "`{text}` is no formula: {why}; write names of the summary, numbers, + - * / and parentheses"
+        "`{text}` is not a valid formula: {why}; use metric names from the summary, numbers, + - \
+         * / and parentheses"
     )]
     Malformed {
         /// What was written.
@@ -38,7 +39,7 @@ pub enum FormulaError {
         why: String,
     },
     /// The run has no such number.
-    #[error("there is no number `{name}`{hint}; `peerglass sim FILE --json` shows all there are")]
+    #[error("there is no number `{name}`{hint}; `peerglass sim FILE --json` lists all metrics")]
     Unknown {
         /// The name.
         name: String,

@@ -1,15 +1,15 @@
-//! A scenario for real peers: the same plan, the same faults, the same report as in the simulator,
-//! carried out by whoever can run real peers.
+//! Runs a scenario on real peers, with the same plan, faults and report as in the simulator. The
+//! caller supplies the driver.
 //!
 //! ```text
-//!   Scenario ──▶ Live ──deeds──▶ driver: who comes up, who goes down, who is asked for what, and when
+//!   Scenario ──▶ Live ──deeds──▶ driver: scheduled starts, stops and commands
 //!                 │ ◀──▶ peer, gone  ──▶ real nodes
 //!                 └──▶ findings: what the simulator would have reported
 //! ```
 //!
-//! Peers have the numbers of the scenario, so whoever runs them sees to it that a handle means the
-//! same peer everywhere. What the network of the scenario loses, and partitions, is kept back at the
-//! sender (`live/disturbed.rs`); delays are those of the real network.
+//! Peers are numbered as in the scenario, so the driver must ensure that a handle means the same
+//! peer on every node. Loss and partitions are emulated by dropping messages at the sender
+//! (`live/disturbed.rs`); delays are those of the real network.
 
 mod disturbed;
 
@@ -38,15 +38,15 @@ use disturbed::{Disturbances, Disturbed};
 pub enum LiveError {
     /// Its protocol has a driver of its own.
     #[error(
-        "a scenario about `{0}` runs in the simulator only: real peers of it are those of \
-         `peerglass node`"
+        "a scenario about `{0}` runs in the simulator only: use `peerglass node` to run this \
+         protocol on real peers"
     )]
     OwnDriver(&'static str),
     /// Messages have no bytes.
-    #[error("`{0}` does not say what its messages are on the wire: give it a codec")]
+    #[error("`{0}` has no wire format for its messages: give it a codec")]
     NoCodec(&'static str),
     /// Only a simulated world can do this.
-    #[error("{0} can be had in the simulator only: take it out, or run without real peers")]
+    #[error("{0} is supported in the simulator only: remove it, or run without real peers")]
     Simulated(&'static str),
     /// What it shares cannot be read.
     #[error(transparent)]
@@ -56,8 +56,9 @@ pub enum LiveError {
     Plan(#[from] PlanError),
 }
 
-/// Something that a driver does to a real peer.
+/// A scheduled action that a driver applies to a real peer.
 #[derive(Debug)]
+#[doc(alias = "action")]
 pub enum Deed {
     /// It comes up: with what it had saved, or as on its first day.
     Up {

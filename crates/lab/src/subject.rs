@@ -1,4 +1,4 @@
-//! [`Subject`]: what the author of a protocol tells the lab, so that scenario files can name it.
+//! [`Subject`]: the adapter that lets scenario files name a protocol.
 //!
 //! With it, and a row in [`crate::registry`], a protocol runs under every network, fault, churn and
 //! law there is:
@@ -16,11 +16,11 @@
 //!
 //! ```text
 //!   [ping] ──▶ Subject ──config──▶ all peers          ──▶ measure ──▶ the summary
-//!                │ ──peer, join──▶ each on its first day      ▲
+//!                │ ──peer, join──▶ each at its first start    ▲
 //!                └ ──OPERATIONS──▶ commands ──▶ events ───────┘ (and `ended`: which operation is done)
 //! ```
 //!
-//! A whole one, with its protocol, is in `crates/lab/tests/own_protocol.rs`.
+//! `crates/lab/tests/own_protocol.rs` has a complete example.
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
@@ -46,8 +46,10 @@ pub type Config<S> = <<S as Subject>::Protocol as Protocol>::Config;
 /// What they tell.
 pub type Event<S> = <<S as Subject>::Protocol as Protocol>::Event;
 
-/// A protocol as scenarios see it. Its fields are the keys of the protocol's own table; give the
-/// type `#[serde(default, deny_unknown_fields)]`, and `Default` for a file without the table.
+/// The adapter that lets scenarios run a protocol. Its fields are the keys of the protocol's own
+/// table; give the type `#[serde(default, deny_unknown_fields)]`, and `Default` for a file without
+/// the table.
+#[doc(alias = "adapter")]
 pub trait Subject: Default + DeserializeOwned + Send + Sync + 'static {
     /// What one peer runs.
     type Protocol: Protocol<

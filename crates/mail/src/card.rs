@@ -1,13 +1,13 @@
-//! [`Card`]: all that is needed to write to somebody, signed by them, as one word to paste.
+//! [`Card`]: a signed contact record, encoded as one token to paste.
 //!
 //! ```text
 //!   pgc1 ‖ base64url( protobuf { 1: what is signed, 2: signature } )
 //!   what is signed = { 1: identity key, 2: sealing key, 3: number, 4: name, 5: hint, repeated }
 //! ```
 //!
-//! A card goes from hand to hand: as a word in another messenger, as a QR code, over a carrier. It
-//! proves that its key says what stands on it. Who the person behind the key is, nothing proves but
-//! the way by which the card came.
+//! A card is exchanged through another messenger, as a QR code, or over a transport. Its signature
+//! binds its contents to its key. Only the channel through which the card arrived vouches for the
+//! person behind that key.
 
 use core::fmt;
 use core::str::FromStr;
@@ -35,8 +35,9 @@ const AROUND: usize = 80;
 /// What a signature covers begins with this, so that it means nothing elsewhere.
 const DOMAIN: &[u8] = b"mail-card-v1\0";
 
-/// Where somebody may be reached: an address, as the carrier writes it.
+/// An address at which a peer may be reachable, in its transport's notation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(alias = "address")]
 pub struct Hint {
     /// The carrier's name.
     pub carrier: String,
@@ -44,8 +45,9 @@ pub struct Hint {
     pub address: String,
 }
 
-/// Who somebody is and how to reach them, signed by them.
+/// A signed contact record: a peer's identity and addresses.
 #[derive(Clone, PartialEq, Eq)]
+#[doc(alias = "contact")]
 pub struct Card {
     /// Who.
     pub key: Public,
@@ -65,7 +67,7 @@ pub struct Card {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum CardError {
     /// It does not begin as cards do.
-    #[error("a card begins with `pgc1`: paste the whole word")]
+    #[error("a card begins with `pgc1`: paste the whole card")]
     Prefix,
     /// A letter is missing or wrong.
     #[error("the card is damaged or cut short: copy it again")]

@@ -1,15 +1,15 @@
-//! [`Ticket`]: everything needed to fetch something from somebody, as one word to paste.
+//! [`Ticket`]: a token that holds everything needed to fetch content from a peer.
 //!
-//! A CID alone needs the DHT to find who has the content; a ticket also says whom to ask and where.
-//! No standard text form holds all three, so this one is our own:
+//! A CID alone needs the DHT to find a provider; a ticket also holds the provider's peer id and
+//! addresses. No standard text format holds all three, so Peerglass defines one:
 //!
 //! ```text
 //!   pg1 ‖ base32( body ‖ first 4 bytes of SHA2-256(body) )        lower case, no padding
 //!   body = protobuf { 1: CID, 2: peer id, 3: multiaddr, repeated }, all in their binary forms
 //! ```
 //!
-//! Parsing skips what mail and chat programs insert when they wrap a long word, and is otherwise
-//! strict: one text for one ticket. The checksum catches a word that lost a letter.
+//! Parsing skips the characters that mail and chat programs insert when they wrap a long token. It
+//! is otherwise strict: each ticket has one text form. The checksum detects lost characters.
 
 use std::fmt;
 use std::str::FromStr;
@@ -44,15 +44,13 @@ pub struct Ticket {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum TicketError {
     /// It does not begin as tickets do.
-    #[error("a ticket begins with `pg1`: paste the whole word that `share` printed")]
+    #[error("a ticket begins with `pg1`: paste the whole ticket that `share` printed")]
     Prefix,
     /// It is longer than any ticket.
-    #[error(
-        "the ticket is longer than any ticket can be: paste only the word that `share` printed"
-    )]
+    #[error("the ticket exceeds the maximum length: paste only the ticket that `share` printed")]
     TooLong,
     /// A character that tickets do not have.
-    #[error("the ticket has a character that no ticket has, at position {0}: copy it again")]
+    #[error("the ticket has an invalid character at position {0}: copy it again")]
     Character(usize),
     /// The checksum is wrong.
     #[error("the ticket is damaged or cut short: copy it again")]

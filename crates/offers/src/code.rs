@@ -1,11 +1,12 @@
-//! [`Code`]: what one person says and another types, as in `417-ocean-violin`.
+//! [`Code`]: a short transfer code that one user reads out and another types, such as
+//! `417-ocean-violin`.
 //!
-//! The number is public. It says which of several codes around is meant, and nothing else. The
-//! words are the secret: two of 2,048, so a guess is right once in four million.
+//! The number is public, and only distinguishes concurrent codes. The words are the secret: two of
+//! 2,048, so a guess succeeds once in four million.
 //!
-//! The words are those of BIP 39 (Marek Palatinus and others: *Mnemonic code for generating
-//! deterministic keys*, 2013): English, short, common, and told apart by their first four letters.
-//! So a word may be typed to its fourth letter, or with a wrong ending.
+//! The word list is that of BIP 39 (Marek Palatinus and others: *Mnemonic code for generating
+//! deterministic keys*, 2013): short, common English words that are unique in their first four
+//! letters. A word may therefore be abbreviated to four letters, or have a wrong ending.
 
 use core::fmt;
 use core::str::FromStr;
@@ -31,13 +32,13 @@ pub struct Code {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum CodeError {
     /// It does not begin with a number.
-    #[error("a code begins with a number and goes on with words, like 417-ocean-violin")]
+    #[error("a code begins with a number, followed by words, like 417-ocean-violin")]
     Number,
     /// Words are missing.
-    #[error("a code has at least two words behind its number, like 417-ocean-violin")]
+    #[error("a code has at least two words after its number, like 417-ocean-violin")]
     Short,
     /// There are too many words.
-    #[error("no code has so many words: type only the number and the words behind it")]
+    #[error("the code has too many words: type only the number and the words after it")]
     Long,
     /// A word that no code has.
     #[error("no code has the word `{word}`{}", .meant.map(|word| format!(": is it `{word}`?")).unwrap_or_default())]
@@ -205,7 +206,7 @@ mod tests {
         assert!(said("417-ocean").contains("at least two words"));
         assert!(said("417-oshean-violin").contains("is it `ocean`?"));
         assert!(said("417-xyzzyq-violin").ends_with("the word `xyzzyq`"));
-        assert!(said(&format!("1{}", "-ocean".repeat(9))).contains("so many words"));
+        assert!(said(&format!("1{}", "-ocean".repeat(9))).contains("too many words"));
     }
 
     #[test]

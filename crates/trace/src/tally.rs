@@ -1,5 +1,5 @@
-//! [`Tallies`]: how many records, messages and bytes there were by kind, type, peer, pair or
-//! interval, from records alone.
+//! [`Tallies`]: counts of records, messages and bytes by kind, type, peer, pair or interval,
+//! computed from records alone.
 
 use core::fmt;
 use core::str::FromStr;
@@ -31,8 +31,8 @@ pub enum By {
 /// The text is nothing that records can be grouped by.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
-    "`{0}` is nothing to count by: give kind, type, peer, pair, or the length of an interval such \
-     as 100ms or 1s"
+    "cannot count by `{0}`: give kind, type, peer, pair, or the length of an interval such as \
+     100ms or 1s"
 )]
 pub struct UnknownBy(String);
 
