@@ -60,12 +60,14 @@ impl Key {
 
     /// The key of a simulated peer: 256 bits mixed from the run's seed and the peer's handle.
     #[must_use]
+    #[inline]
     pub const fn derived(seed: u64, peer: Peer) -> Self {
         KeySeed::new(seed).key(peer)
     }
 
     /// How far the other key is.
     #[must_use]
+    #[inline]
     pub fn distance(self, other: Key) -> Distance {
         Distance([
             self.0[0] ^ other.0[0],
@@ -77,6 +79,7 @@ impl Key {
 
     /// How many leading bits the two keys share: 256 when they are equal.
     #[must_use]
+    #[inline]
     pub fn common_prefix(self, other: Key) -> u32 {
         self.distance(other).leading_zeros()
     }
@@ -109,6 +112,7 @@ impl KeySeed {
 
     /// The key of `peer`.
     #[must_use]
+    #[inline]
     pub const fn key(self, peer: Peer) -> Key {
         let base = self.base(peer);
         Key([
@@ -135,6 +139,7 @@ impl KeySeed {
 
 impl BitXor for Key {
     type Output = Distance;
+    #[inline]
     fn bitxor(self, other: Key) -> Distance {
         self.distance(other)
     }
@@ -162,6 +167,7 @@ impl Distance {
 
     /// How many leading bits are zero: 256 for no distance.
     #[must_use]
+    #[inline]
     pub fn leading_zeros(self) -> u32 {
         self.0
             .iter()

@@ -24,6 +24,7 @@ const STEP: u64 = 0xa076_1d64_78bd_642f;
 /// The finaliser of SplitMix64: a bijection on 64 bits that spreads every input bit over all output
 /// bits.
 #[must_use]
+#[inline]
 pub(crate) const fn mix(mut z: u64) -> u64 {
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -44,6 +45,7 @@ impl Rng {
     /// The generator of one step of one peer: the `step`-th thing that happens to `peer` in the run
     /// of `seed`.
     #[must_use]
+    #[inline]
     pub const fn for_step(seed: u64, peer: Peer, step: u64) -> Self {
         Self(mix(seed
             .wrapping_add((peer.0 as u64).wrapping_mul(PEER))
@@ -51,6 +53,7 @@ impl Rng {
     }
 
     /// 64 random bits.
+    #[inline]
     pub fn bits(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(GAMMA);
         mix(self.0)
@@ -58,6 +61,7 @@ impl Rng {
 
     /// A uniform number below `bound`, without bias (Lemire, *Fast Random Integer Generation in an
     /// Interval*, 2019). Zero when `bound` is zero.
+    #[inline]
     pub fn below(&mut self, bound: u64) -> u64 {
         if bound == 0 {
             return 0;
@@ -72,16 +76,19 @@ impl Rng {
     }
 
     /// A uniform index below `len`. Zero when `len` is zero.
+    #[inline]
     pub fn index(&mut self, len: usize) -> usize {
         self.below(len as u64) as usize
     }
 
     /// A uniform real number in `[0, 1)`, with 53 bits.
+    #[inline]
     pub fn unit(&mut self) -> f64 {
         (self.bits() >> 11) as f64 * (1.0 / (1u64 << 53) as f64)
     }
 
     /// True with the given probability: never at 0, always at 1.
+    #[inline]
     pub fn chance(&mut self, probability: f64) -> bool {
         self.unit() < probability
     }

@@ -115,6 +115,7 @@ impl Default for Link {
 
 /// How long `bytes` keep a link busy, at least a nanosecond: so no two packets leave at one
 /// instant, and their order is kept.
+#[inline]
 fn service(bytes: u64, rate: u64) -> core::time::Duration {
     const BIT_NANOS: u64 = 8_000_000_000;
     let nanos = match bytes.checked_mul(BIT_NANOS) {
@@ -128,6 +129,7 @@ fn service(bytes: u64, rate: u64) -> core::time::Duration {
 }
 
 /// How many bytes leave within `nanos`, rounded up.
+#[inline]
 fn bytes_in(nanos: u128, rate: u64) -> u128 {
     (nanos * u128::from(rate)).div_ceil(8_000_000_000)
 }
