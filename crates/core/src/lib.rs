@@ -38,6 +38,7 @@
 //! | [`time`] | [`Time`], nanoseconds on the peer's own clock |
 //! | [`rng`] | [`Rng`], seeded randomness |
 //! | [`codec`] | [`Codec`]: what a protocol's messages are on the wire |
+//! | [`message`] | `#[derive(Message)]`: description, layout and codec from one declaration |
 //! | [`wire`] | varints, frames and protobuf fields for hand-written codecs |
 //! | [`layout`] | which bytes of a message are which field |
 //! | [`plain`] | text of strangers, shown so that no terminal obeys it |
@@ -49,6 +50,7 @@ pub mod describe;
 pub mod effect;
 pub mod key;
 pub mod layout;
+pub mod message;
 pub mod plain;
 pub mod prefetch;
 pub mod protocol;
@@ -64,6 +66,8 @@ pub use context::{Acquaintances, Compose, Cx, Group, Known};
 pub use describe::{Describe, Field, Fields};
 pub use effect::{Effect, Outcome, Sink, Told};
 pub use key::{Distance, Key, KeySeed};
+pub use message::Message;
+pub use peerglass_derive::{Describe, Message};
 pub use prefetch::{prefetch, prefetch_lines};
 pub use protocol::{Ahead, Operation, Peer, Protocol};
 pub use rng::Rng;

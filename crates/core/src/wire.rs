@@ -175,7 +175,7 @@ impl<'a> FieldValue<'a> {
         }
     }
 
-    fn wire_type(self) -> u8 {
+    pub(crate) fn wire_type(self) -> u8 {
         match self {
             FieldValue::Varint(_) => 0,
             FieldValue::Fixed64(_) => 1,

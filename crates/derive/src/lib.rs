@@ -1,0 +1,51 @@
+//! Derive macros for protocol messages, timers, commands and events.
+//!
+//! Use them through `peerglass::protocol` or `peerglass_core`. The `message` module of either
+//! documents the attributes, the field types and the wire format, and holds the code that the
+//! expansions call.
+
+mod declaration;
+mod expand;
+
+use proc_macro::TokenStream;
+use syn::{DeriveInput, Path, parse_quote};
+
+use crate::declaration::Declaration;
+
+/// Derives a protocol message's description, field layout and codec. See the `message` module.
+#[proc_macro_derive(Message, attributes(message))]
+pub fn message(input: TokenStream) -> TokenStream {
+    derive(input, parse_quote!(::peerglass_core), expand::message)
+}
+
+/// Derives the description of a timer, command or event. See the `message` module.
+#[proc_macro_derive(Describe, attributes(message))]
+pub fn describe(input: TokenStream) -> TokenStream {
+    derive(input, parse_quote!(::peerglass_core), expand::describe)
+}
+
+// A macro cannot tell through which crate it was imported, and a user of the `peerglass` crate
+// cannot name `peerglass_core`. That crate therefore re-exports these two under the names above.
+
+/// Derives a protocol message's description, field layout and codec. See the `message` module.
+#[proc_macro_derive(FacadeMessage, attributes(message))]
+pub fn facade_message(input: TokenStream) -> TokenStream {
+    derive(input, parse_quote!(::peerglass::protocol), expand::message)
+}
+
+/// Derives the description of a timer, command or event. See the `message` module.
+#[proc_macro_derive(FacadeDescribe, attributes(message))]
+pub fn facade_describe(input: TokenStream) -> TokenStream {
+    derive(input, parse_quote!(::peerglass::protocol), expand::describe)
+}
+
+fn derive(
+    input: TokenStream,
+    root: Path,
+    expand: fn(&Declaration) -> proc_macro2::TokenStream,
+) -> TokenStream {
+    syn::parse::<DeriveInput>(input)
+        .and_then(|input| Declaration::parse(&input, root))
+        .map_or_else(syn::Error::into_compile_error, |parsed| expand(&parsed))
+        .into()
+}
