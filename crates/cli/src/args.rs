@@ -308,6 +308,7 @@ pub(crate) struct SimArgs {
     /// Stop where a law is first broken, and say how. LAWS: some of conservation, silence, panic,
     /// tables, blocks, values, with commas between them; without any, all
     #[arg(long, value_name = "LAWS", num_args = 0..=1, default_missing_value = "all")]
+    #[arg(value_parser = peerglass_catalog::laws)]
     pub(crate) check: Option<Laws>,
     /// Have real peers carry it out, over sockets of this machine and in real time. With --out,
     /// their records go into that file, as JSON Lines
@@ -366,6 +367,7 @@ pub(crate) struct HuntArgs {
     /// Which laws must hold: some of conservation, silence, panic, tables, blocks, values, with
     /// commas between them
     #[arg(long, value_name = "LAWS", default_value = "all")]
+    #[arg(value_parser = peerglass_catalog::laws)]
     pub(crate) check: Laws,
     /// Run so many seeds at once. Default: as many as there are processors
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=1024))]

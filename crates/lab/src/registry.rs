@@ -1,4 +1,9 @@
-//! The protocols that scenarios can name: one row each.
+//! The protocols that are compiled into this crate: the default of [`Scenario::parse`].
+//!
+//! This list is closed. New protocols go into `peerglass-catalog`, and functions whose names end in
+//! `_about` take any list.
+//!
+//! [`Scenario::parse`]: crate::Scenario::parse
 
 use std::marker::PhantomData;
 
@@ -7,8 +12,7 @@ use peerglass_overlay::{Chord, Cyclon, Flood, Lan, Plumtree, Recursive, Ring, Tr
 
 use crate::files::Files;
 use crate::runner::{AnyProtocol, Row};
-use crate::subject::row;
-use crate::subjects::discovery::Way;
+use crate::subject::{discovery_row, row};
 use crate::subjects::kademlia::Kademlia;
 use crate::subjects::{mail, raft, swim};
 
@@ -29,24 +33,30 @@ const ALL: &[&dyn AnyProtocol] = &[
     row::<swim::Group>(),
     row::<raft::Servers>(),
     row::<mail::People>(),
-    row::<Way<Tracker>>(),
-    row::<Way<Flood>>(),
-    row::<Way<Ring>>(),
-    row::<Way<Walk>>(),
-    row::<Way<Lan>>(),
-    row::<Way<Chord>>(),
-    row::<Way<Kademlia>>(),
-    row::<Way<Recursive>>(),
-    row::<Way<Cyclon>>(),
-    row::<Way<Plumtree>>(),
+    discovery_row::<Tracker>(),
+    discovery_row::<Flood>(),
+    discovery_row::<Ring>(),
+    discovery_row::<Walk>(),
+    discovery_row::<Lan>(),
+    discovery_row::<Chord>(),
+    discovery_row::<Kademlia>(),
+    discovery_row::<Recursive>(),
+    discovery_row::<Cyclon>(),
+    discovery_row::<Plumtree>(),
 ];
 
 /// The fields that messages of all these protocols have on the wire, by protocol: with them, bytes
 /// are taken apart in the glass and in Wireshark. Some protocols are parts of several others.
 #[must_use]
 pub fn formats() -> Vec<(&'static str, &'static Format)> {
+    formats_of(PROTOCOLS)
+}
+
+/// Returns the wire formats of `protocols`, each once, as [`formats`] does for [`PROTOCOLS`].
+#[must_use]
+pub fn formats_of(protocols: &[&dyn AnyProtocol]) -> Vec<(&'static str, &'static Format)> {
     let mut formats: Vec<(&'static str, &'static Format)> = Vec::new();
-    for format in PROTOCOLS.iter().flat_map(|protocol| protocol.formats()) {
+    for format in protocols.iter().flat_map(|protocol| protocol.formats()) {
         if formats.iter().all(|(known, _)| *known != format.0) {
             formats.push(*format);
         }

@@ -1,6 +1,6 @@
 //! [`Subject`]: what the author of a protocol tells the lab, so that scenario files can name it.
 //!
-//! With it, and a row in [`crate::registry`], a protocol runs under every network, fault, churn and
+//! With it, and a [`row`] in the catalog, a protocol runs under every network, fault, churn and
 //! law there is:
 //!
 //! ```toml
@@ -27,6 +27,7 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 use peerglass_core::{Peer, Protocol, Rng, Time};
+use peerglass_overlay::Discovery;
 use peerglass_sim::{Frames, Host, HostCx, Law};
 use serde::de::DeserializeOwned;
 
@@ -35,6 +36,7 @@ use crate::plan::Join;
 use crate::runner::{AnyProtocol, Row};
 use crate::scenario::Scenario;
 use crate::search::Searcher;
+use crate::subjects::discovery::Way;
 use crate::summary::{Measure, MessageSummary};
 
 /// What the peers of a subject are asked.
@@ -365,4 +367,14 @@ pub struct SeenPeer<'a, P: Protocol> {
 #[must_use]
 pub const fn row<S: Subject>() -> &'static dyn AnyProtocol {
     &Row::<Plain<S>>(PhantomData)
+}
+
+/// Returns the row of a discovery protocol. These share one subject, and with it the workloads
+/// `announce`, `copy` and `find` and their measures.
+#[must_use]
+pub const fn discovery_row<D>() -> &'static dyn AnyProtocol
+where
+    D: Discovery<Config: Send + Sync, Message: Send, Timer: Send> + Send + 'static,
+{
+    row::<Way<D>>()
 }

@@ -338,6 +338,19 @@ fn scenario(text: &str) -> Result<Scenario, String> {
     Scenario::parse_about(text, file, PROTOCOLS).map_err(|error| error.to_string())
 }
 
+#[test]
+fn law_names_and_hints_come_from_the_given_protocols() {
+    let laws = Laws::parse_about("once, panic", PROTOCOLS).unwrap();
+    assert!(laws.wants("once") && !laws.wants("brevity"));
+    assert!("once".parse::<Laws>().is_err());
+    let unknown = Laws::parse_about("twice", PROTOCOLS).unwrap_err();
+    assert!(unknown.to_string().contains("brevity, once"), "{unknown}");
+
+    let unnamed = "title = \"t\"\npeers = 3\nduration = \"9 s\"\n[ping]\n";
+    let hint = scenario(unnamed).unwrap_err();
+    assert!(hint.ends_with("protocol = \"ping\""), "{hint}");
+}
+
 fn run(
     text: &str,
     recorder: Box<dyn Recorder>,

@@ -20,10 +20,10 @@
 //! # A new way
 //!
 //! It is one file and one row. The file holds the protocol, with [`Command`] and [`Event`] for its
-//! own, and says of itself what [`Discovery`] asks. The row stands in the lab's registry:
-//! `row::<Way<Flood>>()`. With them the way has a name in scenario files, a table of parameters,
-//! the workloads `announce` and `find`, and the same measures as all others. [`crate::tracker`] is
-//! the shortest to copy from.
+//! own, and says of itself what [`Discovery`] asks. The row stands in `peerglass-catalog`:
+//! `discovery_row::<Flood>()`. With them the way has a name in scenario files, a table of
+//! parameters, the workloads `announce` and `find`, and the same measures as all others.
+//! [`crate::tracker`] is the shortest to copy from.
 //!
 //! What all of them need is here too: [`Finds`] keeps the searches that are under way, and tells
 //! their beginning and end to whoever watches.

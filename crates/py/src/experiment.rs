@@ -82,8 +82,8 @@ impl Experiment {
         measures: Vec<(String, Option<String>)>,
         runs: Option<u32>,
     ) -> PyResult<Self> {
-        let mut experiment =
-            lab::Experiment::read(&file).map_err(|why| raise("use the experiment", &why))?;
+        let mut experiment = lab::Experiment::read_about(&file, peerglass_catalog::protocols())
+            .map_err(|why| raise("use the experiment", &why))?;
         experiment.runs = runs.unwrap_or(experiment.runs);
         measuring(experiment, measures, Vec::new())
     }

@@ -6,8 +6,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use peerglass_archive::{WholeFile, manifest};
+use peerglass_catalog::protocols;
 use peerglass_lab::Scenario;
-use peerglass_runs::scenario_of;
+use peerglass_runs::scenario_about;
 use pyo3::prelude::*;
 
 use crate::error::raise;
@@ -23,7 +24,8 @@ impl ScenarioFile {
     pub(crate) fn in_folder(folder: &Path) -> Option<Self> {
         let file = folder.join(NAME);
         let is_generated = || {
-            let written = scenario_of(folder).and_then(|scenario| scenario.to_toml().ok());
+            let written =
+                scenario_about(folder, protocols()).and_then(|scenario| scenario.to_toml().ok());
             written.is_some() && written == fs::read_to_string(&file).ok()
         };
         let is_free = !file.exists() || (folder.join(manifest::NAME).exists() && is_generated());
@@ -50,7 +52,7 @@ impl ScenarioFile {
 /// Adjusts the paths in the scenario of a run that was copied from one folder to another.
 #[pyfunction]
 pub(crate) fn move_scenario(from: PathBuf, to: PathBuf) -> PyResult<()> {
-    match scenario_of(&from).zip(ScenarioFile::in_folder(&to)) {
+    match scenario_about(&from, protocols()).zip(ScenarioFile::in_folder(&to)) {
         Some((scenario, file)) => file.replace(file.text(&scenario, scenario.seed)),
         None => Ok(()),
     }

@@ -8,7 +8,7 @@ use peerglass_archive::Recording;
 use peerglass_lab::expect::{Expectation, Unmet};
 use peerglass_lab::laws::Laws;
 use peerglass_lab::subject::row;
-use peerglass_lab::{Findings, Scenario, memory, registry};
+use peerglass_lab::{Findings, Scenario, memory};
 use peerglass_trace::{Capture, RunHeader};
 use pyo3::exceptions::PyUserWarning;
 use pyo3::prelude::*;
@@ -54,7 +54,7 @@ pub(crate) fn read(
         Some(Registered { number }) => format!("{text}\n[python]\nclass = {number}\n"),
         None => text,
     };
-    let mut protocols = registry::PROTOCOLS.to_vec();
+    let mut protocols = peerglass_catalog::protocols().to_vec();
     protocols.push(row::<Students>());
     let scenario = Scenario::parse_about(&text, file, &protocols)
         .map_err(|why| raise("use the scenario", &why))?;

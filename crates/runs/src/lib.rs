@@ -42,6 +42,8 @@ use peerglass_core::plain::one_line;
 use peerglass_lab::expect::{Expectation, Unmet};
 use peerglass_lab::formula::{Formula, FormulaError, Numbers};
 use peerglass_lab::laws::{Laws, Replay};
+use peerglass_lab::registry;
+use peerglass_lab::runner::AnyProtocol;
 use peerglass_lab::{Findings, Scenario, memory};
 use peerglass_record::{Capture, Counting, Off, Recorder, RunHeader};
 
@@ -148,9 +150,15 @@ const SCENARIO: &str = "scenario.toml";
 /// The scenario of a run that was recorded into `dir`, if it has one that can be read.
 #[must_use]
 pub fn scenario_of(dir: &Path) -> Option<Scenario> {
+    scenario_about(dir, registry::PROTOCOLS)
+}
+
+/// Like [`scenario_of`], for a run of any of `protocols`.
+#[must_use]
+pub fn scenario_about(dir: &Path, protocols: &[&'static dyn AnyProtocol]) -> Option<Scenario> {
     let file = dir.join(SCENARIO);
     let text = std::fs::read_to_string(&file).ok()?;
-    Scenario::parse_elsewhere(&text, &file).ok()
+    Scenario::parse_about(&text, &file, protocols).ok()
 }
 
 /// What came of it.

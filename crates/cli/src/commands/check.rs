@@ -26,6 +26,7 @@ pub(crate) struct CheckArgs {
     scenario: PathBuf,
     /// Which laws must hold: some of the protocol's, or panic, with commas between them
     #[arg(long, value_name = "LAWS", default_value = "all")]
+    #[arg(value_parser = peerglass_catalog::laws)]
     laws: Laws,
     /// Look for the shortest run in which a peer tells its application of this, and not for a broken
     /// law

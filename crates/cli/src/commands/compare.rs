@@ -20,7 +20,8 @@ use crate::output::{self, Output, Units, count, name};
 /// Runs the command.
 pub(crate) fn run(args: &CompareArgs, output: Output) -> Result<(), Failure> {
     let doing = || format!("use the experiment {}", name(&args.scenario));
-    let experiment = Experiment::read(&args.scenario).blaming_input(doing)?;
+    let experiment = Experiment::read_about(&args.scenario, peerglass_catalog::protocols())
+        .blaming_input(doing)?;
     let experiment = match args.runs {
         Some(runs) => experiment.with_runs(runs),
         None => experiment,

@@ -109,8 +109,8 @@ fn run_real(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
 
 /// The scenario of a file, with another number of peers if one is given.
 pub(crate) fn load(file: &Path, peers: Option<u32>) -> Result<Scenario, Failure> {
-    let scenario =
-        Scenario::load(file).blaming_input(|| format!("use the scenario {}", name(file)))?;
+    let scenario = Scenario::load_about(file, peerglass_catalog::protocols())
+        .blaming_input(|| format!("use the scenario {}", name(file)))?;
     Ok(match peers {
         Some(peers) => scenario.with_peers(peers),
         None => scenario,

@@ -24,10 +24,7 @@ fn fields(home: &Home, run: &str, seq: &str, wire: &str) -> Vec<String> {
 #[test]
 fn the_fields_of_every_built_in_protocol_have_names() {
     let home = Home::new();
-    for protocol in peerglass_lab::registry::PROTOCOLS
-        .iter()
-        .map(|it| it.name())
-    {
+    for protocol in peerglass_catalog::protocols().iter().map(|it| it.name()) {
         let workload = match protocol {
             "files" | "swim" | "raft" | "mail" => "",
             _ => r#"workload = [{ kind = "announce", count = 9, from = "2 s" }]"#,

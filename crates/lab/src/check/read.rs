@@ -15,14 +15,25 @@ use peerglass_core::text;
 impl Scenario {
     /// Reads and checks a scenario file.
     pub fn load(file: &Path) -> Result<Self, ScenarioError> {
+        Self::load_about(file, registry::PROTOCOLS)
+    }
+
+    /// Reads and checks a scenario file that may name any of `protocols`.
+    ///
+    /// # Errors
+    /// If the file cannot be read, or its first mistake.
+    pub fn load_about(
+        file: &Path,
+        protocols: &[&'static dyn AnyProtocol],
+    ) -> Result<Self, ScenarioError> {
         let bytes = std::fs::read(file).map_err(|source| ScenarioError::Read {
             file: file.to_owned(),
             source,
         })?;
-        match text::decode(&bytes) {
-            Some(text) => Self::parse(&text, file),
-            None => Err(not_utf8(&bytes, file)),
-        }
+        let text = text::decode(&bytes).ok_or_else(|| not_utf8(&bytes, file))?;
+        let scenario = Self::parse_about(&text, file, protocols)?;
+        super::check_paths(&scenario)?;
+        Ok(scenario)
     }
 
     /// Checks a scenario text; `file` is named in errors, and paths inside start there.
@@ -48,7 +59,7 @@ impl Scenario {
         protocols: &[&'static dyn AnyProtocol],
     ) -> Result<Self, ScenarioError> {
         let mut scenario = read(text, protocols).map_err(|wrong| {
-            let wrong = explain(wrong, text);
+            let wrong = explain(wrong, text, protocols);
             let (line, column) = position(text, wrong.span.start);
             ScenarioError::Syntax {
                 file: file.to_owned(),

@@ -4,7 +4,7 @@ use peerglass_trace::filter::nearest;
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
-use crate::registry;
+use crate::runner::AnyProtocol;
 use crate::scenario::Wrong;
 
 /// Tables of which there may be several.
@@ -58,7 +58,7 @@ const TABLES: [(&str, &str); 2] = [
 const WHOLE: [&str; 5] = ["u8", "u16", "u32", "u64", "usize"];
 
 /// The mistake, with what was probably meant.
-pub(super) fn explain(wrong: Wrong, text: &str) -> Wrong {
+pub(super) fn explain(wrong: Wrong, text: &str, protocols: &[&dyn AnyProtocol]) -> Wrong {
     let Wrong { span, message } = wrong;
     let message = TABLES.iter().fold(message, |message, (name, table)| {
         message.replace(name, table)
@@ -93,7 +93,7 @@ pub(super) fn explain(wrong: Wrong, text: &str) -> Wrong {
         Some(format!("numbers have a decimal point: {number}"))
     } else if message.starts_with("invalid mantissa") {
         Some("write a digit before and after the decimal point: 0.5".to_owned())
-    } else if let Some(protocol) = without_protocol(&message, text) {
+    } else if let Some(protocol) = without_protocol(&message, text, protocols) {
         Some(format!(
             "if the scenario is about it, say so at the top: protocol = \"{protocol}\""
         ))
@@ -137,13 +137,17 @@ fn with_comma(line: &str) -> Option<String> {
 }
 
 /// The protocol whose table is unknown because the scenario does not say that it is about it.
-fn without_protocol(message: &str, text: &str) -> Option<&'static str> {
+fn without_protocol(
+    message: &str,
+    text: &str,
+    protocols: &[&dyn AnyProtocol],
+) -> Option<&'static str> {
     let unknown = message.strip_prefix("unknown field `")?.split('`').next()?;
     let is_said = text
         .lines()
         .any(|line| line.trim_start().starts_with("protocol"));
-    let mut protocols = registry::PROTOCOLS.iter().map(|protocol| protocol.name());
-    protocols.find(|name| *name == unknown && !is_said)
+    let mut names = protocols.iter().map(|protocol| protocol.name());
+    names.find(|name| *name == unknown && !is_said)
 }
 
 /// The word that is nearest to an unknown one: both stand between backticks in the message.

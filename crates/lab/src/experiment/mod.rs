@@ -41,7 +41,9 @@ use serde::Deserialize;
 use thiserror::Error;
 
 use crate::formula::{Formula, FormulaError};
+use crate::registry;
 use crate::run::RunError;
+use crate::runner::AnyProtocol;
 use crate::scenario::{Scenario, ScenarioError};
 use crate::to_come::ToCome;
 
@@ -139,7 +141,20 @@ impl Experiment {
     ///
     /// The first mistake.
     pub fn load(file: &Path) -> Result<Self, ExperimentError> {
-        let experiment = Self::read(file)?;
+        Self::load_about(file, registry::PROTOCOLS)
+    }
+
+    /// Like [`Experiment::load`], for variants that may name any of `protocols`, such as the
+    /// caller's own ([`crate::subject::row`]).
+    ///
+    /// # Errors
+    ///
+    /// The first mistake.
+    pub fn load_about(
+        file: &Path,
+        protocols: &[&'static dyn AnyProtocol],
+    ) -> Result<Self, ExperimentError> {
+        let experiment = Self::read_about(file, protocols)?;
         experiment.check().map_err(|why| ExperimentError::Meaning {
             file: file.to_owned(),
             why,
@@ -154,8 +169,20 @@ impl Experiment {
     ///
     /// The first mistake.
     pub fn read(file: &Path) -> Result<Self, ExperimentError> {
+        Self::read_about(file, registry::PROTOCOLS)
+    }
+
+    /// Like [`Experiment::read`], for variants that may name any of `protocols`.
+    ///
+    /// # Errors
+    ///
+    /// The first mistake.
+    pub fn read_about(
+        file: &Path,
+        protocols: &[&'static dyn AnyProtocol],
+    ) -> Result<Self, ExperimentError> {
         // The scenario by itself first: its mistakes are told with their lines.
-        let base = Scenario::load(file)?;
+        let base = Scenario::load_about(file, protocols)?;
         let text = base.origin.text.clone();
         let meaning = |why: String| ExperimentError::Meaning {
             file: file.to_owned(),
@@ -167,7 +194,7 @@ impl Experiment {
                 .map_err(|error| meaning(format!("[experiment]: {}", error.message())))?,
             None => Spec::default(),
         };
-        let mut variants = variants::all(keys, file)?;
+        let mut variants = variants::all(keys, file, protocols)?;
         if let Some(first) = &spec.against {
             if variants.iter().all(|variant| variant.name != *first) {
                 return Err(meaning(format!(

@@ -6,7 +6,7 @@ use std::path::Path;
 use toml::{Table, Value};
 
 use super::{ExperimentError, TABLES};
-use crate::registry;
+use crate::runner::AnyProtocol;
 use crate::scenario::Scenario;
 
 /// One way for the scenario to be.
@@ -21,7 +21,11 @@ pub struct Variant {
 }
 
 /// All variants of the scenario that `keys` are.
-pub(super) fn all(mut keys: Table, file: &Path) -> Result<Vec<Variant>, ExperimentError> {
+pub(super) fn all(
+    mut keys: Table,
+    file: &Path,
+    protocols: &[&'static dyn AnyProtocol],
+) -> Result<Vec<Variant>, ExperimentError> {
     let meaning = |why: String| ExperimentError::Meaning {
         file: file.to_owned(),
         why,
@@ -67,24 +71,24 @@ pub(super) fn all(mut keys: Table, file: &Path) -> Result<Vec<Variant>, Experime
                      of them"
                 )));
             }
-            about.insert(protocol_of(&changed));
-            if let Some(why) = without_effect(changes, protocol_of(&changed)) {
+            let protocol = protocol_of(&changed, protocols);
+            about.insert(protocol);
+            if let Some(why) = without_effect(changes, protocol, protocols) {
                 return Err(meaning(format!("[compare] `{name}` sets {why}")));
             }
-            leave_other_protocols(&mut changed);
+            leave_other_protocols(&mut changed, protocols);
             let text = toml::to_string(&changed).map_err(|error| meaning(error.to_string()))?;
             let shown = setting
                 .iter()
                 .map(|(key, value)| (key.clone(), show(value)));
             let shown: Vec<(String, String)> = shown.collect();
-            let scenario =
-                Scenario::parse_about(&text, file, registry::PROTOCOLS).map_err(|error| {
-                    let with = shown
-                        .iter()
-                        .map(|(key, value)| format!(" with {key} = {value}"));
-                    let with: String = with.collect();
-                    meaning(format!("the variant `{name}`{with}: {}", error.message()))
-                })?;
+            let scenario = Scenario::parse_about(&text, file, protocols).map_err(|error| {
+                let with = shown
+                    .iter()
+                    .map(|(key, value)| format!(" with {key} = {value}"));
+                let with: String = with.collect();
+                meaning(format!("the variant `{name}`{with}: {}", error.message()))
+            })?;
             variants.push(Variant {
                 name: name.clone(),
                 setting: shown,
@@ -93,7 +97,7 @@ pub(super) fn all(mut keys: Table, file: &Path) -> Result<Vec<Variant>, Experime
         }
     }
     for (key, _) in variants.iter().flat_map(|variant| &variant.setting) {
-        let others = about.iter().map(|about| of_another(key, *about));
+        let others = about.iter().map(|about| of_another(key, *about, protocols));
         if let Some(other) = others.min().flatten() {
             return Err(meaning(format!(
                 "[sweep] goes over `{key}`, and no variant is about `{other}`: add protocol = \"{other}\""
@@ -138,15 +142,19 @@ fn combinations(swept: Table) -> Result<Vec<Vec<(String, Value)>>, String> {
 }
 
 /// The protocol that a scenario is about, unless that is sharing files.
-fn protocol_of(keys: &Table) -> Option<&'static str> {
+fn protocol_of(keys: &Table, protocols: &[&dyn AnyProtocol]) -> Option<&'static str> {
     let name = keys.get("protocol")?.as_str()?;
-    let mut others = registry::PROTOCOLS.iter();
+    let mut others = protocols.iter();
     let other = others.find(|other| other.name() == name && !other.shares_files());
     other.map(|other| other.name())
 }
 
 /// What a variant changes that changes nothing, and what to do, if there is any.
-fn without_effect(changes: &Table, about: Option<&str>) -> Option<String> {
+fn without_effect(
+    changes: &Table,
+    about: Option<&str>,
+    protocols: &[&dyn AnyProtocol],
+) -> Option<String> {
     changes.keys().find_map(|key| {
         if key == "seed" {
             return Some("`seed`, but each run has a seed of its own: leave it out".to_owned());
@@ -154,7 +162,7 @@ fn without_effect(changes: &Table, about: Option<&str>) -> Option<String> {
         if is_of_experiment(key) {
             return Some(format!("`{key}`, {ONE_FOR_ALL}"));
         }
-        let other = of_another(key, about)?;
+        let other = of_another(key, about, protocols)?;
         Some(format!(
             "`{key}`, but is not about `{other}`: add protocol = \"{other}\" to it"
         ))
@@ -171,10 +179,14 @@ fn is_of_experiment(key: &str) -> bool {
 }
 
 /// The other protocol whose parameter a key is, for a scenario that is `about` one.
-fn of_another(key: &str, about: Option<&str>) -> Option<&'static str> {
+fn of_another(
+    key: &str,
+    about: Option<&str>,
+    protocols: &[&dyn AnyProtocol],
+) -> Option<&'static str> {
     let about = about?;
     let table = key.split('.').next().unwrap_or(key);
-    let mut names = registry::PROTOCOLS.iter().map(|other| other.name());
+    let mut names = protocols.iter().map(|other| other.name());
     names.find(|name| *name == table && table != about)
 }
 
@@ -242,12 +254,12 @@ fn merge(table: &mut Table, changes: &Table) -> Result<(), String> {
 
 /// Variants may be about different protocols. Each keeps the table of its own, and leaves aside what
 /// the file and the sweep say of the others.
-fn leave_other_protocols(table: &mut Table) {
+fn leave_other_protocols(table: &mut Table, protocols: &[&dyn AnyProtocol]) {
     let about = table.get("protocol").and_then(Value::as_str);
     let Some(about) = about.map(str::to_owned) else {
         return;
     };
-    for other in registry::PROTOCOLS {
+    for other in protocols {
         if other.name() != about {
             table.remove(other.name());
         }

@@ -45,6 +45,7 @@ use thiserror::Error;
 use crate::files::Files;
 use crate::registry;
 use crate::run::{Pace, Run, RunError};
+use crate::runner::AnyProtocol;
 use crate::scenario::{Fault, LinkTrouble, Scenario};
 use crate::study::Study;
 
@@ -143,16 +144,31 @@ pub struct Laws {
 
 /// A law that nobody knows.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("there is no law `{name}`: there are {}; name some, with commas between them, or all", known().join(", "))]
+#[error("{}", unknown(name, &known(registry::PROTOCOLS)))]
 pub struct UnknownLaw {
     /// What was asked for.
     pub name: String,
 }
 
-/// The names of all laws of all protocols.
-fn known() -> Vec<&'static str> {
+/// The error of [`Laws::parse_about`]: none of the protocols has a law of that name.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{}", unknown(name, known))]
+pub struct ParseLawsError {
+    name: String,
+    known: Vec<&'static str>,
+}
+
+fn unknown(name: &str, known: &[&str]) -> String {
+    let known = known.join(", ");
+    format!(
+        "there is no law `{name}`: there are {known}; give a comma-separated list of these, or all"
+    )
+}
+
+/// Returns the names of the general laws and of those of `protocols`.
+fn known(protocols: &[&dyn AnyProtocol]) -> Vec<&'static str> {
     let mut known: Vec<&str> = LawName::ALL.iter().map(|law| law.name()).collect();
-    for protocol in registry::PROTOCOLS {
+    for protocol in protocols {
         let own = protocol.laws().iter().copied();
         let new: Vec<&str> = own.filter(|name| !known.contains(name)).collect();
         known.extend(new);
@@ -199,6 +215,39 @@ impl Laws {
         }
     }
 
+    /// Parses comma-separated names, or `all`, and accepts the laws of any of `protocols`.
+    ///
+    /// # Errors
+    /// The first unknown name.
+    pub fn parse_about(text: &str, protocols: &[&dyn AnyProtocol]) -> Result<Self, ParseLawsError> {
+        let known = known(protocols);
+        let (mut named, mut others) = (Vec::new(), Vec::new());
+        for name in text.split(',').map(str::trim) {
+            if name == "all" {
+                return Ok(Self::all());
+            }
+            match LawName::ALL.into_iter().find(|law| law.name() == name) {
+                Some(law) => named.push(law),
+                None => match known.iter().find(|known| **known == name) {
+                    Some(law) => others.push(*law),
+                    None => {
+                        let name = name.to_owned();
+                        return Err(ParseLawsError { name, known });
+                    }
+                },
+            }
+        }
+        named.sort_unstable();
+        named.dedup();
+        others.sort_unstable();
+        others.dedup();
+        Ok(Self {
+            all: false,
+            named,
+            others,
+        })
+    }
+
     /// Whether the law with this name is among them.
     #[must_use]
     pub fn wants(&self, name: &str) -> bool {
@@ -217,32 +266,8 @@ impl Laws {
 impl FromStr for Laws {
     type Err = UnknownLaw;
     fn from_str(text: &str) -> Result<Self, UnknownLaw> {
-        let (mut named, mut others) = (Vec::new(), Vec::new());
-        for name in text.split(',').map(str::trim) {
-            if name == "all" {
-                return Ok(Self::all());
-            }
-            match LawName::ALL.into_iter().find(|law| law.name() == name) {
-                Some(law) => named.push(law),
-                None => match known().into_iter().find(|known| *known == name) {
-                    Some(law) => others.push(law),
-                    None => {
-                        return Err(UnknownLaw {
-                            name: name.to_owned(),
-                        });
-                    }
-                },
-            }
-        }
-        named.sort_unstable();
-        named.dedup();
-        others.sort_unstable();
-        others.dedup();
-        Ok(Self {
-            all: false,
-            named,
-            others,
-        })
+        Self::parse_about(text, registry::PROTOCOLS)
+            .map_err(|error| UnknownLaw { name: error.name })
     }
 }
 

@@ -9,7 +9,6 @@ use std::ops::Range;
 use peerglass_core::codec::{Codec, SimulatedPeers};
 use peerglass_core::layout::{Format, Holding, Kind, Name, Part, own, parts};
 use peerglass_core::wire::take_varint;
-use peerglass_lab::registry;
 use peerglass_offers::{handover, listing};
 use peerglass_store::Cid;
 use peerglass_trace::Row;
@@ -41,7 +40,7 @@ pub(super) fn show(recorded: &Recorded, seq: u64, output: Output) -> Result<(), 
 
 /// Returns the wire formats of all built-in protocols, by their names in records.
 pub(super) fn formats() -> Vec<(&'static str, &'static Format)> {
-    let mut formats = registry::formats();
+    let mut formats = peerglass_catalog::formats();
     formats.extend(handover::Wire.formats());
     formats.extend(listing::Wire.formats());
     formats
@@ -50,7 +49,8 @@ pub(super) fn formats() -> Vec<(&'static str, &'static Format)> {
 fn fields_of(recorded: &Recorded, told: &Row, wire: &[u8]) -> Vec<Field> {
     // Records need not name their protocol if the run has only one.
     let protocol = told.protocol.clone().or_else(|| {
-        let scenario = peerglass_runs::scenario_of(recorded.path()?)?;
+        let scenario =
+            peerglass_runs::scenario_about(recorded.path()?, peerglass_catalog::protocols())?;
         Some(scenario.protocol?.name().to_owned())
     });
     let whole = told.bytes.unwrap_or_default();

@@ -220,7 +220,9 @@ fn keys_of(recorded: &Recorded) -> Option<KeySeed> {
 
 /// How many contacts a bucket holds, as far as the run's scenario says so; else as many as usual.
 fn bucket_size(recorded: &Recorded) -> u32 {
-    let scenario = recorded.path().and_then(peerglass_runs::scenario_of);
+    let scenario = recorded
+        .path()
+        .and_then(|dir| peerglass_runs::scenario_about(dir, peerglass_catalog::protocols()));
     let k = scenario.and_then(|scenario| scenario.kademlia.k);
     k.and_then(|k| u32::try_from(k).ok()).unwrap_or(20)
 }

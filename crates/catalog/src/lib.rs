@@ -1,0 +1,71 @@
+//! The registry of every protocol that a scenario can name.
+//!
+//! The command line and the Python package take their protocols from here. Each row instantiates
+//! the simulator for its protocol; in a crate above `peerglass-lab`, adding one does not rebuild
+//! the lab.
+//!
+//! ```
+//! use peerglass_lab::Scenario;
+//!
+//! let text = "title = 'Five'\nprotocol = 'swim'\npeers = 5\nduration = '60 s'";
+//! let scenario = Scenario::parse_about(text, "five.toml".as_ref(), peerglass_catalog::protocols())?;
+//! assert_eq!(scenario.protocol.map(|protocol| protocol.name()), Some("swim"));
+//! # Ok::<(), peerglass_lab::scenario::ScenarioError>(())
+//! ```
+//!
+//! To use a protocol of your own beside these, append its [`row`](peerglass_lab::subject::row) to
+//! a copy of [`protocols`] and pass that list to the lab.
+
+use std::sync::LazyLock;
+
+use peerglass_core::layout::Format;
+use peerglass_lab::laws::{Laws, ParseLawsError};
+use peerglass_lab::registry;
+use peerglass_lab::runner::AnyProtocol;
+
+/// The protocols that are not compiled into the lab. Add a new one here, as `row::<ItsSubject>()`
+/// or `discovery_row::<ItsProtocol>()`.
+const ROWS: &[&dyn AnyProtocol] = &[];
+
+/// Returns every protocol. The first, file sharing, is the default of a scenario that names none.
+#[must_use]
+pub fn protocols() -> &'static [&'static dyn AnyProtocol] {
+    static ALL: LazyLock<Vec<&dyn AnyProtocol>> =
+        LazyLock::new(|| [registry::PROTOCOLS, ROWS].concat());
+    &ALL
+}
+
+/// Returns the wire formats of all protocols, by their names in records.
+#[must_use]
+pub fn formats() -> Vec<(&'static str, &'static Format)> {
+    registry::formats_of(protocols())
+}
+
+/// Parses comma-separated names of invariants (laws) of any protocol, or `all`.
+///
+/// # Errors
+/// The first unknown name.
+pub fn laws(text: &str) -> Result<Laws, ParseLawsError> {
+    Laws::parse_about(text, protocols())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn file_sharing_is_first_and_no_row_shadows_another() {
+        assert!(protocols()[0].shares_files());
+        let names: BTreeSet<_> = protocols().iter().map(|row| row.name()).collect();
+        assert_eq!(names.len(), protocols().len());
+    }
+
+    #[test]
+    fn every_law_can_be_selected_by_name() {
+        for name in protocols().iter().flat_map(|row| row.laws()) {
+            assert_eq!(laws(name).unwrap().to_string(), *name);
+        }
+    }
+}
