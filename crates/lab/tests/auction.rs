@@ -5,13 +5,13 @@ use std::error::Error;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
-use peerglass_core::codec::Codec;
-use peerglass_core::wire::{Directory, FieldReader, WireError, put_varint_field};
 use peerglass_core::{
-    Acquaintances, Cx, Describe, Effect, Fields, Outcome, Peer, Protocol, Rng, Saved, Time,
+    Acquaintances, Cx, Describe, Effect, Message, Outcome, Peer, Protocol, Rng, Saved, Time,
 };
+use peerglass_lab::experiment::{self, Experiment, Shard};
 use peerglass_lab::runner::AnyProtocol;
 use peerglass_lab::subject::{Ask, Operation, Seen, Subject, row};
 use peerglass_lab::summary::{Amount, Measure};
@@ -21,43 +21,39 @@ use peerglass_sim::{Frames, Network, PeerFault, Simulation, Start};
 use peerglass_trace::Off;
 use serde::Deserialize;
 
-/// One peer of an auction without an auctioneer.
 #[derive(Clone, Debug, Default)]
 struct Auction {
     highest: u64,
-    friends: Vec<Peer>,
+    neighbours: Vec<Peer>,
 }
 
-/// "This is the highest bid that I know."
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Message)]
+#[message(protocol = "auction")]
 struct Bid(u64);
 
-/// Time to tell somebody.
-#[derive(Clone, Copy, Debug)]
-struct Tell;
+#[derive(Clone, Copy, Debug, Describe)]
+struct Gossip;
 
-/// What the person at this peer wants.
-#[derive(Clone, Debug)]
-enum Wish {
+#[derive(Clone, Debug, Describe)]
+enum Request {
     Meet(Vec<Peer>),
     Bid(u64),
 }
 
-/// What the person is told: somebody bids more.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Describe)]
 struct Raised(u64);
 
-/// More friends than this nobody needs.
-const MOST_FRIENDS: usize = 20;
+/// Bounds the state that other peers can make this one hold.
+const MAX_NEIGHBOURS: usize = 20;
 
 impl Auction {
     fn meet(&mut self, peer: Peer) {
-        if self.friends.len() < MOST_FRIENDS && !self.friends.contains(&peer) {
-            self.friends.push(peer);
+        if self.neighbours.len() < MAX_NEIGHBOURS && !self.neighbours.contains(&peer) {
+            self.neighbours.push(peer);
         }
     }
 
-    fn hear(&mut self, bid: u64, cx: &mut Cx<'_, Self>) {
+    fn raise(&mut self, bid: u64, cx: &mut Cx<'_, Self>) {
         if bid > self.highest {
             self.highest = bid;
             cx.save("highest", bid.to_be_bytes());
@@ -69,95 +65,62 @@ impl Auction {
 impl Protocol for Auction {
     type Config = ();
     type Message = Bid;
-    type Timer = Tell;
-    type Command = Wish;
+    type Timer = Gossip;
+    type Command = Request;
     type Event = Raised;
 
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
-        cx.wake_in(Duration::from_secs(1), Tell);
+        cx.wake_in(Duration::from_secs(1), Gossip);
     }
 
-    fn on_timer(&mut self, Tell: Tell, cx: &mut Cx<'_, Self>) {
-        cx.wake_in(Duration::from_secs(1), Tell);
-        if let Some(friend) = cx.rng().pick(&self.friends) {
-            cx.send(*friend, Bid(self.highest));
+    fn on_timer(&mut self, _: Gossip, cx: &mut Cx<'_, Self>) {
+        cx.wake_in(Duration::from_secs(1), Gossip);
+        if let Some(neighbour) = cx.rng().pick(&self.neighbours) {
+            cx.send(*neighbour, Bid(self.highest));
         }
     }
 
     fn on_message(&mut self, from: Peer, Bid(bid): Bid, cx: &mut Cx<'_, Self>) {
         self.meet(from);
-        self.hear(bid, cx);
+        self.raise(bid, cx);
         if bid < self.highest {
             cx.send(from, Bid(self.highest));
         }
     }
 
-    fn on_command(&mut self, wish: Wish, cx: &mut Cx<'_, Self>) {
-        match wish {
-            Wish::Meet(peers) => peers.into_iter().for_each(|peer| self.meet(peer)),
-            Wish::Bid(bid) => self.hear(bid, cx),
+    fn on_command(&mut self, request: Request, cx: &mut Cx<'_, Self>) {
+        match request {
+            Request::Meet(peers) => peers.into_iter().for_each(|peer| self.meet(peer)),
+            Request::Bid(bid) => self.raise(bid, cx),
         }
     }
 
     fn on_unreachable(&mut self, _: Peer, _: &mut Cx<'_, Self>) {}
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
-        self.friends.iter().copied().for_each(visit);
+        self.neighbours.iter().copied().for_each(visit);
     }
 
     fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
         let highest = saved.get("highest").and_then(|bytes| bytes.try_into().ok());
         let mut auction = Self {
             highest: highest.map_or(0, u64::from_be_bytes),
-            friends: Vec::new(),
+            neighbours: Vec::new(),
         };
         auction.start(cx);
         Some(auction)
     }
 }
 
-impl Describe for Bid {
-    fn name(&self) -> &'static str {
-        "BID"
-    }
-    fn fields(&self, fields: &mut Fields) {
-        fields.add("bid", self.0);
-    }
-}
-
-impl Describe for Tell {
-    fn name(&self) -> &'static str {
-        "tell"
-    }
-}
-
-impl Describe for Wish {
-    fn name(&self) -> &'static str {
-        match self {
-            Wish::Meet(_) => "meet",
-            Wish::Bid(_) => "bid",
-        }
-    }
-}
-
-impl Describe for Raised {
-    fn name(&self) -> &'static str {
-        "raised"
-    }
-    fn fields(&self, fields: &mut Fields) {
-        fields.add("bid", self.0);
-    }
-}
-
 #[test]
-fn who_hears_less_than_it_knows_says_so() {
+fn a_lower_bid_is_answered_with_the_highest() {
     let mut auction = Auction {
         highest: 30,
         ..Auction::default()
     };
-    let (mut dice, mut outcome) = (Rng::new(1), Outcome::default());
+    let (mut rng, mut outcome) = (Rng::new(1), Outcome::default());
     let known = Acquaintances::derived(1);
-    let mut cx = Cx::new(Time::ZERO, Peer(0), &(), known, &mut dice, &mut outcome);
+    let mut cx = Cx::new(Time::ZERO, Peer(0), &(), known, &mut rng, &mut outcome);
 
     auction.on_message(Peer(1), Bid(20), &mut cx);
 
@@ -174,15 +137,16 @@ fn a_hundred_peers_hear_the_highest_bid_and_remember_it() {
         seed: 1,
         config: (),
         network: Network::default(),
-        frames: Frames::Sizes(|_| 8),
+        frames: Frames::of(Bid::codec()),
         recorder: Off,
     })
     .expect("the network is right");
     for number in 0..100 {
         let peer = sim.join_at(Time::ZERO, Auction::default(), ());
-        let friends = vec![Peer(number / 2), Peer(99 - number)];
-        for wish in [Wish::Meet(friends), Wish::Bid(u64::from(number))] {
-            sim.command_at(Time::ZERO, peer, wish).expect("it is there");
+        let neighbours = vec![Peer(number / 2), Peer(99 - number)];
+        for request in [Request::Meet(neighbours), Request::Bid(u64::from(number))] {
+            sim.command_at(Time::ZERO, peer, request)
+                .expect("it is there");
         }
     }
 
@@ -193,28 +157,7 @@ fn a_hundred_peers_hear_the_highest_bid_and_remember_it() {
         sim.fault_now(Peer(7), fault).expect("it is there");
     }
     let auction = sim.peer(Peer(7)).expect("it is there");
-    assert!(auction.highest == 99 && auction.friends.is_empty());
-}
-
-struct Wire;
-
-impl Codec for Wire {
-    type Message = Bid;
-
-    fn name(&self) -> &'static str {
-        "auction"
-    }
-
-    fn encode(&self, Bid(bid): &Bid, _: &dyn Directory, out: &mut Vec<u8>) {
-        put_varint_field(out, 1, *bid);
-    }
-
-    fn decode(&self, body: &[u8], _: &mut dyn Directory) -> Result<Bid, WireError> {
-        match FieldReader::new(body).next()? {
-            Some((1, bid)) => Ok(Bid(bid.varint()?)),
-            _ => Err(WireError::Invalid("a bid without a number")),
-        }
-    }
+    assert!(auction.highest == 99 && auction.neighbours.is_empty());
 }
 
 #[derive(Default, Deserialize)]
@@ -225,23 +168,23 @@ impl Subject for Auctions {
     type Protocol = Auction;
 
     const NAME: &'static str = "auction";
-    const OPERATIONS: &'static [Operation<Wish>] = &[Operation {
+    const OPERATIONS: &'static [Operation<Request>] = &[Operation {
         kind: "bid",
-        ask: |ask: Ask<'_>| Wish::Bid(ask.number),
+        ask: |ask: Ask<'_>| Request::Bid(ask.number),
     }];
 
-    fn config(&self, _: &Scenario) {}
-
     fn frames(&self) -> Frames<Bid> {
-        Frames::of(Wire)
+        Frames::of(Bid::codec())
     }
+
+    fn config(&self, _: &Scenario) {}
 
     fn peer(&self, (): &(), _: Peer) -> Auction {
         Auction::default()
     }
 
-    fn join(&self, contacts: Vec<Peer>) -> Option<Wish> {
-        Some(Wish::Meet(contacts))
+    fn join(&self, contacts: Vec<Peer>) -> Option<Request> {
+        Some(Request::Meet(contacts))
     }
 
     fn measure(&self, seen: &Seen<'_, Self>) -> Vec<Measure> {
@@ -256,27 +199,27 @@ impl Subject for Auctions {
     }
 }
 
-/// Takes part in an auction over the network, and tells its news.
+/// Takes part in an auction over the network, and prints its events.
 async fn take_part(
     options: Options,
     seller: Option<PeerInfo>,
     bid: u64,
 ) -> Result<(), Box<dyn Error>> {
     let node = Node::start(options).await?;
-    let mut auction = node.run(Auction::default(), (), Wire).await?;
+    let mut auction = node.run(Auction::default(), (), Bid::codec()).await?;
     let me = node.info().await?;
     println!("join through {}/p2p/{}", me.addresses[0], me.id);
 
     if let Some(seller) = seller {
         let seller = node.meet(seller).await?;
         auction
-            .command(Wish::Meet(seller.into_iter().collect()))
+            .command(Request::Meet(seller.into_iter().collect()))
             .await?;
     }
-    auction.command(Wish::Bid(bid)).await?;
+    auction.command(Request::Bid(bid)).await?;
     loop {
         if let News::Event(Raised(bid)) = auction.next().await? {
-            println!("somebody bids {bid}");
+            println!("highest bid: {bid}");
         }
     }
 }
@@ -305,6 +248,42 @@ fn the_pages_scenario_runs_and_everybody_hears_the_last_bid() {
         panic!("it shares no files");
     };
     assert_eq!(report.measures[0].amount, Amount::Count(200), "{report}");
+}
+
+#[test]
+fn an_experiment_compares_a_protocol_outside_the_catalog_with_a_built_in_one() {
+    let text = r#"
+        title = "Auction and SWIM"
+        protocol = "auction"
+        peers = 10
+        duration = "20 s"
+        auction = {}
+        experiment = { runs = 2, measures = { peers = "peers" } }
+        compare = { auction = {}, swim = { protocol = "swim" } }
+    "#;
+    let file = tempfile::NamedTempFile::new().expect("a temporary file");
+    std::fs::write(&file, text).expect("it is writable");
+    let unknown = Experiment::load(file.path()).expect_err("it is not built in");
+    assert!(unknown.to_string().contains("`auction`"), "{unknown}");
+
+    let protocols = [peerglass_lab::registry::PROTOCOLS, PROTOCOLS].concat();
+    let experiment = Experiment::load_about(file.path(), &protocols);
+    let experiment = experiment.unwrap_or_else(|error| panic!("{error}"));
+    let options = experiment::Options {
+        threads: 1,
+        shard: Shard::WHOLE,
+        done: Vec::new(),
+        stop: Arc::default(),
+    };
+    let rows = experiment.run(&options, |_, _, _| true).expect("it runs");
+    let comparison = experiment.judge(&rows).expect("all is measured");
+    assert_eq!(comparison.variants, ["auction", "swim"]);
+    let measured = experiment.measured(&rows).expect("all is measured");
+    assert_eq!(measured["peers"], [Some(10.0); 4]);
+    for row in &rows {
+        let is_auction = row.numbers.contains_key("measures.informed");
+        assert_eq!(is_auction, row.variant == "auction", "{row:?}");
+    }
 }
 
 #[test]
@@ -357,8 +336,8 @@ fn two_processes_hear_each_others_bids() {
     let address = line_with(&mut seller, "join through ");
     let mut buyer = bidder(&address);
     // The one hears the higher bid, and the other nothing but its own.
-    assert_eq!(line_with(&mut seller, "somebody bids 3"), "0");
-    assert_eq!(line_with(&mut buyer, "somebody bids "), "30");
+    assert_eq!(line_with(&mut seller, "highest bid: 3"), "0");
+    assert_eq!(line_with(&mut buyer, "highest bid: "), "30");
     for mut process in [seller, buyer] {
         process
             .kill()
