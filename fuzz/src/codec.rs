@@ -3,6 +3,7 @@
 use core::fmt::Debug;
 
 use peerglass_core::codec::{Codec, SimulatedPeers};
+use peerglass_core::{Key, Message, Peer};
 
 /// A message of Raft.
 pub(crate) fn raft(bytes: &[u8]) {
@@ -35,6 +36,23 @@ pub(crate) fn discovery(bytes: &[u8]) {
 /// A datagram of the messenger.
 pub(crate) fn chat(bytes: &[u8]) {
     message(&peerglass_chat::Wire, bytes);
+}
+
+/// A message whose codec is derived.
+pub(crate) fn derived(bytes: &[u8]) {
+    #[derive(Debug, PartialEq, Message)]
+    #[message(protocol = "derived")]
+    enum Derived {
+        Ping,
+        Find { key: Key, via: Option<Peer> },
+        Append(Vec<Entry>),
+    }
+    #[derive(Debug, PartialEq, Message)]
+    struct Entry {
+        term: u32,
+        text: String,
+    }
+    message(&Derived::codec(), bytes);
 }
 
 /// What was understood means the same when it was written and read again.

@@ -32,6 +32,7 @@ pub type Target = (&'static str, fn(&[u8]));
 pub const TARGETS: &[Target] = &[
     ("agree_raft", codec::raft),
     ("chat_message", codec::chat),
+    ("core_derived", codec::derived),
     ("core_fields", core::fields),
     ("core_frames", core::frames),
     ("kad_message", kad::message),
