@@ -308,6 +308,7 @@ pub(crate) struct SimArgs {
     /// Check laws (invariants), and stop at the first violation and explain it. LAWS is a
     /// comma-separated list of conservation, silence, panic, tables, blocks, values. Default: all
     #[arg(long, value_name = "LAWS", num_args = 0..=1, default_missing_value = "all")]
+    #[arg(value_parser = peerglass_catalog::laws)]
     pub(crate) check: Option<Laws>,
     /// Run on real peers, over local sockets and in real time. With --out, write their records to
     /// that file as JSON Lines
@@ -366,6 +367,7 @@ pub(crate) struct HuntArgs {
     /// Laws (invariants) to check: a comma-separated list of conservation, silence, panic, tables,
     /// blocks, values
     #[arg(long, value_name = "LAWS", default_value = "all")]
+    #[arg(value_parser = peerglass_catalog::laws)]
     pub(crate) check: Laws,
     /// Number of seeds to run in parallel. Default: the number of processors
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=1024))]

@@ -26,6 +26,7 @@ pub(crate) struct CheckArgs {
     scenario: PathBuf,
     /// Laws (invariants) to check: a comma-separated list of the protocol's laws and panic
     #[arg(long, value_name = "LAWS", default_value = "all")]
+    #[arg(value_parser = peerglass_catalog::laws)]
     laws: Laws,
     /// Search for the shortest run in which a peer emits this event, instead of a violation
     #[arg(long, value_name = "EVENT", conflicts_with = "laws")]
