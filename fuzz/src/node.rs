@@ -1,7 +1,6 @@
 //! Tickets.
 
-use std::fmt::Write;
-
+use data_encoding::BASE32_NOPAD;
 use peerglass_node::ticket::Ticket;
 use sha2::{Digest, Sha256};
 
@@ -12,7 +11,8 @@ pub(crate) fn ticket(bytes: &[u8]) {
         parsed(text);
     }
     let sum = Sha256::digest(bytes);
-    parsed(&format!("pg1{}", base32(&[bytes, &sum[..4]].concat())));
+    let body = BASE32_NOPAD.encode(&[bytes, &sum[..4]].concat());
+    parsed(&format!("pg1{}", body.to_ascii_lowercase()));
 }
 
 /// One ticket has one text, apart from case and line wrapping.
@@ -21,22 +21,4 @@ fn parsed(text: &str) {
         let letters = text.replace(|c: char| !c.is_ascii_alphanumeric(), "");
         assert_eq!(ticket.to_string(), letters.to_ascii_lowercase());
     }
-}
-
-/// RFC 4648, lower case, without padding.
-fn base32(bytes: &[u8]) -> String {
-    let mut bits = String::new();
-    bytes
-        .iter()
-        .for_each(|byte| write!(bits, "{byte:08b}").unwrap_or_default());
-    let letters = bits.as_bytes().chunks(5).map(|chunk| {
-        chunk
-            .iter()
-            .chain(b"0000")
-            .take(5)
-            .fold(0, |index, bit| index << 1 | usize::from(bit - b'0'))
-    });
-    letters
-        .map(|index| char::from(b"abcdefghijklmnopqrstuvwxyz234567"[index]))
-        .collect()
 }

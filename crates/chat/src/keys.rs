@@ -34,6 +34,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use chacha20poly1305::aead::Aead;
 use chacha20poly1305::aead::Payload;
 use chacha20poly1305::{ChaCha20Poly1305, KeyInit, Nonce};
+use data_encoding::HEXLOWER;
 use ed25519_dalek::{Signature, Signer, SigningKey, VerifyingKey};
 use peerglass_core::Key;
 use x25519_dalek::{X25519_BASEPOINT_BYTES, x25519};
@@ -72,8 +73,7 @@ impl Public {
     #[must_use]
     pub fn fingerprint(&self) -> String {
         let hash = Key::of(&self.0).to_bytes();
-        let bytes = hash[..FINGERPRINT_DIGITS / 2].iter();
-        bytes.map(|byte| format!("{byte:02x}")).collect()
+        HEXLOWER.encode(&hash[..FINGERPRINT_DIGITS / 2])
     }
 }
 

@@ -97,7 +97,7 @@ impl RouterArgs {
 
 /// Bytes as `status` names a closed group, and others a hash.
 pub(crate) fn in_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER.encode(bytes)
 }
 
 /// Runs `peerglass invite`.

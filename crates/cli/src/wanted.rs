@@ -70,7 +70,7 @@ impl Wanted {
             return self.root.to_string();
         }
         let path = Key::of(self.path.as_bytes()).to_bytes();
-        let short: String = path[..8].iter().map(|byte| format!("{byte:02x}")).collect();
+        let short = data_encoding::HEXLOWER.encode(&path[..8]);
         format!("{}-{short}", self.root)
     }
 
@@ -140,26 +140,9 @@ fn tidy(path: &str) -> String {
 
 /// `%20` and its like as what they stand for (RFC 3986, section 2.1). What is no such thing stays.
 fn unescaped(text: &str) -> String {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((first, after)) = rest.split_first() {
-        let hex = |byte: u8| char::from(byte).to_digit(16);
-        let code = match after {
-            [high, low, ..] if *first == b'%' => hex(*high).zip(hex(*low)),
-            _ => None,
-        };
-        match code {
-            Some((high, low)) => {
-                bytes.push((high * 16 + low) as u8);
-                rest = &after[2..];
-            }
-            None => {
-                bytes.push(*first);
-                rest = after;
-            }
-        }
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
+    percent_encoding::percent_decode_str(text)
+        .decode_utf8_lossy()
+        .into_owned()
 }
 
 #[cfg(test)]

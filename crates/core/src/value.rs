@@ -339,7 +339,7 @@ impl fmt::Display for ValueRef<'_> {
             ValueRef::Number(v) => write!(f, "{v}"),
             ValueRef::Real(v) => write!(f, "{v}"),
             ValueRef::Text(v) => f.write_str(v),
-            ValueRef::Bytes(v) => v.iter().try_for_each(|byte| write!(f, "{byte:02x}")),
+            ValueRef::Bytes(v) => data_encoding::HEXLOWER.encode_write(v, f),
             ValueRef::Key(v) => write!(f, "{v}"),
             ValueRef::Peer(v) => write!(f, "{v}"),
             ValueRef::Time(v) => write!(f, "{v}"),

@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use data_encoding::HEXLOWER;
 use ed25519_dalek::{Signature, Signer, SigningKey, VerifyingKey};
 use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 use peerglass_core::{Key, Rng, Time};
@@ -53,10 +54,7 @@ impl Public {
     #[must_use]
     pub fn short(&self) -> String {
         let hash = Key::of(&self.0).to_bytes();
-        hash[..16]
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect()
+        HEXLOWER.encode(&hash[..16])
     }
 
     /// The key in the form that shared secrets are made with. `None` for keys that anybody could

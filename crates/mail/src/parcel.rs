@@ -7,6 +7,7 @@ use core::fmt;
 use core::time::Duration;
 
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 use peerglass_core::{Key, Rng};
 
@@ -50,7 +51,7 @@ impl Id {
 
 impl fmt::Display for Id {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        HEXLOWER.encode_write(&self.0, f)
     }
 }
 

@@ -14,6 +14,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use data_encoding::BASE32_NOPAD;
 use libp2p::{Multiaddr, PeerId};
 use peerglass_core::Key;
 use peerglass_core::wire::{FieldReader, put_bytes_field};
@@ -174,44 +175,16 @@ fn checksum(body: &[u8]) -> [u8; CHECKSUM] {
 
 /// RFC 4648 base32 in lower case, without padding.
 fn base32(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len().div_ceil(5) * 8);
-    let (mut bits, mut held) = (0u32, 0);
-    for byte in bytes {
-        bits = bits << 8 | u32::from(*byte);
-        held += 8;
-        while held >= 5 {
-            held -= 5;
-            text.push(char::from(ALPHABET[(bits >> held & 31) as usize]));
-        }
-    }
-    if held > 0 {
-        text.push(char::from(ALPHABET[(bits << (5 - held) & 31) as usize]));
-    }
-    text
+    BASE32_NOPAD.encode(bytes).to_ascii_lowercase()
 }
 
 fn from_base32(text: &str) -> Result<Vec<u8>, TicketError> {
-    let mut bytes = Vec::with_capacity(text.len() * 5 / 8);
-    let (mut bits, mut held) = (0u32, 0);
-    for (i, letter) in text.bytes().enumerate() {
-        let value = match letter {
-            b'a'..=b'z' => letter - b'a',
-            b'2'..=b'7' => letter - b'2' + 26,
-            _ => return Err(TicketError::Character(PREFIX.len() + i + 1)),
-        };
-        bits = bits << 5 | u32::from(value);
-        held += 5;
-        if held >= 8 {
-            held -= 8;
-            bytes.push((bits >> held) as u8);
-        }
+    if let Some(at) = text.bytes().position(|byte| !ALPHABET.contains(&byte)) {
+        return Err(TicketError::Character(PREFIX.len() + at + 1));
     }
-    // What is left over must be fewer bits than a letter, all zero: otherwise two texts would mean
-    // one ticket.
-    if held >= 5 || bits & ((1 << held) - 1) != 0 {
-        return Err(TicketError::Checksum);
-    }
-    Ok(bytes)
+    // The decoder rejects impossible lengths and non-zero trailing bits, so a ticket has one text.
+    let decoded = BASE32_NOPAD.decode(text.to_ascii_uppercase().as_bytes());
+    decoded.map_err(|_| TicketError::Checksum)
 }
 
 #[cfg(test)]

@@ -157,22 +157,10 @@ fn word(typed: &str) -> Result<&'static str, CodeError> {
 /// The word that takes the fewest letters to change, if those are few.
 fn nearest(typed: &str) -> Option<&'static str> {
     let words = Language::English.word_list().iter();
-    let near = words.map(|word| (distance(typed, word), *word)).min()?;
+    let near = words
+        .map(|word| (strsim::levenshtein(typed, word), *word))
+        .min()?;
     (near.0 <= 2 && near.0 < typed.chars().count()).then_some(near.1)
-}
-
-/// How many letters have to be changed, added or left out (Levenshtein, 1965).
-fn distance(from: &str, to: &str) -> usize {
-    let mut row: Vec<usize> = (0..=to.len()).collect();
-    for (i, letter) in from.chars().enumerate() {
-        let mut corner = std::mem::replace(&mut row[0], i + 1);
-        for (j, other) in to.bytes().enumerate() {
-            let changed = corner + usize::from(letter != char::from(other));
-            corner = row[j + 1];
-            row[j + 1] = changed.min(corner + 1).min(row[j] + 1);
-        }
-    }
-    row.last().copied().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -341,8 +341,8 @@ fn big(value: &Bound<'_, PyAny>) -> PyResult<Data> {
 fn big_value(is_negative: bool, magnitude: &[u8]) -> Value {
     let sign = if is_negative { "-" } else { "" };
     if magnitude.len() > size_of::<u128>() {
-        let digits: Vec<String> = magnitude.iter().map(|byte| format!("{byte:02x}")).collect();
-        return Value::Text(format!("{sign}0x{}", digits.concat()));
+        let digits = data_encoding::HEXLOWER.encode(magnitude);
+        return Value::Text(format!("{sign}0x{digits}"));
     }
     let bytes = magnitude.iter();
     let number = bytes.fold(0, |number, byte| number << 8 | u128::from(*byte));

@@ -11,6 +11,7 @@
 
 use core::fmt;
 
+use data_encoding::HEXLOWER;
 use peerglass_core::Value;
 
 use crate::Row;
@@ -126,10 +127,7 @@ fn short(f: &mut fmt::Formatter<'_>, value: &Value) -> fmt::Result {
         Value::Key(key) => write!(f, "{:.8}…", key.to_string()),
         Value::Text(text) => write!(f, "{}", Shortened(text)),
         Value::Bytes(bytes) => {
-            bytes
-                .iter()
-                .take(SHOWN)
-                .try_for_each(|byte| write!(f, "{byte:02x}"))?;
+            HEXLOWER.encode_write(&bytes[..bytes.len().min(SHOWN)], f)?;
             if bytes.len() > SHOWN {
                 write!(f, "… ({} bytes)", bytes.len())
             } else {

@@ -8,6 +8,7 @@ use core::fmt;
 use core::time::Duration;
 use std::io::{self, BufRead, Read};
 
+use data_encoding::HEXLOWER_PERMISSIVE;
 use peerglass_core::{Fields, Key, Peer, Time, Value};
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 use thiserror::Error;
@@ -397,12 +398,5 @@ fn duration(ns: u128) -> Option<Duration> {
 }
 
 fn unhex(text: &str) -> Option<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16).map(|d| d as u8);
-    let bytes = text.as_bytes();
-    bytes.len().is_multiple_of(2).then(|| {
-        bytes
-            .chunks_exact(2)
-            .map(|pair| Some(digit(pair[0])? << 4 | digit(pair[1])?))
-            .collect::<Option<Vec<u8>>>()
-    })?
+    HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()
 }

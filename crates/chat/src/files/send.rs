@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use data_encoding::HEXLOWER;
 use peerglass_core::{Cx, Key, Time};
 
 use super::{IDLE, OFFER, Progress, TICK, is_over, safe_name};
@@ -337,8 +338,7 @@ fn is_refusal(answer: &Message) -> bool {
 
 /// The hash of a file, as it stands in offers.
 pub(super) fn hex(bytes: &[u8]) -> String {
-    let hash = Key::of(bytes).to_bytes();
-    hash.iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(&Key::of(bytes).to_bytes())
 }
 
 /// The type of a file by the end of its name: what people send each other most.

@@ -294,7 +294,7 @@ fn tell_of_another_name(args: &GetArgs, thing: &Thing, place: &Path, output: Out
 /// A name for the code that does not tell it.
 fn id(code: &Spoken) -> String {
     let key = Key::of(code.to_string().as_bytes()).to_bytes();
-    let short: String = key[..8].iter().map(|byte| format!("{byte:02x}")).collect();
+    let short = data_encoding::HEXLOWER.encode(&key[..8]);
     format!("{PREFIX}{short}")
 }
 

@@ -5,6 +5,7 @@
 //! more is nearer than any of them: with as many of such ids as a lookup wants contacts, it is all
 //! that a lookup finds.
 
+use data_encoding::HEXLOWER_PERMISSIVE;
 use peerglass_core::{Key, Peer, Rng, Time};
 
 use super::cast::{Part, dice};
@@ -80,11 +81,10 @@ fn random_key(rng: &mut Rng) -> Key {
 
 /// The key that 64 hexadecimal digits say.
 fn key_of(digits: &str) -> Option<Key> {
-    let mut bytes = [0; 32];
-    for (i, byte) in bytes.iter_mut().enumerate() {
-        *byte = u8::from_str_radix(digits.get(2 * i..2 * i + 2)?, 16).ok()?;
-    }
-    Some(Key::from_bytes(bytes))
+    let bytes = HEXLOWER_PERMISSIVE
+        .decode(digits.as_bytes().get(..64)?)
+        .ok()?;
+    bytes.try_into().ok().map(Key::from_bytes)
 }
 
 /// A random key that shares `bits` leading bits with `target`.

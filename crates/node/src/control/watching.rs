@@ -5,7 +5,6 @@
 //! many.
 
 use std::convert::Infallible;
-use std::fmt::Write as _;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -16,6 +15,7 @@ use hyper::body::Frame;
 use hyper::{Response, StatusCode};
 use peerglass_core::Time;
 use peerglass_trace::{Capture, Filter, Record, RunHeader, What, json};
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use tokio::sync::mpsc;
 
 use super::answers::{Body, refuse, with};
@@ -71,21 +71,16 @@ fn capture(name: &str) -> Result<Capture, String> {
         .ok_or_else(|| format!("capture `{name}` is not known: operations, summary and full are"))
 }
 
-/// A text of an address: `%3D` is `=`, `+` is a space.
+/// Decodes a query value: `%3D` is `=`, `+` is a space. `None`: an escape is malformed, or the
+/// result is not UTF-8.
 fn decoded(text: &str) -> Option<String> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.bytes();
-    while let Some(byte) = rest.next() {
-        bytes.push(match byte {
-            b'+' => b' ',
-            b'%' => {
-                let digits = [rest.next()?, rest.next()?];
-                u8::from_str_radix(std::str::from_utf8(&digits).ok()?, 16).ok()?
-            }
-            other => other,
-        });
+    // `percent_decode_str` would pass a malformed escape through.
+    let mut escapes = text.split('%').skip(1);
+    let is_hex = |digits: &[u8]| digits.iter().all(u8::is_ascii_hexdigit);
+    if !escapes.all(|rest| rest.as_bytes().get(..2).is_some_and(is_hex)) {
+        return None;
     }
-    String::from_utf8(bytes).ok()
+    String::from_utf8(percent_decode_str(&text.replace('+', " ")).collect()).ok()
 }
 
 /// The path of the stream, for a client.
@@ -97,17 +92,9 @@ pub fn path(capture: Capture, filter: Option<&Filter>) -> String {
     format!("/records?capture={}{filter}", capture.name())
 }
 
-/// A text as it stands in an address.
+/// Encodes a query value.
 fn encoded(text: &str) -> String {
-    text.bytes().fold(String::new(), |mut out, byte| {
-        if byte.is_ascii_alphanumeric() {
-            out.push(char::from(byte));
-        } else {
-            // Writing into a text cannot fail.
-            let _ = write!(out, "%{byte:02X}");
-        }
-        out
-    })
+    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }
 
 pub(super) async fn stream(

@@ -8,6 +8,7 @@
 //!   1307 ──/ 100──▶ 13 │ 07 ──/ 10──▶ 1 3 0 7 ──+ "0000"──▶ "1307"
 //! ```
 
+use data_encoding::HEXLOWER;
 use peerglass_core::ValueRef;
 use peerglass_core::value::Values;
 
@@ -70,24 +71,11 @@ fn put_tagged<const N: usize>(
     out.extend_from_slice(b"\"}");
 }
 
-const HEX: &[u8; 16] = b"0123456789abcdef";
-
 /// Appends `bytes` in hexadecimal.
 pub(crate) fn put_hex(out: &mut Vec<u8>, bytes: &[u8]) {
-    let (eights, rest) = bytes.as_chunks::<8>();
-    // Eight at a time, without a table, is one step for a processor with vectors.
-    for eight in eights {
-        let digits = eight.map(|byte| {
-            let halves = u16::from(byte >> 4) | u16::from(byte & 15) << 8;
-            let letters = (halves + 0x0606) >> 4 & 0x0101;
-            (halves + 0x3030 + letters * u16::from(b'a' - b'9' - 1)).to_le_bytes()
-        });
-        out.extend_from_slice(digits.as_flattened());
-    }
-    out.extend(
-        rest.iter()
-            .flat_map(|byte| [HEX[usize::from(byte >> 4)], HEX[usize::from(byte & 15)]]),
-    );
+    let start = out.len();
+    out.resize(start + HEXLOWER.encode_len(bytes.len()), 0);
+    HEXLOWER.encode_mut(bytes, &mut out[start..]);
 }
 
 /// The four digits of a number below 10,000, the first in the lowest byte.
@@ -212,14 +200,10 @@ fn put_escape(out: &mut Vec<u8>, byte: u8) {
         b'\n' => out.extend_from_slice(b"\\n"),
         b'\r' => out.extend_from_slice(b"\\r"),
         b'\t' => out.extend_from_slice(b"\\t"),
-        _ => out.extend_from_slice(&[
-            b'\\',
-            b'u',
-            b'0',
-            b'0',
-            HEX[usize::from(byte >> 4)],
-            HEX[usize::from(byte & 15)],
-        ]),
+        _ => {
+            out.extend_from_slice(b"\\u00");
+            put_hex(out, &[byte]);
+        }
     }
 }
 

@@ -25,6 +25,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use peerglass_core::Key;
 use redb::{
     Database, Durability, ReadTransaction, ReadableDatabase, ReadableTable, Table, TableDefinition,
@@ -199,8 +200,7 @@ fn names(cid: &Cid) -> impl Iterator<Item = Cid> {
 /// The name of a temporary file in `about`.
 fn part_key(path: &Path) -> String {
     let name = Key::of(&path_bytes(path)).to_bytes();
-    let hex = name[..16].iter().map(|byte| format!("{byte:02x}"));
-    format!("part {}", hex.collect::<String>())
+    format!("part {}", HEXLOWER.encode(&name[..16]))
 }
 
 fn place_key(cid: &Cid, file: u64) -> Vec<u8> {

@@ -16,6 +16,8 @@ use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use data_encoding::HEXLOWER;
+
 use crate::HashKind;
 use crate::platform::longest_name;
 
@@ -35,7 +37,7 @@ pub(crate) fn with_ending(out: &Path, ending: &str) -> PathBuf {
     let mut long = name.to_owned();
     if name.len() + ending.len() > longest {
         let hash = HashKind::Blake3.digest(name.as_encoded_bytes());
-        let mark: String = hash[..8].iter().map(|byte| format!("{byte:02x}")).collect();
+        let mark = HEXLOWER.encode(&hash[..8]);
         let room = longest.saturating_sub(ending.len() + mark.len() + 1);
         long = format!("{}~{mark}", beginning(&name.to_string_lossy(), room)).into();
     }

@@ -232,13 +232,10 @@ fn order(value: &Value, literal: &Literal) -> Option<Ordering> {
 
 /// The hexadecimal digits of `bytes`, as records show them.
 fn hex(bytes: &[u8]) -> impl Iterator<Item = u8> {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    bytes.iter().flat_map(|byte| {
-        [
-            DIGITS[usize::from(byte >> 4)],
-            DIGITS[usize::from(byte & 15)],
-        ]
-    })
+    data_encoding::HEXLOWER
+        .encode(bytes)
+        .into_bytes()
+        .into_iter()
 }
 
 fn lower(text: &str) -> impl Iterator<Item = u8> {

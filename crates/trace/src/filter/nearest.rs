@@ -7,40 +7,18 @@ const LONGEST: usize = 32;
 /// wrong, or one of a short word, but never all.
 #[must_use]
 pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    let word: Vec<char> = word.to_lowercase().chars().collect();
-    if word.len() > LONGEST {
+    let word = word.to_lowercase();
+    let length = word.chars().count();
+    if length > LONGEST {
         return None;
     }
-    let near = known.into_iter().map(|name| {
-        (
-            slips(&word, &name.to_lowercase().chars().collect::<Vec<_>>()),
-            name,
-        )
-    });
-    // Of several, the first: tables list the usual before the unusual.
-    near.filter(|(slips, _)| *slips < word.len() && *slips <= (word.len() / 3).max(1))
-        .min_by_key(|(slips, _)| *slips)
+    // Optimal string alignment: swapping two adjacent letters counts as one edit.
+    let edits = |name: &str| strsim::osa_distance(&word, &name.to_lowercase());
+    let near = known.into_iter().map(|name| (edits(name), name));
+    // Ties go to the first name: tables list common names first.
+    near.filter(|(edits, _)| *edits < length && *edits <= (length / 3).max(1))
+        .min_by_key(|(edits, _)| *edits)
         .map(|(_, name)| name)
-}
-
-/// How many letters have to be put in, taken out, replaced or swapped with their neighbour (optimal
-/// string alignment).
-fn slips(from: &[char], to: &[char]) -> usize {
-    let mut before_last = vec![0; to.len() + 1];
-    let mut last: Vec<usize> = (0..=to.len()).collect();
-    for (i, a) in from.iter().enumerate() {
-        let mut row = vec![i + 1; to.len() + 1];
-        for (j, b) in to.iter().enumerate() {
-            row[j + 1] = (last[j] + usize::from(a != b))
-                .min(last[j + 1] + 1)
-                .min(row[j] + 1);
-            if i > 0 && j > 0 && *a == to[j - 1] && from[i - 1] == *b {
-                row[j + 1] = row[j + 1].min(before_last[j - 1] + 1);
-            }
-        }
-        before_last = std::mem::replace(&mut last, row);
-    }
-    last[to.len()]
 }
 
 #[cfg(test)]
@@ -49,22 +27,10 @@ mod tests {
 
     #[test]
     fn letters_left_out_added_changed_or_swapped_are_counted() {
-        let slips = |a: &str, b: &str| {
-            slips(
-                &a.chars().collect::<Vec<_>>(),
-                &b.chars().collect::<Vec<_>>(),
-            )
-        };
-        assert_eq!(
-            [
-                slips("snt", "sent"),
-                slips("tpye", "type"),
-                slips("peeer", "peer"),
-                slips("seqq", "time"),
-                slips("", "why")
-            ],
-            [1, 1, 1, 4, 3]
-        );
+        let known = ["sent", "type", "peer", "time"];
+        let meant = ["snt", "tpye", "peeer", "tine", "seqq", ""].map(|word| nearest(word, known));
+        assert_eq!(meant[..4], known.map(Some));
+        assert_eq!(meant[4..], [None, None]);
     }
 
     #[test]

@@ -108,8 +108,12 @@ fn file_name(name: &str) -> String {
             file.push(c);
         } else {
             let mut bytes = [0; 4];
-            let bytes = c.encode_utf8(&mut bytes).bytes();
-            file.extend(bytes.map(|byte| format!("%{byte:02x}")));
+            let escapes = c
+                .encode_utf8(&mut bytes)
+                .bytes()
+                .map(percent_encoding::percent_encode_byte);
+            // Existing files are named with lower-case escapes.
+            file.extend(escapes.map(str::to_ascii_lowercase));
         }
     }
     file
