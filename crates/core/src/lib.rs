@@ -52,6 +52,9 @@ pub mod layout;
 pub mod plain;
 pub mod prefetch;
 pub mod protocol;
+// Shared by the crates of this workspace; not part of the stable API.
+#[doc(hidden)]
+pub mod quantity;
 pub mod rng;
 pub mod saved;
 pub mod text;

@@ -20,6 +20,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::{AsyncWrite, AsyncWriteExt};
+use peerglass_core::quantity::{Notation, Quantity};
 use thiserror::Error;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -85,30 +86,31 @@ impl fmt::Display for Rate {
 pub struct Amount(pub u64);
 
 /// What letters stand for, as a power of two.
-const UNITS: [(char, u32); 4] = [('T', 40), ('G', 30), ('M', 20), ('K', 10)];
+const UNITS: [(&str, u32); 4] = [("T", 40), ("G", 30), ("M", 20), ("K", 10)];
 
 impl FromStr for Amount {
     type Err = RateError;
 
     fn from_str(text: &str) -> Result<Self, RateError> {
-        let text = text.trim().trim_end_matches(['B', 'b']);
-        let unit = UNITS.iter().find_map(|(letter, shift)| {
-            let number = text.strip_suffix([*letter, letter.to_ascii_lowercase()])?;
-            Some((number, *shift))
-        });
-        let (number, shift) = unit.unwrap_or((text, 0));
-        let number: f64 = number.trim().parse().map_err(|_| RateError::Text)?;
-        if !number.is_finite() || number < 0.0 {
-            return Err(RateError::Text);
-        }
-        // What is too much for the type is no limit in practice.
-        Ok(Self((number * (1u64 << shift) as f64) as u64))
+        let quantity = Quantity::split(text.trim(), Notation::Float);
+        let unit = quantity.unit().trim_end_matches(['B', 'b']);
+        let shift = match UNITS
+            .iter()
+            .find(|(letter, _)| unit.eq_ignore_ascii_case(letter))
+        {
+            Some((_, shift)) => *shift,
+            None if unit.is_empty() => 0,
+            None => return Err(RateError::Text),
+        };
+        let bytes = quantity.times(1 << shift).ok_or(RateError::Text)?;
+        // An amount beyond 64 bits is no limit in practice.
+        Ok(Self(u64::try_from(bytes).unwrap_or(u64::MAX)))
     }
 }
 
 impl fmt::Display for Amount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let whole = |(_, shift): &&(char, u32)| self.0 > 0 && self.0.is_multiple_of(1 << shift);
+        let whole = |(_, shift): &&(&str, u32)| self.0 > 0 && self.0.is_multiple_of(1 << shift);
         match UNITS.iter().find(whole) {
             Some((letter, shift)) => write!(f, "{}{letter}", self.0 >> shift),
             None => self.0.fmt(f),

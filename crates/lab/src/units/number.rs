@@ -1,21 +1,19 @@
 //! Numbers with units, exactly: `"1.5 s"` is 1,500,000,000 nanoseconds and not a float near it, so
 //! that what is written back reads the same.
 
-/// How many digits behind the point count: enough for a nanosecond of a century.
-const DIGITS: usize = 18;
+use peerglass_core::quantity::{Notation, Quantity};
 
-/// A number and what it is multiplied with.
-pub(crate) struct Scaled<'a> {
-    /// The digits before the point.
-    before: u64,
-    /// The digits behind it.
-    behind: &'a str,
+/// A number multiplied by the factor of its unit.
+pub(crate) struct Scaled {
+    number: f64,
     factor: u64,
+    /// The exact product, rounded to the nearest integer.
+    product: u128,
 }
 
-impl<'a> Scaled<'a> {
+impl Scaled {
     /// Reads `"20 Mbit/s"` by a table of units and factors. The error says which units are allowed.
-    pub(crate) fn read(text: &'a str, what: &str, units: &[(&str, u64)]) -> Result<Self, String> {
+    pub(crate) fn read(text: &str, what: &str, units: &[(&str, u64)]) -> Result<Self, String> {
         let allowed = || {
             units
                 .iter()
@@ -23,16 +21,17 @@ impl<'a> Scaled<'a> {
                 .collect::<Vec<_>>()
                 .join(", ")
         };
-        let (before, behind, unit) = split(text).ok_or_else(|| {
+        let invalid = || {
             format!(
                 "`{text}` is not a {what}: write a number and one of {}",
                 allowed()
             )
-        })?;
-        let factor = units
-            .iter()
-            .find(|(name, _)| *name == unit)
-            .map(|(_, factor)| *factor);
+        };
+        let quantity = Quantity::split(text.trim(), Notation::Decimal);
+        let (factor, unit) = (quantity.factor(units), quantity.unit());
+        // An invalid number is reported before an unknown unit.
+        let product = quantity.times(factor.unwrap_or(1));
+        let (number, product) = quantity.real().zip(product).ok_or_else(invalid)?;
         let factor = factor.ok_or_else(|| {
             if unit.starts_with(',') {
                 let right = text.replacen(',', ".", 1);
@@ -44,21 +43,15 @@ impl<'a> Scaled<'a> {
             )
         })?;
         Ok(Self {
-            before,
-            behind,
+            number,
             factor,
+            product,
         })
     }
 
     /// The product, rounded to the nearest whole number.
     pub(crate) fn whole(&self) -> u128 {
-        let behind = &self.behind[..self.behind.len().min(DIGITS)];
-        let scale = 10u128.pow(behind.len() as u32);
-        let fraction = behind
-            .bytes()
-            .fold(0u128, |sum, digit| sum * 10 + u128::from(digit - b'0'));
-        u128::from(self.before) * u128::from(self.factor)
-            + (fraction * u128::from(self.factor) + scale / 2) / scale
+        self.product
     }
 
     /// The product as a real number.
@@ -68,37 +61,8 @@ impl<'a> Scaled<'a> {
 
     /// The product with another factor.
     pub(crate) fn real_of(&self, factor: u64) -> f64 {
-        let number = format!(
-            "{}.{}",
-            self.before,
-            if self.behind.is_empty() {
-                "0"
-            } else {
-                self.behind
-            }
-        );
-        // Digits, a point and digits are a number.
-        number.parse::<f64>().unwrap_or(f64::INFINITY) * factor as f64
+        self.number * factor as f64
     }
-}
-
-/// The digits before the point, those behind it, and the unit.
-fn split(text: &str) -> Option<(u64, &str, &str)> {
-    let text = text.trim();
-    let end = text
-        .find(|c: char| !(c.is_ascii_digit() || c == '.'))
-        .unwrap_or(text.len());
-    let (number, unit) = (&text[..end], text[end..].trim());
-    let (before, behind) = number.split_once('.').unwrap_or((number, ""));
-    if behind.contains('.') || number.len() == number.matches('.').count() {
-        return None;
-    }
-    let before = if before.is_empty() {
-        0
-    } else {
-        before.parse().ok()?
-    };
-    Some((before, behind, unit))
 }
 
 /// `value` in the largest of these units (largest first) of which it is at least one, with as many

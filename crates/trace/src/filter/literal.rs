@@ -7,6 +7,8 @@
 
 use core::fmt;
 
+use peerglass_core::quantity::{Notation, Quantity};
+
 use super::error::{Problem, excerpt};
 use super::lexer::word_length;
 use super::nearest::nearest;
@@ -214,25 +216,14 @@ fn size(text: &str) -> Option<Result<u64, Problem>> {
 /// A number, maybe with a point, and a unit; `None` for anything else. What is finer than the
 /// smallest unit is cut off.
 fn quantity(text: &str, units: &[Unit], what: &'static str) -> Option<Result<u64, Problem>> {
-    let (number, unit) = split_unit(text);
-    let per = units.iter().find(|(name, _)| *name == unit)?.1;
-    let (whole, part) = number.split_once('.').unwrap_or((number, "0"));
-    if !is_digits(whole) || !is_digits(part) {
-        return None;
-    }
-    let part = &part[..part.len().min(18)];
-    let amount = || {
-        let below = part.parse::<u128>().ok()? * u128::from(per) / 10u128.pow(part.len() as u32);
-        let above = whole.parse::<u64>().ok()?;
-        u64::try_from(u128::from(above) * u128::from(per) + below).ok()
-    };
-    Some(amount().ok_or_else(|| too_large(text, what)))
-}
-
-fn split_unit(text: &str) -> (&str, &str) {
-    let is_unit = |char: char| !char.is_ascii_digit() && char != '.';
-    let (number, unit) = text.split_at(text.find(is_unit).unwrap_or(text.len()));
-    (number, unit.trim_start())
+    let quantity = Quantity::split(text, Notation::Strict);
+    let factor = quantity.factor(units)?;
+    // A malformed number is not a quantity at all; a valid one can only be too large.
+    quantity.real()?;
+    let amount = quantity
+        .times(factor)
+        .and_then(|amount| u64::try_from(amount).ok());
+    Some(amount.ok_or_else(|| too_large(text, what)))
 }
 
 /// Whether a word is the unit of a time or a size.
@@ -247,7 +238,8 @@ fn quantity_hint(text: &str, usual: &str, units: &[Unit]) -> String {
         .map(|(name, _)| *name)
         .filter(|name| name.is_ascii())
         .collect::<Vec<_>>();
-    match split_unit(text) {
+    let quantity = Quantity::split(text, Notation::Strict);
+    match (quantity.number(), quantity.unit()) {
         ("", _) => format!(
             "write a number and a unit, as in `3{usual}`; {}",
             there_are(None, &all)
