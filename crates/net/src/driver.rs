@@ -10,25 +10,25 @@
 //! milliseconds for a write still takes thousands of messages a second. Nothing leaves before what it
 //! depends on is written.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::future::{pending, poll_fn};
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 
-use peerglass_core::{
-    Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Save, Saved, Sink, Time,
-};
-use peerglass_mail::{Command, Config, Event, Frame, Hint, Mail, Message, Path, Timer};
+use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Save, Saved};
+use peerglass_mail::{Command, Config, Event, Frame, Hint, Mail, Message, Path};
 use peerglass_record::{Cause, Described, DropCause, Journal, Recorder, What};
 use peerglass_store::{SavedError, SavedFile};
 use peerglass_wired::Timers;
+use peerglass_wired::runtime::{Batch, Environment, Output, Runtime};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::carrier::{Address, Carrier, Signal};
 use crate::clock::Clock;
 use crate::desk::{Call, Desk, Wanted};
 use crate::failure::Failures;
+use crate::handles::held_by;
 use crate::metrics::Metrics;
 use crate::places::{ME, Table};
 use crate::steps::Steps;
@@ -51,36 +51,9 @@ enum Input {
     End,
 }
 
-/// What handlers want, in order, until the disk has written.
-#[derive(Default)]
-struct Batch {
-    saves: Vec<Save>,
-    effects: Vec<(Time, Cause, Effect<Mail>)>,
-}
-
-/// The sink of one call.
-struct Wants {
-    outcome: Outcome<Mail>,
-    is_watched: bool,
-}
-
-impl Sink<Mail> for Wants {
-    fn push(&mut self, effect: Effect<Mail>) {
-        self.outcome.push(effect);
-    }
-
-    fn save(&mut self, save: Save) {
-        self.outcome.save(save);
-    }
-
-    fn watched(&self) -> bool {
-        self.is_watched
-    }
-}
-
 /// What a driver is made of.
 pub(crate) struct Parts {
-    pub(crate) mail: Mail,
+    pub(crate) runtime: Runtime<Mail>,
     pub(crate) config: Config,
     pub(crate) table: Table,
     pub(crate) carriers: Vec<Box<dyn Carrier>>,
@@ -96,7 +69,6 @@ pub(crate) struct Driver {
     parts: Parts,
     clock: Clock,
     steps: Steps,
-    timers: Timers<Timer>,
     /// Callers who wait for a time.
     wakes: Timers<oneshot::Sender<()>>,
     log: Journal<BoxedRecorder>,
@@ -120,7 +92,6 @@ impl Driver {
             parts,
             steps: Steps::new(clock.now()),
             clock,
-            timers: Timers::new(),
             wakes: Timers::new(),
             log: Journal::new(recorder),
             metrics,
@@ -132,17 +103,17 @@ impl Driver {
     /// Starts the peer, with what it had saved if it is not new. False if that cannot be read.
     pub(crate) async fn start(&mut self, saved: &Saved) -> Result<bool, SavedError> {
         let mut batch = Batch::default();
-        if saved.is_empty() {
-            self.call(&mut batch, Cause::NONE, |mail, cx| mail.start(cx));
-        } else {
-            let mut restored = None;
-            self.call(&mut batch, Cause::NONE, |_, cx| {
-                restored = Mail::restore(saved, cx)
-            });
-            match restored {
-                Some(mail) => self.parts.mail = mail,
-                None => return Ok(false),
+        let is_started = self.call(&mut batch, Cause::NONE, |mail, cx| {
+            if saved.is_empty() {
+                mail.start(cx);
+                return true;
             }
+            Mail::restore(saved, cx)
+                .map(|restored| *mail = restored)
+                .is_some()
+        });
+        if !is_started {
+            return Ok(false);
         }
         self.carry_out(batch).await?;
         Ok(true)
@@ -170,7 +141,7 @@ impl Driver {
             return self.waiting.drain(..).collect();
         }
         let now = self.clock.now();
-        let due = [self.timers.next(), self.wakes.next()]
+        let due = [self.parts.runtime.next_timer(), self.wakes.next()]
             .into_iter()
             .flatten()
             .min();
@@ -216,7 +187,7 @@ impl Driver {
         .await
     }
 
-    fn take(&mut self, input: Input, batch: &mut Batch) {
+    fn take(&mut self, input: Input, batch: &mut Batch<Mail>) {
         if let Some(step) = self.steps.detect(self.clock.now()) {
             self.call(batch, Cause::NONE, |mail, cx| mail.clock_stepped(step, cx));
         }
@@ -231,14 +202,18 @@ impl Driver {
                 Wanted::Stop => {}
                 Wanted::Metrics(reply) => {
                     let announce = self.parts.config.announce;
-                    let people = self.parts.mail.contacts(self.clock.now(), announce);
-                    let text = self.metrics.text(self.parts.mail.waiting(), &people);
+                    let now = self.clock.now();
+                    let people = self.mail().contacts(now, announce);
+                    let text = self
+                        .metrics
+                        .text(self.parts.runtime.protocol().waiting(), &people);
                     // Whoever asked may have gone.
                     let _ = reply.send(text);
                 }
                 Wanted::Failures(who, reply) => {
                     let announce = self.parts.config.announce;
-                    let people = self.parts.mail.contacts(self.clock.now(), announce);
+                    let now = self.clock.now();
+                    let people = self.mail().contacts(now, announce);
                     // The caller may have gone.
                     let _ = reply.send(self.failures.explain(who, &people));
                 }
@@ -254,14 +229,14 @@ impl Driver {
         }
     }
 
-    fn command(&mut self, command: Command, batch: &mut Batch) {
+    fn command(&mut self, command: Command, batch: &mut Batch<Mail>) {
         let what = |words: &mut peerglass_record::Words| What::Command(words.describe(&command));
         let cause = self.log.note(self.clock.now(), ME, Cause::NONE, what);
         self.call(batch, cause, |mail, cx| mail.on_command(command, cx));
     }
 
     /// Something happens at a carrier.
-    fn signal(&mut self, carrier: u8, signal: Signal, batch: &mut Batch) {
+    fn signal(&mut self, carrier: u8, signal: Signal, batch: &mut Batch<Mail>) {
         if !matches!(signal, Signal::Lost(_)) {
             let is_up = !matches!(signal, Signal::Down(_));
             self.metrics.is_up(carrier, is_up);
@@ -303,7 +278,7 @@ impl Driver {
     }
 
     /// Handles a lost address, and reports why if dialling it failed.
-    fn lose(&mut self, carrier: u8, address: &Address, batch: &mut Batch) {
+    fn lose(&mut self, carrier: u8, address: &Address, batch: &mut Batch<Mail>) {
         let link = self.parts.carriers.get_mut(usize::from(carrier));
         let failure = link.and_then(|link| link.take_failure(address));
         let Some(peer) = self.parts.table.handle(carrier, address) else {
@@ -329,12 +304,12 @@ impl Driver {
     }
 
     /// Others can reach this peer elsewhere at a carrier: it stands on the card.
-    fn set_hints(&mut self, carrier: u8, hints: Vec<String>, batch: &mut Batch) {
+    fn set_hints(&mut self, carrier: u8, hints: Vec<String>, batch: &mut Batch<Mail>) {
         let Some(name) = self.parts.config.carriers.get(usize::from(carrier)) else {
             return;
         };
         let name = name.name.clone();
-        let mut all = self.parts.mail.card().hints.clone();
+        let mut all = self.mail().card().hints.clone();
         all.retain(|hint| hint.carrier != name);
         let hint = |address| Hint {
             carrier: name.clone(),
@@ -347,23 +322,19 @@ impl Driver {
     /// Forgets addresses of nobody, before there are too many.
     fn make_room(&mut self) {
         if self.parts.table.is_crowded() {
-            let mut held = BTreeSet::from([ME]);
-            self.parts.mail.peers(&mut |peer| {
-                held.insert(peer);
-            });
-            self.parts.table.sweep(&held);
+            self.parts.table.sweep(&held_by(self.mail()));
         }
     }
 
     /// Does what is due.
-    fn wake(&mut self, batch: &mut Batch) {
+    fn wake(&mut self, batch: &mut Batch<Mail>) {
         let now = self.clock.now();
         while let Some((reply, _)) = self.wakes.due(now) {
             // Whoever waited may have gone.
             let _ = reply.send(());
         }
         for _ in 0..AT_ONCE {
-            let Some((timer, cause)) = self.timers.due(now) else {
+            let Some((timer, cause)) = self.parts.runtime.due_timer(now) else {
                 return;
             };
             let what = |words: &mut peerglass_record::Words| What::Timer(words.describe(&timer));
@@ -372,43 +343,40 @@ impl Driver {
         }
     }
 
-    /// Calls a handler. What it wants waits for the disk.
-    fn call(
-        &mut self,
-        batch: &mut Batch,
-        cause: Cause,
-        run: impl FnOnce(&mut Mail, &mut Cx<'_, Mail>),
-    ) {
-        let now = self.clock.now();
-        let mut wants = Wants {
-            outcome: Outcome::default(),
-            is_watched: self.log.watches_steps(),
-        };
-        let Parts {
-            mail, config, dice, ..
-        } = &mut self.parts;
-        let known = Acquaintances::derived(0);
-        let mut cx = Cx::new(now, ME, config, known, dice, &mut wants);
-        run(mail, &mut cx);
-        let Outcome { saves, effects } = wants.outcome;
-        batch.saves.extend(saves);
-        let effects = effects.into_iter().map(|effect| (now, cause, effect));
-        batch.effects.extend(effects);
+    fn mail(&self) -> &Mail {
+        self.parts.runtime.protocol()
     }
 
-    /// Writes what is to survive, and then lets everything else take hold.
-    async fn carry_out(&mut self, batch: Batch) -> Result<(), SavedError> {
-        let Batch { saves, effects } = batch;
-        if !saves.is_empty() {
+    /// Calls a handler. Its effects wait in `batch` until the saves are on disk.
+    fn call<R>(
+        &mut self,
+        batch: &mut Batch<Mail>,
+        cause: Cause,
+        handler: impl FnOnce(&mut Mail, &mut Cx<'_, Mail>) -> R,
+    ) -> R {
+        let env = Environment {
+            now: self.clock.now(),
+            me: ME,
+            config: &self.parts.config,
+            acquaintances: Acquaintances::derived(0),
+            rng: &mut self.parts.dice,
+            cause,
+            watches_steps: self.log.watches_steps(),
+        };
+        self.parts.runtime.call(batch, env, handler)
+    }
+
+    /// Writes the saves of a batch, then carries out its effects.
+    async fn carry_out(&mut self, mut batch: Batch<Mail>) -> Result<(), SavedError> {
+        if let Some(saves) = batch.take_saves() {
             let disk = Arc::clone(&self.parts.disk);
             peerglass_node::blocking(move || write(&disk, saves)).await?;
         }
-        for (at, cause, effect) in effects {
-            match effect {
-                Effect::Send { to, message } => self.send(to, &message, cause),
-                Effect::Wake { delay, timer } => self.timers.set(at + delay, timer, cause),
-                Effect::Event(event) => self.tell(*event, cause),
-                Effect::Step(mut told) => self.log.note_step(at, ME, cause, &mut told),
+        while let Some((output, cause)) = self.parts.runtime.next_output(&mut batch) {
+            match output {
+                Output::Send(to, message) => self.send(to, &message, cause),
+                Output::Event(_, event) => self.tell(*event, cause),
+                Output::Step(at, mut told) => self.log.note_step(at, ME, cause, &mut told),
             }
         }
         Ok(())

@@ -48,6 +48,7 @@ mod clock;
 mod desk;
 mod driver;
 mod failure;
+mod handles;
 mod log;
 mod message;
 mod metrics;

@@ -1,95 +1,70 @@
 //! Handles for addresses, of all carriers in one table.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::collections::BTreeSet;
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use peerglass_core::Peer;
 use peerglass_mail::{Hint, Path, Places};
 
 use crate::carrier::Address;
+use crate::handles::Handles;
 
-/// Handles that are given out. Those of nobody who matters are used again.
-const MOST: usize = 1 << 16;
-/// This peer itself: the first row, which is no address.
+/// The handle of this peer, which has no address.
 pub(crate) const ME: Peer = Peer(0);
 
-/// The table. The protocol asks it too, so it is shared, and never locked for longer than a look.
-#[derive(Clone, Debug)]
-pub(crate) struct Table(Arc<RwLock<Rows>>);
+/// Addresses, each with the number of its carrier.
+type Rows = Handles<(u8, Address)>;
 
-#[derive(Debug, Default)]
-struct Rows {
-    carriers: Vec<String>,
-    rows: Vec<Option<(u8, Address)>>,
-    handles: BTreeMap<(u8, Address), Peer>,
-    free: Vec<Peer>,
+/// The address table of all carriers. The protocol queries it too, so it is shared; each lock is
+/// held for one operation only.
+#[derive(Clone, Debug)]
+pub(crate) struct Table {
+    carriers: Arc<[String]>,
+    rows: Arc<RwLock<Rows>>,
 }
 
 impl Table {
-    /// An empty table for carriers of these names.
+    /// Creates an empty table for the carriers with these names.
     pub(crate) fn new(carriers: Vec<String>) -> Self {
-        let rows = Rows {
-            carriers,
-            rows: vec![None],
-            ..Rows::default()
-        };
-        Self(Arc::new(RwLock::new(rows)))
+        Self {
+            carriers: carriers.into(),
+            rows: Arc::new(RwLock::new(Handles::starting_at(Peer(ME.0 + 1)))),
+        }
     }
 
-    /// The handle of an address. `None`: there are too many.
+    /// Returns the handle of an address. `None`: the table is full.
     pub(crate) fn handle(&self, carrier: u8, address: &Address) -> Option<Peer> {
-        let mut table = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        let key = (carrier, Arc::clone(address));
-        if let Some(peer) = table.handles.get(&key) {
-            return Some(*peer);
-        }
-        let peer = match table.free.pop() {
-            Some(peer) => peer,
-            None if table.rows.len() < MOST => {
-                table.rows.push(None);
-                Peer(table.rows.len() as u32 - 1)
-            }
-            None => return None,
-        };
-        table.rows[peer.index()] = Some(key.clone());
-        table.handles.insert(key, peer);
-        Some(peer)
+        self.write().handle((carrier, Arc::clone(address)))
     }
 
-    /// The address of a handle.
+    /// Returns the carrier and address behind a handle.
     pub(crate) fn address(&self, peer: Peer) -> Option<(u8, Address)> {
-        let table = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        table.rows.get(peer.index()).cloned().flatten()
+        self.read().address(peer).cloned()
     }
 
-    /// Whether the table is about to be full.
+    /// See [`Handles::is_crowded`].
     pub(crate) fn is_crowded(&self) -> bool {
-        let table = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        table.handles.len() > MOST / 2
+        self.read().is_crowded()
     }
 
-    /// Forgets all addresses but those of `held`.
+    /// See [`Handles::sweep`].
     pub(crate) fn sweep(&self, held: &BTreeSet<Peer>) {
-        let mut table = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        table.handles.retain(|_, peer| held.contains(peer));
-        let table = &mut *table;
-        for (index, row) in table.rows.iter_mut().enumerate() {
-            let peer = Peer(index as u32);
-            if row.is_some() && !held.contains(&peer) {
-                *row = None;
-                table.free.push(peer);
-            }
-        }
+        self.write().sweep(held);
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, Rows> {
+        self.rows.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Rows> {
+        self.rows.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Places for Table {
     fn find(&self, hint: &Hint) -> Option<Path> {
-        let carrier = {
-            let table = self.0.read().unwrap_or_else(PoisonError::into_inner);
-            let at = table.carriers.iter().position(|name| *name == hint.carrier);
-            u8::try_from(at?).ok()?
-        };
+        let at = self.carriers.iter().position(|name| *name == hint.carrier);
+        let carrier = u8::try_from(at?).ok()?;
         let peer = self.handle(carrier, &hint.address.as_str().into())?;
         Some(Path { carrier, peer })
     }
@@ -110,15 +85,5 @@ mod tests {
         assert_eq!(table.address(path.peer), Some((1, "there".into())));
         assert_ne!(find("lan").unwrap().peer, path.peer);
         assert_eq!(find("pigeon"), None);
-    }
-
-    #[test]
-    fn handles_of_nobody_are_used_again_and_those_of_others_stay() {
-        let table = Table::new(Vec::new());
-        let at = |address: &str| table.handle(0, &address.into()).unwrap();
-        let (kept, lost) = (at("a"), at("b"));
-        table.sweep(&[kept].into());
-        assert_eq!(table.address(lost), None);
-        assert_eq!((at("a"), at("c")), (kept, lost));
     }
 }

@@ -12,6 +12,7 @@ use peerglass_core::Rng;
 use peerglass_mail::{Config, Mail, Strangers};
 use peerglass_record::{Off, Tee};
 use peerglass_store::{SavedError, SavedFile};
+use peerglass_wired::runtime::Runtime;
 use serde::Deserialize;
 use thiserror::Error;
 
@@ -346,7 +347,7 @@ impl Settings {
         let mail = Mail::new(&secret, name.as_deref().unwrap_or_default());
         let (desk, called, ends) = Desk::new(mail.card().clone());
         let mut driver = Driver::new(Parts {
-            mail,
+            runtime: Runtime::new(mail),
             config,
             table,
             carriers,

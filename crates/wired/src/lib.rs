@@ -22,6 +22,9 @@
 //! | [`timers`] | [`Timers`] in the order in which they fire |
 
 pub mod peer;
+// Shared by the drivers of this workspace; not part of the stable API.
+#[doc(hidden)]
+pub mod runtime;
 pub mod timers;
 pub mod world;
 

@@ -8,12 +8,10 @@ use std::sync::Arc;
 
 use peerglass_core::codec::Codec;
 use peerglass_core::wire::{WireError, put_frame};
-use peerglass_core::{
-    Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Save, Saved, Sink, Time,
-};
+use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Save, Saved, Time};
 use peerglass_record::Cause;
 
-use crate::timers::Timers;
+use crate::runtime::{Batch, Environment, Output, Runtime};
 use crate::world::{Frame, Note, World};
 
 /// What a call led to, as far as the driver has to see to it.
@@ -76,12 +74,11 @@ pub type Listener<E> = Box<dyn FnMut(Time, E) + Send>;
 
 /// A peer of the protocol `P`.
 pub struct Wired<P: Protocol> {
-    protocol: P,
+    runtime: Runtime<P>,
     config: Arc<P::Config>,
     codec: Arc<dyn Codec<Message = P::Message>>,
-    timers: Timers<P::Timer>,
-    /// Effects that wait for the disk, and since when.
-    held: Option<(Vec<Effect<P>>, Time, Cause)>,
+    /// Effects that wait until their saves are on disk.
+    held: Option<Batch<P>>,
     listener: Listener<P::Event>,
 }
 
@@ -94,10 +91,9 @@ impl<P: Protocol> Wired<P> {
         listener: Listener<P::Event>,
     ) -> Self {
         Self {
-            protocol,
+            runtime: Runtime::new(protocol),
             config,
             codec,
-            timers: Timers::new(),
             held: None,
             listener,
         }
@@ -111,41 +107,44 @@ impl<P: Protocol> Wired<P> {
         run: impl FnOnce(&mut P, &mut Cx<'_, P>),
     ) -> Turn {
         let (now, mut rng) = (world.now(), world.dice());
-        let mut wanted = Wanted {
-            outcome: Outcome::default(),
-            watched: world.watches_steps(),
+        let env = Environment {
+            now,
+            me: world.me(),
+            config: &*self.config,
+            acquaintances: Acquaintances::Known(world.peers()),
+            rng: &mut rng,
+            cause,
+            watches_steps: world.watches_steps(),
         };
-        let mut cx = cx(&*self.config, &*world, &mut rng, &mut wanted);
-        // After a panic the state is only looked at: that it may be half changed does no harm.
-        let result = catch_unwind(AssertUnwindSafe(|| run(&mut self.protocol, &mut cx)));
+        let mut batch = Batch::default();
+        // After a panic the state is only inspected, so a partial update does no harm.
+        let result = catch_unwind(AssertUnwindSafe(|| self.runtime.call(&mut batch, env, run)));
         if let Err(panic) = result {
             return Turn::Panicked(words_of(&*panic));
         }
-        let Outcome { saves, effects } = wanted.outcome;
-        if saves.is_empty() {
-            self.apply(effects, now, cause, world);
+        let Some(saves) = batch.take_saves() else {
+            self.apply(batch, world);
             return Turn::Done;
-        }
-        self.held = Some((effects, now, cause));
+        };
+        self.held = Some(batch);
         Turn::Save(saves)
     }
 
-    fn apply(&mut self, effects: Vec<Effect<P>>, now: Time, cause: Cause, world: &mut dyn World) {
-        for effect in effects {
-            match effect {
-                Effect::Send { to, message } => {
+    fn apply(&mut self, mut batch: Batch<P>, world: &mut dyn World) {
+        while let Some((output, cause)) = self.runtime.next_output(&mut batch) {
+            match output {
+                Output::Send(to, message) => {
                     let (mut body, mut bytes) = (Vec::new(), Vec::new());
                     self.codec.encode(&message, world.peers(), &mut body);
                     put_frame(&mut bytes, &body);
                     let message = &message;
                     world.send(Frame { to, message, bytes }, cause);
                 }
-                Effect::Wake { delay, timer } => self.timers.set(now + delay, timer, cause),
-                Effect::Event(event) => {
+                Output::Event(at, event) => {
                     world.note(cause, Note::Event(&*event));
-                    (self.listener)(now, *event);
+                    (self.listener)(at, *event);
                 }
-                Effect::Step(mut told) => {
+                Output::Step(_, mut told) => {
                     world.note(cause, Note::Step(&mut told));
                 }
             }
@@ -194,7 +193,7 @@ where
     }
 
     fn on_timer(&mut self, world: &mut dyn World) -> Turn {
-        let Some((timer, cause)) = self.timers.due(world.now()) else {
+        let Some((timer, cause)) = self.runtime.due_timer(world.now()) else {
             return Turn::Done;
         };
         let cause = world.note(cause, Note::Timer(&timer));
@@ -219,38 +218,24 @@ where
     }
 
     fn saved(&mut self, world: &mut dyn World) {
-        if let Some((effects, now, cause)) = self.held.take() {
-            self.apply(effects, now, cause, world);
+        if let Some(batch) = self.held.take() {
+            self.apply(batch, world);
         }
     }
 
     fn next_timer(&self) -> Option<Time> {
-        self.timers.next()
+        self.runtime.next_timer()
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
-        self.protocol.peers(visit);
+        self.runtime.protocol().peers(visit);
         // Effects that wait for the disk may be for peers that the protocol has forgotten.
-        for effect in self.held.iter().flat_map(|(effects, ..)| effects) {
-            if let Effect::Send { to, .. } = effect {
-                visit(*to);
-            }
-        }
+        self.held.iter().flat_map(Batch::receivers).for_each(visit);
     }
 
     fn into_state(self: Box<Self>) -> Box<dyn Any + Send> {
-        Box::new(self.protocol)
+        Box::new(self.runtime.into_protocol())
     }
-}
-
-fn cx<'a, P: Protocol>(
-    config: &'a P::Config,
-    world: &'a dyn World,
-    rng: &'a mut Rng,
-    wanted: &'a mut Wanted<P>,
-) -> Cx<'a, P> {
-    let acquaintances = Acquaintances::Known(world.peers());
-    Cx::new(world.now(), world.me(), config, acquaintances, rng, wanted)
 }
 
 /// What a panic said.
@@ -258,26 +243,6 @@ fn words_of(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
     text.or_else(|| panic.downcast_ref::<String>().cloned())
         .unwrap_or_else(|| "a panic without words".to_owned())
-}
-
-/// The sink of one call.
-struct Wanted<P: Protocol> {
-    outcome: Outcome<P>,
-    watched: bool,
-}
-
-impl<P: Protocol> Sink<P> for Wanted<P> {
-    fn push(&mut self, effect: Effect<P>) {
-        self.outcome.push(effect);
-    }
-
-    fn save(&mut self, save: Save) {
-        self.outcome.save(save);
-    }
-
-    fn watched(&self) -> bool {
-        self.watched
-    }
 }
 
 #[cfg(test)]

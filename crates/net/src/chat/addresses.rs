@@ -1,6 +1,6 @@
 //! Handles and the addresses behind them: of machines on the LAN, and of friends elsewhere.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -10,14 +10,13 @@ use peerglass_core::Peer;
 
 use super::far::id_of;
 use crate::carrier::Address;
+use crate::handles::Handles;
 use crate::udp::Interface;
 
 /// The port that all programs of this kind share.
 pub(crate) const PORT: u16 = 50_999;
 /// This peer itself, which has no row in the table.
 pub(crate) const ME: Peer = Peer(u32::MAX);
-/// Handles that are given out. Those of nobody who matters are used again.
-const MOST: usize = 1 << 16;
 
 /// So many last letters of a far peer's id stand for its machine in user ids.
 const HOST: usize = 12;
@@ -49,42 +48,19 @@ fn host_of(id: &str) -> &str {
 #[derive(Clone, Debug)]
 pub(crate) struct Addresses(Arc<RwLock<Table>>);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Table {
     /// The port that this peer sends from.
     own: u16,
     interfaces: Vec<Interface>,
     /// This peer's id for those who are far away.
     id: String,
-    rows: Vec<Option<Place>>,
-    handles: BTreeMap<Place, Peer>,
-    free: Vec<Peer>,
+    handles: Handles<Place>,
 }
 
 impl Table {
-    fn handle(&mut self, place: Place) -> Option<Peer> {
-        if let Some(peer) = self.handles.get(&place) {
-            return Some(*peer);
-        }
-        let peer = match self.free.pop() {
-            Some(peer) => peer,
-            None if self.rows.len() < MOST => {
-                self.rows.push(None);
-                Peer(self.rows.len() as u32 - 1)
-            }
-            None => return None,
-        };
-        self.rows[peer.index()] = Some(place.clone());
-        self.handles.insert(place, peer);
-        Some(peer)
-    }
-
-    fn place(&self, peer: Peer) -> Option<&Place> {
-        self.rows.get(peer.index())?.as_ref()
-    }
-
     fn ip(&self, peer: Peer) -> Option<Ipv4Addr> {
-        match self.place(peer)? {
+        match self.handles.address(peer)? {
             Place::Near(address) => Some(*address.ip()),
             Place::Far(_) => None,
         }
@@ -92,7 +68,7 @@ impl Table {
 
     /// The id of a peer that is far away.
     fn far(&self, peer: Peer) -> Option<&str> {
-        match self.place(peer)? {
+        match self.handles.address(peer)? {
             Place::Near(_) => None,
             Place::Far(address) => Some(id_of(address)),
         }
@@ -116,7 +92,9 @@ impl Addresses {
     pub(crate) fn new(own: u16) -> Self {
         let table = Table {
             own,
-            ..Table::default()
+            interfaces: Vec::new(),
+            id: String::new(),
+            handles: Handles::starting_at(Peer(0)),
         };
         Self(Arc::new(RwLock::new(table)))
     }
@@ -132,19 +110,21 @@ impl Addresses {
     /// The handle of an address. `None`: it is no IPv4 address, or there are too many.
     pub(crate) fn handle(&self, address: SocketAddr) -> Option<Peer> {
         match address {
-            SocketAddr::V4(address) => self.write(|table| table.handle(Place::Near(address))),
+            SocketAddr::V4(address) => {
+                self.write(|table| table.handles.handle(Place::Near(address)))
+            }
             SocketAddr::V6(_) => None,
         }
     }
 
     /// The handle of somebody who is far away. `None`: there are too many.
     pub(crate) fn far(&self, address: &Address) -> Option<Peer> {
-        self.write(|table| table.handle(Place::Far(Arc::clone(address))))
+        self.write(|table| table.handles.handle(Place::Far(Arc::clone(address))))
     }
 
     /// Where somebody is.
     pub(crate) fn place(&self, peer: Peer) -> Option<Place> {
-        self.read(|table| table.place(peer).cloned())
+        self.read(|table| table.handles.address(peer).cloned())
     }
 
     /// Notes under which id those who are far away know this peer.
@@ -159,28 +139,19 @@ impl Addresses {
             let broadcasts: BTreeSet<Ipv4Addr> = broadcasts.collect();
             table.interfaces = interfaces;
             let to = broadcasts.into_iter().map(|ip| SocketAddrV4::new(ip, PORT));
-            to.filter_map(|address| table.handle(Place::Near(address)))
+            to.filter_map(|address| table.handles.handle(Place::Near(address)))
                 .collect()
         })
     }
 
-    /// Whether the table is about to be full.
+    /// See [`Handles::is_crowded`].
     pub(crate) fn is_crowded(&self) -> bool {
-        self.read(|table| table.handles.len() > MOST / 2)
+        self.read(|table| table.handles.is_crowded())
     }
 
-    /// Forgets all addresses but those of `held`.
+    /// See [`Handles::sweep`].
     pub(crate) fn sweep(&self, held: &BTreeSet<Peer>) {
-        self.write(|table| {
-            table.handles.retain(|_, peer| held.contains(peer));
-            for (index, row) in table.rows.iter_mut().enumerate() {
-                let peer = Peer(index as u32);
-                if row.is_some() && !held.contains(&peer) {
-                    *row = None;
-                    table.free.push(peer);
-                }
-            }
-        });
+        self.write(|table| table.handles.sweep(held));
     }
 }
 
@@ -217,7 +188,9 @@ impl Hosts for Addresses {
     fn with_port(&self, peer: Peer, port: u16) -> Option<Peer> {
         self.write(|table| {
             let ip = table.ip(peer)?;
-            table.handle(Place::Near(SocketAddrV4::new(ip, port)))
+            table
+                .handles
+                .handle(Place::Near(SocketAddrV4::new(ip, port)))
         })
     }
 
@@ -273,15 +246,5 @@ mod tests {
             (addresses.port(far), addresses.with_port(far, 1)),
             (0, None)
         );
-    }
-
-    #[test]
-    fn handles_of_strangers_are_used_again_and_those_of_others_stay() {
-        let addresses = Addresses::new(4000);
-        let at = |port: u16| addresses.handle(SocketAddr::from(([10, 0, 0, 9], port)));
-        let (kept, lost) = (at(1).unwrap(), at(2).unwrap());
-        addresses.sweep(&[kept].into());
-        assert_eq!(addresses.place(lost), None);
-        assert_eq!((at(1), at(3)), (Some(kept), Some(lost)));
     }
 }

@@ -1,18 +1,17 @@
 //! [`Lan`]: the loop between sockets, disk, clock and protocol.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_chat::lines::Oddity;
-use peerglass_chat::{
-    Arrived, Chat, Command, Config, Event, Message, Picture, Posts, Stage, Timer,
-};
-use peerglass_core::{Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Saved, Time};
+use peerglass_chat::{Arrived, Chat, Command, Config, Event, Message, Picture, Posts, Stage};
+use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Saved, Time, Told};
+use peerglass_record::Cause;
 use peerglass_store::{SavedError, SavedFile};
+use peerglass_wired::runtime::{Batch, Environment, Output, Runtime};
 use thiserror::Error;
 
 use super::addresses::{Addresses, ME, PORT, Place};
@@ -23,6 +22,7 @@ use super::transfers::{self, Transfers};
 use crate::carrier::Signal;
 use crate::carriers::{Libp2p, Libp2pError};
 use crate::clock::Clock;
+use crate::handles::held_by;
 use crate::udp::{Interface, Sockets, interfaces};
 
 /// How often it is looked whether the machine has joined another network.
@@ -105,7 +105,7 @@ pub enum Notice {
 
 /// One person's messenger on the networks of this machine.
 pub struct Lan {
-    chat: Chat,
+    runtime: Runtime<Chat>,
     config: Config,
     addresses: Addresses,
     interfaces: Vec<Interface>,
@@ -117,10 +117,6 @@ pub struct Lan {
     file: Option<SavedFile>,
     clock: Clock,
     dice: Rng,
-    timers: BinaryHeap<Reverse<(Time, u64)>>,
-    /// Timers by their number.
-    waking: BTreeMap<u64, Timer>,
-    set: u64,
     look: Time,
     notices: VecDeque<Notice>,
     /// Whether datagrams are told too.
@@ -151,7 +147,7 @@ impl Lan {
         let mut clock = Clock::new();
         let look = clock.now() + LOOK;
         let mut lan = Self {
-            chat: Chat::new(&secret, user.as_deref().unwrap_or("somebody")),
+            runtime: Runtime::new(Chat::new(&secret, user.as_deref().unwrap_or("somebody"))),
             config,
             addresses,
             interfaces,
@@ -164,9 +160,6 @@ impl Lan {
             file,
             clock,
             dice: Rng::new(u64::from_le_bytes(*dice.first_chunk().unwrap_or(&[0; 8]))),
-            timers: BinaryHeap::new(),
-            waking: BTreeMap::new(),
-            set: 0,
             look,
             notices: VecDeque::new(),
             is_verbose: false,
@@ -273,7 +266,7 @@ impl Lan {
     /// Returns the messenger, for questions that need no event.
     #[must_use]
     pub fn chat(&self) -> &Chat {
-        &self.chat
+        self.runtime.protocol()
     }
 
     /// Selects the audience of posts: see [`Chat::set_posts`].
@@ -307,7 +300,7 @@ impl Lan {
     /// person: [`Command::SendFile`] is, for other programs, and for friends elsewhere as far as it
     /// can carry it, because it needs no connection of its own.
     pub fn share(&mut self, path: &Path, to: &str) -> bool {
-        let found = self.chat.find(to);
+        let found = self.chat().find(to);
         let place = found
             .as_ref()
             .and_then(|(_, address)| self.addresses.place((*address)?));
@@ -316,7 +309,7 @@ impl Lan {
             .is_ok_and(|file| file.is_file() && file.len() <= self.config.file as u64);
         let is_shared = match found {
             Some((who, _)) => {
-                let is_far = matches!(place, Some(Place::Far(_))) || self.chat.is_relayed(&who);
+                let is_far = matches!(place, Some(Place::Far(_))) || self.chat().is_relayed(&who);
                 who.is_ours() && !(fits && is_far)
             }
             // Either way ends in the same refusal.
@@ -338,21 +331,21 @@ impl Lan {
     /// Whether something that was offered is not fetched yet.
     #[must_use]
     pub fn is_serving(&self) -> bool {
-        self.chat
+        self.chat()
             .shares()
             .any(|(_, share)| share.stage == Stage::Serving)
     }
 
     fn follow_shares(&mut self) {
         if let Some(transfers) = &mut self.transfers {
-            transfers.follow(self.chat.shares());
+            transfers.follow(self.runtime.protocol().shares());
         }
     }
 
     /// Whether something that was said has left and may be acknowledged any moment.
     #[must_use]
     pub fn is_busy(&self) -> bool {
-        !self.notices.is_empty() || self.is_reading() || self.chat.is_busy(&self.config)
+        !self.notices.is_empty() || self.is_reading() || self.chat().is_busy(&self.config)
     }
 
     /// Waits for something to happen, does what is to be done, and tells what concerns the person.
@@ -367,10 +360,7 @@ impl Lan {
                 return Ok(notice);
             }
             let now = self.clock.now();
-            let due = self
-                .timers
-                .peek()
-                .map_or(Time::MAX, |Reverse((due, _))| *due);
+            let due = self.runtime.next_timer().unwrap_or(Time::MAX);
             let pause = due.min(self.look).since(now);
             tokio::select! {
                 received = self.sockets.receive() => {
@@ -436,10 +426,8 @@ impl Lan {
         parsed: Result<(Message, Vec<Oddity>), &'static str>,
     ) -> Result<(), NetError> {
         if self.addresses.is_crowded() {
-            let mut held: BTreeSet<Peer> = self.config.lan.iter().copied().collect();
-            self.chat.peers(&mut |peer| {
-                held.insert(peer);
-            });
+            let mut held = held_by(self.chat());
+            held.extend(&self.config.lan);
             self.addresses.sweep(&held);
         }
         let peer = peer.ok_or("its address cannot be used");
@@ -472,13 +460,8 @@ impl Lan {
             self.look = now + LOOK;
             self.look_for_networks()?;
         }
-        while let Some(Reverse((due, number))) = self.timers.peek().copied()
-            && due <= now
-        {
-            self.timers.pop();
-            if let Some(timer) = self.waking.remove(&number) {
-                self.call(|chat, cx| chat.on_timer(timer, cx))?;
-            }
+        while let Some((timer, _)) = self.runtime.due_timer(now) {
+            self.call(|chat, cx| chat.on_timer(timer, cx))?;
         }
         Ok(())
     }
@@ -501,29 +484,46 @@ impl Lan {
         self.command(Command::Announce)
     }
 
-    /// Calls a handler: what it saves is on disk before anything else that it wants takes hold.
+    /// Calls a handler, writes its saves, then carries out its effects.
     fn call(&mut self, run: impl FnOnce(&mut Chat, &mut Cx<'_, Chat>)) -> Result<(), NetError> {
-        let mut outcome = Outcome::default();
-        let now = self.clock.now();
-        let known = Acquaintances::derived(0);
-        let mut cx = Cx::new(now, ME, &self.config, known, &mut self.dice, &mut outcome);
-        run(&mut self.chat, &mut cx);
-        if let Some(file) = self.file.as_ref().filter(|_| !outcome.saves.is_empty()) {
-            file.write(outcome.saves)?;
+        let env = Environment {
+            now: self.clock.now(),
+            me: ME,
+            config: &self.config,
+            acquaintances: Acquaintances::derived(0),
+            rng: &mut self.dice,
+            cause: Cause::NONE,
+            watches_steps: true,
+        };
+        let mut batch = Batch::default();
+        self.runtime.call(&mut batch, env, run);
+        self.carry_out(batch)
+    }
+
+    fn carry_out(&mut self, mut batch: Batch<Chat>) -> Result<(), NetError> {
+        // Without a file, the saves are discarded.
+        if let (Some(saves), Some(file)) = (batch.take_saves(), &self.file) {
+            file.write(saves)?;
         }
-        for effect in outcome.effects {
-            match effect {
-                Effect::Event(event) => match *event {
-                    Event::Arrived(file) => self.store(file)?,
-                    Event::Picture { of, picture } => self.store_picture(of, &picture),
-                    event @ Event::File(_) => {
-                        self.follow_shares();
-                        self.notices.push_back(Notice::Event(event));
-                    }
-                    event => self.notices.push_back(Notice::Event(event)),
-                },
-                effect => self.carry_out(effect, now),
+        while let Some((output, _)) = self.runtime.next_output(&mut batch) {
+            match output {
+                Output::Send(to, message) => self.send(to, message),
+                Output::Event(_, event) => self.on_event(*event)?,
+                Output::Step(_, told) => self.report_rejection(&told),
             }
+        }
+        Ok(())
+    }
+
+    fn on_event(&mut self, event: Event) -> Result<(), NetError> {
+        match event {
+            Event::Arrived(file) => self.store(file)?,
+            Event::Picture { of, picture } => self.store_picture(of, &picture),
+            event @ Event::File(_) => {
+                self.follow_shares();
+                self.notices.push_back(Notice::Event(event));
+            }
+            event => self.notices.push_back(Notice::Event(event)),
         }
         Ok(())
     }
@@ -567,27 +567,16 @@ impl Lan {
         });
     }
 
-    fn carry_out(&mut self, effect: Effect<Chat>, now: Time) {
-        match effect {
-            Effect::Send { to, message } => self.send(to, message),
-            Effect::Wake { delay, timer } => {
-                self.set += 1;
-                self.timers.push(Reverse((now + delay, self.set)));
-                self.waking.insert(self.set, timer);
-            }
-            Effect::Event(event) => self.notices.push_back(Notice::Event(*event)),
-            Effect::Step(told) => {
-                let field = |name| told.step.fields.get(name).map(|value| value.to_string());
-                let peer = told.step.fields.peer();
-                let from = peer.and_then(|peer| self.addresses.place(peer));
-                let from = from.map(|from| from.to_string());
-                let why = [field("type"), field("why")];
-                self.dropped(
-                    from,
-                    why.into_iter().flatten().collect::<Vec<_>>().join(": "),
-                );
-            }
-        }
+    /// Reports a step of the protocol. Each step is a message that it has rejected.
+    fn report_rejection(&mut self, told: &Told) {
+        let field = |name| told.step.fields.get(name).map(|value| value.to_string());
+        let peer = told.step.fields.peer();
+        let from = peer.and_then(|peer| self.addresses.place(peer));
+        let why: Vec<_> = [field("type"), field("why")]
+            .into_iter()
+            .flatten()
+            .collect();
+        self.dropped(from.map(|from| from.to_string()), why.join(": "));
     }
 
     fn send(&mut self, to: Peer, message: Message) {

@@ -4,7 +4,7 @@ use std::sync::{Mutex, PoisonError};
 
 use peerglass_core::codec::SimulatedPeers;
 use peerglass_core::wire::{Directory, take_frame};
-use peerglass_core::{Describe, Key, Known};
+use peerglass_core::{Describe, Key, Known, Rng};
 use peerglass_record::DropCause;
 
 use super::*;
