@@ -54,6 +54,7 @@ mod message;
 mod metrics;
 mod net;
 mod places;
+mod redact;
 mod settings;
 mod steps;
 mod udp;

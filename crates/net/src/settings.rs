@@ -22,6 +22,7 @@ use crate::driver::{BoxedRecorder, Driver, Parts};
 use crate::log::Log;
 use crate::net::Net;
 use crate::places::Table;
+use crate::redact::redact;
 use crate::settings::ways::{Libp2pKeys, Ways, WebSocketKeys};
 
 /// What the names of variables in the environment begin with.
@@ -379,9 +380,14 @@ impl Settings {
 /// login: either may hold the password of a proxy.
 fn describe(error: &toml::de::Error, text: &str) -> String {
     let mut why = error.message().to_owned();
-    if let Some(end) = why.rfind('@') {
-        let start = why[..end].find(['"', '`']).map_or(0, |quote| quote + 1);
-        why.replace_range(start..end, "***");
+    if let Some(quote) = why.find(['"', '`']) {
+        let (mark, rest) = why[quote..].split_at(1);
+        let length = rest
+            .rfind(&format!("{mark}, expected"))
+            .or_else(|| rest.rfind(mark));
+        let quoted = &rest[..length.unwrap_or(rest.len())];
+        let (range, shown) = (quote + 1..quote + 1 + quoted.len(), redact(quoted));
+        why.replace_range(range, &shown);
     }
     let Some(before) = error.span().and_then(|span| text.get(..span.start)) else {
         return why;
@@ -478,6 +484,24 @@ mod tests {
         }
     }
 
+    #[tokio::test]
+    async fn a_proxy_under_another_key_is_refused_without_its_password() {
+        for proxy in ["http://u:SECRET@a:1", "a:1:u:SECRET"] {
+            for (carrier, line) in [
+                ("websocket", format!("listen = {proxy:?}")),
+                ("websocket", format!("address = {proxy:?}")),
+                ("libp2p", format!("listen = [{proxy:?}]")),
+            ] {
+                let settings = read(&format!("carriers = [{carrier:?}]\n[{carrier}]\n{line}"));
+                let error = settings.unwrap().start().await.unwrap_err().to_string();
+                assert!(
+                    error.contains("***") && !error.contains("SECRET"),
+                    "{error}"
+                );
+            }
+        }
+    }
+
     #[test]
     fn a_syntax_error_names_its_line_and_no_password() {
         for text in [
@@ -486,6 +510,8 @@ mod tests {
             "[websocket]\nproxy = http://u:SECRET@a:1\n",
             "\nwebsocket = \"http://u:SECRET@a:1\"\n",
             "\n\"http://u:SECRET@a:1\" = 1\n",
+            "\nwebsocket = \"a:1:u:SECRET\"\n",
+            "[libp2p]\nlisten = \"a:1:u:SECRET\"\n",
         ] {
             let error = read(text).err().unwrap();
             assert!(error.to_string().contains("line 2, column"), "{error}");

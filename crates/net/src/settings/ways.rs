@@ -10,6 +10,7 @@ use serde::Deserialize;
 use super::{OpenError, SettingsError};
 use crate::carrier::Carrier;
 use crate::carriers::{Lan, Libp2p, WebSocket};
+use crate::redact::redact;
 
 /// All names that there are.
 const NAMES: [&str; 3] = ["lan", "libp2p", "websocket"];
@@ -50,6 +51,14 @@ fn wrong(name: &str, value: &str, expected: &'static str) -> SettingsError {
         value: value.to_owned(),
         expected,
     }
+}
+
+/// Describes an invalid address, which may be a proxy's under the wrong key.
+fn invalid(what: &str, address: &str, example: &str) -> String {
+    format!(
+        "invalid {what} {:?}: use the form `{example}`",
+        redact(address)
+    )
 }
 
 impl Ways {
@@ -106,14 +115,14 @@ impl WebSocketKeys {
         }
         if let Some(address) = &self.address {
             if !address.starts_with("ws://") && !address.starts_with("wss://") {
-                return Err(format!("{address} has to be like wss://alice.example"));
+                return Err(invalid("address", address, "wss://alice.example"));
             }
             web = web.announce(address);
         }
         if let Some(listen) = &self.listen {
             let place: SocketAddr = listen
                 .parse()
-                .map_err(|_| format!("it cannot listen at {listen}: name it like 0.0.0.0:8008"))?;
+                .map_err(|_| invalid("listen address", listen, "0.0.0.0:8008"))?;
             web = web.listen(place).await.map_err(|why| why.to_string())?;
         }
         Ok(web)
@@ -126,7 +135,7 @@ impl Libp2pKeys {
         let folder = folder.unwrap_or_else(|| file.with_extension("node"));
         let read = |list: &[String]| {
             let read = |text: &String| {
-                let why = format!("{text} has to be like /ip4/192.0.2.1/tcp/4001");
+                let why = invalid("multiaddr", text, "/ip4/192.0.2.1/tcp/4001");
                 text.parse().map_err(|_| why)
             };
             list.iter().map(read).collect::<Result<Vec<_>, String>>()

@@ -19,17 +19,22 @@ use tokio_tungstenite::{
 use super::link::limits;
 use crate::carrier::Address;
 use crate::failure::DialFailure;
+use crate::redact::{redact, split_host};
 
 /// The longest answer of a proxy.
 const LONGEST_ANSWER: usize = 8 << 10;
 
-/// Something is no address of a web proxy.
+/// An invalid proxy address.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
-    "{0:?} is no web proxy: it has to be like `http://proxy.example:3128`. Proxies with other \
-     schemes, such as https and socks5, are not supported"
+    "invalid proxy {shown:?}: {problem}. Use the form `http://proxy.example:3128` or \
+     `http://name:password@proxy.example:3128`"
 )]
-pub struct ProxyError(String);
+pub struct ProxyError {
+    /// The address without its credentials.
+    shown: String,
+    problem: &'static str,
+}
 
 /// Why a link did not come up.
 #[derive(Debug, Error)]
@@ -109,17 +114,22 @@ pub(super) struct Dialler {
 
 impl Dialler {
     pub(super) fn set_proxy(&mut self, text: &str) -> Result<(), ProxyError> {
-        let rest = without_http(text).ok_or_else(|| ProxyError(without_login(text)))?;
+        let invalid = |problem| ProxyError {
+            shown: redact(text),
+            problem,
+        };
+        let rest = without_http(text).ok_or_else(|| {
+            invalid(if text.contains(":/") {
+                "schemes other than http, such as https and socks5, are not supported"
+            } else {
+                "it must not contain a path"
+            })
+        })?;
         let (login, place) = match rest.rsplit_once('@') {
             Some((login, place)) => (Some(decode_login(login)), place),
             None => (None, rest),
         };
-        let port = place.rsplit_once(':').filter(|(host, _)| !host.is_empty());
-        let is_fine = port.is_some_and(|(_, port)| port.parse::<u16>().is_ok())
-            && !place.contains(|c: char| c == '/' || c.is_whitespace() || c.is_control());
-        if !is_fine {
-            return Err(ProxyError(without_login(text)));
-        }
+        check_place(place).map_err(invalid)?;
         let place = place.to_owned();
         self.proxy = Some(Arc::new(Proxy { place, login }));
         Ok(())
@@ -166,23 +176,27 @@ fn without_http(url: &str) -> Option<&str> {
     }
 }
 
+/// Checks that `place` is `host:port`. Dial errors quote it, so it must contain nothing else.
+fn check_place(place: &str) -> Result<(), &'static str> {
+    let (host, rest) = split_host(place);
+    let port = rest.strip_prefix(':').ok_or("the port is missing")?;
+    if place.contains(|c: char| c == '/' || c.is_whitespace() || c.is_control()) {
+        Err("it must not contain a path, spaces or control characters")
+    } else if host.is_empty() {
+        Err("the host is missing")
+    } else if port.contains(':') {
+        Err("a login must come before the host and end with `@`")
+    } else if port.parse::<u16>().is_err() {
+        Err("the port must be a number up to 65535")
+    } else {
+        Ok(())
+    }
+}
+
 /// Decodes the user information of a URL (RFC 3986, 3.2.1) for Basic authentication (RFC 7617).
 fn decode_login(login: &str) -> Vec<u8> {
     let colon = (!login.contains(':')).then_some(b':');
     percent_decode_str(login).chain(colon).collect()
-}
-
-/// Returns the URL with its login hidden, for error messages.
-fn without_login(url: &str) -> String {
-    let Some((login, place)) = url.rsplit_once('@') else {
-        return url.to_owned();
-    };
-    let is_scheme = |scheme: &&str| scheme.chars().all(|c| c.is_ascii_alphanumeric());
-    let scheme = login.split_once("://").map(|(scheme, _)| scheme);
-    match scheme.filter(is_scheme) {
-        Some(scheme) => format!("{scheme}://***@{place}"),
-        None => format!("***@{place}"),
-    }
 }
 
 /// TLS that trusts whom this machine trusts.
@@ -255,7 +269,49 @@ mod tests {
         assert_eq!(proxy.login.as_deref(), Some(&b"al:p@ss"[..]));
         for wrong in ["proxy.example", "http://:80", "a b:80", "a:80\r\nX: 1:80"] {
             let error = dialler.set_proxy(wrong).unwrap_err();
-            assert!(error.to_string().contains("has to be like"), "{error}");
+            assert!(error.to_string().contains("Use the form"), "{error}");
+        }
+    }
+
+    #[test]
+    fn an_error_names_the_part_that_is_wrong() {
+        for (wrong, problem) in [
+            ("http://proxy:99999", "the port must be"),
+            ("proxy:x", "the port must be"),
+            ("http://proxy", "the port is missing"),
+            ("http://:80", "the host is missing"),
+            ("proxy:80/pac", "a path"),
+            ("socks5://proxy:1", "schemes other than http"),
+        ] {
+            let error = Dialler::default().set_proxy(wrong).unwrap_err().to_string();
+            assert!(error.contains(problem), "{error}");
+            assert_eq!(
+                error.contains("schemes"),
+                wrong.starts_with("socks5"),
+                "{error}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_login_after_the_port_is_refused_and_not_shown() {
+        for password in ["secret", "4711", "4711@4711"] {
+            let error = Dialler::default().set_proxy(&format!("proxy:3128:mia:{password}"));
+            let error = error.unwrap_err();
+            let shown = format!("{error} {error:?}");
+            assert!(
+                !shown.contains("secret") && !shown.contains("4711"),
+                "{shown}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_host_may_be_an_ipv6_address() {
+        for place in ["[::1]:3128", "::1:3128", "[fe80::1%2]:3128"] {
+            let mut dialler = Dialler::default();
+            dialler.set_proxy(place).unwrap();
+            assert_eq!(dialler.proxy.unwrap().place, place);
         }
     }
 
