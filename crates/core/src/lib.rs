@@ -53,6 +53,9 @@ pub mod message;
 pub mod plain;
 pub mod prefetch;
 pub mod protocol;
+// Shared by the crates of this workspace; not part of the stable API.
+#[doc(hidden)]
+pub mod quantity;
 pub mod rng;
 pub mod saved;
 pub mod text;

@@ -1,4 +1,4 @@
-//! [`Settings`]: how a peer is set up, from code, a file and the environment.
+//! [`Settings`]: a peer's configuration, from code, a file and the environment.
 
 mod ways;
 
@@ -12,6 +12,7 @@ use peerglass_core::Rng;
 use peerglass_mail::{Config, Mail, Strangers};
 use peerglass_record::{Off, Tee};
 use peerglass_store::{SavedError, SavedFile};
+use peerglass_wired::runtime::Runtime;
 use serde::Deserialize;
 use thiserror::Error;
 
@@ -21,6 +22,7 @@ use crate::driver::{BoxedRecorder, Driver, Parts};
 use crate::log::Log;
 use crate::net::Net;
 use crate::places::Table;
+use crate::redact::redact;
 use crate::settings::ways::{Libp2pKeys, Ways, WebSocketKeys};
 
 /// What the names of variables in the environment begin with.
@@ -52,7 +54,7 @@ pub enum OpenError {
     #[error(transparent)]
     Disk(#[from] SavedError),
     /// Its file cannot be made.
-    #[error("{path} cannot be made: {source}", path = .path.display())]
+    #[error("cannot create {path}: {source}", path = .path.display())]
     File {
         /// Which.
         path: PathBuf,
@@ -60,13 +62,14 @@ pub enum OpenError {
         source: io::Error,
     },
     /// It is of something else, or of a later version.
-    #[error("there is no peer in {}: name another file, or move it away to begin anew", .0.display())]
+    #[error("{} does not contain readable peer state: choose another file, or move it away to \
+             start afresh", .0.display())]
     Unreadable(PathBuf),
     /// There is no key without randomness.
-    #[error("the system gives no random numbers: {0}")]
+    #[error("the system's random number generator failed: {0}")]
     Dice(#[from] getrandom::Error),
     /// A carrier cannot be used.
-    #[error("the carrier `{name}` cannot be used: {why}")]
+    #[error("cannot start the transport `{name}`: {why}")]
     Carrier {
         /// Which.
         name: String,
@@ -82,7 +85,7 @@ pub enum OpenError {
 #[derive(Debug, Error)]
 pub enum SettingsError {
     /// The file cannot be read.
-    #[error("the settings in {path} cannot be read: {source}", path = .path.display())]
+    #[error("cannot read the settings file {path}: {source}", path = .path.display())]
     File {
         /// Which.
         path: PathBuf,
@@ -90,7 +93,7 @@ pub enum SettingsError {
         source: io::Error,
     },
     /// It is no valid TOML, or has a key that does not exist.
-    #[error("the settings in {path} are wrong: {why}", path = .path.display())]
+    #[error("invalid settings in {path}: {why}", path = .path.display())]
     Syntax {
         /// Which file.
         path: PathBuf,
@@ -98,7 +101,7 @@ pub enum SettingsError {
         why: String,
     },
     /// A value is not one of those there are.
-    #[error("{name} is {value:?}, and has to be {expected}")]
+    #[error("invalid value {value:?} for `{name}`: it must be {expected}")]
     Value {
         /// The key, or the variable.
         name: String,
@@ -157,7 +160,7 @@ impl Settings {
         };
         let text = peerglass_core::text::decode(&bytes);
         let text =
-            text.ok_or_else(|| wrong("its encoding is not known: save it as UTF-8".to_owned()))?;
+            text.ok_or_else(|| wrong("unknown text encoding: save the file as UTF-8".to_owned()))?;
         let mut keys: Keys =
             toml::from_str(&text).map_err(|error| wrong(describe(&error, &text)))?;
         let folder = path.parent().unwrap_or(Path::new(""));
@@ -346,7 +349,7 @@ impl Settings {
         let mail = Mail::new(&secret, name.as_deref().unwrap_or_default());
         let (desk, called, ends) = Desk::new(mail.card().clone());
         let mut driver = Driver::new(Parts {
-            mail,
+            runtime: Runtime::new(mail),
             config,
             table,
             carriers,
@@ -378,9 +381,14 @@ impl Settings {
 /// login: either may hold the password of a proxy.
 fn describe(error: &toml::de::Error, text: &str) -> String {
     let mut why = error.message().to_owned();
-    if let Some(end) = why.rfind('@') {
-        let start = why[..end].find(['"', '`']).map_or(0, |quote| quote + 1);
-        why.replace_range(start..end, "***");
+    if let Some(quote) = why.find(['"', '`']) {
+        let (mark, rest) = why[quote..].split_at(1);
+        let length = rest
+            .rfind(&format!("{mark}, expected"))
+            .or_else(|| rest.rfind(mark));
+        let quoted = &rest[..length.unwrap_or(rest.len())];
+        let (range, shown) = (quote + 1..quote + 1 + quoted.len(), redact(quoted));
+        why.replace_range(range, &shown);
     }
     let Some(before) = error.span().and_then(|span| text.get(..span.start)) else {
         return why;
@@ -466,14 +474,32 @@ mod tests {
         for (text, expected) in [
             (
                 "strangers = \"maybe\"",
-                "has to be `ask`, `welcome` or `ignore`",
+                "must be `ask`, `welcome` or `ignore`",
             ),
-            ("carriers = [\"pigeon\"]", "has to be `lan`, `libp2p`"),
-            ("carriers = [\"lan\", \"lan\"]", "has to be named once"),
+            ("carriers = [\"pigeon\"]", "must be `lan`, `libp2p`"),
+            ("carriers = [\"lan\", \"lan\"]", "must be listed only once"),
             ("colour = 1", "unknown field `colour`"),
         ] {
             let error = read(text).err().unwrap().to_string();
             assert!(error.contains(expected), "{error}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_proxy_under_another_key_is_refused_without_its_password() {
+        for proxy in ["http://u:SECRET@a:1", "a:1:u:SECRET"] {
+            for (carrier, line) in [
+                ("websocket", format!("listen = {proxy:?}")),
+                ("websocket", format!("address = {proxy:?}")),
+                ("libp2p", format!("listen = [{proxy:?}]")),
+            ] {
+                let settings = read(&format!("carriers = [{carrier:?}]\n[{carrier}]\n{line}"));
+                let error = settings.unwrap().start().await.unwrap_err().to_string();
+                assert!(
+                    error.contains("***") && !error.contains("SECRET"),
+                    "{error}"
+                );
+            }
         }
     }
 
@@ -485,6 +511,8 @@ mod tests {
             "[websocket]\nproxy = http://u:SECRET@a:1\n",
             "\nwebsocket = \"http://u:SECRET@a:1\"\n",
             "\n\"http://u:SECRET@a:1\" = 1\n",
+            "\nwebsocket = \"a:1:u:SECRET\"\n",
+            "[libp2p]\nlisten = \"a:1:u:SECRET\"\n",
         ] {
             let error = read(text).err().unwrap();
             assert!(error.to_string().contains("line 2, column"), "{error}");
