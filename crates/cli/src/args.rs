@@ -14,10 +14,9 @@ use peerglass_lab::units::Span;
 use peerglass_net::chat::Invitation;
 use peerglass_trace::export::Format;
 use peerglass_trace::{By, Capture, Filter};
-use serde::{Deserialize, Serialize};
 
 use crate::routers::RouterArgs;
-pub(crate) use limits::{Ceiling, LimitArgs};
+pub(crate) use limits::LimitArgs;
 use values::filter;
 pub(crate) use values::{Contents, Export, Followed, GraphFormat, OperationName, Parity, Seeds};
 
@@ -153,8 +152,7 @@ pub(crate) enum Network {
     Ipfs,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize, Serialize)]
-#[serde(rename_all = "lowercase")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Hash {
     /// BLAKE3: fast on every processor
     Blake3,

@@ -14,7 +14,7 @@ use peerglass_trace::export::ExportError;
 use crate::failure::{Code, Failure, While};
 use crate::output::{self, Raw, name};
 use crate::recording::Recorded;
-use crate::running::when_interrupted;
+use crate::signals::when_interrupted;
 
 /// What is written to.
 pub(crate) enum Destination {

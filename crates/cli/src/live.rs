@@ -10,8 +10,11 @@ use peerglass_trace::read::header_from_json;
 use peerglass_trace::{Capture, Filter, Row, RunHeader};
 
 use crate::failure::{Code, Failure, While};
-use crate::recording::Rows;
-use crate::running::interruption;
+
+use crate::signals::interruption;
+
+/// Records one after the other.
+pub(crate) type Rows = Box<dyn Iterator<Item = Result<Row, Failure>>>;
 
 /// Records that may wait for being shown. Beyond that the node is told to wait, which it does not:
 /// it says how many it left out.

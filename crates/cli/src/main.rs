@@ -1,14 +1,11 @@
 //! The `peerglass` command: a thin face over the library. Parse, resolve, call, print.
 
 mod args;
-mod background;
-mod checking;
-mod chunks;
-mod codes;
+
 mod commands;
 mod destination;
 mod failure;
-mod followed;
+mod flags;
 mod hint;
 mod left_out;
 mod limits;
@@ -24,15 +21,14 @@ mod recording;
 mod released;
 mod routers;
 mod running;
-mod scratch;
-mod wanted;
+mod signals;
 
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::{CommandFactory, Parser};
 use peerglass_core::plain::{is_obeyed, lines, one_line};
+use peerglass_files::internal::Collection;
 
-use crate::commands::shares::Kept;
 use crate::failure::{Code, Failure};
 use crate::output::Output;
 use crate::program::{Cli, Command};
@@ -43,6 +39,7 @@ use crate::program::{Cli, Command};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    flags::define(Cli::command);
     let ended = match Cli::try_parse() {
         Ok(cli) => run(&cli),
         Err(told) => tell(&told),
@@ -50,10 +47,10 @@ fn main() -> ExitCode {
     match ended {
         Ok(code) => code,
         Err(failure) => {
-            if failure.is_told() {
+            if failure.code() != Code::Unheard {
                 eprintln!("error: {}", hint::complete(&failure));
             }
-            failure.code()
+            failure.code().into()
         }
     }
 }
@@ -123,9 +120,11 @@ fn run(cli: &Cli) -> Result<ExitCode, Failure> {
         }
         Command::Trace(args) => commands::trace::run(args, output).map(|()| ExitCode::SUCCESS),
         Command::Completions(args) => {
-            commands::install::completions(args).map(|()| ExitCode::SUCCESS)
+            commands::install::completions(args, Cli::command()).map(|()| ExitCode::SUCCESS)
         }
-        Command::Man(args) => commands::install::man(args, output).map(|()| ExitCode::SUCCESS),
+        Command::Man(args) => {
+            commands::install::man(args, Cli::command(), output).map(|()| ExitCode::SUCCESS)
+        }
         Command::Verify(args) => panics::of_disk(|| commands::verify::run(args, output)),
         _ => panics::of_disk(|| with_disk(cli, output).map(|()| ExitCode::SUCCESS)),
     }
@@ -137,8 +136,8 @@ fn with_disk(cli: &Cli, output: Output) -> Result<(), Failure> {
         Command::List(args) if !args.near => {
             commands::shares::list(args.node.data_dir.as_deref(), output)
         }
-        Command::Unshare(args) => commands::shares::forget(args, Kept::Shares, output),
-        Command::Discard(args) => commands::shares::forget(args, Kept::Copies, output),
+        Command::Unshare(args) => commands::shares::forget(args, Collection::Shares, output),
+        Command::Discard(args) => commands::shares::forget(args, Collection::Copies, output),
         Command::Unfollow(args) => commands::follow::unfollow(args, output),
         Command::Store(args) => commands::content::store(args, output),
         Command::Retrieve(args) => commands::content::retrieve(args, output),

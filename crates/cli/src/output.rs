@@ -15,6 +15,9 @@ use std::path::Path;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use peerglass_core::plain::{is_obeyed, lines, one_line};
+use peerglass_files::internal::{DataDir, Meter, Reporter};
+pub(crate) use peerglass_files::internal::{count, name};
+use peerglass_files::{Message, Stage};
 use serde::Serialize;
 
 use crate::failure::{Code, Failure};
@@ -34,7 +37,7 @@ impl Output {
     /// When it cannot be written, as on a full disk.
     pub(crate) fn result(self, value: &impl Serialize, text: impl Display) -> Result<(), Failure> {
         match self.item(value, text) {
-            Err(unheard) if !unheard.is_told() => Ok(()),
+            Err(unheard) if unheard.code() == Code::Unheard => Ok(()),
             other => other,
         }
     }
@@ -86,6 +89,34 @@ impl Output {
         warn(text);
     }
 
+    /// Returns what prints the messages and draws the progress of file operations.
+    pub(crate) fn reporter(self) -> Reporter {
+        let messages = move |message| match message {
+            Message::Info(text) => self.say(text),
+            Message::Warning(text) => self.warn(text),
+            _ => {}
+        };
+        let meters = move |stage, total| -> Meter {
+            let what = match stage {
+                Stage::RemoteReading => "read there",
+                Stage::Comparing => "comparing",
+                Stage::Fetching => "fetching",
+                Stage::Protecting => "making parity",
+                _ => "reading",
+            };
+            let bar = self.bar(what, Units::Bytes, total);
+            Box::new(move |done, total| bar.set(done, total))
+        };
+        Reporter::default()
+            .with_messages(messages)
+            .with_meters(meters)
+    }
+
+    /// Returns the `named` data directory, or the platform's. Its operations report here.
+    pub(crate) fn data_dir(self, named: Option<&Path>) -> Result<DataDir, Failure> {
+        DataDir::new(named, self.reporter())
+    }
+
     /// A bar for work of so many units. It draws on standard error, only when that is a terminal,
     /// and vanishes when dropped.
     pub(crate) fn bar(self, what: impl Display, units: Units, length: u64) -> Bar {
@@ -133,20 +164,10 @@ impl Drop for Bar {
     }
 }
 
-/// `1 block`, `2 blocks`.
-pub(crate) fn count(number: u64, what: &str) -> String {
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
-}
-
 /// Says that something is wrong, to people and scripts alike.
 pub(crate) fn warn(text: impl Display) {
     // There is nowhere else to say it.
     let _ = writeln!(io::stderr(), "warning: {}", lines(complete(text)));
-}
-
-/// A name of a file in a text for people.
-pub(crate) fn name(path: &Path) -> impl Display + '_ {
-    one_line(path.display())
 }
 
 /// What it means that results could or could not be written.

@@ -6,16 +6,17 @@ use std::io;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use peerglass_archive::{Live, RecordedError};
+use peerglass_archive::Live;
 use peerglass_core::Time;
 use peerglass_core::plain::one_line;
 use peerglass_lab::units::Span;
 use peerglass_node::options::BoxedRecorder;
 use peerglass_trace::filter::Look;
-use peerglass_trace::{Capture, Filter, JsonLines, Row, RunHeader};
+use peerglass_trace::{Capture, Filter, JsonLines, RunHeader};
 
-use crate::failure::{Code, Failure, While};
+use crate::failure::{Failure, While};
 use crate::live::LiveNode;
+pub(crate) use crate::live::Rows;
 use crate::output::{self, name};
 
 /// Whether a name means JSON Lines, and not a directory.
@@ -78,9 +79,6 @@ pub(crate) enum Recorded {
     /// A node that runs: its records from now on.
     Live(LiveNode),
 }
-
-/// Records one after the other.
-pub(crate) type Rows = Box<dyn Iterator<Item = Result<Row, Failure>>>;
 
 impl Recorded {
     /// Opens a run, and says if a part of it is missing.
@@ -155,12 +153,6 @@ pub(crate) fn open(path: &Path) -> Result<peerglass_archive::Recorded, Failure> 
         ));
     }
     Ok(kept.telling(|file, cut| output::warn(format_args!("{}: {cut}", name(file)))))
-}
-
-impl From<RecordedError> for Failure {
-    fn from(error: RecordedError) -> Self {
-        Failure::new(Code::Failed, "read the records", error)
-    }
 }
 
 /// The condition that a record is of this time or before it.

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use indicatif::HumanBytes;
 use peerglass_core::plain::one_line;
+use peerglass_files::internal::{self, Quota};
 use peerglass_node::way::relay_of;
-use peerglass_node::{Forwarding, Invitation, Node, Options, RelayProblem, Ticket, Way};
+use peerglass_node::{Forwarding, Invitation, Node, RelayProblem, Ticket};
 
 use crate::failure::{Failure, While};
 use crate::hint::word;
-use crate::limits::Quota;
 use crate::output::{Output, name};
 
 /// What every command that runs a node takes for that.
@@ -69,35 +69,6 @@ impl RouterArgs {
             node.relay_budget().set_limit(bytes);
         }
     }
-
-    /// What tells the closed group from others that the node is to be in.
-    pub(crate) fn group(&self) -> Result<Option<String>, Failure> {
-        let invitation = self.invited.as_deref().map(Invitation::load).transpose();
-        let invitation = invitation.blaming_input(|| "join the closed group".to_owned())?;
-        Ok(invitation.map(|invitation| in_hex(&invitation.group())))
-    }
-
-    /// Has a node do so.
-    pub(crate) fn put_into(&self, options: &mut Options) -> Result<(), Failure> {
-        let relays = self.relay.iter().map(|text| {
-            text.parse().blaming_input(|| {
-                format!("read --relay {text} as a multiaddr, like /ip4/192.0.2.1/udp/4001/quic-v1/p2p/12D3…")
-            })
-        });
-        options.relays = relays.collect::<Result<_, _>>()?;
-        options.forwarding = self.upnp;
-        options.helps = !self.no_relaying;
-        let invitation = self.invited.as_deref().map(Invitation::load);
-        options.invitation = invitation
-            .transpose()
-            .blaming_input(|| "join the closed group".to_owned())?;
-        Ok(())
-    }
-}
-
-/// Bytes as `status` names a closed group, and others a hash.
-pub(crate) fn in_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Runs `peerglass invite`.
@@ -127,7 +98,7 @@ async fn report_router(node: &Node, output: Output) {
     let mut news = node.forwarding();
     loop {
         let known = news.borrow_and_update().clone();
-        let text = forwarding_in_words(node);
+        let text = internal::describe_forwarding(node);
         match known {
             Forwarding::Open(_) if !node.has_permanent_mapping() => output.say(text),
             Forwarding::Open(_) | Forwarding::Closed(_) => output.warn(text),
@@ -182,48 +153,10 @@ async fn report_budget(node: &Node, output: Output) {
     }
 }
 
-/// Whether the router at home lets others in; empty if nobody asked it to.
-pub(crate) fn forwarding_in_words(node: &Node) -> String {
-    let forwarding = node.forwarding().borrow().clone();
-    match forwarding {
-        Forwarding::Unasked => String::new(),
-        Forwarding::Asked => "the router is being asked to let others in".to_owned(),
-        Forwarding::Open(addresses) => {
-            let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
-            let lease = match node.has_permanent_mapping() {
-                true => {
-                    "; it accepts only permanent mappings, so if this process is killed, the port \
-                     stays open until the next start with --upnp"
-                }
-                false => "",
-            };
-            format!(
-                "the router lets others in, at {}{lease}",
-                addresses.join(" and ")
-            )
-        }
-        Forwarding::Closed(why) => {
-            format!("the router does not let others in: {}", one_line(why))
-        }
-    }
-}
-
-/// How many peers are connected in which way.
-pub(crate) type Ways = BTreeMap<&'static str, usize>;
-
-/// How the peers are connected that `picked` picks.
-pub(crate) fn count_ways<P>(ways: &BTreeMap<P, Way>, picked: impl Fn(&P) -> bool) -> Ways {
-    let mut counts = Ways::new();
-    for (_, way) in ways.iter().filter(|(peer, _)| picked(peer)) {
-        *counts.entry(way.name()).or_default() += 1;
-    }
-    counts
-}
-
 /// The same in words: `punched`, or `2 direct, 1 relayed`.
-pub(crate) fn in_words(ways: &Ways) -> String {
+pub(crate) fn in_words(ways: &BTreeMap<String, usize>) -> String {
     match ways.first_key_value() {
-        Some((way, 1)) if ways.len() == 1 => (*way).to_owned(),
+        Some((way, 1)) if ways.len() == 1 => way.clone(),
         _ => {
             let each = ways.iter().map(|(way, count)| format!("{count} {way}"));
             each.collect::<Vec<_>>().join(", ")
@@ -250,11 +183,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ways_are_counted_and_one_is_a_word() {
-        let ways = BTreeMap::from([(1, Way::Punched), (2, Way::Relayed), (3, Way::Relayed)]);
-        let said = |picked: &[i32]| in_words(&count_ways(&ways, |peer| picked.contains(peer)));
-        assert_eq!(said(&[1]), "punched");
-        assert_eq!(said(&[1, 2, 3]), "1 punched, 2 relayed");
+    fn ways_are_listed_and_one_is_a_word() {
+        let said = |ways: &[(&str, usize)]| {
+            in_words(
+                &ways
+                    .iter()
+                    .map(|(way, count)| ((*way).to_owned(), *count))
+                    .collect(),
+            )
+        };
+        assert_eq!(said(&[("punched", 1)]), "punched");
+        assert_eq!(
+            said(&[("punched", 1), ("relayed", 2)]),
+            "1 punched, 2 relayed"
+        );
         assert_eq!(said(&[]), "");
     }
 }

@@ -13,7 +13,7 @@ use peerglass_runs::Rows;
 use crate::args::CompareArgs;
 use crate::commands::hunt::on_interrupt;
 use crate::destination::is_in;
-use crate::failure::{Code, Failure, While};
+use crate::failure::{Code, Failure, While, of_run};
 use crate::hint::{Hint, word};
 use crate::output::{self, Output, Units, count, name};
 
@@ -36,7 +36,12 @@ pub(crate) fn run(args: &CompareArgs, output: Output) -> Result<(), Failure> {
     }
     let report = args.report.as_deref().map(|path| begin(path, args));
     let report = report.transpose()?;
-    let mut kept = args.out.as_deref().map(Rows::open).transpose()?;
+    let mut kept = args
+        .out
+        .as_deref()
+        .map(Rows::open)
+        .transpose()
+        .map_err(of_run)?;
     let done = stored_runs(args, &experiment, kept.as_mut())?;
     let bar = output.bar("comparing", Units::Runs, 0);
     let mut lost = None;
@@ -55,7 +60,7 @@ pub(crate) fn run(args: &CompareArgs, output: Output) -> Result<(), Failure> {
     });
     drop(bar);
     if let Some(error) = lost {
-        return Err(error.into());
+        return Err(of_run(error));
     }
     let rows = rows.while_doing(|| "run the experiment".to_owned())?;
     if rows.len() < experiment.trials(options.shard).count() {
@@ -84,7 +89,7 @@ pub(crate) fn run(args: &CompareArgs, output: Output) -> Result<(), Failure> {
         .judge(&rows)
         .blaming_input(|| "compare the runs".to_owned())?;
     let scenarios = match &args.out {
-        Some(dir) => Rows::write_results(dir, &experiment, &rows)?,
+        Some(dir) => Rows::write_results(dir, &experiment, &rows).map_err(of_run)?,
         None => Vec::new(),
     };
     if let (Some(file), Some(path)) = (report, &args.report) {
@@ -118,10 +123,15 @@ fn stored_runs(
     experiment: &Experiment,
     mut kept: Option<&mut Rows>,
 ) -> Result<Vec<Row>, Failure> {
-    let own = args.out.as_deref().map(Rows::read).transpose()?;
+    let own = args
+        .out
+        .as_deref()
+        .map(Rows::read)
+        .transpose()
+        .map_err(of_run)?;
     let own = own.unwrap_or_default();
     let merged = args.merge.iter().map(|dir| Rows::read(dir));
-    let merged: Vec<Vec<Row>> = merged.collect::<Result<_, _>>()?;
+    let merged: Vec<Vec<Row>> = merged.collect::<Result<_, _>>().map_err(of_run)?;
     let all = [&own[..], &merged.concat()].concat();
     let other = experiment.made_by_other(&all);
     let check = |rows: &[Row]| match other {
@@ -156,7 +166,10 @@ fn stored_runs(
         .flatten()
         .filter(|row| known.insert(row.key()))
     {
-        kept.as_mut().map(|kept| kept.add(row)).transpose()?;
+        kept.as_mut()
+            .map(|kept| kept.add(row))
+            .transpose()
+            .map_err(of_run)?;
     }
     Ok(all)
 }

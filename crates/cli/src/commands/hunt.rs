@@ -21,7 +21,7 @@ use crate::commands::sim::{in_words, load};
 use crate::failure::{Code, Failure, While};
 use crate::hint::Hint;
 use crate::output::{Bar, Output, Units, count, name};
-use crate::running::when_interrupted;
+use crate::signals::when_interrupted;
 
 /// Runs the command.
 pub(crate) fn run(args: &HuntArgs, output: Output) -> Result<ExitCode, Failure> {

@@ -5,16 +5,15 @@ use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 use std::path::PathBuf;
 
-use clap::{Args, CommandFactory};
+use clap::{Args, Command};
 use clap_complete::Shell;
 use peerglass_core::plain::is_obeyed;
+use peerglass_files::internal::DataDir;
 use serde_json::json;
 
-use crate::background::flags;
 use crate::failure::{Code, Failure, While};
+use crate::flags;
 use crate::output::{Output, heard, name};
-use crate::program::Cli;
-use crate::running::Home;
 
 #[derive(Debug, Args)]
 #[command(
@@ -40,23 +39,23 @@ pub(crate) struct ManArgs {
 }
 
 /// Runs `peerglass completions`.
-pub(crate) fn completions(args: &CompletionsArgs) -> Result<(), Failure> {
+pub(crate) fn completions(args: &CompletionsArgs, mut program: Command) -> Result<(), Failure> {
     let Some(shell) = args.shell.or_else(Shell::from_env) else {
         let why = "it is not known which one is yours: name bash, elvish, fish, powershell or zsh";
         return Err(Failure::new(Code::Usage, "complete words in a shell", why));
     };
     let mut text = Vec::new();
-    clap_complete::generate(shell, &mut Cli::command(), "peerglass", &mut text);
+    clap_complete::generate(shell, &mut program, "peerglass", &mut text);
     let mut out = io::stdout().lock();
     heard(out.write_all(&text).and_then(|()| out.flush()))
 }
 
 /// Runs `peerglass man`.
-pub(crate) fn man(args: &ManArgs, output: Output) -> Result<(), Failure> {
+pub(crate) fn man(args: &ManArgs, program: Command, output: Output) -> Result<(), Failure> {
     let directory = &args.directory;
     let doing = || format!("write manual pages into {}", name(directory));
     std::fs::create_dir_all(directory).while_doing(doing)?;
-    clap_mangen::generate_to(Cli::command(), directory).while_doing(doing)?;
+    clap_mangen::generate_to(program, directory).while_doing(doing)?;
     output.result(
         &json!({ "path": directory.display().to_string() }),
         format_args!(
@@ -67,7 +66,7 @@ pub(crate) fn man(args: &ManArgs, output: Output) -> Result<(), Failure> {
 }
 
 /// Runs `peerglass node --service`: prints a unit that starts this node as this command line says.
-pub(crate) fn service(home: &Home, output: Output) -> Result<(), Failure> {
+pub(crate) fn service(home: &DataDir, output: Output) -> Result<(), Failure> {
     let doing = || "make a service of this node".to_owned();
     let program = std::env::current_exe().while_doing(doing)?;
     let home = std::path::absolute(home.path()).while_doing(doing)?;

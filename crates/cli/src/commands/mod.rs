@@ -3,7 +3,7 @@
 pub(crate) mod assignment;
 pub(crate) mod chat;
 pub(crate) mod check;
-pub(crate) mod chunked;
+
 pub(crate) mod compare;
 pub(crate) mod content;
 pub(crate) mod demo;

@@ -3,20 +3,18 @@
 use std::time::Duration;
 
 use peerglass_core::plain::one_line;
-use peerglass_node::Node;
+use peerglass_files::internal::{self, Maintenance};
 use peerglass_store::DiskStore;
 use peerglass_store::disk::{Root, RootKind};
 use serde::Serialize;
-use tokio::task::JoinHandle;
 
 use crate::args::{DataArgs, NodeCommandArgs};
-use crate::background::{self, Request, flags};
-use crate::checking::Checking;
-use crate::commands::{install, share, status};
-use crate::failure::{Code, Failure, While};
+use crate::commands::{install, status};
+use crate::failure::{Failure, While};
 use crate::hint::Hint;
 use crate::output::Output;
-use crate::running::{self, Home};
+use crate::running::Nodes;
+use crate::{flags, signals};
 
 #[derive(Serialize)]
 struct Shown {
@@ -60,64 +58,18 @@ async fn tell_problems(store: DiskStore, shares: Vec<Root>, output: Output) {
     let _ = tokio::task::spawn_blocking(look).await;
 }
 
-/// Starts a node in the background, unless one runs there that will do.
-fn start_in_background(home: &Home) -> Result<(), Failure> {
-    let status = background::ask(home.path(), &Request::Status)?;
-    let Some(status) = status.and_then(|mut status| status.pop()) else {
-        return background::start_node(home.path(), &[]);
-    };
-    let why = match status["background"] == true {
-        true if flags::of_this_command().is_empty() => return Ok(()),
-        true => {
-            "one runs already, and goes on as it was started: end it with `peerglass stop`, and the \
-             same command starts one as you say"
-        }
-        false => {
-            "a command that shares uses the data directory: end that one first, or name another \
-             directory with --data-dir"
-        }
-    };
-    let doing = "start a node in the background";
-    Err(Failure::new(Code::Usage, doing, why))
-}
-
-/// Tells again and again what is published, as long as this is kept.
-struct Publishing(JoinHandle<()>);
-
-impl Publishing {
-    /// A record holds for a week, and the DHT forgets it after two days.
-    const EVERY: Duration = Duration::from_secs(12 * 3600);
-
-    fn start(node: &Node) -> Self {
-        let node = node.clone();
-        Self(tokio::spawn(async move {
-            node.joined().await;
-            loop {
-                share::publish_again(&node);
-                tokio::time::sleep(Self::EVERY).await;
-            }
-        }))
-    }
-}
-
-impl Drop for Publishing {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
-
 /// Runs the command.
 pub(crate) async fn run(args: &NodeCommandArgs, output: Output) -> Result<(), Failure> {
-    let home = Home::of(&args.node)?;
+    let nodes = Nodes::new(&args.node, output)?;
     if args.service {
-        return install::service(&home, output);
+        return install::service(&nodes.dir, output);
     }
     if args.background {
-        start_in_background(&home)?;
+        internal::ensure_daemon(&nodes.dir, &flags::of_this_command())?;
         let data_dir = args.node.data_dir.clone();
         return status::status(&DataArgs { data_dir }, output);
     }
-    let node = running::start_serving(&args.node, &home, !args.new_only, output).await?;
+    let node = nodes.start_serving(!args.new_only).await?;
     let first = async {
         let info = node
             .info()
@@ -171,12 +123,10 @@ pub(crate) async fn run(args: &NodeCommandArgs, output: Output) -> Result<(), Fa
         Ok(())
     };
     let every = Duration::from_secs(args.check_every.saturating_mul(3600));
-    let _checking =
-        (!every.is_zero()).then(|| Checking::start(node.store().clone(), every, output));
-    let _publishing = Publishing::start(&node);
+    let service = node.service(&args.node, true);
+    let _maintenance = Maintenance::start(&service, every);
     if args.detached {
-        running::outlive_the_terminal();
+        signals::outlive_the_terminal();
     }
-    let place = (&home, args.node.network, true);
-    running::serve(&node, place, first, output).await
+    node.serve(&service, &nodes.dir, first).await
 }

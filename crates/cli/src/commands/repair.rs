@@ -1,33 +1,16 @@
 //! `peerglass repair`: mend what is damaged, from parity first, then from peers.
 
-mod blocks;
-mod passes;
-mod report;
-
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, value_parser};
-use peerglass_node::{Get, Node};
-use peerglass_store::disk::{Root, RootKind};
-use peerglass_store::parity::{Damage, Damaged, Mending, Report};
-use peerglass_store::{Cid, DiskStore, DownloadError, ParityError};
-use tokio::sync::watch;
-use tokio::time::timeout;
+use peerglass_core::plain::one_line;
+use peerglass_files::{Repair, RepairSource, RepairState, internal};
 
 use crate::args::NodeArgs;
-use crate::background::Name;
-use crate::checking::{Last, unix_seconds};
-use crate::commands::verify::{Chosen, chosen};
-use crate::failure::{Failure, While};
-use crate::hint::Hint;
-use crate::output::name;
-use crate::running::blocking;
-pub(crate) use passes::run;
-use report::{LEFT, LOST, MENDED, Shown, UNSHARED};
+use crate::failure::{Code, Failure};
+use crate::output::{Output, count};
+use crate::running::Nodes;
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct RepairArgs {
@@ -42,242 +25,72 @@ pub(crate) struct RepairArgs {
     node: NodeArgs,
 }
 
-/// Who is asked for what cannot be made here, and for how long in vain.
-#[derive(Clone, Copy)]
-pub(crate) struct Peers<'a> {
-    pub(crate) node: &'a Node,
-    pub(crate) patience: Duration,
+/// Runs the command.
+pub(crate) async fn run(args: &RepairArgs, output: Output) -> Result<(), Failure> {
+    let nodes = Nodes::new(&args.node, output)?;
+    let timeout = Duration::from_secs(args.patience);
+    let mut printer = Printer::new(output);
+    let report = &mut |repair| printer.print(&repair);
+    internal::repair(&nodes.dir, &nodes, &args.what, timeout, report).await?;
+    printer.finish()
 }
 
-/// Receives each change as soon as it is made.
-type Changed<'a> = &'a mut (dyn FnMut(Shown) + Send);
+/// Prints results, and counts them for the exit code.
+struct Printer {
+    output: Output,
+    printed: u64,
+    lost: u64,
+    /// The first error in printing. It does not stop the repair.
+    written: Result<(), Failure>,
+}
 
-/// Mends what is kept under these names, or all; with `peers` also from them. Returns what was not
-/// repaired.
-pub(crate) async fn mend(
-    store: &DiskStore,
-    peers: Option<Peers<'_>>,
-    what: Vec<Name>,
-    changed: Changed<'_>,
-) -> Result<Vec<Shown>, Failure> {
-    let (is_named, at) = (!what.is_empty(), store.clone());
-    let (mut rest, mut repaired, mut whole) = (Vec::new(), Vec::new(), Vec::new());
-    let mut shares = blocking(move || chosen(&at, &what)).await?;
-    // Of several versions of a file that all miss something, the last one is meant.
-    shares.sort_by_key(|one| Reverse(one.root.when));
-    let (mut files, mut reports) = (BTreeSet::new(), Vec::new());
-    let mut record = |shown: Shown| {
-        if shown.state == MENDED {
-            repaired.push(shown.path.clone());
+impl Printer {
+    fn new(output: Output) -> Self {
+        Self {
+            output,
+            printed: 0,
+            lost: 0,
+            written: Ok(()),
         }
-        match shown.is_change() {
-            true => changed(shown),
-            false => rest.push(shown),
+    }
+
+    fn print(&mut self, repair: &Repair) {
+        self.printed += 1;
+        self.lost += u64::from(repair.state == RepairState::Lost);
+        if self.written.is_ok() {
+            self.written = self.output.item(repair, text(repair));
         }
-    };
-    for one in shares {
-        let before = files.len();
-        let report = mend_files(store, peers, one, is_named, &mut files, &mut record).await?;
-        if files.len() > before {
-            whole.push(report.root.clone());
+    }
+
+    /// Fails if damage remains.
+    fn finish(self) -> Result<(), Failure> {
+        if self.printed == 0 {
+            self.output.say("nothing is damaged");
         }
-        reports.push(report);
-    }
-    let (at, mended) = (store.clone(), files.clone());
-    let finish = move || {
-        let ended = end_shares_of_damage(&at, &whole, &mended)?;
-        reports.retain(|report| !ended.iter().any(|(root, _)| *root == report.root));
-        let blocks = reports
-            .iter()
-            .filter_map(|report| blocks::mend(&at, report));
-        Ok::<_, Failure>((blocks.collect::<Vec<_>>(), ended))
-    };
-    let (blocks, ended) = blocking(finish).await?;
-    for (root, file) in ended {
-        let why = "that share held the damaged file. Share again to offer the files as they are";
-        record(Shown {
-            cid: Some(root.cid.to_string()),
-            ..Shown::new(&file, UNSHARED, why)
-        });
-    }
-    let (blocks, lost_blocks): (Vec<_>, Vec<_>) = blocks.into_iter().partition(Shown::is_change);
-    blocks.into_iter().for_each(record);
-    Last::forget(store.dir(), repaired.iter().map(String::as_str));
-    // What one share could not repair, another may have.
-    rest.retain(|shown| !files.contains(Path::new(&shown.path)));
-    rest.extend(lost_blocks);
-    Ok(rest)
-}
-
-/// Removes shares that were created from a file while it was corrupt: after the repair, their CIDs
-/// do not match it. Returns each with such a file.
-fn end_shares_of_damage(
-    store: &DiskStore,
-    whole: &[Root],
-    files: &BTreeSet<PathBuf>,
-) -> Result<Vec<(Root, PathBuf)>, Failure> {
-    let doing = || "end the share of what was damaged".to_owned();
-    let is_other = |root: &Root| {
-        root.kind == RootKind::Shared
-            && files.iter().any(|file| file.starts_with(&root.path))
-            && !whole.iter().any(|mended| mended.cid == root.cid)
-    };
-    let mut ended = store.roots().while_doing(doing)?;
-    ended.retain(is_other);
-    let mut of_damage = Vec::new();
-    for root in ended {
-        let report = store.verify(&root, &mut peerglass_store::import::unwatched);
-        let suspects = store.suspects(&root).while_doing(doing)?;
-        // What its owner has changed or deleted since is no damage.
-        let was_corrupt = |file: &Damaged| {
-            let is_suspect = suspects.iter().any(|suspect| suspect.path == file.path);
-            files.contains(&file.path) && (file.damage == Damage::Decayed || is_suspect)
-        };
-        let mut damaged = report.while_doing(doing)?.damaged.into_iter();
-        of_damage.extend(damaged.find(was_corrupt).map(|file| (root, file.path)));
-    }
-    let ended = store.unshare_if(|root| of_damage.iter().any(|(ended, _)| ended == root));
-    ended.while_doing(doing)?;
-    Ok(of_damage)
-}
-
-/// Repairs the files of one share, and adds them to `files`. Returns what was wrong before.
-async fn mend_files(
-    store: &DiskStore,
-    peers: Option<Peers<'_>>,
-    chosen: Chosen,
-    is_named: bool,
-    files: &mut BTreeSet<PathBuf>,
-    record: &mut (impl FnMut(Shown) + Send),
-) -> Result<Report, Failure> {
-    let (root, at) = (chosen.root.clone(), store.clone());
-    let look = move || {
-        let doing = || format!("read {}", name(&root.path));
-        let report = at.verify(&root, &mut peerglass_store::import::unwatched);
-        let mending = Mending::open(&at, &root.cid).while_doing(doing)?;
-        let suspects = at.suspects(&root).while_doing(doing)?;
-        Ok::<_, Failure>((report.while_doing(doing)?, Arc::new(mending), suspects))
-    };
-    let (report, mending, suspects) = blocking(look).await?;
-    let damaged = chosen.damaged(&report).cloned();
-    // To a share of the damage, or of another version, what was just mended looks damaged.
-    let damaged: Vec<_> = damaged.filter(|file| !files.contains(&file.path)).collect();
-    // Whoever names a folder does not mean each file that they have written in it.
-    let is_meant = |file: &Damaged| {
-        is_named && (file.path == chosen.root.path || chosen.within.as_ref() == Some(&file.path))
-    };
-    for file in &damaged {
-        let left = |why: &str| Shown::new(&file.path, LEFT, why);
-        let repair = Hint::new("repair").arg(&file.path);
-        let shown = match file.damage {
-            // The store's own are mended together.
-            Damage::Copy => continue,
-            Damage::Refused => lost_here(file, "it cannot be read: look at who owns it"),
-            _ if suspects.iter().any(|suspect| suspect.path == file.path) => left(
-                "it looked damaged when this version was shared, so it is restored only from the \
-                 earlier one",
-            ),
-            Damage::Changed if !is_meant(file) => left(&format!(
-                "it was written to after it was shared. `{repair}` brings back what was shared, \
-                 and keeps this beside it"
-            )),
-            // A disk that is not plugged in, or a file that its owner has moved or deleted.
-            Damage::Gone if !is_named => left(&format!("it is gone. `{repair}` brings it back")),
-            _ => mend_file(store, peers, &chosen.root.cid, file, &mending).await?,
-        };
-        if shown.state == MENDED {
-            files.insert(file.path.clone());
+        self.written?;
+        if self.lost == 0 {
+            return Ok(());
         }
-        record(shown);
+        let why = format!("{} could not be mended", count(self.lost, "thing"));
+        Err(Failure::new(Code::Failed, "repair all", why))
     }
-    Ok(report)
 }
 
-/// Mends one file, and returns what became of it.
-async fn mend_file(
-    store: &DiskStore,
-    peers: Option<Peers<'_>>,
-    root: &Cid,
-    damaged: &Damaged,
-    mending: &Arc<Mending>,
-) -> Result<Shown, Failure> {
-    let mended = |from: &str, kept: Option<PathBuf>| Shown {
-        from: Some(from.to_owned()),
-        kept: kept.map(|kept| kept.display().to_string()),
-        why: None,
-        ..Shown::new(&damaged.path, MENDED, "")
+fn text(repair: &Repair) -> String {
+    let path = one_line(&repair.path);
+    let why = repair.why.as_deref().map(one_line);
+    let why = why.map(|why| format!(": {why}")).unwrap_or_default();
+    let kept = match &repair.kept {
+        Some(kept) => format!("\n  what was there is kept as {}", one_line(kept)),
+        None => String::new(),
     };
-    let (at, file, mending) = (store.clone(), damaged.clone(), Arc::clone(mending));
-    let why = match blocking(move || Ok(at.mend_file(&mending, &file, unix_seconds()))).await? {
-        Ok(kept) => return Ok(mended("parity", kept)),
-        Err(why) => why,
-    };
-    let lost = match (local_obstacle(&why), peers) {
-        (Some(obstacle), _) => Some(lost_here(damaged, &obstacle)),
-        (None, None) => Some(Shown::new(&damaged.path, LOST, &why.to_string())),
-        (None, Some(peers)) => (fetch(peers, root, damaged).await.err())
-            .map(|peers| Shown::new(&damaged.path, LOST, &format!("{why}. From peers: {peers}"))),
-    };
-    let (at, file) = (store.clone(), damaged.clone());
-    if let Some(lost) = lost {
-        // What was begun is of no use alone.
-        let _ = blocking(move || Ok(at.give_up_copy(&file))).await;
-        return Ok(lost);
-    }
-    Ok(match blocking(move || Ok(at.take_place(&file))).await? {
-        Ok(kept) => mended("peers", kept),
-        Err(why) => lost_here(damaged, &why.to_string()),
-    })
-}
-
-/// Describes `error` if it is not a lack of data, so that peers cannot help.
-fn local_obstacle(error: &ParityError) -> Option<String> {
-    match error {
-        ParityError::Download(
-            DownloadError::OutputExists(path)
-            | DownloadError::PartExists(path)
-            | DownloadError::NotAFile(path),
-        ) => Some(format!(
-            "{} is in the way, and the repaired file is built under that name: move it away, then \
-             repair again",
-            path.display()
-        )),
-        ParityError::Storage(_) | ParityError::Download(_) | ParityError::Import(_) => {
-            Some(error.to_string())
+    match (repair.state, repair.from, &repair.cid) {
+        (RepairState::Mended, Some(RepairSource::Peers), _) => {
+            format!("mended with the help of peers: {path}{kept}")
         }
-        _ => None,
-    }
-}
-
-/// Reports a file that cannot be repaired for a reason on this machine.
-fn lost_here(file: &Damaged, why: &str) -> Shown {
-    Shown {
-        local: true,
-        ..Shown::new(&file.path, LOST, why)
-    }
-}
-
-/// Fetches what the copy beside a damaged file lacks, and nothing else.
-async fn fetch(
-    Peers { node, patience }: Peers<'_>,
-    root: &Cid,
-    damaged: &Damaged,
-) -> Result<(), String> {
-    // Peers are found by the whole share, and asked only if they know it already.
-    let node = node.within(*root);
-    let get = Get::new(damaged.cid, damaged.copy_path());
-    // A node in the background has a patience of its own. One that was started for this says more
-    // of why it gives up, and has a second for that.
-    let (came, mut is_whole) = watch::channel(false);
-    let silence = async {
-        let limit = patience.saturating_add(Duration::from_secs(1));
-        while timeout(limit, is_whole.changed()).await.is_ok() || *is_whole.borrow() {}
-    };
-    let fetching = node.get(get, |far| {
-        came.send_replace(far.download.bytes == far.download.total);
-    });
-    tokio::select! {
-        fetched = fetching => fetched.map(drop).map_err(|why| why.to_string()),
-        () = silence => Err(format!("nobody gave any of it for {} s (--patience)", patience.as_secs())),
+        (RepairState::Mended, ..) => format!("mended: {path}{why}{kept}"),
+        (RepairState::Left, ..) => format!("left as it is: {path}{why}"),
+        (RepairState::Unshared, _, Some(cid)) => format!("no longer shared: {cid}  {path}{why}"),
+        _ => format!("not mended: {path}{why}"),
     }
 }

@@ -6,10 +6,10 @@ use std::process::ExitCode;
 use peerglass_core::plain::one_line;
 use peerglass_lab::laws::LawName;
 use peerglass_lab::{Panic, Scenario, Violation};
-use peerglass_runs::{Options, Outcome, RunError};
+use peerglass_runs::{Options, Outcome};
 
 use crate::args::{Contents, SimArgs};
-use crate::failure::{Code, Failure, While};
+use crate::failure::{Code, Failure, While, of_run};
 use crate::output::{Output, Units, count, name};
 use crate::panics;
 
@@ -86,7 +86,8 @@ fn run_real(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
     let out = args.out.as_deref();
     let outcome = peerglass_runs::run_real(scenario, seed, out, |now| {
         bar.set(now.as_nanos(), total);
-    })?;
+    })
+    .map_err(of_run)?;
     drop(bar);
     let unmet = outcome.unmet.iter().map(|unmet| format!("\n  {unmet}"));
     let summary = &outcome.summary;
@@ -125,20 +126,7 @@ pub(crate) fn simulate(
 ) -> Result<Outcome, Failure> {
     let total = scenario.duration.0.as_nanos() as u64;
     let bar = output.bar("simulating", Units::Percent, total);
-    Ok(peerglass_runs::run(scenario, options, |now| {
-        bar.set(now.as_nanos(), total);
-    })?)
-}
-
-impl From<RunError> for Failure {
-    fn from(error: RunError) -> Self {
-        let code = if error.is_input {
-            Code::Usage
-        } else {
-            Code::Failed
-        };
-        Failure::new(code, error.doing, error.why)
-    }
+    peerglass_runs::run(scenario, options, |now| bar.set(now.as_nanos(), total)).map_err(of_run)
 }
 
 /// A broken law, with the place of a panic that broke it.

@@ -23,7 +23,6 @@ use self::screen::Screen;
 use crate::args::{self, ChatArgs};
 use crate::failure::{Code, Failure, While};
 use crate::output::Output;
-use crate::running::Home;
 
 /// So long others have to answer before it is said who is there.
 const LOOK: Duration = Duration::from_millis(1_500);
@@ -91,7 +90,8 @@ fn login() -> String {
 
 /// Where one name's key and history are. Nobody else may read them.
 fn folder(args: &ChatArgs, name: &str) -> Result<PathBuf, Failure> {
-    let folder = Home::at(args.data_dir.as_deref())?
+    let folder = Output { json: false }
+        .data_dir(args.data_dir.as_deref())?
         .path()
         .join("chat")
         .join(file_name(name));

@@ -20,7 +20,7 @@ use crate::destination::is_in;
 use crate::failure::{Code, Failure, While};
 use crate::hint::Hint;
 use crate::output::{Output, name};
-use crate::running::{self, Interruption};
+use crate::signals::{self, Interruption};
 
 /// The scenario that is run: a copy of `labs/first-look.toml`, which a published package of this
 /// crate alone has too.
@@ -62,7 +62,7 @@ pub(crate) async fn run(args: &DemoArgs, output: Output) -> Result<(), Failure> 
         real::NODES,
         name(&file)
     ));
-    let mut interruption: Interruption = Box::pin(running::interruption());
+    let mut interruption: Interruption = Box::pin(signals::interruption());
     let real = real::run(&file, &out.join("real"), &mut interruption, output).await?;
     output.say("2. The simulated world: the same protocol code, on the same file, in virtual time");
     let simulated = simulation(
@@ -140,7 +140,7 @@ async fn simulation(
     let simulating = tokio::task::spawn_blocking(move || simulate(&file, peers, &dir, output));
     tokio::select! {
         done = simulating => done.while_doing(|| "simulate".to_owned())?,
-        () = interruption => Err(running::interrupted()),
+        () = interruption => Err(signals::interrupted()),
     }
 }
 

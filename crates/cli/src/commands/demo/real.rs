@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 use crate::failure::{Code, Failure, While};
 use crate::output::{Output, Units};
-use crate::running::{self, Interruption};
+use crate::signals::{self, Interruption};
 
 /// How many nodes there are.
 pub(crate) const NODES: usize = 5;
@@ -53,7 +53,7 @@ pub(crate) async fn run(
     let mut nodes = Vec::new();
     let result = tokio::select! {
         result = story(file, dir, &homes, &mut nodes, output) => result,
-        () = interruption => Err(running::interrupted()),
+        () = interruption => Err(signals::interrupted()),
     };
     for node in &nodes {
         node.shutdown()

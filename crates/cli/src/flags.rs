@@ -1,0 +1,216 @@
+//! What this command line says of a node, for another program that is to run that node: the one in
+//! the background, the system's, or a command that a message suggests.
+//!
+//! It is read off the definition of the command line. So whatever `peerglass node` takes is passed
+//! on, and there is no list of flags that one could be missing from.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::sync::OnceLock;
+
+use clap::parser::ValueSource;
+use clap::{Arg, ArgMatches, Command};
+
+/// Builds the definition of the command line. It names every command, and commands use this
+/// module, so `main` passes it in.
+static PROGRAM: OnceLock<fn() -> Command> = OnceLock::new();
+
+/// What says how a node is started and where it lives, and not how it is.
+const HOW: [&str; 4] = ["background", "detached", "service", "data_dir"];
+
+/// What selects the data directory and the peers. Every suggested command that takes it needs it.
+const WHERE: [&str; 6] = [
+    "data_dir",
+    "network",
+    "bootstrap",
+    "relay",
+    "upnp",
+    "invited",
+];
+/// What a node needs besides, to serve as the one before did.
+const SERVING: [&str; 6] = [
+    "listen",
+    "announce",
+    "no_relaying",
+    "relay_budget",
+    "up",
+    "down",
+];
+
+/// A flag with its dashes, and its value if it takes one.
+type Flag = (String, Option<OsString>);
+
+/// Sets the definition of the command line. Until then no flags are passed on.
+pub(crate) fn define(program: fn() -> Command) {
+    PROGRAM.get_or_init(|| program);
+}
+
+/// The flags of this command line that `peerglass node` takes too, with paths that hold in every
+/// directory.
+pub(crate) fn of_this_command() -> Vec<OsString> {
+    given().as_ref().map(passed_on).unwrap_or_default()
+}
+
+/// Returns the flags of this command line without which the command `name` would act on another
+/// data directory or network.
+pub(crate) fn needed_again(name: &str) -> Vec<Flag> {
+    let Some(given) = given() else {
+        return Vec::new();
+    };
+    let serves = |name| matches!(name, "node" | "share");
+    match given.subcommand_name() {
+        // It prints what people write, and has a node of its own.
+        Some("chat") | None => Vec::new(),
+        Some(this) => common(&given, name, |id| {
+            WHERE.contains(&id) || serves(this) && serves(name) && SERVING.contains(&id)
+        }),
+    }
+}
+
+fn given() -> Option<ArgMatches> {
+    // It was understood once, or this program would have ended.
+    PROGRAM.get()?().try_get_matches().ok()
+}
+
+fn passed_on(given: &ArgMatches) -> Vec<OsString> {
+    let joined = |(flag, value): Flag| {
+        let mut word = OsString::from(flag);
+        if let Some(value) = value {
+            word.push("=");
+            word.push(value);
+        }
+        word
+    };
+    let flags = common(given, "node", |id| !HOW.contains(&id));
+    flags.into_iter().map(joined).collect()
+}
+
+/// Returns the `wanted` flags that were `given` and that the command `name` takes too.
+fn common(given: &ArgMatches, name: &str, wanted: impl Fn(&str) -> bool) -> Vec<Flag> {
+    let program = PROGRAM.get().map(|program| program());
+    let other = program.as_ref().and_then(|it| it.find_subcommand(name));
+    let (Some(other), Some((_, given))) = (other, given.subcommand()) else {
+        return Vec::new();
+    };
+    let typed = |id: &str| {
+        given.ids().any(|known| known == id)
+            && given.value_source(id) != Some(ValueSource::DefaultValue)
+    };
+    let meant = other.get_arguments().filter(|argument| {
+        let id = argument.get_id().as_str();
+        typed(id) && wanted(id)
+    });
+    meant.flat_map(|argument| flags(argument, given)).collect()
+}
+
+/// The flag, once for each of its values.
+fn flags(argument: &Arg, given: &ArgMatches) -> Vec<Flag> {
+    let id = argument.get_id().as_str();
+    let flag = format!("--{}", argument.get_long().unwrap_or(id));
+    if !argument.get_action().takes_values() {
+        return vec![(flag, None)];
+    }
+    let paths = given.try_get_many::<PathBuf>(id).ok().flatten();
+    let values: Vec<OsString> = match paths {
+        Some(paths) => paths
+            .map(|path| std::path::absolute(path).unwrap_or_else(|_| path.clone()))
+            .map(PathBuf::into_os_string)
+            .collect(),
+        None => given
+            .get_raw(id)
+            .into_iter()
+            .flatten()
+            .map(OsString::from)
+            .collect(),
+    };
+    let both = |value| (flag.clone(), Some(value));
+    values.into_iter().map(both).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+    use crate::program::Cli;
+
+    /// What is passed on of a command line, in one line.
+    fn said(line: &str) -> String {
+        define(Cli::command);
+        let words = std::iter::once("peerglass").chain(line.split_whitespace());
+        let given = Cli::command().try_get_matches_from(words).unwrap();
+        let passed: Vec<String> = passed_on(&given)
+            .into_iter()
+            .map(|word| word.into_string().unwrap())
+            .collect();
+        passed.join(" ")
+    }
+
+    /// A value that the argument takes.
+    fn value(argument: &Arg) -> &str {
+        let known = [
+            "lan",
+            "full",
+            "2M",
+            "7",
+            "10G",
+            "127.0.0.1:0",
+            "/ip4/127.0.0.1/tcp/1",
+        ];
+        let mut parsed = known.into_iter().filter(|value| {
+            let line = ["peerglass".into(), "node".into(), flag(argument, value)];
+            // What another argument has to be there for is not the value's fault.
+            Cli::command()
+                .try_get_matches_from(line)
+                .err()
+                .is_none_or(|error| error.kind() == clap::error::ErrorKind::MissingRequiredArgument)
+        });
+        parsed
+            .next()
+            .unwrap_or_else(|| panic!("no known value fits {argument}: name one here"))
+    }
+
+    fn flag(argument: &Arg, value: &str) -> String {
+        format!("--{}={value}", argument.get_long().unwrap())
+    }
+
+    #[test]
+    fn every_flag_of_a_node_is_passed_on() {
+        let program = Cli::command();
+        let node = program.find_subcommand("node").unwrap();
+        let all = node
+            .get_arguments()
+            .filter(|argument| !HOW.contains(&argument.get_id().as_str()));
+        let flags: Vec<String> = all
+            .map(|argument| match argument.get_action().takes_values() {
+                true => flag(argument, value(argument)),
+                false => format!("--{}", argument.get_long().unwrap()),
+            })
+            .collect();
+        assert!(flags.len() > 15, "{flags:?}");
+        let said = said(&format!("node --background {}", flags.join(" ")));
+        for flag in &flags {
+            let (name, value) = flag.split_once('=').unwrap_or((flag, ""));
+            let same = |word: &str| {
+                let (there, given) = word.split_once('=').unwrap_or((word, ""));
+                // Paths are made to hold everywhere.
+                there == name && given.ends_with(value)
+            };
+            assert!(said.split(' ').any(same), "{flag} is not in {said}");
+        }
+    }
+
+    #[test]
+    fn only_what_was_typed_and_a_node_knows_is_passed_on() {
+        assert_eq!(said("node --background --data-dir there"), "");
+        assert_eq!(
+            said("share --keep --hash sha256 --up 2M --relay /a --relay /b film"),
+            "--relay=/a --relay=/b --up=2M"
+        );
+        let here = std::env::current_dir().unwrap();
+        assert_eq!(
+            said("node --invited family --no-relaying"),
+            format!("--no-relaying --invited={}", here.join("family").display())
+        );
+    }
+}

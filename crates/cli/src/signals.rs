@@ -1,0 +1,93 @@
+//! Ctrl-C, and the other signals that end a command.
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use crate::failure::{Code, Failure};
+
+pub(crate) fn interrupted() -> Failure {
+    Failure::new(
+        Code::Interrupted,
+        "finish",
+        "interrupted; run the same command again to go on",
+    )
+}
+
+/// Whether this program goes on without its terminal.
+static OUTLIVES: AtomicBool = AtomicBool::new(false);
+
+/// Whether whoever started this wants it to go on without its terminal, as `nohup` does. Where that
+/// cannot be told, it is so.
+#[cfg(unix)]
+fn ignores_hangup() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let ignored = ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+    // The first signal is the lowest bit.
+    ignored.is_none_or(|mask| mask & 1 == 1)
+}
+
+/// The node goes on when the terminal that it was started from is closed.
+pub(crate) fn outlive_the_terminal() {
+    OUTLIVES.store(true, Ordering::Relaxed);
+    #[cfg(unix)]
+    if let Ok(mut hangup) = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::hangup()) {
+        // What is caught does not end it.
+        tokio::spawn(async move { while hangup.recv().await.is_some() {} });
+    }
+}
+
+/// One wait for Ctrl-C through several pieces of work, so that it is heard between them too.
+pub(crate) type Interruption = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+/// Waits for Ctrl-C, or on Unix for the signal that asks to terminate.
+///
+/// They are caught from this call on, and not only once the future is polled: who has been told to
+/// press Ctrl-C may do so at once.
+pub(crate) fn interruption() -> impl Future<Output = ()> + Send {
+    #[cfg(unix)]
+    let (mut interrupt, mut terminate, mut hangup) = {
+        use tokio::signal::unix::{SignalKind, signal};
+        let is_ended_by_hangup = !OUTLIVES.load(Ordering::Relaxed) && !ignores_hangup();
+        let hangup = is_ended_by_hangup.then(|| signal(SignalKind::hangup()).ok());
+        (
+            signal(SignalKind::interrupt()).ok(),
+            signal(SignalKind::terminate()).ok(),
+            hangup.flatten(),
+        )
+    };
+    #[cfg(windows)]
+    let (mut interrupt, mut terminate, mut hangup) = (
+        tokio::signal::windows::ctrl_c().ok(),
+        tokio::signal::windows::ctrl_close().ok(),
+        tokio::signal::windows::ctrl_shutdown().ok(),
+    );
+    async move {
+        tokio::select! {
+            // A signal that cannot be caught ends the process by itself.
+            Some(_) = async { interrupt.as_mut()?.recv().await } => {}
+            Some(_) = async { terminate.as_mut()?.recv().await } => {}
+            // The terminal was closed.
+            Some(_) = async { hangup.as_mut()?.recv().await } => {}
+            else => std::future::pending().await,
+        }
+    }
+}
+
+/// Does `then`, on a thread of its own, when somebody presses Ctrl-C from now on. Without a runtime
+/// Ctrl-C ends the program at once, as if it had not been called.
+pub(crate) fn when_interrupted(then: impl FnOnce() + Send + 'static) {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build();
+    if let Ok(runtime) = runtime {
+        let entered = runtime.enter();
+        let interruption = interruption();
+        drop(entered);
+        std::thread::spawn(move || {
+            runtime.block_on(interruption);
+            then();
+        });
+    }
+}

@@ -1,0 +1,112 @@
+//! The sender: creates codes, and reports what becomes of them.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use peerglass_node::codes::{Code, Event};
+use peerglass_node::{Codes, Node, RunError};
+use serde::{Deserialize, Serialize};
+use tokio::sync::broadcast::error::RecvError;
+use tokio::sync::{OnceCell, broadcast};
+
+use crate::codes::{Offer, to_parcel};
+use crate::error::{Error, While};
+use crate::report::Reporter;
+use crate::text::count;
+
+/// The size from which hashing takes so long that the code is reported first.
+const LARGE: u64 = 256 << 20;
+
+/// Who may use a code, and how hard it is to guess.
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+pub(crate) struct Terms {
+    pub(crate) words: u8,
+    pub(crate) people: u32,
+}
+
+/// The code protocol of a node, started when the first code is requested.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Issuer(Arc<OnceCell<Codes>>);
+
+impl Issuer {
+    /// Creates a code, which can be entered before [`Issuer::fill`] says what it is for.
+    pub(crate) async fn issue(
+        &self,
+        node: &Node,
+        terms: Terms,
+        reporter: &Reporter,
+    ) -> Result<(&Codes, Code), Error> {
+        let codes = self.start(node, reporter).await.while_doing(making)?;
+        let code = codes.give(terms.words.into(), terms.people).await;
+        Ok((codes, code.while_doing(making)?))
+    }
+
+    /// Returns the protocol, which a node runs once for both sides.
+    pub(crate) async fn start(&self, node: &Node, reporter: &Reporter) -> Result<&Codes, RunError> {
+        let start = async {
+            let codes = node.codes().await?;
+            tokio::spawn(report_uses(codes.news(), reporter.messages_only()));
+            Ok(codes)
+        };
+        self.0.get_or_try_init(|| start).await
+    }
+
+    /// Says what a code is for.
+    pub(crate) async fn fill(&self, code: &str, offers: Vec<Offer>) -> Result<(), Error> {
+        let code = code.parse().blaming_input(making)?;
+        match self.0.get() {
+            Some(codes) => codes
+                .fill(&code, to_parcel(offers))
+                .await
+                .while_doing(making),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Says a code before so many bytes are read, if that takes a while.
+pub(crate) fn report_early(code: impl std::fmt::Display, total: u64, reporter: &Reporter) {
+    if total >= LARGE {
+        reporter.info(format_args!(
+            "the code is {code}: it can be typed already while the files are read"
+        ));
+    }
+}
+
+fn making() -> String {
+    "make a code".to_owned()
+}
+
+/// What the other side calls something that is shared.
+pub(crate) fn name_of(path: &Path) -> String {
+    let name = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    let name = name
+        .file_name()
+        .map(|name| name.to_string_lossy().into_owned());
+    name.unwrap_or_else(|| "shared".to_owned())
+}
+
+/// Says who used a code, and who guessed, until the node stops.
+async fn report_uses(mut news: broadcast::Receiver<Event>, reporter: Reporter) {
+    loop {
+        match news.recv().await {
+            Ok(Event::Guessed { number, left: 0 }) => reporter.warn(format_args!(
+                "somebody typed {number} with wrong words too often, and that code is closed now: \
+                 share again for a new one. With --words 3 it bears many more tries"
+            )),
+            Ok(Event::Guessed { number, left }) => reporter.warn(format_args!(
+                "somebody typed {number} with wrong words; the code is closed after {} more",
+                count(left.into(), "wrong try").replace("trys", "tries")
+            )),
+            Ok(Event::Given { number, left, .. }) => reporter.info(match left {
+                0 => format!(
+                    "the code {number} was typed and is used up: whoever else wants it needs the \
+                     ticket"
+                ),
+                _ => format!("the code {number} was typed; it is good for {left} more"),
+            }),
+            Ok(_) | Err(RecvError::Lagged(_)) => {}
+            Err(RecvError::Closed) => return,
+        }
+    }
+}

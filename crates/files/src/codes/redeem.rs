@@ -1,0 +1,428 @@
+//! The receiver: exchanges a code for tickets, and fetches them.
+//!
+//! A code can be redeemed once. So its tickets are saved for a week: the same command resumes after
+//! an interruption, and reports a complete download, as with a ticket.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use peerglass_core::Key;
+use peerglass_core::plain::{is_obeyed, one_line};
+use peerglass_node::CodeError;
+use peerglass_node::codes::Code as ShortCode;
+use peerglass_store::private;
+use peerglass_store::unixfs::safe_name;
+use serde::{Deserialize, Serialize};
+
+use crate::codes::{Offer, from_parcel};
+use crate::diagnosis::unreachable_entry_points;
+use crate::error::{Code, Error, While};
+use crate::get::{Delivery, Fetcher, is_folder, make_folder};
+use crate::node::run_leased;
+use crate::report::{Emit, Reporter, Stage};
+use crate::source::rejoin;
+use crate::text::{count, hex, name};
+
+/// What `peerglass get` is asked for.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Query {
+    /// What a code is for, or what stands at a path in it.
+    Code(ShortCode, String),
+    /// What a ticket or a CID names, with the path behind it.
+    Other(String),
+}
+
+impl Query {
+    /// The words of a code may stand apart, as they are said.
+    pub fn of(what: &str, rest: &[String]) -> Result<Self, Error> {
+        let is_number = !what.is_empty() && what.bytes().all(|byte| byte.is_ascii_digit());
+        let (what, rest) = match is_number {
+            true => ([&[what.to_owned()], rest].concat().join(" "), &[][..]),
+            false => rejoin(what, rest),
+        };
+        let path = match rest {
+            [] => "",
+            [path] => path,
+            [_, second, ..] => {
+                let doing = format!("get {second} too");
+                return Err(Error::new(Code::Usage, doing, "one path at a time"));
+            }
+        };
+        if is_number || ShortCode::is_meant(&what) {
+            let code = what.parse().blaming_input(|| "read the code".to_owned())?;
+            return Ok(Self::Code(code, path.to_owned()));
+        }
+        Ok(Self::Other(within(&what, path)))
+    }
+}
+
+/// A ticket or a CID, with a path behind it.
+fn within(what: &str, path: &str) -> String {
+    match path {
+        "" => what.to_owned(),
+        // The last slash keeps the end of a name from being trimmed, as that of pasted text is.
+        path => format!("{}/{path}/", what.trim()),
+    }
+}
+
+/// The tickets for which a code was exchanged.
+pub struct Redeemed {
+    known: Known,
+    note: Note,
+}
+
+impl Redeemed {
+    /// Redeems `code`, unless that was done before.
+    pub async fn new(fetcher: &Fetcher<'_>, code: &ShortCode) -> Result<Self, Error> {
+        let note = Note(fetcher.dir.fetches().join(format!("{}.json", id(code))));
+        let known = match note.read() {
+            Some(known) => {
+                fetcher
+                    .dir
+                    .reporter
+                    .info(format_args!("going on with what {code} was for"));
+                known
+            }
+            None => exchange(fetcher, code, &note).await?,
+        };
+        Ok(Self { known, note })
+    }
+
+    /// Returns what the code is for.
+    pub fn offers(&self) -> &[Offer] {
+        &self.known.things
+    }
+
+    /// Returns whether the user has agreed to fetch it.
+    pub fn is_accepted(&self) -> bool {
+        self.known.agreed
+    }
+
+    /// Records that the user has agreed to fetch it.
+    pub fn accept(&mut self) -> Result<(), Error> {
+        self.known.agreed = true;
+        self.note.write(&self.known)
+    }
+
+    /// Fetches all offers, or what is at `path` in the only one.
+    pub async fn fetch(
+        &self,
+        fetcher: &Fetcher<'_>,
+        path: &str,
+        out: Option<&Path>,
+        emit: Emit<'_, Delivery>,
+    ) -> Result<(), Error> {
+        let reporter = &fetcher.dir.reporter;
+        let things = &self.known.things;
+        if !path.is_empty() && things.len() > 1 {
+            let doing = format!("get {path} alone");
+            let why = "the code is for several things: fetch all, or one by its ticket";
+            return Err(Error::new(Code::Usage, doing, why));
+        }
+        let targets = match path {
+            "" => targets(out, things)?.into_iter().map(Some).collect(),
+            _ => vec![out.map(Path::to_owned)],
+        };
+        let mut missing = 0;
+        for (offer, place) in things.iter().zip(targets) {
+            if let Some(place) = &place {
+                warn_of_renaming(out, offer, place, reporter);
+            }
+            let what = within(&offer.ticket, path);
+            match fetcher.get(&what, place.as_deref(), emit).await {
+                Ok(()) => {}
+                // The others may arrive all the same.
+                Err(why) if things.len() > 1 && why.code() != Code::Interrupted => {
+                    reporter.warn(why);
+                    missing += 1;
+                }
+                Err(why) => return Err(why),
+            }
+        }
+        match missing {
+            0 => Ok(()),
+            _ => {
+                let all = count(things.len() as u64, "thing");
+                let why =
+                    format!("{missing} of {all} did not arrive whole, and the others are there");
+                Err(Error::new(
+                    Code::Failed,
+                    "fetch all that the code is for",
+                    why,
+                ))
+            }
+        }
+    }
+}
+
+/// Finds whoever made the code, and asks what it is for. That is noted at once: the other side tells it
+/// once.
+async fn exchange(fetcher: &Fetcher<'_>, code: &ShortCode, note: &Note) -> Result<Known, Error> {
+    let doing = || "find who made the code".to_owned();
+    let (dir, reporter) = (fetcher.dir.for_fetch(&id(code)), &fetcher.dir.reporter);
+    let lease = fetcher.launcher.launch(&dir, None).await?;
+    let node = lease.node();
+    let asking = async {
+        let codes = match &dir.service {
+            Some(service) => service.codes.start(node, &service.reporter).await.cloned(),
+            None => node.codes().await,
+        };
+        let codes = codes.while_doing(doing)?;
+        reporter.info("looking for whoever made the code");
+        let mut meter = None;
+
+        let begin = |total| {
+            reporter.info("found; the other side is still reading its files");
+            reporter.meter(Stage::RemoteReading, total)
+        };
+        let reading = |done, total| meter.get_or_insert_with(|| begin(total))(done, total);
+        let taken = codes.take(code, fetcher.timeout, reading).await;
+        if matches!(taken, Err(CodeError::NotFound { asked: 0, .. }))
+            && let Some(why) = unreachable_entry_points(node).await
+        {
+            return Err(Error::new(Code::NotFound, "fetch by the code", why));
+        }
+        let taken = taken.map_err(|error| {
+            let code = match error {
+                CodeError::Refused { .. } => Code::Usage,
+                CodeError::NotFound { .. } => Code::NotFound,
+                _ => Code::Failed,
+            };
+            Error::new(code, "fetch by the code", error)
+        })?;
+        let known = Known {
+            things: from_parcel(taken.parcel),
+            agreed: false,
+        };
+        if known.things.is_empty() {
+            let why = "the code is for nothing";
+            return Err(Error::new(Code::NotFound, doing(), why));
+        }
+        note.write(&known)?;
+        Ok(known)
+    };
+    let known = run_leased(&*lease, asking).await;
+    dir.release();
+    known
+}
+
+/// Where each thing goes: under the name that its owner gave it, made harmless.
+fn targets(out: Option<&Path>, things: &[Offer]) -> Result<Vec<PathBuf>, Error> {
+    let named = |offer: &Offer| {
+        let name = offer.name.replace(is_obeyed, "_");
+        match name.as_str() {
+            // That would be standard output.
+            "-" => PathBuf::from("./-"),
+            name if safe_name(name.as_bytes()) => PathBuf::from(name),
+            _ => PathBuf::from("fetched"),
+        }
+    };
+    // Files of one name can come from several folders.
+    let names = || {
+        let mut names: Vec<PathBuf> = Vec::new();
+        for offer in things {
+            let name = named(offer);
+            let name = match names.contains(&name) {
+                true => numbered(&name, names.len() + 1),
+                false => name,
+            };
+            names.push(name);
+        }
+        names
+    };
+    match (out, things) {
+        (None, _) => Ok(names()),
+        (Some(out), _) if is_folder(out) => {
+            make_folder(out)?;
+            Ok(names().into_iter().map(|name| out.join(name)).collect())
+        }
+        (Some(out), [_]) => Ok(vec![out.to_owned()]),
+        (Some(out), _) => {
+            let what = format!(
+                "put {} into {}",
+                count(things.len() as u64, "thing"),
+                out.display()
+            );
+            let why = "the code is for several: name a folder that is there with -o";
+            Err(Error::new(Code::Usage, what, why))
+        }
+    }
+}
+
+/// A name for a file of which there is one with the same name already. Of a long one the end stays.
+fn numbered(name: &Path, number: usize) -> PathBuf {
+    /// What disks take, without the ending of what is not complete.
+    const LONGEST: usize = 250;
+    let (before, name) = (format!("{number}-"), name.display().to_string());
+    let ends = name.char_indices().map(|(at, _)| &name[at..]);
+    let mut ends = ends.skip_while(|end| before.len() + end.len() > LONGEST);
+    format!("{before}{}", ends.next().unwrap_or_default()).into()
+}
+
+/// Says so when something does not get the name that its owner gave it, though nobody chose another.
+fn warn_of_renaming(out: Option<&Path>, offer: &Offer, place: &Path, reporter: &Reporter) {
+    let is_chosen = out.is_some_and(|out| !is_folder(out));
+    let is_same = place.file_name() == Some(offer.name.as_ref());
+    // Where the owner's name is no text, a sign already stands for what could not be read.
+    let is_whole = !offer.name.contains(char::REPLACEMENT_CHARACTER);
+    let (own, place) = (one_line(&offer.name), name(place));
+    match (is_same, is_whole) {
+        _ if is_chosen => {}
+        (false, _) => reporter.warn(format_args!(
+            "{own} is saved as {place}: its own name cannot be used here"
+        )),
+        (true, false) => reporter.warn(format_args!(
+            "it is saved as {place}: not all of its own name is text"
+        )),
+        (true, true) => {}
+    }
+}
+
+/// A name for the code that does not tell it.
+fn id(code: &ShortCode) -> String {
+    let key = Key::of(code.to_string().as_bytes()).to_bytes();
+    format!("{PREFIX}{}", hex(&key[..8]))
+}
+
+/// What the names of notes begin with.
+const PREFIX: &str = "code-";
+
+/// What a code was for. It serves once, also if nobody agrees at first.
+#[derive(Deserialize, Serialize)]
+struct Known {
+    things: Vec<Offer>,
+    agreed: bool,
+}
+
+/// Where that is noted.
+struct Note(PathBuf);
+
+/// How long.
+const RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
+
+impl Note {
+    fn read(&self) -> Option<Known> {
+        serde_json::from_slice(&fs::read(&self.0).ok()?).ok()
+    }
+
+    fn write(&self, known: &Known) -> Result<(), Error> {
+        let write = || {
+            if let Some(folder) = self.0.parent() {
+                private::directory(folder)?;
+                remove_expired(folder);
+            }
+            private::replace(&self.0, &serde_json::to_vec(known)?)
+        };
+        write().while_doing(|| "note what the code is for".to_owned())
+    }
+}
+
+/// Removes what was noted long ago.
+fn remove_expired(folder: &Path) {
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        let name = entry.file_name();
+        let name = name.to_string_lossy();
+        let is_note = name.starts_with(PREFIX) && name.ends_with(".json");
+        let modified = entry.metadata().and_then(|entry| entry.modified());
+        let age = modified.ok().and_then(|then| then.elapsed().ok());
+        if is_note && age.is_some_and(|age| age > RETENTION) {
+            // What stays is of no use, and does no harm.
+            let _ = fs::remove_file(entry.path());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_second_file_of_a_name_has_one_that_disks_take() {
+        assert_eq!(numbered("a.txt".as_ref(), 2), Path::new("2-a.txt"));
+        let long = "ä".repeat(125) + ".txt";
+        let name = numbered(long.as_ref(), 12).display().to_string();
+        assert!(name.len() <= 250 && name.len() > 240, "{name}");
+        assert!(
+            name.starts_with("12-ä") && name.ends_with("ä.txt"),
+            "{name}"
+        );
+    }
+
+    #[test]
+    fn codes_are_read_as_they_are_said_and_paths_go_with_what_they_are_in() {
+        let asked = |all: &[&str]| {
+            let all: Vec<String> = all.iter().map(|one| (*one).to_owned()).collect();
+            Query::of(&all[0], &all[1..])
+        };
+        let code: ShortCode = "417-ocean-violin".parse().unwrap();
+        let whole = Query::Code(code.clone(), String::new());
+        for all in [
+            &["417-ocean-violin"][..],
+            &["417", "Ocean", "violin"],
+            &["417 ocean violin"],
+        ] {
+            assert_eq!(asked(all).unwrap(), whole);
+        }
+        assert_eq!(
+            asked(&["417-ocean-violin", "a/b.jpg"]).unwrap(),
+            Query::Code(code, "a/b.jpg".to_owned())
+        );
+        assert_eq!(
+            asked(&["pg1abc"]).unwrap(),
+            Query::Other("pg1abc".to_owned())
+        );
+        assert_eq!(
+            asked(&["pg1abc", "a/b"]).unwrap(),
+            Query::Other("pg1abc/a/b/".to_owned())
+        );
+        assert!(asked(&["pg1abc", "a", "b"]).is_err());
+        assert!(
+            asked(&["417", "ocean"])
+                .unwrap_err()
+                .to_string()
+                .contains("two words")
+        );
+    }
+
+    fn offer(name: &str) -> Offer {
+        Offer {
+            name: name.to_owned(),
+            bytes: 1,
+            ticket: "pg1".to_owned(),
+        }
+    }
+
+    #[test]
+    fn names_from_the_other_side_stay_in_the_folder_and_command_no_terminal() {
+        let place = |name: &str| targets(None, &[offer(name)]).unwrap().remove(0);
+        assert_eq!(place("holiday.mp4"), Path::new("holiday.mp4"));
+        assert_eq!(place("-"), Path::new("./-"));
+        assert_eq!(place("a\n\x1b[2J"), Path::new("a__[2J"));
+        for name in [
+            "",
+            ".",
+            "..",
+            "../x",
+            "/etc/passwd",
+            "a/b",
+            &"x".repeat(256),
+        ] {
+            assert_eq!(place(name), Path::new("fetched"), "{name:?}");
+        }
+    }
+
+    #[test]
+    fn several_things_go_into_a_folder_and_one_where_it_is_wanted() {
+        let (one, two) = (offer("one"), offer("two"));
+        let out = Path::new("nowhere/new");
+        assert_eq!(
+            targets(Some(out), std::slice::from_ref(&one)).unwrap(),
+            [out]
+        );
+        assert!(targets(Some(out), &[one.clone(), two.clone()]).is_err());
+        let folder = std::env::temp_dir();
+        let all = targets(Some(&folder), &[one.clone(), two, one]).unwrap();
+        assert_eq!(all, ["one", "two", "3-one"].map(|name| folder.join(name)));
+    }
+}

@@ -1,0 +1,264 @@
+//! Copies: content that is kept inside the store, and not served to peers.
+//!
+//! All functions block.
+
+use std::path::{Path, PathBuf};
+
+use peerglass_store::disk::{QuotaError, Root};
+use peerglass_store::export::{Found, look, resolve};
+use peerglass_store::{DiskStore, DownloadError, ImportOptions, Imported, ParityError, parity};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::daemon::{RawPath, Request};
+use crate::data_dir::DataDir;
+use crate::error::{Code, Error, While};
+use crate::get::{is_folder, make_folder, output_exists};
+use crate::limits::{Quota, Usage};
+use crate::node::unix_seconds;
+use crate::report::Reporter;
+use crate::stores::{Store, locate, only_one, open_or_wait};
+use crate::text::name;
+use crate::verify::select;
+
+/// A copy that was stored.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[non_exhaustive]
+pub struct Stored {
+    /// The path that was copied.
+    pub path: String,
+    /// The CID of the copy.
+    pub cid: String,
+    /// The size in bytes.
+    pub bytes: u64,
+    /// The size of its parity in bytes.
+    pub parity_bytes: u64,
+    /// The entries that were skipped, each with the reason.
+    pub left_out: Vec<String>,
+    /// The number of those that were skipped because of an error.
+    #[serde(default)]
+    pub failed: usize,
+}
+
+/// A copy that was written to the file system.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[non_exhaustive]
+pub struct Retrieved {
+    /// The CID of the content.
+    pub cid: String,
+    /// The path that was written.
+    pub path: String,
+    /// The size in bytes.
+    pub bytes: u64,
+    /// The entries that could not be written, each with the reason.
+    pub left_out: Vec<String>,
+}
+
+/// The result of a garbage collection.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[non_exhaustive]
+pub struct Cleaned {
+    /// The number of removed blocks.
+    pub blocks: u64,
+    /// Their size in bytes.
+    pub bytes: u64,
+}
+
+/// Copies `path` into the store, optionally with `parity` such as `32+4`.
+pub fn store_copy(dir: &DataDir, path: &Path, parity: Option<String>) -> Result<Stored, Error> {
+    dispatch(dir, &Request::Store(RawPath::here(path), parity))
+}
+
+/// Writes the content with the name or CID `what` to `out`.
+pub fn retrieve(
+    dir: &DataDir,
+    what: &Path,
+    out: &Path,
+    overwrite: bool,
+) -> Result<Retrieved, Error> {
+    dispatch(
+        dir,
+        &Request::Retrieve(locate(what), RawPath::here(out), overwrite),
+    )
+}
+
+/// Removes the blocks that nothing refers to.
+pub fn clean(dir: &DataDir) -> Result<Cleaned, Error> {
+    dispatch(dir, &Request::Clean)
+}
+
+/// Sets the quota if one is given, and returns the usage.
+pub fn quota(dir: &DataDir, quota: Option<Quota>) -> Result<Usage, Error> {
+    dispatch(dir, &Request::Quota(quota))
+}
+
+/// Sends `request` to the node that has the store, or executes it here.
+fn dispatch<T: DeserializeOwned>(dir: &DataDir, request: &Request) -> Result<T, Error> {
+    let execute = |store| execute_on_store(&store, request, &dir.reporter);
+    let reply = match Store::open(dir)? {
+        Store::Served(dir) => dir.query(request)?.pop().unwrap_or_default(),
+        Store::Open(store) => execute(store)?,
+        // Another command may create it at the same time.
+        Store::Missing if matches!(request, Request::Store(..) | Request::Quota(_)) => {
+            execute(open_or_wait(dir).while_doing(|| "make a store".to_owned())?)?
+        }
+        Store::Missing => {
+            let why = format!(
+                "there is no store in {}: `peerglass store PATH` makes one",
+                name(dir.path())
+            );
+            return Err(Error::new(Code::NotFound, "look into the store", why));
+        }
+    };
+    serde_json::from_value(reply).while_doing(|| "read what was done".to_owned())
+}
+
+/// Does what is asked of the store alone.
+pub(crate) fn execute_on_store(
+    store: &DiskStore,
+    request: &Request,
+    reporter: &Reporter,
+) -> Result<serde_json::Value, Error> {
+    let made = match request {
+        Request::Store(path, code) => {
+            serde_json::to_value(copy_in(store, &path.path(), code.as_deref(), reporter)?)
+        }
+        Request::Retrieve(what, out, overwrite) => {
+            serde_json::to_value(copy_out(store, what, &out.path(), *overwrite)?)
+        }
+        Request::Quota(quota) => {
+            let doing = || "change how much may be kept".to_owned();
+            if let Some(Quota { bytes }) = quota {
+                store.set_quota(*bytes).while_doing(doing)?;
+            }
+            let (kept, quota) = (store.used(), store.quota());
+            serde_json::to_value(Usage {
+                kept: kept.while_doing(doing)?,
+                quota: quota.while_doing(doing)?,
+            })
+        }
+        _ => {
+            let removed = store.collect().while_doing(|| "clean up".to_owned())?;
+            let (blocks, bytes) = (removed.blocks, removed.bytes);
+            serde_json::to_value(Cleaned { blocks, bytes })
+        }
+    };
+    made.while_doing(|| "tell what was done".to_owned())
+}
+
+fn copy_in(
+    store: &DiskStore,
+    path: &Path,
+    code: Option<&str>,
+    reporter: &Reporter,
+) -> Result<Stored, Error> {
+    let doing = || format!("store {}", name(path));
+    let options = ImportOptions {
+        hidden: true,
+        ..ImportOptions::default()
+    };
+    let room = store.has_room_for(path, &options);
+    room.map_err(|why| match why {
+        QuotaError::Import(why) => Error::new(Code::Usage, doing(), why),
+        why => Error::new(Code::Failed, doing(), why),
+    })?;
+    let made = store.store(path, &options, unix_seconds(), &mut |_| reporter.flow());
+    let made = made.blaming_input(doing)?;
+    let mut parity_bytes = 0;
+    if let Some(code) = code {
+        let code = code.parse::<parity::Code>().blaming_input(doing)?;
+        let parity = store.protect(&made.root, code, &mut |_| reporter.flow());
+        parity_bytes = parity.while_doing(doing)?.bytes;
+    }
+    let left = made.left_out.iter();
+    Ok(Stored {
+        failed: failures(&made),
+        path: path.display().to_string(),
+        cid: made.root.to_string(),
+        bytes: made.bytes,
+        parity_bytes,
+        left_out: left
+            .map(|left| format!("{}: {}", left.path.display(), left.why))
+            .collect(),
+    })
+}
+
+/// What is kept under a name, or what it is in, and where in that it is.
+fn find_root(store: &DiskStore, what: &RawPath) -> Result<(Root, PathBuf), Error> {
+    let path = what.path();
+    let below = |folder: &Path| {
+        path.strip_prefix(folder)
+            .unwrap_or(Path::new(""))
+            .to_owned()
+    };
+    let mut found = select(store, std::slice::from_ref(what)).map(|all| (all, None));
+    for folder in path.ancestors().skip(1) {
+        let (Err(_), Some(name)) = (&found, folder.file_name()) else {
+            break;
+        };
+        if let Ok(all) = select(store, &[RawPath::of(Path::new(name))]) {
+            found = Ok((all, Some(below(folder))));
+        }
+    }
+    let (mut all, inside) = found?;
+    only_one(all.iter().map(|one| &one.root), || {
+        format!("retrieve {}", name(&path))
+    })?;
+    let one = all.swap_remove(0);
+    let inside = inside.unwrap_or_else(|| match one.within {
+        Some(_) => below(&one.root.path),
+        None => PathBuf::new(),
+    });
+    Ok((one.root, inside))
+}
+
+fn copy_out(
+    store: &DiskStore,
+    what: &RawPath,
+    out: &Path,
+    overwrite: bool,
+) -> Result<Retrieved, Error> {
+    let doing = || format!("retrieve {}", name(&what.path()));
+    let (root, inside) = find_root(store, what)?;
+    let cid = match inside.to_str() {
+        Some(inside) => resolve(store, &root.cid, inside).while_doing(doing)?,
+        None => return Err(Error::new(Code::Usage, doing(), "the name is not UTF-8")),
+    };
+    let is_directory = matches!(look(store, &cid), Ok(Found::Directory));
+    // The same command again puts a folder to where it is already, and not into that.
+    let is_written_so = out.as_os_str().as_encoded_bytes().ends_with(b"/");
+    let is_within = is_folder(out) && (!is_directory || is_written_so);
+    let out = match is_within {
+        true => {
+            make_folder(out)?;
+            out.join(inside.file_name().unwrap_or(root.name.as_ref()))
+        }
+        false => out.to_owned(),
+    };
+    let given = store.retrieve(&cid, &out, overwrite, unix_seconds());
+    let given = given.map_err(|why| {
+        if let ParityError::Download(DownloadError::OutputExists(path)) = &why {
+            return Error::new(Code::Failed, doing(), output_exists(path, overwrite));
+        }
+        let advice = match is_directory && !matches!(why, ParityError::Storage(_)) {
+            true => ". What is whole in it can be had alone: add its path, as in NAME/FILE",
+            false => "",
+        };
+        Error::new(Code::Failed, doing(), format!("{why}{advice}"))
+    })?;
+    let left = given.left_out.iter();
+    Ok(Retrieved {
+        left_out: left
+            .map(|left| format!("{}: {}", left.path.display(), left.why))
+            .collect(),
+        cid: cid.to_string(),
+        path: given.path.display().to_string(),
+        bytes: given.progress.total,
+    })
+}
+
+/// How many entries should have been taken and could not be.
+pub(crate) fn failures(imported: &Imported) -> usize {
+    let left = imported.left_out.iter();
+    left.filter(|left| left.why.is_failure()).count()
+}

@@ -1,0 +1,115 @@
+//! Requests to the process that uses a data directory, which may be this one.
+//!
+//! All functions block.
+
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+#[cfg(unix)]
+use super::connection::{exchange, is_listening};
+use crate::daemon::{Reply, Request};
+use crate::data_dir::DataDir;
+use crate::error::{Code, Error, While};
+use crate::status::Status;
+use crate::stores::LOOKING;
+use crate::text::name;
+
+impl DataDir {
+    /// Returns the items of the reply, or `None` if no process serves this directory.
+    pub(crate) fn ask(&self, request: &Request) -> Result<Option<Vec<Value>>, Error> {
+        if let Some(service) = &self.service {
+            return service
+                .execute_blocking(request.clone(), &self.reporter)
+                .map(Some);
+        }
+
+        let doing = || format!("ask the peerglass that uses {}", name(self.path()));
+        let request = serde_json::to_vec(request).while_doing(doing)?;
+        let Some(answer) = exchange(self.path(), &request, &self.reporter).while_doing(doing)?
+        else {
+            return Ok(None);
+        };
+        let mut items = Vec::new();
+        for line in answer.lines() {
+            match serde_json::from_str(line).while_doing(doing)? {
+                Reply::Item(item) => items.push(item),
+                Reply::Failed(code, doing, why) => {
+                    return Err(Error::of_parts(code, doing, why));
+                }
+                Reply::Done => return Ok(Some(items)),
+            }
+        }
+        let why = "it ended before it had answered: try again";
+        Err(Error::new(Code::Failed, doing(), why))
+    }
+
+    /// Returns the typed items of the reply. Fails if no process serves this directory.
+    pub(crate) fn query<T: DeserializeOwned>(&self, request: &Request) -> Result<Vec<T>, Error> {
+        let Some(items) = self.ask(request)? else {
+            let why = format!(
+                "the data directory {} is in use by another peerglass that does not answer: wait until \
+             it is done, or stop it",
+                name(self.path())
+            );
+            return Err(Error::new(Code::Failed, LOOKING, why));
+        };
+        let shown = items.into_iter().map(serde_json::from_value);
+        shown
+            .collect::<Result<_, _>>()
+            .while_doing(|| LOOKING.to_owned())
+    }
+
+    /// Returns the status of the process that serves this directory.
+    pub(crate) fn status(&self) -> Result<Option<Status>, Error> {
+        let status = self.ask(&Request::Status)?.and_then(|mut all| all.pop());
+        status
+            .map(serde_json::from_value)
+            .transpose()
+            .while_doing(|| "look at the node".to_owned())
+    }
+
+    /// Returns whether a process serves this directory, even a suspended one.
+    pub(crate) fn is_served(&self) -> bool {
+        self.service.is_some() || is_listening(self.path())
+    }
+}
+
+#[cfg(not(unix))]
+fn exchange(
+    _: &std::path::Path,
+    _: &[u8],
+    _: &crate::report::Reporter,
+) -> std::io::Result<Option<String>> {
+    Ok(None)
+}
+
+#[cfg(not(unix))]
+fn is_listening(_: &std::path::Path) -> bool {
+    false
+}
+
+/// The first answer, the other answers, and an error if a process did not answer.
+pub type Answers = (Value, Vec<Value>, Result<(), Error>);
+
+/// Sends `request` to every process that serves from `dir`, the one with its own store first.
+pub(crate) fn ask_all(dir: &DataDir, request: &Request, doing: &str) -> Result<Answers, Error> {
+    let (mut answers, mut outcome) = (Vec::new(), Ok(()));
+    for one in dir.with_nested() {
+        match one.ask(request) {
+            Ok(answer) => answers.extend(answer.into_iter().flatten()),
+            Err(failure) => outcome = outcome.and(Err(failure)),
+        }
+    }
+    if answers.is_empty() {
+        return outcome.and(Err(none_runs(dir, doing)));
+    }
+    Ok((answers.remove(0), answers, outcome))
+}
+
+pub(crate) fn none_runs(dir: &DataDir, doing: &str) -> Error {
+    let why = format!(
+        "none runs in {}: `peerglass node` or `peerglass share --keep PATH` starts one",
+        name(dir.path())
+    );
+    Error::new(Code::NotFound, doing, why)
+}

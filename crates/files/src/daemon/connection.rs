@@ -1,0 +1,131 @@
+//! The client's side of the socket, which never waits silently for a suspended process.
+//!
+//! The system accepts connections for a process that Ctrl-Z has suspended, and a request may
+//! rightly take an hour. So the client sends probes: empty requests, which every version rejects at
+//! once. The first goes before the request, so that a command that has failed is not carried out
+//! later.
+
+use std::future::Future;
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::UnixStream;
+use tokio::time::{sleep, timeout};
+
+use crate::report::Reporter;
+
+/// The interval between probes, and between looks at a process that has not answered one.
+const TICK: Duration = Duration::from_secs(1);
+/// Ticks without an answer after which the user is told, and after which the command fails.
+const WARN_AFTER: u32 = 3;
+const FAIL_AFTER: u32 = 30;
+
+/// Sends `request` and returns the whole answer, or `None` if no process listens in `home`.
+pub(super) fn exchange(
+    home: &Path,
+    request: &[u8],
+    reporter: &Reporter,
+) -> io::Result<Option<String>> {
+    let exchange = async {
+        probe(home, reporter).await?;
+        let Some(stream) = connect(home).await? else {
+            return Ok(None);
+        };
+        tokio::select! {
+            biased;
+            answer = talk(stream, request) => answer.map(Some),
+            silence = keep_probing(home, reporter) => Err(io::Error::other(format!(
+                "{silence}. It has the request, and may still carry it out"
+            ))),
+        }
+    };
+    run(async {
+        reporter
+            .unless_cancelled(exchange)
+            .await
+            .map_err(io::Error::other)?
+    })
+}
+
+/// Returns whether a process listens in `home`, even a suspended one.
+pub(super) fn is_listening(home: &Path) -> bool {
+    !matches!(run(connect(home)), Ok(None))
+}
+
+/// Runs `work` on its own thread: some callers are inside a runtime, and others have none.
+fn run<T: Send>(work: impl Future<Output = io::Result<T>> + Send) -> io::Result<T> {
+    let run = || {
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        runtime.enable_all().build()?.block_on(work)
+    };
+    let joined = std::thread::scope(|scope| scope.spawn(run).join());
+    joined.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+async fn connect(home: &Path) -> io::Result<Option<UnixStream>> {
+    let Ok((path, _directory)) = super::short(home) else {
+        return Ok(None);
+    };
+    match UnixStream::connect(path).await {
+        Ok(stream) => Ok(Some(stream)),
+        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(io::Error::other(
+            "it accepts no connections: if it is suspended, resume it with `fg` in its terminal",
+        )),
+        // There is no socket, or that of a killed process.
+        Err(_) => Ok(None),
+    }
+}
+
+async fn talk(mut stream: UnixStream, request: &[u8]) -> io::Result<String> {
+    stream.write_all(&[request, b"\n"].concat()).await?;
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).await?;
+    Ok(answer)
+}
+
+/// Returns when the process stops answering.
+async fn keep_probing(home: &Path, reporter: &Reporter) -> io::Error {
+    loop {
+        sleep(TICK).await;
+        if let Err(silence) = probe(home, reporter).await {
+            return silence;
+        }
+    }
+}
+
+/// Waits until the process has answered an empty request, or has ended.
+async fn probe(home: &Path, reporter: &Reporter) -> io::Result<()> {
+    let Some(stream) = connect(home).await? else {
+        return Ok(());
+    };
+    let process = stream.peer_cred().ok().and_then(|peer| peer.pid());
+    // It is 0 for a process in another container.
+    let process = process.filter(|id| *id > 0);
+    let (who, how) = match process {
+        Some(id) => (format!("process {id}"), format!("`kill -CONT {id}`")),
+        None => ("it".to_owned(), "`fg` in its terminal".to_owned()),
+    };
+    let silent = format!("{who} does not answer: if it is suspended, resume it with {how}");
+    let mut answer = std::pin::pin!(talk(stream, b""));
+    for tick in 1..=FAIL_AFTER {
+        if timeout(TICK, &mut answer).await.is_ok() {
+            return Ok(());
+        }
+        if process.is_some_and(is_suspended) {
+            let why = format!("{who} is suspended: resume it with {how}");
+            return Err(io::Error::other(why));
+        }
+        if tick == WARN_AFTER {
+            reporter.warn(format_args!("waiting for another peerglass; {silent}"));
+        }
+    }
+    Err(io::Error::other(silent))
+}
+
+/// Only Linux tells (proc_pid_status(5)).
+fn is_suspended(process: i32) -> bool {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status"));
+    status.is_ok_and(|status| status.lines().any(|line| line.starts_with("State:\tT")))
+}

@@ -1,0 +1,207 @@
+//! Executes requests on a running node.
+//!
+//! Requests from the socket and calls of a [`Files`](crate::Files) in this process take this same
+//! path.
+
+use std::net::SocketAddr;
+
+use peerglass_node::{Network, Node};
+use peerglass_store::parse_cid;
+use serde::Serialize;
+use serde_json::Value;
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+
+use crate::codes::Offer;
+use crate::codes::issue::Issuer;
+use crate::copies::execute_on_store;
+use crate::daemon::{RawPath, Request};
+use crate::error::{Error, While};
+use crate::limits::rates_as_json;
+use crate::nearby::Listed;
+use crate::node::blocking;
+use crate::repair::{Peers, repair_store};
+use crate::report::Reporter;
+use crate::share::outcome::Share;
+use crate::share::{ShareRequest, import_share, protect, publish, republish};
+use crate::status::Status;
+use crate::stores::entry::{Entry, cids, entries};
+use crate::stores::remove::Collection;
+use crate::verify::verify_store;
+
+/// How a node was started, as its [`Status`] reports it.
+#[derive(Clone, Debug)]
+pub struct Role {
+    /// The network of the node.
+    pub network: Network,
+    /// Whether the node accepts shares from other processes, and runs until it is stopped.
+    pub is_daemon: bool,
+    /// The flags of the command that started the node.
+    pub flags: Vec<String>,
+    /// The address of the control port.
+    pub control: Option<SocketAddr>,
+}
+
+/// A node with its codes and listed shares.
+#[derive(Clone)]
+pub struct Service {
+    pub(crate) node: Node,
+    pub(crate) role: Role,
+    pub(crate) codes: Issuer,
+    pub(crate) listed: Listed,
+    /// Receives the messages that belong to no operation.
+    pub(crate) reporter: Reporter,
+    stop: watch::Sender<bool>,
+    runtime: Handle,
+}
+
+impl Service {
+    /// Wraps `node`. Must be called within the node's runtime.
+    pub fn new(node: Node, role: Role, reporter: &Reporter) -> Self {
+        Self {
+            node,
+            role,
+            codes: Issuer::default(),
+            listed: Listed::default(),
+            reporter: reporter.messages_only(),
+            stop: watch::Sender::new(false),
+            runtime: Handle::current(),
+        }
+    }
+
+    /// Waits until the node is asked to stop.
+    pub async fn stop_requested(&self) {
+        // The sender is in `self`, so the channel is open.
+        let _ = self.stop.subscribe().wait_for(|stop| *stop).await;
+    }
+
+    pub(crate) fn request_stop(&self) {
+        self.stop.send_replace(true);
+    }
+
+    /// Executes `request` from a blocking thread.
+    pub(crate) fn execute_blocking(
+        &self,
+        request: Request,
+        reporter: &Reporter,
+    ) -> Result<Vec<Value>, Error> {
+        self.runtime
+            .block_on(reporter.unless_cancelled(self.execute(request, reporter)))?
+    }
+
+    /// Executes `request`, and returns the items of the reply.
+    pub(crate) async fn execute(
+        &self,
+        request: Request,
+        reporter: &Reporter,
+    ) -> Result<Vec<Value>, Error> {
+        let (node, store) = (&self.node, self.node.store().clone());
+        let nothing = |()| Vec::new();
+        match request {
+            Request::Status => values([Status::of(self).await?]),
+            Request::List => {
+                let mut all = blocking(move || entries(&store)).await?;
+                all.iter_mut().for_each(|entry| entry.set_served(self));
+                values(all)
+            }
+            Request::Discard(what) => {
+                let discard = move || {
+                    let gone = Collection::Copies.remove(Some(&store), &what.path())?;
+                    store.collect().while_doing(|| "remove it".to_owned())?;
+                    Ok(gone)
+                };
+                values(blocking(discard).await?)
+            }
+            Request::Unshare(what) => values(self.unshare(&what).await?),
+            Request::Share(request) => values([self.share(&request, reporter).await?]),
+            Request::Code(terms) => values([self
+                .codes
+                .issue(node, terms, &self.reporter)
+                .await?
+                .1
+                .to_string()]),
+            Request::Fill(code, offers) => self.codes.fill(&code, offers).await.map(nothing),
+            Request::Offer(offers) => self.listed.add(node, offers).await.map(nothing),
+            Request::Unlist(cid) => {
+                let cid = parse_cid(&cid).while_doing(|| "unlist it".to_owned())?;
+                self.listed
+                    .remove(|offer| offer.is(&cid))
+                    .await
+                    .map(nothing)
+            }
+            Request::Publish(shares, findable) => {
+                publish(node, shares, findable).await.map(nothing)
+            }
+            Request::Protect(cid, code) => values([protect(node, &cid, &code, reporter).await?]),
+            Request::Verify(what) => {
+                let reporter = reporter.clone();
+                values(blocking(move || verify_store(&store, &what, &reporter)).await?)
+            }
+            Request::Repair(what, timeout) => {
+                let (peers, mut all) = (timeout.map(|timeout| Peers { node, timeout }), Vec::new());
+                let rest =
+                    repair_store(&store, peers, what, &mut |change| all.push(change)).await?;
+                values(all.into_iter().chain(rest))
+            }
+            request @ (Request::Store(..)
+            | Request::Retrieve(..)
+            | Request::Clean
+            | Request::Quota(_)) => {
+                let is_copied = matches!(request, Request::Store(..));
+                let reporter = reporter.clone();
+                let reply = blocking(move || execute_on_store(&store, &request, &reporter)).await?;
+                if is_copied {
+                    // Copies are private.
+                    let looked = node.look_at_audiences().await;
+                    looked.while_doing(|| "keep copies back".to_owned())?;
+                }
+                Ok(vec![reply])
+            }
+            Request::Limit(limits) => {
+                limits.apply(node.rates());
+                Ok(vec![rates_as_json(node.rates())])
+            }
+            Request::Stop => {
+                self.request_stop();
+                Ok(Vec::new())
+            }
+        }
+    }
+
+    async fn share(&self, request: &ShareRequest, reporter: &Reporter) -> Result<Share, Error> {
+        let (share, ticket) =
+            import_share(self, &request.path.path(), request, reporter, |_| {}).await?;
+        let (node, root) = (self.node.clone(), ticket.cid);
+        // Sharing again without listing unlists.
+        self.listed.remove(|offer| offer.is(&root)).await?;
+        // The ticket works without the announcement.
+        tokio::spawn(async move { node.announce(root).await });
+        Ok(share)
+    }
+    async fn unshare(&self, what: &RawPath) -> Result<Vec<Entry>, Error> {
+        let (store, what) = (self.node.store().clone(), what.path());
+        let doing = || "unshare".to_owned();
+        let forget = move || {
+            let gone = Collection::Shares.remove(Some(&store), &what)?;
+            store.collect().while_doing(doing)?;
+            Ok(gone)
+        };
+        let gone = blocking(forget).await?;
+        let looked = self.node.look_at_audiences().await;
+        looked.while_doing(doing)?;
+        // The same content may be shared under another name too.
+        for cid in cids(&gone).filter(|cid| !self.node.gives(cid)) {
+            self.node.withdraw(cid).await.while_doing(doing)?;
+        }
+        let cids: Vec<_> = cids(&gone).collect();
+        let is_gone = |offer: &Offer| cids.iter().any(|cid| offer.is(cid));
+        self.listed.remove(is_gone).await?;
+        republish(&self.node, &self.reporter);
+        Ok(gone)
+    }
+}
+
+fn values(items: impl IntoIterator<Item = impl Serialize>) -> Result<Vec<Value>, Error> {
+    let values: Result<_, _> = items.into_iter().map(serde_json::to_value).collect();
+    values.while_doing(|| "write the answer".to_owned())
+}

@@ -1,0 +1,165 @@
+//! The data directory, and the directories of single commands below it.
+//!
+//! One process at a time can open a store. Others ask that process ([`crate::daemon`]), or run a node
+//! in a temporary directory: `share/NUMBER` to share or search, `get/ID` to fetch.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use peerglass_store::{DiskStore, OpenError};
+
+use crate::daemon::service::Service;
+use crate::error::{Code, Error, While};
+use crate::piped::PIPED;
+use crate::report::Reporter;
+use crate::text::name;
+
+/// The subdirectory with the stores of other processes that share.
+const SHARING: &str = "share";
+
+/// A directory with a node's key and store, and the reporter of the operation that uses it.
+#[derive(Clone)]
+pub struct DataDir {
+    path: PathBuf,
+    /// Whether the user chose it.
+    is_named: bool,
+    /// Whether it belongs to one operation.
+    is_temporary: bool,
+    pub(crate) reporter: Reporter,
+    /// The node that this process runs in it for a [`Files`](crate::Files).
+    pub(crate) service: Option<Service>,
+}
+
+impl DataDir {
+    /// Returns the `named` directory, or the platform's.
+    pub fn new(named: Option<&Path>, reporter: Reporter) -> Result<Self, Error> {
+        let path = match named {
+            Some(path) => path.to_owned(),
+            None => platform_data_dir()?,
+        };
+        // Every command narrows an existing directory, also one that opens no store in it.
+        if path.is_dir() {
+            let doing = || format!("make {} private", name(&path));
+            peerglass_store::make_directory(&path).while_doing(doing)?;
+        }
+        Ok(Self {
+            path,
+            is_named: named.is_some(),
+            is_temporary: false,
+            reporter,
+            service: None,
+        })
+    }
+
+    /// Returns its path.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Returns whether it belongs to one operation.
+    pub fn is_temporary(&self) -> bool {
+        self.is_temporary
+    }
+
+    pub(crate) fn is_named(&self) -> bool {
+        self.is_named
+    }
+
+    /// Returns a directory for a node of one operation, or this one if this process has a node.
+    pub(crate) fn temporary(&self) -> Self {
+        /// Separates concurrent operations of this process. The store expects numeric names.
+        static CREATED: AtomicU64 = AtomicU64::new(0);
+        if self.service.is_some() {
+            return self.clone();
+        }
+        let number =
+            (CREATED.fetch_add(1, Ordering::Relaxed) << 32) + u64::from(std::process::id());
+        self.temporary_at(self.path.join(SHARING).join(number.to_string()))
+    }
+
+    pub(crate) fn temporary_at(&self, path: PathBuf) -> Self {
+        Self {
+            is_temporary: true,
+            ..self.at(path)
+        }
+    }
+
+    /// Returns the directory for fetching `id`: this one if it is named and free, otherwise one per
+    /// `id`, so that fetches run concurrently and a repeated fetch resumes.
+    pub(crate) fn for_fetch(&self, id: &str) -> Self {
+        let is_free = || !matches!(DiskStore::open(&self.path), Err(OpenError::InUse(_)));
+        match self.service.is_some() || self.is_named && is_free() {
+            true => self.clone(),
+            false => self.temporary_at(self.fetches().join(id)),
+        }
+    }
+
+    /// Returns the subdirectory with the state of fetches.
+    pub(crate) fn fetches(&self) -> PathBuf {
+        self.path.join("get")
+    }
+
+    /// Returns the parent of the stores of `share -`. They are one level below those of
+    /// [`DataDir::temporary`], so that the data directory never adopts their content.
+    pub(crate) fn piped(&self) -> PathBuf {
+        self.path.join(SHARING).join(PIPED)
+    }
+
+    /// Returns the directories below this one of other processes that share, or have shared.
+    pub(crate) fn nested(&self) -> Vec<Self> {
+        let parents = [self.path.join(SHARING), self.piped()].map(fs::read_dir);
+        let entries = parents.into_iter().flatten().flatten().flatten();
+        let mut all: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
+        all.sort();
+        all.into_iter().map(|path| self.at(path)).collect()
+    }
+
+    /// Returns this directory, then the nested ones.
+    pub(crate) fn with_nested(&self) -> impl Iterator<Item = Self> {
+        std::iter::once(self.clone()).chain(self.nested())
+    }
+
+    /// Removes the directory if it is temporary.
+    pub(crate) fn release(&self) {
+        if self.is_temporary {
+            // What cannot be removed now is reused by the same command.
+            let _ = fs::remove_dir_all(&self.path);
+        }
+    }
+
+    /// Returns another directory with the same reporter.
+    pub(crate) fn at(&self, path: PathBuf) -> Self {
+        Self {
+            path,
+            is_named: true,
+            is_temporary: false,
+            reporter: self.reporter.clone(),
+            service: None,
+        }
+    }
+}
+
+/// Where programs of this platform keep a user's data (XDG base directories; Apple's and
+/// Microsoft's guidelines).
+pub(crate) fn platform_data_dir() -> Result<PathBuf, Error> {
+    let var = |name: &str| {
+        std::env::var_os(name)
+            .filter(|value| !value.is_empty())
+            .map(PathBuf::from)
+    };
+    let dir = if cfg!(target_os = "macos") {
+        var("HOME").map(|home| home.join("Library/Application Support"))
+    } else if cfg!(windows) {
+        var("LOCALAPPDATA")
+    } else {
+        var("XDG_DATA_HOME").or_else(|| var("HOME").map(|home| home.join(".local/share")))
+    };
+    dir.map(|dir| dir.join("peerglass")).ok_or_else(|| {
+        Error::new(
+            Code::Usage,
+            "find the user's data directory",
+            "neither HOME nor XDG_DATA_HOME is set: name a directory with --data-dir",
+        )
+    })
+}

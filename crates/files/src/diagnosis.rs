@@ -1,0 +1,125 @@
+//! Explains a failed fetch: which peers were tried, and with what outcome.
+
+use std::fmt::Write;
+
+use peerglass_core::plain::one_line;
+use peerglass_node::{Attempt, GetError, Node, Outcome, Reach, Role};
+use peerglass_transfer::FetchError;
+
+use crate::error::{Code, Error, Lines};
+use crate::text::count;
+
+/// The failure of a fetch, with what was tried and what came of it.
+pub(crate) async fn explain_fetch(node: &Node, what: String, error: GetError) -> Error {
+    let code = match &error {
+        GetError::Path { .. } => Code::NotFound,
+        GetError::Fetch(FetchError::NoSources | FetchError::AllSourcesFailed { .. }) => {
+            Code::NotFound
+        }
+        GetError::Fetch(FetchError::TimedOut { .. }) => Code::Failed,
+        _ => return Error::new(Code::Failed, what, error),
+    };
+    if matches!(error, GetError::Path { .. }) {
+        return Error::new(code, what, error);
+    }
+    // A node that has stopped has nothing to tell.
+    let attempts = node.attempts().await.unwrap_or_default();
+    let (connected, contacts) = match node.status().await {
+        Ok(status) => (status.peers.len(), status.contacts),
+        Err(_) => (0, 0),
+    };
+    let mut text = one_line(&error).to_string();
+    let joining = attempts
+        .iter()
+        .filter(|attempt| attempt.role == Role::Bootstrap);
+    let lost = connected == 0
+        && matches!(error, GetError::Fetch(FetchError::NoSources))
+        && joining.clone().next().is_some()
+        && joining
+            .clone()
+            .all(|attempt| attempt.outcome != Outcome::Connected);
+    if lost {
+        text = "nobody could be asked, because none of the --bootstrap peers answered: check that \
+                they run and that the addresses are right"
+            .to_owned();
+    }
+    let silent = connected == 0 && matches!(error, GetError::Fetch(FetchError::TimedOut { .. }));
+    let mut relays = node.relay_problems().borrow().clone();
+    relays.retain(|problem| !problem.is_inbound());
+    if !relays.is_empty() {
+        text =
+            "there is no direct connection to the sender, and its relay did not carry the data; \
+                the same command resumes"
+                .to_owned();
+    } else if silent {
+        text = "nobody who has it could be reached: try again when they are online, it resumes"
+            .to_owned();
+    }
+    text.extend(
+        relays
+            .iter()
+            .map(|relay| format!("\n  {}", one_line(relay))),
+    );
+    for attempt in &attempts {
+        text.push_str(&line(attempt));
+    }
+    // Writing to a string cannot fail.
+    let _ = write!(
+        text,
+        "\n  asked all in all: {}, and {} of the DHT",
+        count(connected as u64, "connected peer"),
+        count(contacts as u64, "contact")
+    );
+    let code = match (lost, silent) {
+        (true, _) => Code::Failed,
+        (_, true) => Code::NotFound,
+        _ => code,
+    };
+    Error::new(code, what, Lines(text))
+}
+
+/// Explains a search that reached no peer, if no --relay or --bootstrap peer is connected either.
+pub(crate) async fn unreachable_entry_points(node: &Node) -> Option<Lines> {
+    let attempts = node.attempts().await.ok()?;
+    let is_connected = |attempt: &Attempt| attempt.outcome == Outcome::Connected;
+    if attempts.is_empty() || attempts.iter().any(is_connected) {
+        return None;
+    }
+    let lines: String = attempts.iter().map(line).collect();
+    Some(Lines(format!(
+        "no peer could be asked, so the code may well be right: check that the peers below run and \
+         that their addresses are right{lines}"
+    )))
+}
+
+fn line(attempt: &Attempt) -> String {
+    let id = attempt.peer.id;
+    let role = match attempt.role {
+        Role::Bootstrap => "--bootstrap",
+        Role::Source => "the ticket's peer",
+        Role::Relay => "--relay",
+    };
+    let addresses: Vec<_> = attempt
+        .peer
+        .addresses
+        .iter()
+        .map(|address| format!("{address}/p2p/{id}"))
+        .collect();
+    let at = match addresses.first() {
+        None => format!("{id}, without an address"),
+        Some(first) if addresses.len() == 1 => first.clone(),
+        Some(first) => format!("{first} (and {} more ways)", addresses.len() - 1),
+    };
+    let outcome = match &attempt.outcome {
+        Outcome::Pending => "no answer yet".to_owned(),
+        Outcome::Connected => "was connected".to_owned(),
+        Outcome::Failed(why) => one_line(why).to_string(),
+    };
+    let hint = match (&attempt.outcome, Reach::of_all(&attempt.peer.addresses)) {
+        (Outcome::Connected, _) | (_, Reach::Everybody) => "",
+        (_, Reach::Nobody) => " (whoever shares it had no network)",
+        (_, Reach::Machine) => " (an address that only works on the machine that shares it)",
+        (_, Reach::Network) => " (an address that only works in the network that it is shared in)",
+    };
+    format!("\n  {role} {at}: {outcome}{hint}")
+}

@@ -1,0 +1,205 @@
+//! The error type: the operation that failed, its cause, and an exit code.
+
+use std::error::Error as StdError;
+use std::fmt::{self, Display};
+use std::process::ExitCode;
+
+use peerglass_archive::RecordedError;
+use peerglass_core::plain::{lines, one_line};
+use peerglass_trace::FilterError;
+
+/// An operation that failed. The text names the operation, the cause and, where there is one, the
+/// remedy. Control characters in it are escaped, because peers choose file names.
+#[derive(Debug)]
+pub struct Error {
+    doing: String,
+    source: Box<dyn StdError + Send + Sync>,
+    code: Code,
+}
+
+/// The category of an [`Error`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// An argument or an option is invalid.
+    InvalidInput,
+    /// The content, share or peer does not exist, or no reachable peer has it.
+    NotFound,
+    /// The operation was cancelled.
+    Interrupted,
+    /// The handle was closed.
+    Closed,
+    /// Any other failure, such as a disk or network error.
+    Other,
+}
+
+/// The exit code that a failure gives a command. It is also part of the daemon's replies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Code {
+    /// Nobody reads the results any more (`| head`): the end, but no failure.
+    Unheard = 0,
+    /// It could not be done.
+    Failed = 1,
+    /// The command line or an input file is wrong.
+    Usage = 2,
+    /// Nobody has what was asked for.
+    NotFound = 3,
+    /// A law is broken, or not what a scenario expects came of it. No failure of the command: it was
+    /// asked to find that.
+    Broken = 4,
+    /// Somebody pressed Ctrl-C.
+    Interrupted = 130,
+}
+
+impl Error {
+    /// Returns the category of the error.
+    #[must_use]
+    pub fn kind(&self) -> ErrorKind {
+        match self.code {
+            _ if self.source.is::<Closed>() => ErrorKind::Closed,
+            Code::Usage => ErrorKind::InvalidInput,
+            Code::NotFound => ErrorKind::NotFound,
+            Code::Interrupted => ErrorKind::Interrupted,
+            Code::Unheard | Code::Failed | Code::Broken => ErrorKind::Other,
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn new(
+        code: Code,
+        doing: impl Into<String>,
+        source: impl Into<Box<dyn StdError + Send + Sync>>,
+    ) -> Self {
+        Self {
+            doing: doing.into(),
+            source: source.into(),
+            code,
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn code(&self) -> Code {
+        self.code
+    }
+
+    /// The code as a number, what was being done, and why it failed: for another process.
+    pub(crate) fn parts(&self) -> (u8, String, String) {
+        let text = self.to_string();
+        let doing = format!("cannot {}: ", one_line(&self.doing));
+        let why = text.strip_prefix(&doing).unwrap_or(&text);
+        (self.code as u8, self.doing.clone(), why.to_owned())
+    }
+
+    /// What [`Error::parts`] told.
+    pub(crate) fn of_parts(code: u8, doing: String, why: String) -> Self {
+        let all = [Code::Usage, Code::NotFound, Code::Broken, Code::Interrupted];
+        let code = all.into_iter().find(|known| *known as u8 == code);
+        Self::new(code.unwrap_or(Code::Failed), doing, Lines(why))
+    }
+
+    /// Returns the text in one line, for use inside another message.
+    #[doc(hidden)]
+    pub fn in_one_line(&self) -> String {
+        self.to_string().replace("\n  ", ", ")
+    }
+}
+
+impl StdError for Error {}
+
+/// The cause of [`ErrorKind::Closed`].
+#[derive(Debug, thiserror::Error)]
+#[error("the handle is closed: open it again")]
+pub(crate) struct Closed;
+
+#[doc(hidden)]
+impl From<RecordedError> for Error {
+    fn from(error: RecordedError) -> Self {
+        Error::new(Code::Failed, "read the records", error)
+    }
+}
+
+/// A cause of several lines. Untrusted text in it is already escaped.
+#[derive(Debug)]
+pub struct Lines(pub String);
+
+impl Display for Lines {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl StdError for Lines {}
+
+/// An error as text that a terminal may have: names in it may be anybody's.
+fn text_of(error: &(dyn StdError + 'static)) -> String {
+    if error.is::<Lines>() || error.is::<FilterError>() {
+        lines(error).to_string()
+    } else {
+        one_line(error).to_string()
+    }
+}
+
+impl From<Code> for ExitCode {
+    fn from(code: Code) -> Self {
+        ExitCode::from(code as u8)
+    }
+}
+
+impl Display for Error {
+    /// `cannot DOING: WHY`, then the causes behind it that say something new, one a line.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut said = text_of(&*self.source);
+        write!(f, "cannot {}: {said}", one_line(&self.doing))?;
+        let mut cause = self.source.source();
+        while let Some(error) = cause {
+            let text = text_of(error);
+            // Many error types repeat their source in their own sentence.
+            if !said.contains(&text) {
+                write!(f, "\n  because {text}")?;
+                said.push_str(&text);
+            }
+            cause = error.source();
+        }
+        Ok(())
+    }
+}
+
+/// Turns any error into a [`Error`] that says what was being done.
+pub trait While<T> {
+    /// It failed while `doing`.
+    fn while_doing(self, doing: impl FnOnce() -> String) -> Result<T, Error>;
+    /// It failed while `doing`, because of what the user gave.
+    fn blaming_input(self, doing: impl FnOnce() -> String) -> Result<T, Error>;
+}
+
+impl<T, E: Into<Box<dyn StdError + Send + Sync>>> While<T> for Result<T, E> {
+    fn while_doing(self, doing: impl FnOnce() -> String) -> Result<T, Error> {
+        self.map_err(|error| Error::new(Code::Failed, doing(), error))
+    }
+
+    fn blaming_input(self, doing: impl FnOnce() -> String) -> Result<T, Error> {
+        self.map_err(|error| Error::new(Code::Usage, doing(), error))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_in_errors_stay_in_their_line_and_command_no_terminal() {
+        let hostile = "a\nerror: \x1b[2Jfine";
+        let shown = r"a\nerror: \u{1b}[2Jfine";
+        let failure = Error::new(Code::Failed, format!("share {hostile}"), hostile);
+        assert_eq!(
+            failure.to_string(),
+            format!("cannot share {shown}: {shown}")
+        );
+        let listed = Lines(format!("these:\n  {}", one_line(hostile)));
+        let failure = Error::new(Code::Failed, "join", listed);
+        assert_eq!(
+            failure.to_string(),
+            format!("cannot join: these:\n  {shown}")
+        );
+    }
+}

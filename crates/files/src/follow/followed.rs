@@ -1,0 +1,183 @@
+//! Followed peers and their last known publications: one file each, in `followed` in the data
+//! directory.
+
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use peerglass_core::plain::one_line;
+use peerglass_node::{Listing, PeerInfo, Ticket};
+use peerglass_store::disk::FINDABLE;
+use peerglass_store::{Cid, parse_cid, private};
+use serde::{Deserialize, Serialize};
+
+use crate::data_dir::DataDir;
+use crate::error::{Code, Error, While};
+use crate::text::name;
+
+const FOLDER: &str = "followed";
+
+/// Somebody whom one follows.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(crate) struct Followed {
+    /// What one calls them.
+    pub(crate) name: String,
+    /// Their node.
+    pub(crate) peer: String,
+    addresses: Vec<String>,
+    /// The folder that was found last.
+    folder: Option<String>,
+    pub(crate) files: Vec<PublishedFile>,
+    /// Somebody whom one does not follow: of them one sees what they let everybody find.
+    #[serde(skip)]
+    is_stranger: bool,
+}
+
+/// A file that somebody publishes.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(crate) struct PublishedFile {
+    pub(crate) path: String,
+    pub(crate) cid: String,
+    pub(crate) bytes: u64,
+}
+
+impl Followed {
+    /// Somebody whose ticket one has, or whose id.
+    pub(crate) fn new(who: &str, called: Option<&str>) -> Result<Self, Error> {
+        let doing = || format!("follow {}", one_line(short(who)));
+        let (peer, addresses) = match who.parse::<Ticket>() {
+            Ok(ticket) => {
+                let addresses = ticket.addresses.iter().map(ToString::to_string);
+                (ticket.peer.to_string(), addresses.collect())
+            }
+            Err(why) if peerglass_node::ticket::is_meant(who) => {
+                return Err(Error::new(Code::Usage, doing(), why));
+            }
+            Err(_) => (who.to_owned(), Vec::new()),
+        };
+        let end: String = peer.chars().skip(peer.len().saturating_sub(6)).collect();
+        let called = called.unwrap_or(&end).trim();
+        let is_name = |char: char| char.is_alphanumeric() || matches!(char, '_' | '-');
+        if called.is_empty() || called.len() > 60 || !called.chars().all(is_name) {
+            let why = "call them by one short word of letters and digits";
+            return Err(Error::new(Code::Usage, doing(), why));
+        }
+        let new = Self {
+            name: called.to_owned(),
+            peer,
+            addresses,
+            folder: None,
+            files: Vec::new(),
+            is_stranger: false,
+        };
+        new.info().map(|_| new.clone()).ok_or_else(|| {
+            let why = "name a ticket that they gave you (pg1…), or the id of their node (12D3…)";
+            Error::new(Code::Usage, doing(), why)
+        })
+    }
+
+    /// Somebody whom one does not know: they are called by the end of their id.
+    pub(crate) fn stranger(PeerInfo { id, addresses }: PeerInfo) -> Option<Self> {
+        let mut stranger = Self::new(&id.to_string(), None).ok()?;
+        stranger.is_stranger = true;
+        stranger.addresses = addresses.iter().map(ToString::to_string).collect();
+        Some(stranger)
+    }
+
+    /// Where they are. None if the file was damaged.
+    pub(crate) fn info(&self) -> Option<PeerInfo> {
+        let addresses = self.addresses.iter().map(|address| address.parse());
+        Some(PeerInfo {
+            id: self.peer.parse().ok()?,
+            addresses: addresses.collect::<Result<_, _>>().ok()?,
+        })
+    }
+
+    /// The folder that was found last.
+    pub(crate) fn folder(&self) -> Option<Cid> {
+        parse_cid(self.folder.as_deref()?).ok()
+    }
+
+    /// Notes what they publish now.
+    pub(crate) fn learn(&mut self, folder: Cid, listing: Listing) {
+        self.folder = Some(folder.to_string());
+        let findable = format!("{FINDABLE}/");
+        let file = |file: peerglass_node::Inside| {
+            let path = match (file.path.strip_prefix(&findable), self.is_stranger) {
+                (Some(path), true) => path.to_owned(),
+                (None, false) => file.path,
+                _ => return None,
+            };
+            Some(PublishedFile {
+                path,
+                cid: file.cid.to_string(),
+                bytes: file.bytes,
+            })
+        };
+        self.files = listing.files.into_iter().filter_map(file).collect();
+    }
+
+    /// What to fetch a file with.
+    pub(crate) fn ticket(&self, file: &PublishedFile) -> Option<String> {
+        let PeerInfo { id, addresses } = self.info()?;
+        let ticket = Ticket {
+            cid: parse_cid(&file.cid).ok()?,
+            peer: id,
+            addresses,
+        };
+        Some(ticket.to_string())
+    }
+
+    /// Writes it down, in the place of what was known before.
+    pub(crate) fn save(&self, dir: &Path) -> Result<(), Error> {
+        let doing = || format!("note that you follow {}", self.name);
+        let folder = dir.join(FOLDER);
+        private::directory(&folder).while_doing(doing)?;
+        let text = serde_json::to_vec(self).while_doing(doing)?;
+        private::replace(&self.place(dir), &text).while_doing(doing)
+    }
+
+    /// Forgets them.
+    pub(crate) fn forget(&self, dir: &Path) -> Result<(), Error> {
+        let gone = fs::remove_file(self.place(dir));
+        gone.while_doing(|| format!("follow {} no longer", self.name))
+    }
+
+    fn place(&self, dir: &Path) -> PathBuf {
+        dir.join(FOLDER).join(format!("{}.json", self.name))
+    }
+}
+
+/// All whom one follows, by name.
+pub(crate) fn load_followed(dir: &DataDir) -> Result<Vec<Followed>, Error> {
+    let doing = || "look whom you follow".to_owned();
+    let entries = match fs::read_dir(dir.path().join(FOLDER)) {
+        Err(why) if why.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries.while_doing(doing)?,
+    };
+    let mut all = Vec::new();
+    for entry in entries {
+        let path = entry.while_doing(doing)?.path();
+        if path.extension() != Some("json".as_ref()) {
+            continue;
+        }
+        let read = serde_json::from_slice(&fs::read(&path).while_doing(doing)?);
+        match read {
+            Ok(followed) => all.push(followed),
+            Err(why) => dir.reporter.warn(format_args!(
+                "{} is damaged ({why}): delete it, and follow them again",
+                name(&path)
+            )),
+        }
+    }
+    all.sort_by(|a: &Followed, b| a.name.cmp(&b.name));
+    Ok(all)
+}
+
+/// Tickets are long; errors should not be.
+fn short(who: &str) -> String {
+    match who.chars().count() {
+        0..=60 => who.to_owned(),
+        _ => who.chars().take(24).chain(['…']).collect(),
+    }
+}

@@ -1,0 +1,140 @@
+//! Following: keeps track of what known peers publish.
+
+pub(crate) mod followed;
+
+use std::time::Duration;
+
+use peerglass_core::plain::one_line;
+use peerglass_node::Node;
+use serde::Serialize;
+use tokio::task::JoinSet;
+
+use crate::data_dir::DataDir;
+use crate::error::{Code, Error};
+use crate::follow::followed::{Followed, load_followed};
+use crate::node::{Launcher, run_leased};
+use crate::report::Emit;
+
+/// A followed peer.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Publisher {
+    /// The local name for the peer.
+    pub name: String,
+    /// Its peer id.
+    pub peer: String,
+    /// The number of files that it publishes.
+    pub files: usize,
+    /// Their total size in bytes.
+    pub bytes: u64,
+    /// Whether these figures are current. If not, they are from the last successful query.
+    pub asked: bool,
+}
+
+/// Follows `who`, a ticket or peer id with an optional name. Without `who`, refreshes all followed
+/// peers.
+pub async fn follow(
+    dir: &DataDir,
+    launcher: &dyn Launcher,
+    who: Option<(&str, Option<&str>)>,
+    timeout: Duration,
+    emit: Emit<'_, Publisher>,
+) -> Result<(), Error> {
+    let known = load_followed(dir)?;
+    let new = match who {
+        Some((who, name)) => Some(Followed::new(who, name)?),
+        None => None,
+    };
+    let all = match &new {
+        Some(new) => {
+            let is_other = |one: &Followed| one.name == new.name && one.peer != new.peer;
+            if known.iter().any(is_other) {
+                // A name has only letters, digits, `_` and `-`, and may begin with a dash.
+                let why = format!(
+                    "you call somebody else so: give another name, or `peerglass unfollow -- {}`",
+                    new.name
+                );
+                return Err(Error::new(Code::Usage, format!("follow {}", new.name), why));
+            }
+            vec![new.clone()]
+        }
+        None => known.clone(),
+    };
+    if all.is_empty() {
+        return Ok(());
+    }
+    let temporary = dir.temporary();
+    let lease = launcher.launch(&temporary, None).await?;
+    let looking = async {
+        for (one, asked) in refresh(lease.node(), all, timeout).await {
+            if new.is_some() && !asked {
+                let why = "nobody who could be asked knows what they publish. They have to run \
+                           `share --publish`, and you both have to be on one network";
+                let doing = format!("follow {}", one.name);
+                return Err(Error::new(Code::NotFound, doing, why));
+            }
+            // Known by another name until now.
+            for old in known
+                .iter()
+                .filter(|old| new.is_some() && old.peer == one.peer)
+            {
+                old.forget(dir.path())?;
+            }
+            one.save(dir.path())?;
+            let bytes = one.files.iter().map(|file| file.bytes).sum();
+            emit(Publisher {
+                files: one.files.len(),
+                name: one.name,
+                peer: one.peer,
+                bytes,
+                asked,
+            })?;
+        }
+        Ok(())
+    };
+    let done = run_leased(&*lease, looking).await;
+    temporary.release();
+    done
+}
+
+/// Stops following the peer called `name`.
+pub fn unfollow(dir: &DataDir, name: &str) -> Result<(), Error> {
+    let all = load_followed(dir)?;
+    let Some(one) = all.iter().find(|one| one.name == name) else {
+        let doing = format!("follow {} no longer", one_line(name));
+        let why = "you follow nobody of that name: `peerglass follow` lists all";
+        return Err(Error::new(Code::NotFound, doing, why));
+    };
+    one.forget(dir.path())
+}
+
+/// Asks what all of them publish now, and tells of whom that could be learnt.
+pub(crate) async fn refresh(
+    node: &Node,
+    all: Vec<Followed>,
+    timeout: Duration,
+) -> Vec<(Followed, bool)> {
+    let mut asking = JoinSet::new();
+    for mut one in all {
+        let node = node.clone();
+        asking.spawn(async move {
+            let Some(who) = one.info() else {
+                return (one, false);
+            };
+            let answer = tokio::time::timeout(timeout, node.follow(&who, one.folder())).await;
+            let is_known = match answer {
+                Ok(Ok((folder, listing))) => {
+                    if let Some(listing) = listing {
+                        one.learn(folder, listing);
+                    }
+                    true
+                }
+                _ => false,
+            };
+            (one, is_known)
+        });
+    }
+    let mut all = asking.join_all().await;
+    all.sort_by(|(a, _), (b, _)| a.name.cmp(&b.name));
+    all
+}

@@ -1,0 +1,385 @@
+//! Fetching by ticket or CID: resolve the path, receive and verify the blocks, write the target.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+use std::{fs, io};
+
+use peerglass_core::plain::one_line;
+use peerglass_node::{Get, GetError};
+use peerglass_store::disk::RootKind;
+use peerglass_store::export::Found;
+use peerglass_store::import::{import_path, measure};
+use peerglass_store::{
+    BlockSink, Cid, DownloadError, HashKind, ImportOptions, Leaf, NodeBlock, StorageError,
+};
+use serde::Serialize;
+
+use crate::data_dir::DataDir;
+use crate::diagnosis::explain_fetch;
+use crate::error::{Code, Error, While};
+use crate::node::{Launcher, run_leased};
+use crate::report::{Emit, Reporter, Stage};
+use crate::share::outcome::LeftOut;
+use crate::source::Source;
+use crate::status::count_ways;
+use crate::text::name;
+
+/// A completed fetch.
+#[derive(Clone, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct Fetched {
+    /// The CID of the content.
+    pub cid: String,
+    /// The path that was written.
+    pub path: String,
+    /// The size of the content in bytes.
+    pub bytes: u64,
+    /// Bytes received from peers.
+    pub bytes_received: u64,
+    /// Bytes that were already present.
+    pub bytes_found: u64,
+    /// The number of blocks received.
+    pub blocks: u64,
+    /// The number of peers that sent blocks.
+    pub sources: u32,
+    /// The number of those peers by connection type: `direct`, `punched` or `relayed`.
+    pub ways: BTreeMap<String, usize>,
+    /// The duration in seconds.
+    pub seconds: f64,
+    /// The entries that could not be written.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<LeftOut>,
+    /// The number of blocks that each peer sent, by peer id.
+    #[serde(skip)]
+    pub blocks_by_peer: BTreeMap<String, u64>,
+    /// Whether the target already was the content, so that no peer was asked.
+    #[serde(skip)]
+    pub was_present: bool,
+}
+
+/// A fetch with its content, if that is for standard output.
+pub type Delivery = (Fetched, Option<fs::File>);
+
+/// The settings of one or more fetches.
+pub struct Fetcher<'a> {
+    /// The data directory.
+    pub dir: &'a DataDir,
+    /// The provider of nodes.
+    pub launcher: &'a dyn Launcher,
+    /// How long to wait for a block or an answer.
+    pub timeout: Duration,
+    /// Whether existing files may be replaced.
+    pub overwrite: bool,
+}
+
+impl Fetcher<'_> {
+    /// Fetches the ticket or CID `text` to `out`, by default under its own name. `-` stands for
+    /// standard output. Fails after `emit` if entries were left out.
+    pub async fn get(
+        &self,
+        text: &str,
+        out: Option<&Path>,
+        emit: Emit<'_, Delivery>,
+    ) -> Result<(), Error> {
+        let what = Source::parse(text)?;
+        let (fetched, content) = match out {
+            Some(out) if out == Path::new("-") => self.spool(text, &what).await?,
+            Some(out) => (self.save(text, &what, out).await?, None),
+            None => (self.save(text, &what, &what.name()).await?, None),
+        };
+        emit((fetched.clone(), content))?;
+        self.check_complete(&fetched)
+    }
+
+    async fn save(&self, text: &str, what: &Source, out: &Path) -> Result<Fetched, Error> {
+        let began = Instant::now();
+        // The CID at a path is only known once a peer was asked.
+        if what.path.is_empty()
+            && let Some(bytes) = size_if_present(what.root, out, &self.dir.reporter).await
+        {
+            return Ok(Fetched {
+                bytes,
+                bytes_found: bytes,
+                seconds: began.elapsed().as_secs_f64(),
+                was_present: true,
+                ..Fetched::new(what.root, out)
+            });
+        }
+        self.fetch(text, what, To::Place(out)).await
+    }
+
+    /// Fetches a file into the data directory, where a repeated command resumes it, and opens it
+    /// once it is complete and verified.
+    async fn spool(&self, text: &str, what: &Source) -> Result<Delivery, Error> {
+        let doing = || "write to standard output".to_owned();
+        peerglass_store::private::directory(&self.dir.fetches()).while_doing(doing)?;
+        let path = self.dir.fetches().join(format!("{}.out", what.id()));
+        let fetched = self.fetch(text, what, To::Output(&path)).await?;
+        let file = fs::File::open(&path).while_doing(doing)?;
+        // Removed first, so that nothing stays if the pipe is killed.
+        fs::remove_file(&path).while_doing(doing)?;
+        Ok((fetched, Some(file)))
+    }
+
+    async fn fetch(&self, text: &str, what: &Source, to: To<'_>) -> Result<Fetched, Error> {
+        let dir = self.dir.for_fetch(&what.id());
+        let lease = self.launcher.launch(&dir, Some(self.timeout)).await?;
+        let node = lease.node();
+        let meter = dir.reporter.meter(Stage::Fetching, 0);
+        let fetching = async {
+            let mut senders = BTreeMap::new();
+            let progress = |progress: peerglass_node::Progress| {
+                meter(progress.download.bytes, progress.download.total);
+                if let Some(peer) = progress.from {
+                    *senders.entry(peer).or_default() += 1;
+                }
+            };
+            let doing = || format!("get {}", short(text));
+            let sources = what.sources();
+            // Only a bare CID may be disclosed to other peers.
+            let node = match &what.ticket {
+                Some(ticket) => node.within(ticket.cid),
+                None => node.clone(),
+            };
+            let find = async {
+                let root = node.resolve(what.root, &what.path, &sources).await?;
+                let found = match to.depends() || !what.path.is_empty() {
+                    true => Some(node.look(root, &sources).await?),
+                    false => None,
+                };
+                Ok((root, found))
+            };
+            let (root, found) = match find.await {
+                Ok(found) => found,
+                Err(error) => return Err(explain_fetch(&node, doing(), error).await),
+            };
+            let out = to.path(found.as_ref(), what).blaming_input(doing)?;
+            if found == Some(Found::File)
+                && let To::Place(folder) = to
+                && is_folder(folder)
+            {
+                make_folder(folder)?;
+            }
+            let get = Get {
+                sources,
+                overwrite: self.overwrite,
+                ..Get::new(root, &out)
+            };
+            match node.get(get, progress).await {
+                Ok(fetched) => {
+                    let ways = node.status().await.map(|status| status.ways);
+                    let ways =
+                        ways.map(|ways| count_ways(&ways, |peer| senders.contains_key(peer)));
+                    let blocks = senders
+                        .iter()
+                        .map(|(peer, blocks)| (peer.to_string(), *blocks));
+                    Ok(Fetched {
+                        blocks_by_peer: blocks.collect(),
+                        ways: ways.unwrap_or_default(),
+                        ..Fetched::of(root, &fetched)
+                    })
+                }
+                Err(GetError::Download(DownloadError::OutputExists(path))) => {
+                    let why = output_exists(&path, self.overwrite);
+                    Err(Error::new(Code::Failed, doing(), why))
+                }
+                Err(error) => Err(explain_fetch(&node, doing(), error).await),
+            }
+        };
+        let fetched = run_leased(&*lease, fetching).await;
+        drop(meter);
+        // What is not whole is gone on with by the same command; when there is nothing to go on with,
+        // nothing is left behind.
+        if !node
+            .store()
+            .roots()
+            .is_ok_and(|roots| roots.iter().any(|root| root.kind == RootKind::Downloading))
+        {
+            dir.release();
+        }
+        fetched
+    }
+
+    /// Warns of each entry that was left out, and fails if there is one.
+    fn check_complete(&self, fetched: &Fetched) -> Result<(), Error> {
+        for LeftOut { path, why, .. } in &fetched.left_out {
+            self.dir
+                .reporter
+                .warn(format_args!("{path} is left out: {why}"));
+        }
+        if fetched.left_out.is_empty() {
+            return Ok(());
+        }
+        let entries = match fetched.left_out.len() {
+            1 => "1 entry is".to_owned(),
+            number => format!("{number} entries are"),
+        };
+        let or = match self.overwrite {
+            true => "",
+            false => ", or replace what stands there with --overwrite",
+        };
+        let why =
+            format!("{entries} left out, and the rest is there: give another place with -o{or}");
+        Err(Error::new(
+            Code::Failed,
+            format!("put all of it into {}", fetched.path),
+            why,
+        ))
+    }
+}
+
+impl Fetched {
+    fn new(cid: Cid, path: &Path) -> Self {
+        Self {
+            cid: cid.to_string(),
+            path: path.display().to_string(),
+            ..Self::default()
+        }
+    }
+
+    fn of(cid: Cid, fetched: &peerglass_node::Fetched) -> Self {
+        let summary = &fetched.summary;
+        let left_out = fetched.finished.left_out.iter().map(|entry| LeftOut {
+            path: entry.path.display().to_string(),
+            why: entry.why.to_string(),
+            is_hidden: false,
+        });
+        Self {
+            left_out: left_out.collect(),
+            bytes: fetched.finished.progress.total,
+            bytes_received: summary.bytes,
+            bytes_found: summary.found_bytes,
+            blocks: summary.blocks,
+            sources: summary.sources,
+            seconds: summary.took.as_secs_f64(),
+            ..Self::new(cid, &fetched.finished.path)
+        }
+    }
+}
+
+/// Where what is fetched goes.
+#[derive(Clone, Copy)]
+enum To<'a> {
+    /// To standard output, by way of this file.
+    Output(&'a Path),
+    /// There.
+    Place(&'a Path),
+}
+
+impl To<'_> {
+    /// Whether it matters what is fetched.
+    fn depends(self) -> bool {
+        match self {
+            To::Output(_) => true,
+            To::Place(out) => is_folder(out),
+        }
+    }
+
+    /// The path for what was found, or why there is none.
+    fn path(self, found: Option<&Found>, what: &Source) -> Result<PathBuf, String> {
+        match (self, found) {
+            (To::Output(_), Some(Found::Directory)) => Err(
+                "it is a folder: name a place for it with -o, or one file in it with /PATH"
+                    .to_owned(),
+            ),
+            // Alone it leads nowhere, or to what the sharer chose among the files here.
+            (_, Some(Found::Link(target))) => Err(format!(
+                "it is a link to {}, which does not come with it: name that instead, with /PATH",
+                one_line(target)
+            )),
+            (To::Place(out), Some(Found::File)) if is_folder(out) => Ok(out.join(what.name())),
+            (To::Output(out) | To::Place(out), _) => Ok(out.to_owned()),
+        }
+    }
+}
+
+/// Whether `out` means a folder: it is one, or is written like one.
+pub(crate) fn is_folder(out: &Path) -> bool {
+    let written = out.as_os_str().as_encoded_bytes();
+    out.is_dir()
+        || written
+            .last()
+            .is_some_and(|last| std::path::is_separator((*last).into()))
+}
+
+/// Says which flags help when other content is at the output path.
+pub(crate) fn output_exists(path: &Path, overwrite: bool) -> String {
+    let or = match (overwrite, path.is_dir()) {
+        (false, false) => ", or replace it with --overwrite",
+        (false, true) => ", or replace the files in it with --overwrite",
+        (true, _) => {
+            " (--overwrite does not replace a folder with a file, or a file with a folder)"
+        }
+    };
+    let path = path.display();
+    format!("{path} exists already and is not this content: give another output path with -o{or}")
+}
+
+/// A folder that was named for a file is made, as long as the one above it is there: otherwise the
+/// name is more likely misspelt.
+pub(crate) fn make_folder(folder: &Path) -> Result<(), Error> {
+    let doing = || format!("make the folder {}", name(folder));
+    match fs::create_dir(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            let above = folder.parent().unwrap_or(folder);
+            let why = format!(
+                "{} is not there: make it first, or name another",
+                name(above)
+            );
+            Err(Error::new(Code::Usage, doing(), why))
+        }
+        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error).while_doing(doing),
+        _ => Ok(()),
+    }
+}
+
+/// How many bytes are at `out`, if that is the content already. Found out without asking anybody,
+/// so that it also works when nobody is there.
+///
+/// Content that other software cut into other pieces is not recognized here, but later, by its
+/// blocks.
+async fn size_if_present(cid: Cid, out: &Path, reporter: &Reporter) -> Option<u64> {
+    let options = ImportOptions {
+        hash: HashKind::from_code(cid.hash().code())?,
+        hidden: true,
+        ..ImportOptions::default()
+    };
+    let (out, total) = (out.to_owned(), measure(out, &options).ok()?);
+    let (meter, reporter) = (reporter.meter(Stage::Comparing, total), reporter.clone());
+    let import = move || {
+        let progress = &mut |bytes| {
+            meter(bytes, total);
+            reporter.flow()
+        };
+        import_path(&out, &options, &mut Discard, progress)
+    };
+    let imported = tokio::task::spawn_blocking(import).await.ok()?.ok()?;
+    (imported.root == cid).then_some(imported.bytes)
+}
+
+/// Takes an import's blocks and keeps none.
+struct Discard;
+
+impl BlockSink for Discard {
+    fn wants_bytes(&self) -> bool {
+        false
+    }
+
+    fn leaf(&mut self, _: Leaf<'_>) -> Result<(), StorageError> {
+        Ok(())
+    }
+
+    fn node(&mut self, _: NodeBlock<'_>) -> Result<(), StorageError> {
+        Ok(())
+    }
+}
+
+/// Tickets are long; errors should not be.
+fn short(what: &str) -> String {
+    if what.chars().count() <= 70 {
+        what.to_owned()
+    } else {
+        what.chars().take(24).chain(['…']).collect()
+    }
+}

@@ -1,0 +1,86 @@
+//! Peer-to-peer file sharing: share, fetch, store, verify, repair, follow and search.
+//!
+//! [`Files`] is a handle to a data directory. It runs a node in this process, or works through the
+//! daemon that already serves the directory. The `peerglass` command uses the same code.
+//!
+//! ```
+//! use peerglass_files::{Files, Options};
+//!
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let dir = tempfile::tempdir()?;
+//! let path = |name| dir.path().join(name);
+//! std::fs::write(path("x.txt"), "hello")?;
+//!
+//! let local = Options::new().listen("/ip4/127.0.0.1/tcp/0").mdns(false);
+//! let a = Files::open_with(path("a"), local.clone()).await?;
+//! let b = Files::open_with(path("b"), local).await?;
+//!
+//! let share = a.share(path("x.txt")).await?;
+//! b.get(&share.ticket, path("y.txt")).await?;
+//! assert_eq!(std::fs::read(path("y.txt"))?, b"hello");
+//!
+//! a.close().await?;
+//! b.close().await?;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! Content is named in three ways:
+//!
+//! | name | example | contains |
+//! |---|---|---|
+//! | CID | `bafy…` | the hash of the content; providers are looked up in the DHT |
+//! | ticket | `pg1…` | a CID, and the id and addresses of a peer that has it |
+//! | code | `417-ocean-violin` | a short password that is exchanged for tickets (SPAKE2) |
+//!
+//! The library never prints. Use [`Options::on_message`] for warnings and
+//! [`Files::with_progress`] for progress. Results serialize as the command's `--json` output.
+
+mod chunks;
+mod codes;
+mod copies;
+mod daemon;
+mod data_dir;
+mod diagnosis;
+mod error;
+mod files;
+mod follow;
+mod get;
+mod hint;
+#[doc(hidden)]
+pub mod internal;
+mod limits;
+mod maintenance;
+mod nearby;
+mod node;
+mod options;
+mod piped;
+mod repair;
+mod report;
+mod scratch;
+mod search;
+mod share;
+mod source;
+mod status;
+mod stores;
+mod text;
+mod verify;
+
+pub use peerglass_node::Network;
+
+pub use crate::codes::Offer;
+pub use crate::copies::{Cleaned, Retrieved, Stored};
+pub use crate::error::{Error, ErrorKind};
+pub use crate::files::Files;
+pub use crate::follow::Publisher;
+pub use crate::get::Fetched;
+pub use crate::nearby::Neighbor;
+pub use crate::options::{GetOptions, Hash, Options, SearchOptions, ShareOptions};
+pub use crate::repair::outcome::{Repair, RepairSource, RepairState};
+pub use crate::report::{Message, Progress, Stage};
+pub use crate::search::Match;
+pub use crate::share::outcome::{LeftOut, Reach, Share, Suspect};
+pub use crate::status::{PeerStats, Status};
+pub use crate::stores::entry::{Audience, Entry, EntryKind, Visibility};
+pub use crate::verify::{Damage, DamagedFile, ParityHealth, Verified};

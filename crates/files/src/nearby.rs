@@ -1,0 +1,129 @@
+//! Listed shares, which every peer on the LAN can discover.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use peerglass_node::{Near, Node, RunError, Seen};
+use peerglass_store::Cid;
+use serde::Serialize;
+use tokio::sync::OnceCell;
+
+use crate::codes::{Offer, from_parcel, to_parcel};
+use crate::data_dir::DataDir;
+use crate::error::{Error, While};
+use crate::node::{Launcher, run_leased};
+use crate::report::Emit;
+
+/// A machine on the LAN with listed shares.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Neighbor {
+    /// The host name that it reports. It is untrusted.
+    pub host: String,
+    /// Its peer id.
+    pub peer: String,
+    /// Its listed shares.
+    pub offers: Vec<Offer>,
+}
+
+/// Emits the machines that answer within `timeout`. Returns how many were asked.
+pub async fn nearby(
+    dir: &DataDir,
+    launcher: &dyn Launcher,
+    timeout: Duration,
+    emit: Emit<'_, Neighbor>,
+) -> Result<u32, Error> {
+    let doing = || "look at what is offered around".to_owned();
+    let temporary = dir.temporary();
+    let lease = launcher.launch(&temporary, None).await?;
+    let work = async {
+        let near = near_of(&temporary, lease.node()).await.while_doing(doing)?;
+        let mut emitted = Ok(());
+        let seen = |seen: Seen| {
+            if emitted.is_ok() {
+                emitted = emit(Neighbor {
+                    host: seen.host,
+                    peer: seen.peer.id.to_string(),
+                    offers: from_parcel(seen.parcel),
+                });
+            }
+        };
+        let asked = near.look(timeout, seen).await.while_doing(doing)?;
+        emitted.map(|()| asked)
+    };
+    let asked = run_leased(&*lease, work).await;
+    temporary.release();
+    asked
+}
+
+/// Returns the listing protocol of `node`. A node runs it once, so a handle's is reused.
+pub(crate) async fn near_of(dir: &DataDir, node: &Node) -> Result<Near, RunError> {
+    match &dir.service {
+        Some(service) => service.listed.near(node).await,
+        None => node.near().await,
+    }
+}
+
+/// What this machine offers openly, for as long as its node runs. Nothing, until somebody asks for it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Listed {
+    near: Arc<OnceCell<Near>>,
+    offers: Arc<Mutex<Vec<Offer>>>,
+}
+
+impl Listed {
+    /// Offers these too.
+    pub(crate) async fn add(&self, node: &Node, offers: Vec<Offer>) -> Result<(), Error> {
+        self.near(node).await.while_doing(offering)?;
+        self.change(|all| {
+            all.retain(|old| !offers.iter().any(|new| new.name == old.name));
+            all.extend(offers);
+        })
+        .await
+    }
+
+    /// Offers these no longer.
+    pub(crate) async fn remove(&self, is_gone: impl Fn(&Offer) -> bool) -> Result<(), Error> {
+        self.change(|all| all.retain(|offer| !is_gone(offer))).await
+    }
+
+    /// What is offered, by its CID.
+    pub(crate) fn has(&self, cid: &Cid) -> bool {
+        let offers = self.offers.lock().unwrap_or_else(PoisonError::into_inner);
+        offers.iter().any(|offer| offer.is(cid))
+    }
+
+    async fn near(&self, node: &Node) -> Result<Near, RunError> {
+        self.near.get_or_try_init(|| node.near()).await.cloned()
+    }
+
+    async fn change(&self, change: impl FnOnce(&mut Vec<Offer>)) -> Result<(), Error> {
+        let offers = {
+            let mut offers = self.offers.lock().unwrap_or_else(PoisonError::into_inner);
+            change(&mut offers);
+            offers.clone()
+        };
+        match self.near.get() {
+            Some(near) => near
+                .offer(host(), to_parcel(offers))
+                .await
+                .while_doing(offering),
+            None => Ok(()),
+        }
+    }
+}
+
+fn offering() -> String {
+    "offer it to everybody around".to_owned()
+}
+
+/// What this machine is called.
+fn host() -> String {
+    let told = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
+    let named = ["HOSTNAME", "COMPUTERNAME"]
+        .iter()
+        .find_map(|name| std::env::var(name).ok());
+    let name = told.or(named).map(|name| name.trim().to_owned());
+    name.filter(|name| !name.is_empty())
+        .unwrap_or_else(|| "a machine without a name".to_owned())
+}

@@ -1,0 +1,402 @@
+//! Options of a handle and of its operations.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use peerglass_node::{Invitation, Multiaddr, Network};
+use peerglass_store::MemoryStore;
+use serde::{Deserialize, Serialize};
+
+use crate::codes::issue::Terms;
+use crate::data_dir::DataDir;
+use crate::error::{Error, While};
+use crate::report::{Message, Reporter};
+use crate::text::hex;
+
+/// Options for [`Files::open_with`](crate::Files::open_with). Addresses are multiaddrs, such as
+/// `/ip4/127.0.0.1/tcp/0`.
+///
+/// A handle that attaches to another process applies them to the temporary nodes with which it
+/// fetches and searches. The network and the invitation must be those of that process.
+#[derive(Clone, Debug)]
+pub struct Options {
+    pub(crate) network: Network,
+    listen: Vec<String>,
+    announce: Vec<String>,
+    bootstrap: Vec<String>,
+    relays: Vec<String>,
+    upnp: bool,
+    relaying: bool,
+    invitation: Option<PathBuf>,
+    mdns: Option<bool>,
+    pub(crate) download_only: bool,
+    earlier_shares: bool,
+    pub(crate) daemon: bool,
+    pub(crate) timeout: Duration,
+    pub(crate) reporter: Reporter,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            network: Network::Lan,
+            listen: Vec::new(),
+            announce: Vec::new(),
+            bootstrap: Vec::new(),
+            relays: Vec::new(),
+            upnp: false,
+            relaying: true,
+            invitation: None,
+            mdns: None,
+            download_only: false,
+            earlier_shares: false,
+            daemon: false,
+            timeout: Duration::from_secs(60),
+            reporter: Reporter::default(),
+        }
+    }
+}
+
+impl Options {
+    /// Returns the defaults.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Sets the network to join. Default: [`Network::Lan`].
+    #[must_use]
+    pub fn network(mut self, network: Network) -> Self {
+        self.network = network;
+        self
+    }
+
+    /// Adds an address to listen on. Default: TCP and QUIC on all interfaces, on free ports.
+    #[must_use]
+    pub fn listen(mut self, address: impl Into<String>) -> Self {
+        self.listen.push(address.into());
+        self
+    }
+
+    /// Adds an external address, such as a forwarded port, to advertise and to put in tickets.
+    #[must_use]
+    pub fn announce(mut self, address: impl Into<String>) -> Self {
+        self.announce.push(address.into());
+        self
+    }
+
+    /// Adds a peer to join through. The address ends in `/p2p/PEERID`.
+    #[must_use]
+    pub fn bootstrap(mut self, address: impl Into<String>) -> Self {
+        self.bootstrap.push(address.into());
+        self
+    }
+
+    /// Adds a relay for NAT traversal. Relays and UPnP are not used on [`Network::Lan`].
+    #[must_use]
+    pub fn relay(mut self, address: impl Into<String>) -> Self {
+        self.relays.push(address.into());
+        self
+    }
+
+    /// Sets whether to request a port mapping by UPnP. Default: no.
+    #[must_use]
+    pub fn upnp(mut self, enabled: bool) -> Self {
+        self.upnp = enabled;
+        self
+    }
+
+    /// Sets whether to relay for other peers on [`Network::Private`]. Default: yes.
+    #[must_use]
+    pub fn relaying(mut self, enabled: bool) -> Self {
+        self.relaying = enabled;
+        self
+    }
+
+    /// Restricts the node to the closed group of this invitation file.
+    #[must_use]
+    pub fn invitation(mut self, path: impl Into<PathBuf>) -> Self {
+        self.invitation = Some(path.into());
+        self
+    }
+
+    /// Sets whether to discover peers by mDNS. Default: only on [`Network::Lan`].
+    #[must_use]
+    pub fn mdns(mut self, enabled: bool) -> Self {
+        self.mdns = Some(enabled);
+        self
+    }
+
+    /// Makes the node a client that serves no blocks, DHT requests or relayed connections.
+    /// Sharing fails. Default: no.
+    #[must_use]
+    pub fn download_only(mut self, enabled: bool) -> Self {
+        self.download_only = enabled;
+        self
+    }
+
+    /// Sets whether to serve the shares that the data directory already holds. Default: no.
+    #[must_use]
+    pub fn earlier_shares(mut self, enabled: bool) -> Self {
+        self.earlier_shares = enabled;
+        self
+    }
+
+    /// Makes the node the directory's daemon: it accepts shares and `peerglass stop` from other
+    /// processes, republishes, and verifies its content once a day. Default: no.
+    #[must_use]
+    pub fn daemon(mut self, enabled: bool) -> Self {
+        self.daemon = enabled;
+        self
+    }
+
+    /// Sets how long fetching, repairing and following wait without an answer. Default: 60 s.
+    #[must_use]
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+
+    /// Sets the receiver of remarks and warnings. It is called on any thread.
+    #[must_use]
+    pub fn on_message(mut self, callback: impl Fn(Message) + Send + Sync + 'static) -> Self {
+        self.reporter = self.reporter.with_messages(callback);
+        self
+    }
+
+    /// Returns the options of a node in `dir`.
+    #[doc(hidden)]
+    pub fn for_node(&self, dir: &DataDir) -> Result<peerglass_node::Options, Error> {
+        const PLAIN: &str = "/ip4/192.0.2.1/tcp/4001";
+        const RELAY: &str = "/ip4/192.0.2.1/udp/4001/quic-v1/p2p/12D3…";
+        let mut node = peerglass_node::Options::new(dir.path());
+        node.network = self.network;
+        node.listen = parse_addresses(&self.listen, "--listen", PLAIN)?;
+        node.announce = parse_addresses(&self.announce, "--announce", PLAIN)?;
+        node.bootstrap = parse_addresses(&self.bootstrap, "--bootstrap", PLAIN)?;
+        node.relays = parse_addresses(&self.relays, "--relay", RELAY)?;
+        node.forwarding = self.upnp;
+        node.helps = self.relaying && !self.download_only;
+        node.invitation = self.load_invitation()?;
+        node.mdns = self.mdns;
+        node.earlier_shares = self.earlier_shares && !self.download_only;
+        if self.download_only {
+            node.server = Some(false);
+            node.source = Some(Arc::new(MemoryStore::default()));
+        }
+        Ok(node)
+    }
+
+    /// Returns the id of the closed group, as [`Status::group`](crate::Status::group) has it.
+    pub(crate) fn group(&self) -> Result<Option<String>, Error> {
+        Ok(self
+            .load_invitation()?
+            .map(|invitation| hex(&invitation.group())))
+    }
+
+    fn load_invitation(&self) -> Result<Option<Invitation>, Error> {
+        let invitation = self.invitation.as_deref().map(Invitation::load).transpose();
+        invitation.blaming_input(|| "join the closed group".to_owned())
+    }
+}
+
+fn parse_addresses(texts: &[String], flag: &str, example: &str) -> Result<Vec<Multiaddr>, Error> {
+    let parse = |text: &String| {
+        let doing = || format!("read {flag} {text} as a multiaddr, like {example}");
+        text.parse().blaming_input(doing)
+    };
+    texts.iter().map(parse).collect()
+}
+
+/// The hash function of a share's blocks.
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Hash {
+    /// BLAKE3.
+    Blake3,
+    /// SHA2-256, which every IPFS implementation supports.
+    Sha256,
+}
+
+/// Options for [`Files::share_with`](crate::Files::share_with).
+#[derive(Clone, Debug)]
+pub struct ShareOptions {
+    pub(crate) hash: Option<Hash>,
+    pub(crate) hidden: bool,
+    pub(crate) permissions: bool,
+    pub(crate) times: bool,
+    pub(crate) parity: Option<String>,
+    pub(crate) listed: bool,
+    pub(crate) publish: bool,
+    pub(crate) findable: bool,
+    pub(crate) code: bool,
+    pub(crate) terms: Terms,
+}
+
+impl Default for ShareOptions {
+    fn default() -> Self {
+        Self {
+            hash: None,
+            hidden: true,
+            permissions: true,
+            times: false,
+            parity: None,
+            listed: false,
+            publish: false,
+            findable: false,
+            code: false,
+            terms: Terms {
+                words: 2,
+                people: 1,
+            },
+        }
+    }
+}
+
+impl ShareOptions {
+    /// Returns the defaults.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Sets the hash function. Default: BLAKE3, or SHA2-256 on [`Network::Ipfs`].
+    #[must_use]
+    pub fn hash(mut self, hash: Hash) -> Self {
+        self.hash = Some(hash);
+        self
+    }
+
+    /// Sets whether to include files whose names begin with a dot. Default: yes.
+    #[must_use]
+    pub fn hidden(mut self, included: bool) -> Self {
+        self.hidden = included;
+        self
+    }
+
+    /// Sets whether to record which files are executable or private. Without that, the CID equals
+    /// that of other IPFS implementations. Default: yes.
+    #[must_use]
+    pub fn permissions(mut self, included: bool) -> Self {
+        self.permissions = included;
+        self
+    }
+
+    /// Sets whether to record modification times, which then affect the CID. Default: no.
+    #[must_use]
+    pub fn times(mut self, included: bool) -> Self {
+        self.times = included;
+        self
+    }
+
+    /// Adds Reed–Solomon parity for repairs: `32+4` keeps 4 parity blocks per 32 data blocks.
+    #[must_use]
+    pub fn parity(mut self, code: impl Into<String>) -> Self {
+        self.parity = Some(code.into());
+        self
+    }
+
+    /// Sets whether every peer on the LAN can list the share. Default: no.
+    #[must_use]
+    pub fn listed(mut self, enabled: bool) -> Self {
+        self.listed = enabled;
+        self
+    }
+
+    /// Sets whether followers see the share. Default: no.
+    #[must_use]
+    pub fn publish(mut self, enabled: bool) -> Self {
+        self.publish = enabled;
+        self
+    }
+
+    /// Sets whether to publish the share and let any peer find it by its name. Default: no.
+    #[must_use]
+    pub fn findable(mut self, enabled: bool) -> Self {
+        self.findable = enabled;
+        self
+    }
+
+    /// Sets whether to create a short code, such as `417-ocean-violin`. Default: no.
+    #[must_use]
+    pub fn code(mut self, enabled: bool) -> Self {
+        self.code = enabled;
+        self
+    }
+
+    /// Sets the number of words in the code, from 2 to 8. Default: 2.
+    #[must_use]
+    pub fn code_words(mut self, words: u8) -> Self {
+        self.terms.words = words;
+        self
+    }
+
+    /// Sets how often the code can be redeemed. Default: once.
+    #[must_use]
+    pub fn code_uses(mut self, uses: u32) -> Self {
+        self.terms.people = uses;
+        self
+    }
+}
+
+/// Options for [`Files::get_with`](crate::Files::get_with) and
+/// [`Files::retrieve`](crate::Files::retrieve).
+#[derive(Clone, Debug, Default)]
+pub struct GetOptions {
+    pub(crate) overwrite: bool,
+}
+
+impl GetOptions {
+    /// Returns the defaults.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Sets whether to replace existing files once the content is complete. Default: no.
+    #[must_use]
+    pub fn overwrite(mut self, enabled: bool) -> Self {
+        self.overwrite = enabled;
+        self
+    }
+}
+
+/// Options for [`Files::search`](crate::Files::search).
+#[derive(Clone, Debug)]
+pub struct SearchOptions {
+    pub(crate) everywhere: bool,
+    pub(crate) timeout: Duration,
+}
+
+impl Default for SearchOptions {
+    fn default() -> Self {
+        Self {
+            everywhere: false,
+            timeout: Duration::from_secs(5),
+        }
+    }
+}
+
+impl SearchOptions {
+    /// Returns the defaults.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Sets whether to also ask unknown peers with findable shares. Default: no.
+    #[must_use]
+    pub fn everywhere(mut self, enabled: bool) -> Self {
+        self.everywhere = enabled;
+        self
+    }
+
+    /// Sets how long to wait for answers. Default: 5 s.
+    #[must_use]
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+}

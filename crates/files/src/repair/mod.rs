@@ -1,0 +1,277 @@
+//! Repair of one store: from parity and other local copies first, then from peers.
+
+mod blocks;
+pub(crate) mod outcome;
+pub(crate) mod passes;
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use peerglass_node::{Get, Node};
+use peerglass_store::disk::{Root, RootKind};
+use peerglass_store::parity::{Damage, Damaged, Mending, Report};
+use peerglass_store::{Cid, DiskStore, DownloadError, ParityError};
+use tokio::sync::watch;
+
+use crate::daemon::RawPath;
+use crate::error::{Error, While};
+use crate::hint::Hint;
+use crate::maintenance::LastCheck;
+use crate::node::{blocking, unix_seconds};
+use crate::repair::outcome::{Repair, RepairSource, RepairState};
+use crate::repair::passes::OnRepair;
+use crate::text::name;
+use crate::verify::{Target, select};
+
+/// Who is asked for what cannot be made here, and for how long in vain.
+#[derive(Clone, Copy)]
+pub(crate) struct Peers<'a> {
+    pub(crate) node: &'a Node,
+    pub(crate) timeout: Duration,
+}
+
+/// Mends what is kept under these names, or all; with `peers` also from them. Returns what was not
+/// repaired.
+pub(crate) async fn repair_store(
+    store: &DiskStore,
+    peers: Option<Peers<'_>>,
+    what: Vec<RawPath>,
+    changed: OnRepair<'_>,
+) -> Result<Vec<Repair>, Error> {
+    let (is_named, at) = (!what.is_empty(), store.clone());
+    let (mut rest, mut repaired, mut whole) = (Vec::new(), Vec::new(), Vec::new());
+    let mut shares = blocking(move || select(&at, &what)).await?;
+    // Of several versions of a file that all miss something, the last one is meant.
+    shares.sort_by_key(|one| Reverse(one.root.when));
+    let (mut files, mut reports) = (BTreeSet::new(), Vec::new());
+    let mut record = |repair: Repair| {
+        if repair.state == RepairState::Mended {
+            repaired.push(repair.path.clone());
+        }
+        match repair.is_change() {
+            true => changed(repair),
+            false => rest.push(repair),
+        }
+    };
+    for one in shares {
+        let before = files.len();
+        let report = repair_files(store, peers, one, is_named, &mut files, &mut record).await?;
+        if files.len() > before {
+            whole.push(report.root.clone());
+        }
+        reports.push(report);
+    }
+    let (at, mended) = (store.clone(), files.clone());
+    let finish = move || {
+        let ended = unshare_corrupt(&at, &whole, &mended)?;
+        reports.retain(|report| !ended.iter().any(|(root, _)| *root == report.root));
+        let blocks = reports
+            .iter()
+            .filter_map(|report| blocks::repair(&at, report));
+        Ok::<_, Error>((blocks.collect::<Vec<_>>(), ended))
+    };
+    let (blocks, ended) = blocking(finish).await?;
+    for (root, file) in ended {
+        let why = "that share held the damaged file. Share again to offer the files as they are";
+        record(Repair {
+            cid: Some(root.cid.to_string()),
+            ..Repair::new(&file, RepairState::Unshared, why)
+        });
+    }
+    let (blocks, lost_blocks): (Vec<_>, Vec<_>) = blocks.into_iter().partition(Repair::is_change);
+    blocks.into_iter().for_each(record);
+    LastCheck::forget(store.dir(), repaired.iter().map(String::as_str));
+    // What one share could not repair, another may have.
+    rest.retain(|repair| !files.contains(Path::new(&repair.path)));
+    rest.extend(lost_blocks);
+    Ok(rest)
+}
+
+/// Removes shares that were created from a file while it was corrupt: after the repair, their CIDs
+/// do not match it. Returns each with such a file.
+fn unshare_corrupt(
+    store: &DiskStore,
+    whole: &[Root],
+    files: &BTreeSet<PathBuf>,
+) -> Result<Vec<(Root, PathBuf)>, Error> {
+    let doing = || "end the share of what was damaged".to_owned();
+    let is_other = |root: &Root| {
+        root.kind == RootKind::Shared
+            && files.iter().any(|file| file.starts_with(&root.path))
+            && !whole.iter().any(|mended| mended.cid == root.cid)
+    };
+    let mut ended = store.roots().while_doing(doing)?;
+    ended.retain(is_other);
+    let mut of_damage = Vec::new();
+    for root in ended {
+        let report = store.verify(&root, &mut peerglass_store::import::unwatched);
+        let suspects = store.suspects(&root).while_doing(doing)?;
+        // What its owner has changed or deleted since is no damage.
+        let was_corrupt = |file: &Damaged| {
+            let is_suspect = suspects.iter().any(|suspect| suspect.path == file.path);
+            files.contains(&file.path) && (file.damage == Damage::Decayed || is_suspect)
+        };
+        let mut damaged = report.while_doing(doing)?.damaged.into_iter();
+        of_damage.extend(damaged.find(was_corrupt).map(|file| (root, file.path)));
+    }
+    let ended = store.unshare_if(|root| of_damage.iter().any(|(ended, _)| ended == root));
+    ended.while_doing(doing)?;
+    Ok(of_damage)
+}
+
+/// Repairs the files of one share, and adds them to `files`. Returns what was wrong before.
+async fn repair_files(
+    store: &DiskStore,
+    peers: Option<Peers<'_>>,
+    target: Target,
+    is_named: bool,
+    files: &mut BTreeSet<PathBuf>,
+    record: &mut (impl FnMut(Repair) + Send),
+) -> Result<Report, Error> {
+    let (root, at) = (target.root.clone(), store.clone());
+    let look = move || {
+        let doing = || format!("read {}", name(&root.path));
+        let report = at.verify(&root, &mut peerglass_store::import::unwatched);
+        let mending = Mending::open(&at, &root.cid).while_doing(doing)?;
+        let suspects = at.suspects(&root).while_doing(doing)?;
+        Ok::<_, Error>((report.while_doing(doing)?, Arc::new(mending), suspects))
+    };
+    let (report, mending, suspects) = blocking(look).await?;
+    let damaged = target.damaged(&report).cloned();
+    // To a share of the damage, or of another version, what was just mended looks damaged.
+    let damaged: Vec<_> = damaged.filter(|file| !files.contains(&file.path)).collect();
+    // Whoever names a folder does not mean each file that they have written in it.
+    let is_meant = |file: &Damaged| {
+        is_named && (file.path == target.root.path || target.within.as_ref() == Some(&file.path))
+    };
+    for file in &damaged {
+        let left = |why: &str| Repair::new(&file.path, RepairState::Left, why);
+        let command = Hint::new("repair").arg(&file.path);
+        let repair = match file.damage {
+            // The store's own are mended together.
+            Damage::Copy => continue,
+            Damage::Refused => lost_here(file, "it cannot be read: look at who owns it"),
+            _ if suspects.iter().any(|suspect| suspect.path == file.path) => left(
+                "it looked damaged when this version was shared, so it is restored only from the \
+                 earlier one",
+            ),
+            Damage::Changed if !is_meant(file) => left(&format!(
+                "it was written to after it was shared. `{command}` brings back what was shared, \
+                 and keeps this beside it"
+            )),
+            // A disk that is not plugged in, or a file that its owner has moved or deleted.
+            Damage::Gone if !is_named => left(&format!("it is gone. `{command}` brings it back")),
+            _ => repair_file(store, peers, &target.root.cid, file, &mending).await?,
+        };
+        if repair.state == RepairState::Mended {
+            files.insert(file.path.clone());
+        }
+        record(repair);
+    }
+    Ok(report)
+}
+
+/// Mends one file, and returns what became of it.
+async fn repair_file(
+    store: &DiskStore,
+    peers: Option<Peers<'_>>,
+    root: &Cid,
+    damaged: &Damaged,
+    mending: &Arc<Mending>,
+) -> Result<Repair, Error> {
+    let mended = |from: RepairSource, kept: Option<PathBuf>| Repair {
+        from: Some(from),
+        kept: kept.map(|kept| kept.display().to_string()),
+        why: None,
+        ..Repair::new(&damaged.path, RepairState::Mended, "")
+    };
+    let (at, file, mending) = (store.clone(), damaged.clone(), Arc::clone(mending));
+    let why = match blocking(move || Ok(at.mend_file(&mending, &file, unix_seconds()))).await? {
+        Ok(kept) => return Ok(mended(RepairSource::Parity, kept)),
+        Err(why) => why,
+    };
+    let lost = match (local_obstacle(&why), peers) {
+        (Some(obstacle), _) => Some(lost_here(damaged, &obstacle)),
+        (None, None) => Some(Repair::new(
+            &damaged.path,
+            RepairState::Lost,
+            &why.to_string(),
+        )),
+        (None, Some(peers)) => (fetch(peers, root, damaged).await.err()).map(|peers| {
+            Repair::new(
+                &damaged.path,
+                RepairState::Lost,
+                &format!("{why}. From peers: {peers}"),
+            )
+        }),
+    };
+    let (at, file) = (store.clone(), damaged.clone());
+    if let Some(lost) = lost {
+        // What was begun is of no use alone.
+        let _ = blocking(move || Ok(at.give_up_copy(&file))).await;
+        return Ok(lost);
+    }
+    Ok(match blocking(move || Ok(at.take_place(&file))).await? {
+        Ok(kept) => mended(RepairSource::Peers, kept),
+        Err(why) => lost_here(damaged, &why.to_string()),
+    })
+}
+
+/// Describes `error` if it is not a lack of data, so that peers cannot help.
+fn local_obstacle(error: &ParityError) -> Option<String> {
+    match error {
+        ParityError::Download(
+            DownloadError::OutputExists(path)
+            | DownloadError::PartExists(path)
+            | DownloadError::NotAFile(path),
+        ) => Some(format!(
+            "{} is in the way, and the repaired file is built under that name: move it away, then \
+             repair again",
+            path.display()
+        )),
+        ParityError::Storage(_) | ParityError::Download(_) | ParityError::Import(_) => {
+            Some(error.to_string())
+        }
+        _ => None,
+    }
+}
+
+/// Reports a file that cannot be repaired for a reason on this machine.
+fn lost_here(file: &Damaged, why: &str) -> Repair {
+    Repair {
+        local: true,
+        ..Repair::new(&file.path, RepairState::Lost, why)
+    }
+}
+
+/// Fetches what the copy beside a damaged file lacks, and nothing else.
+async fn fetch(
+    Peers { node, timeout }: Peers<'_>,
+    root: &Cid,
+    damaged: &Damaged,
+) -> Result<(), String> {
+    // Peers are found by the whole share, and asked only if they know it already.
+    let node = node.within(*root);
+    let get = Get::new(damaged.cid, damaged.copy_path());
+    // A node in the background has a patience of its own. One that was started for this says more
+    // of why it gives up, and has a second for that.
+    let (came, mut is_whole) = watch::channel(false);
+    let silence = async {
+        let limit = timeout.saturating_add(Duration::from_secs(1));
+        while tokio::time::timeout(limit, is_whole.changed())
+            .await
+            .is_ok()
+            || *is_whole.borrow()
+        {}
+    };
+    let fetching = node.get(get, |far| {
+        came.send_replace(far.download.bytes == far.download.total);
+    });
+    tokio::select! {
+        fetched = fetching => fetched.map(drop).map_err(|why| why.to_string()),
+        () = silence => Err(format!("nobody gave any of it for {} s (--patience)", timeout.as_secs())),
+    }
+}

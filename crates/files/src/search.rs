@@ -1,0 +1,137 @@
+//! Search by name: among followed peers, on the LAN, and optionally among findable shares.
+
+use std::time::Duration;
+
+use peerglass_core::plain::one_line;
+use peerglass_node::{Near, Node, comparable};
+use serde::Serialize;
+
+use crate::codes::from_parcel;
+use crate::data_dir::DataDir;
+use crate::error::{Code, Error, While};
+use crate::follow::followed::{Followed, load_followed};
+use crate::follow::refresh;
+use crate::nearby::near_of;
+use crate::node::{Launcher, run_leased};
+use crate::options::SearchOptions;
+use crate::report::Emit;
+use crate::text::count;
+
+/// A file that a search found.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Match {
+    /// Its name or path at the publisher. It is untrusted.
+    pub path: String,
+    /// The size in bytes that the publisher claims.
+    pub bytes: u64,
+    /// The local name of the publisher, the end of its peer id, or its host name.
+    pub who: String,
+    /// The ticket with which to fetch it.
+    pub ticket: String,
+}
+
+/// Strangers who are asked at most.
+const MAX_STRANGERS: usize = 20;
+
+impl Match {
+    /// All that somebody publishes.
+    fn all_of(one: &Followed) -> impl Iterator<Item = Self> {
+        one.files.iter().filter_map(|file| {
+            Some(Self {
+                path: file.path.clone(),
+                bytes: file.bytes,
+                who: one.name.clone(),
+                ticket: one.ticket(file)?,
+            })
+        })
+    }
+}
+
+/// Emits the files whose paths contain all `terms`. Fails with `NotFound` if there is none.
+pub async fn search(
+    dir: &DataDir,
+    launcher: &dyn Launcher,
+    terms: &[String],
+    options: &SearchOptions,
+    emit: Emit<'_, Match>,
+) -> Result<(), Error> {
+    let words: Vec<String> = terms.iter().map(|term| comparable(term)).collect();
+    let is_match = |found: &Match| {
+        let path = comparable(&found.path);
+        words.iter().all(|word| path.contains(word.as_str()))
+    };
+    let all = load_followed(dir)?;
+    let temporary = dir.temporary();
+    let lease = launcher.launch(&temporary, None).await?;
+    let node = lease.node();
+    let looking = async {
+        let doing = || "search".to_owned();
+
+        let near = near_of(&temporary, node).await.while_doing(doing)?;
+        let (around, followed, strangers) = tokio::join!(
+            around(&near, options.timeout),
+            refresh(node, all, options.timeout),
+            strangers(node, terms, options)
+        );
+        let around = around?;
+        for (one, _) in &followed {
+            one.save(dir.path())?;
+        }
+        let known: Vec<&str> = followed.iter().map(|(one, _)| one.peer.as_str()).collect();
+        let strangers = strangers.iter();
+        let strangers = strangers.filter(|one| !known.contains(&one.peer.as_str()));
+        let everybody = followed.iter().map(|(one, _)| one).chain(strangers);
+        let found = everybody.flat_map(Match::all_of).chain(around);
+        let found: Vec<Match> = found.filter(is_match).collect();
+        if found.is_empty() {
+            let people = count(followed.len() as u64, "person");
+            let others = match options.everywhere {
+                true => "no stranger lets it be found by these words",
+                false => "--everywhere asks strangers too",
+            };
+            let why = format!(
+                "nobody has it whom you follow ({people}), nobody around offers it openly, and \
+                 {others}"
+            );
+            let doing = format!("find {}", one_line(terms.join(" ")));
+            return Err(Error::new(Code::NotFound, doing, why));
+        }
+        found.into_iter().try_for_each(emit)
+    };
+    let done = run_leased(&*lease, looking).await;
+    temporary.release();
+    done
+}
+
+/// What people on the same network offer openly.
+async fn around(near: &Near, timeout: Duration) -> Result<Vec<Match>, Error> {
+    let mut around = Vec::new();
+    let seen = |seen: peerglass_node::Seen| {
+        for offer in from_parcel(seen.parcel) {
+            around.push(Match {
+                path: offer.name,
+                bytes: offer.bytes,
+                who: seen.host.clone(),
+                ticket: offer.ticket,
+            });
+        }
+    };
+    let asked = near.look(timeout, seen).await;
+    asked.while_doing(|| "search".to_owned())?;
+    Ok(around)
+}
+
+/// What strangers publish who have something with these words.
+async fn strangers(node: &Node, terms: &[String], options: &SearchOptions) -> Vec<Followed> {
+    if !options.everywhere {
+        return Vec::new();
+    }
+    let text = terms.join(" ");
+    let looking = node.who_publishes(&text, MAX_STRANGERS, options.timeout);
+    let found = looking.await.unwrap_or_default();
+    let found = found.into_iter();
+    let found = found.filter_map(Followed::stranger).collect();
+    let asked = refresh(node, found, options.timeout).await;
+    asked.into_iter().map(|(one, _)| one).collect()
+}

@@ -1,0 +1,155 @@
+//! Sharing: the steps that a node performs. [`plan`] puts them in order.
+
+mod others;
+pub(crate) mod outcome;
+pub(crate) mod plan;
+
+use std::path::Path;
+
+use peerglass_node::{Network, Node, Ticket};
+use peerglass_store::import::measure;
+use peerglass_store::unixfs::Entry;
+use peerglass_store::{HashKind, ImportOptions, parse_cid};
+use serde::{Deserialize, Serialize};
+
+use crate::daemon::RawPath;
+use crate::daemon::service::Service;
+use crate::error::{Error, While};
+use crate::options::{Hash, ShareOptions};
+use crate::report::{Reporter, Stage};
+use crate::share::outcome::{Protected, Share};
+
+/// A path to share, and how to import it.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(crate) struct ShareRequest {
+    pub(crate) path: RawPath,
+    hash: Option<Hash>,
+    hidden: bool,
+    permissions: bool,
+    times: bool,
+    /// The expected size, for progress.
+    #[serde(default)]
+    bytes: u64,
+}
+
+impl ShareRequest {
+    /// Measures `path`, so that a mistyped one is reported before anything is served.
+    fn new(path: &Path, options: &ShareOptions, network: Network) -> Result<Self, Error> {
+        let request = Self {
+            path: RawPath::here(path),
+            hash: options.hash,
+            hidden: options.hidden,
+            permissions: options.permissions,
+            times: options.times,
+            bytes: 0,
+        };
+        let bytes = measure(path, &request.import_options(network)).blaming_input(sharing)?;
+        Ok(Self { bytes, ..request })
+    }
+
+    fn import_options(&self, network: Network) -> ImportOptions {
+        ImportOptions {
+            hash: match (self.hash, network) {
+                // IPFS peers may support nothing else.
+                (Some(Hash::Sha256), _) | (None, Network::Ipfs) => HashKind::Sha256,
+                (Some(Hash::Blake3) | None, _) => HashKind::Blake3,
+            },
+            hidden: self.hidden,
+            permissions: self.permissions,
+            times: self.times,
+            ..ImportOptions::default()
+        }
+    }
+}
+
+/// Hashes `path` and starts serving it. `on_read` receives the bytes read so far.
+pub(crate) async fn import_share(
+    service: &Service,
+    path: &Path,
+    request: &ShareRequest,
+    reporter: &Reporter,
+    on_read: impl Fn(u64) + Send + 'static,
+) -> Result<(Share, Ticket), Error> {
+    let (node, total) = (&service.node, request.bytes);
+    let meter = reporter.meter(Stage::Reading, total);
+    let progress = move |bytes| {
+        meter(bytes, total);
+        on_read(bytes);
+    };
+    let options = request.import_options(service.role.network);
+    let shared = node
+        .share(path, options, progress)
+        .await
+        .while_doing(sharing)?;
+    let share = Share::of(path, &shared, node.store()).while_doing(sharing)?;
+    Ok((share, shared.ticket))
+}
+
+/// Computes parity with `code`, such as `32+4`, for the share `cid`.
+pub(crate) async fn protect(
+    node: &Node,
+    cid: &str,
+    code: &str,
+    reporter: &Reporter,
+) -> Result<Protected, Error> {
+    let doing = || format!("make parity for {cid}");
+    let (root, code) = (
+        parse_cid(cid).while_doing(doing)?,
+        code.parse().while_doing(doing)?,
+    );
+    let roots = node.store().roots().while_doing(doing)?;
+    let total = roots
+        .iter()
+        .find(|it| it.cid == root)
+        .map_or(0, |it| it.size);
+    let meter = reporter.meter(Stage::Protecting, total);
+    let made = node
+        .protect(root, code, move |read| meter(read, total))
+        .await;
+    let made = made.while_doing(doing)?;
+    Ok(Protected {
+        cid: cid.to_owned(),
+        parity: made.code.to_string(),
+        manifest: made.manifest.to_string(),
+        parity_bytes: made.bytes,
+    })
+}
+
+/// Shows shares to all who follow, or to whoever looks for their names too: names, CIDs and bytes.
+pub(crate) async fn publish(
+    node: &Node,
+    shares: Vec<(String, String, u64)>,
+    are_findable: bool,
+) -> Result<(), Error> {
+    let doing = || "publish it".to_owned();
+    let entry = |(name, cid, size): (String, String, u64)| {
+        let (name, cid) = (name.into_bytes(), parse_cid(&cid).while_doing(doing)?);
+        Ok(Entry { name, cid, size })
+    };
+    let shares = shares
+        .into_iter()
+        .map(entry)
+        .collect::<Result<_, Error>>()?;
+    node.publish(shares, are_findable)
+        .await
+        .while_doing(doing)?;
+    Ok(())
+}
+
+/// Tells those who follow what is still shared, if anything was ever published. Nobody waits for it.
+pub(crate) fn republish(node: &Node, reporter: &Reporter) {
+    let (node, reporter) = (node.clone(), reporter.clone());
+    tokio::spawn(async move {
+        // Of one that is being stopped nobody needs to know.
+        if matches!(node.store().published(), Ok(Some(_)))
+            && let Err(why) = publish(&node, Vec::new(), false).await
+            && node.status().await.is_ok()
+        {
+            reporter.warn(why);
+        }
+    });
+}
+
+fn sharing() -> String {
+    "share".to_owned()
+}

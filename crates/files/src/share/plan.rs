@@ -1,0 +1,252 @@
+//! The order of the steps of sharing.
+//!
+//! [`Plan::submit`] hands shares to a node that keeps running, and returns as soon as the tickets
+//! work. [`Plan::serve`] is for a node that only runs for these shares: it also waits for the DHT.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use peerglass_core::plain::one_line;
+use peerglass_node::{Node, Ticket};
+
+use super::others::{reconcile, warn_of_damage};
+use crate::codes::Offer;
+use crate::codes::issue::report_early;
+use crate::daemon::Request;
+use crate::daemon::control::Daemon;
+use crate::daemon::service::Service;
+use crate::data_dir::DataDir;
+use crate::error::{Code, Error, While};
+use crate::options::{Options, ShareOptions};
+use crate::report::Reporter;
+use crate::share::outcome::{Protected, Share};
+use crate::share::{ShareRequest, import_share, protect, publish};
+use crate::stores::entry::Entry;
+use crate::text::count;
+
+/// The interval between progress reports to peers that have entered the code.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A completed step.
+pub enum Step<'a> {
+    /// A path is being served.
+    Shared(&'a Share),
+    /// A daemon serves all paths.
+    Submitted,
+    /// There was no peer to announce the first share to.
+    Unannounced(&'a Ticket),
+    /// The shares are published. This is the first.
+    Published(&'a Share),
+    /// A share has parity.
+    Protected(&'a Share, Protected),
+}
+
+/// Receives each step. An error ends the operation.
+type OnStep<'a> = &'a mut dyn FnMut(Step<'_>) -> Result<(), Error>;
+
+/// Paths that were checked and are ready to be shared.
+pub struct Plan {
+    paths: Vec<(PathBuf, ShareRequest)>,
+    options: ShareOptions,
+}
+
+impl Plan {
+    /// Checks `paths`, and reconciles them with the other processes of `dir`. It blocks.
+    pub fn new(
+        dir: &DataDir,
+        paths: &[&Path],
+        node: &Options,
+        options: ShareOptions,
+    ) -> Result<Self, Error> {
+        if let Some(code) = &options.parity {
+            code.parse::<peerglass_store::parity::Code>()
+                .blaming_input(|| "make parity".to_owned())?;
+        }
+        let mut requests = Vec::new();
+        for path in paths {
+            requests.push((
+                path.to_path_buf(),
+                ShareRequest::new(path, &options, node.network)?,
+            ));
+        }
+        warn_of_damage(dir, paths)?;
+        reconcile(dir, paths, node.group()?.as_deref(), options.listed);
+        Ok(Self {
+            paths: requests,
+            options,
+        })
+    }
+
+    /// Hands the shares to the node in `dir`. It blocks.
+    pub fn submit(
+        &self,
+        dir: &DataDir,
+        daemon: Daemon,
+        on_step: OnStep<'_>,
+    ) -> Result<Vec<Share>, Error> {
+        let options = &self.options;
+        // It can be entered while the files are still being read.
+        let code: Option<String> = match options.code {
+            true => dir.query(&Request::Code(options.terms))?.pop(),
+            false => None,
+        };
+        if let Some(code) = &code {
+            report_early(code, self.bytes(), &dir.reporter);
+        }
+        let mut shares = Vec::new();
+        for (_, request) in &self.paths {
+            let reply = dir.ask(&Request::Share(request.clone()));
+            if reply.is_err() && daemon == Daemon::Started && shares.is_empty() {
+                dir.ask(&Request::Stop)?;
+            }
+            let Some(share) = reply?.and_then(|mut items| items.pop()) else {
+                let why = "the node in the background has ended: `peerglass node` starts one";
+                return Err(Error::new(Code::Failed, "hand the share over", why));
+            };
+            let mut share: Share = serde_json::from_value(share).while_doing(super::sharing)?;
+            share.code.clone_from(&code);
+            on_step(Step::Shared(&share))?;
+            shares.push(share);
+        }
+        on_step(Step::Submitted)?;
+        let offers: Vec<Offer> = shares.iter().map(Share::offer).collect();
+        if options.listed {
+            dir.ask(&Request::Offer(offers.clone()))?;
+        }
+        if let Some(first) = shares.first().filter(|_| self.publishes()) {
+            let all = shares.iter().map(Share::publication).collect();
+            dir.ask(&Request::Publish(all, options.findable))?;
+            on_step(Step::Published(first))?;
+        }
+        if let Some(code) = code {
+            dir.ask(&Request::Fill(code, offers))?;
+        }
+        if let Some(parity) = &options.parity {
+            for share in &shares {
+                for made in dir.query(&Request::Protect(share.cid.clone(), parity.clone()))? {
+                    on_step(Step::Protected(share, made))?;
+                }
+            }
+        }
+        Ok(shares)
+    }
+
+    /// Shares on `service`, always with a code. `names` replace the paths in the results.
+    pub async fn serve(
+        &self,
+        service: &Service,
+        names: &[&Path],
+        reporter: &Reporter,
+        on_step: OnStep<'_>,
+    ) -> Result<(), Error> {
+        let node = &service.node;
+        let (codes, code) = service
+            .codes
+            .issue(node, self.options.terms, reporter)
+            .await?;
+        report_early(&code, self.bytes(), reporter);
+        let read = Arc::new(AtomicU64::new(0));
+        let import_all = async {
+            let mut all = Vec::new();
+            for ((path, request), name) in self.paths.iter().zip(names) {
+                let (read, before) = (Arc::clone(&read), read.load(Ordering::Relaxed));
+                let on_read = move |bytes| read.store(before + bytes, Ordering::Relaxed);
+                let (mut share, ticket) =
+                    import_share(service, path, request, reporter, on_read).await?;
+                (share.path, share.code) = (name.display().to_string(), Some(code.to_string()));
+                on_step(Step::Shared(&share))?;
+                all.push((share, ticket));
+            }
+            let offers: Vec<Offer> = all.iter().map(|(share, _)| share.offer()).collect();
+            if self.options.listed {
+                service.listed.add(node, offers.clone()).await?;
+            }
+            service.codes.fill(&code.to_string(), offers).await?;
+            Ok::<_, Error>(all)
+        };
+        let report_progress = async {
+            loop {
+                tokio::time::sleep(REPORT_INTERVAL).await;
+                // This only fails when the node stops, which ends the import too.
+                let _ = codes
+                    .reading(&code, read.load(Ordering::Relaxed), self.bytes())
+                    .await;
+            }
+        };
+        let all = tokio::select! {
+            all = import_all => all?,
+            () = report_progress => Vec::new(),
+        };
+        let (shares, tickets): (Vec<_>, Vec<_>) = all.into_iter().unzip();
+        announce(node, &tickets, reporter, on_step).await?;
+        if let Some(parity) = &self.options.parity {
+            for share in &shares {
+                on_step(Step::Protected(
+                    share,
+                    protect(node, &share.cid, parity, reporter).await?,
+                ))?;
+            }
+        }
+        if let Some(first) = shares.first().filter(|_| self.publishes()) {
+            let all = shares.iter().map(Share::publication).collect();
+            publish(node, all, self.options.findable).await?;
+            on_step(Step::Published(first))?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the shares are to be published.
+    pub fn publishes(&self) -> bool {
+        self.options.publish || self.options.findable
+    }
+
+    fn bytes(&self) -> u64 {
+        self.paths.iter().map(|(_, request)| request.bytes).sum()
+    }
+}
+
+/// Announces shares in the DHT. The first peer of a network reaches no other; its tickets work
+/// all the same.
+async fn announce(
+    node: &Node,
+    tickets: &[Ticket],
+    reporter: &Reporter,
+    on_step: OnStep<'_>,
+) -> Result<(), Error> {
+    node.joined().await;
+    for (index, ticket) in tickets.iter().enumerate() {
+        let peers = node.announce(ticket.cid).await;
+        match peers.while_doing(|| "announce what is shared".to_owned())? {
+            0 if index == 0 => on_step(Step::Unannounced(ticket))?,
+            0 => {}
+            peers => reporter.info(format_args!("announced to {}", count(peers as u64, "peer"))),
+        }
+    }
+    Ok(())
+}
+
+/// Reports what a daemon's log hides from the user: the state of NAT traversal, and the earlier
+/// shares that a new daemon does not serve.
+pub fn report_daemon(dir: &DataDir, daemon: Daemon) -> Result<(), Error> {
+    let status = dir.status()?.unwrap_or_default();
+    if !status.router.is_empty() {
+        dir.reporter.info(one_line(&status.router));
+    }
+    for problem in &status.relay_problems {
+        dir.reporter.warn(one_line(problem));
+    }
+    if daemon == Daemon::Existing {
+        return Ok(());
+    }
+    let entries = dir.query::<Entry>(&Request::List)?;
+    let dormant = entries.iter().filter(|entry| entry.is_dormant()).count();
+    if dormant > 0 {
+        dir.reporter.info(format_args!(
+            "earlier shares are not served with it ({dormant}): `peerglass list` names them; share \
+             again what others are to have"
+        ));
+    }
+    Ok(())
+}

@@ -1,0 +1,201 @@
+//! The status of a running node.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use peerglass_core::plain::one_line;
+use peerglass_node::{Forwarding, Node, Way};
+use peerglass_store::disk::{Root, RootKind};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::daemon::Request;
+use crate::daemon::client::{Answers, ask_all};
+use crate::daemon::service::Service;
+use crate::data_dir::DataDir;
+use crate::error::{Error, While};
+use crate::limits::rates_as_json;
+use crate::maintenance::LastCheck;
+use crate::node::blocking;
+use crate::stores::LOOKING;
+use crate::text::hex;
+
+/// The status of a running node.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+// A daemon of an earlier release omits fields.
+#[serde(default)]
+#[non_exhaustive]
+pub struct Status {
+    /// The peer id.
+    pub peer: String,
+    /// The id of the process that runs the node.
+    pub process: u32,
+    /// `lan`, `private` or `ipfs`.
+    pub network: String,
+    /// The id of the closed group, if the node is in one.
+    pub group: Option<String>,
+    /// Whether the node is a daemon.
+    pub background: bool,
+    pub(crate) flags: Vec<String>,
+    control: Option<String>,
+    /// The multiaddrs at which the node is reachable.
+    pub addresses: Vec<String>,
+    /// The number of connected peers.
+    pub connected: usize,
+    /// A description of the UPnP port mapping; empty if none was requested.
+    pub router: String,
+    /// Descriptions of the relays that failed to make the node reachable.
+    pub relay_problems: Vec<String>,
+    relayed: Value,
+    /// The paths that are served; `None` if the index cannot be read.
+    pub shares: Option<Vec<String>>,
+    /// The number of connected peers by connection type: `direct`, `punched` or `relayed`.
+    pub ways: BTreeMap<String, usize>,
+    /// The traffic with each peer, the largest first.
+    pub accounts: Vec<PeerStats>,
+    limits: Value,
+    /// The number of peers in the routing table.
+    pub contacts: usize,
+    /// The uptime in seconds.
+    pub seconds: u64,
+    checked: Option<LastCheck>,
+}
+
+/// The traffic between a node and one peer since the node started.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[non_exhaustive]
+pub struct PeerStats {
+    /// The peer id.
+    pub peer: String,
+    /// The connection type, if the peer is connected.
+    pub way: Option<String>,
+    /// Bytes of content sent to the peer.
+    pub given: u64,
+    /// Bytes of content received from the peer.
+    pub taken: u64,
+    /// The number of unsolicited or corrupt blocks that the peer sent.
+    pub unasked: u32,
+}
+
+impl Status {
+    pub(crate) async fn of(service: &Service) -> Result<Self, Error> {
+        let Service { node, role, .. } = service;
+        let status = node
+            .status()
+            .await
+            .while_doing(|| "look at the node".to_owned())?;
+        let serving = node.clone();
+        // `stop` begins with this request, and has to work when the index cannot be read.
+        let shares = blocking(move || served_paths(&serving)).await.ok();
+        let problems = node.relay_problems().borrow().clone();
+        let problems = problems.iter().filter(|problem| problem.is_inbound());
+        let budget = node.relay_budget();
+        Ok(Self {
+            peer: status.id.to_string(),
+            process: std::process::id(),
+            network: status.network.to_string(),
+            group: node.group().map(|group| hex(&group)),
+            background: role.is_daemon,
+            flags: role.flags.clone(),
+            control: role.control.map(|address| address.to_string()),
+            addresses: status
+                .reachable_at
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
+            connected: status.peers.len(),
+            router: describe_forwarding(node),
+            relay_problems: problems.map(ToString::to_string).collect(),
+            relayed: json!({ "bytes": budget.used(), "budget": budget.limit() }),
+            shares,
+            ways: count_ways(&status.ways, |_| true),
+            accounts: PeerStats::all(&status),
+            limits: rates_as_json(node.rates()),
+            contacts: status.contacts,
+            seconds: status.running_for.as_secs(),
+            checked: LastCheck::read(node.store().dir()),
+        })
+    }
+}
+
+impl PeerStats {
+    fn all(status: &peerglass_node::Status) -> Vec<Self> {
+        let all = status.accounts.iter().map(|(peer, account)| Self {
+            peer: peer.to_string(),
+            way: status.ways.get(peer).map(|way| way.name().to_owned()),
+            given: account.bytes_sent,
+            taken: account.bytes_received,
+            unasked: account.unasked,
+        });
+        let mut all: Vec<Self> = all.collect();
+        all.sort_by_key(|account| Reverse(account.given + account.taken));
+        all
+    }
+}
+
+/// Returns the [`Status`] of every process that serves from `dir`, as it was sent.
+pub fn status_of_all(dir: &DataDir) -> Result<Answers, Error> {
+    ask_all(dir, &Request::Status, "look at the node")
+}
+
+/// Returns the paths of the shares that `node` serves.
+fn served_paths(node: &Node) -> Result<Vec<String>, Error> {
+    let roots = node.store().roots().while_doing(|| LOOKING.to_owned())?;
+    let is_served = |root: &&Root| {
+        matches!(root.kind, RootKind::Shared | RootKind::Downloaded) && node.gives(&root.cid)
+    };
+    let served = roots.iter().filter(is_served);
+    Ok(served.map(|root| root.path.display().to_string()).collect())
+}
+
+/// Whether the router at home lets others in; empty if nobody asked it to.
+pub fn describe_forwarding(node: &Node) -> String {
+    let forwarding = node.forwarding().borrow().clone();
+    match forwarding {
+        Forwarding::Unasked => String::new(),
+        Forwarding::Asked => "the router is being asked to let others in".to_owned(),
+        Forwarding::Open(addresses) => {
+            let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
+            let lease = match node.has_permanent_mapping() {
+                true => {
+                    "; it accepts only permanent mappings, so if this process is killed, the port \
+                     stays open until the next start with --upnp"
+                }
+                false => "",
+            };
+            format!(
+                "the router lets others in, at {}{lease}",
+                addresses.join(" and ")
+            )
+        }
+        Forwarding::Closed(why) => {
+            format!("the router does not let others in: {}", one_line(why))
+        }
+    }
+}
+
+/// How the peers are connected that `picked` picks.
+pub(crate) fn count_ways<P>(
+    ways: &BTreeMap<P, Way>,
+    picked: impl Fn(&P) -> bool,
+) -> BTreeMap<String, usize> {
+    let mut counts = BTreeMap::new();
+    for (_, way) in ways.iter().filter(|(peer, _)| picked(peer)) {
+        *counts.entry(way.name().to_owned()).or_default() += 1;
+    }
+    counts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_picked_peers_are_counted() {
+        let ways = BTreeMap::from([(1, Way::Punched), (2, Way::Relayed), (3, Way::Relayed)]);
+        assert_eq!(
+            count_ways(&ways, |peer| *peer > 1),
+            BTreeMap::from([("relayed".to_owned(), 2)])
+        );
+    }
+}

@@ -1,0 +1,174 @@
+//! What a store holds: shares, downloads and copies.
+
+use peerglass_store::disk::{Root, RootKind};
+use peerglass_store::{Cid, DiskStore, disk, export, parse_cid};
+use serde::{Deserialize, Serialize};
+
+use crate::daemon::service::Service;
+use crate::error::{Error, While};
+use crate::maintenance::LastCheck;
+
+/// A share, download or stored copy.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[non_exhaustive]
+pub struct Entry {
+    /// The CID of the content.
+    pub cid: String,
+    /// The path, or the name of a copy.
+    pub path: String,
+    /// The size in bytes.
+    pub bytes: u64,
+    /// How the content came here.
+    pub kind: EntryKind,
+    /// Whether peers can fetch it now.
+    #[serde(default)]
+    pub served: bool,
+    /// The peers that may fetch it.
+    #[serde(default)]
+    pub audience: Audience,
+    /// The peers that can discover it.
+    #[serde(default)]
+    pub shown_to: Vec<Visibility>,
+    /// Why it cannot be served completely.
+    pub problem: Option<String>,
+}
+
+/// The origin of an [`Entry`].
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum EntryKind {
+    /// A local file or directory, shared in place.
+    Shared,
+    /// A complete download.
+    Downloaded,
+    /// A copy inside the store.
+    Copied,
+    /// An incomplete download.
+    Unfinished,
+}
+
+/// The peers that may fetch an [`Entry`].
+#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Audience {
+    /// Any peer that knows its CID.
+    #[default]
+    Everybody,
+    /// The members of a closed group.
+    Invited,
+    /// No other peer.
+    Nobody,
+}
+
+/// A group of peers that can discover an [`Entry`].
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Visibility {
+    /// Every peer on the LAN.
+    Network,
+    /// Peers that follow this one.
+    Followers,
+    /// Any peer that searches for its name.
+    Strangers,
+}
+
+const DAMAGED: &str = "the disk has damaged it: `peerglass repair` mends it";
+
+impl Entry {
+    pub(super) fn of(root: &Root, problem: Option<String>) -> Self {
+        let kind = match root.kind {
+            RootKind::Shared => EntryKind::Shared,
+            RootKind::Downloaded => EntryKind::Downloaded,
+            RootKind::Pinned => EntryKind::Copied,
+            RootKind::Downloading => EntryKind::Unfinished,
+        };
+        Self {
+            cid: root.cid.to_string(),
+            // A copy has a name only.
+            path: match root.path.as_os_str().is_empty() {
+                true => root.name.clone(),
+                false => root.path.display().to_string(),
+            },
+            bytes: root.size,
+            kind,
+            served: false,
+            audience: match root.audience {
+                disk::Audience::Everybody => Audience::Everybody,
+                disk::Audience::Group(_) => Audience::Invited,
+                disk::Audience::Nobody => Audience::Nobody,
+            },
+            shown_to: Vec::new(),
+            problem,
+        }
+    }
+
+    /// Records whether `service` serves and lists the entry.
+    pub(crate) fn set_served(&mut self, service: &Service) {
+        let Ok(cid) = parse_cid(&self.cid) else {
+            return;
+        };
+        self.served = service.node.gives(&cid) && self.kind != EntryKind::Unfinished;
+        if service.listed.has(&cid) {
+            self.shown_to.push(Visibility::Network);
+        }
+    }
+
+    /// Returns whether the entry is not served now, but would be with
+    /// [`Options::earlier_shares`](crate::Options::earlier_shares).
+    #[must_use]
+    pub fn is_dormant(&self) -> bool {
+        !self.served && self.kind != EntryKind::Unfinished && self.audience == Audience::Everybody
+    }
+}
+
+/// All that is noted in a store, with what is wrong with it.
+pub(crate) fn entries(store: &DiskStore) -> Result<Vec<Entry>, Error> {
+    let doing = || "list what is shared".to_owned();
+    let roots = store.roots().while_doing(doing)?;
+    let published = store.published().while_doing(doing)?;
+    let names = published
+        .as_ref()
+        .map(|all| export::list(store, &all.folder));
+    // What cannot be read is told by whoever publishes it again.
+    let names = names.and_then(Result::ok).unwrap_or_default();
+    let shown_to = |root: &Root| {
+        let to_followers = names.iter().any(|entry| entry.cid == root.cid);
+        let findable = published.iter().flat_map(|all| &all.findable);
+        let to_strangers = findable.into_iter().any(|cid| *cid == root.cid);
+        let seen_by = [
+            (to_followers, Visibility::Followers),
+            (to_strangers, Visibility::Strangers),
+        ];
+        let seen_by = seen_by.into_iter().filter(|(is_so, _)| *is_so);
+        seen_by.map(|(_, who)| who).collect()
+    };
+    let checked = LastCheck::read(store.dir());
+    let is_damaged = |root: &Root| {
+        let checked = checked.as_ref();
+        checked.is_some_and(|last| last.finds_damage_in(&root.path))
+    };
+    let shown = |root: &Root| {
+        let problem = match root.kind {
+            RootKind::Downloading => None,
+            RootKind::Pinned => store.problem(&root.cid),
+            _ => store.problem_for_others(&root.cid),
+        };
+        let problem = problem.map(|problem| problem.to_string());
+        Entry {
+            shown_to: shown_to(root),
+            ..Entry::of(
+                root,
+                problem.or_else(|| is_damaged(root).then(|| DAMAGED.to_owned())),
+            )
+        }
+    };
+    Ok(roots.iter().map(shown).collect())
+}
+
+/// The CIDs of shares.
+pub(crate) fn cids(shares: &[Entry]) -> impl Iterator<Item = Cid> {
+    shares.iter().filter_map(|shown| parse_cid(&shown.cid).ok())
+}

@@ -1,0 +1,85 @@
+//! Which stores of a data directory `verify` and `repair` have to visit.
+
+use std::path::Path;
+
+use peerglass_store::parse_cid;
+
+use crate::daemon::RawPath;
+use crate::error::Error;
+use crate::stores::entry::{Entry, EntryKind};
+use crate::stores::{Store, Stores, locate, overlap, resolved};
+
+/// A store, and the names to look up in it. Without names, all that it holds is meant.
+pub(crate) type Holder = (Store, Vec<RawPath>);
+
+impl Stores {
+    /// Assigns each of `what` to the stores that hold it. Without names, returns all stores.
+    ///
+    /// A CID or a path in any store takes precedence over a mere file name in another. What no
+    /// store holds goes to the data directory's own, which reports that.
+    pub(crate) fn holders(&self, what: &[impl AsRef<Path>]) -> Result<Vec<Holder>, Error> {
+        let mut holders: Vec<Holder> = self.0.iter().map(|it| (it.clone(), Vec::new())).collect();
+        if what.is_empty() {
+            return Ok(holders);
+        }
+        let lists = self.lists()?;
+        for typed in what {
+            let path = locate(typed.as_ref()).path();
+            let mut found = [is_at, is_called].into_iter().map(|is_meant| {
+                let holds = |at: &usize| lists[*at].iter().any(|entry| is_meant(entry, &path));
+                (0..lists.len()).filter(holds).collect::<Vec<_>>()
+            });
+            for at in found.find(|some| !some.is_empty()).unwrap_or(vec![0]) {
+                holders[at].1.push(RawPath::of(&path));
+            }
+        }
+        holders.retain(|(_, names)| !names.is_empty());
+        Ok(holders)
+    }
+
+    /// Returns the CIDs of shares whose files another store holds under another CID.
+    pub(crate) fn contested(&self) -> Result<Vec<Holder>, Error> {
+        let mut lists = self.lists()?;
+        for list in &mut lists {
+            list.retain(|entry| entry.kind != EntryKind::Copied);
+        }
+        let mut holders = Vec::new();
+        for (at, list) in lists.iter().enumerate() {
+            let is_contested = |ours: &&Entry| {
+                let others = lists.iter().enumerate().filter(|(other, _)| *other != at);
+                others.flat_map(|(_, list)| list).any(|theirs| {
+                    theirs.cid != ours.cid && overlap(theirs.path.as_ref(), ours.path.as_ref())
+                })
+            };
+            let cids = list.iter().filter(is_contested);
+            let names: Vec<_> = cids.map(|entry| RawPath::of(entry.cid.as_ref())).collect();
+            holders.extend((!names.is_empty()).then_some((self.0[at].clone(), names)));
+        }
+        Ok(holders)
+    }
+
+    /// Returns what is complete in each store, or nothing if there is only one store.
+    fn lists(&self) -> Result<Vec<Vec<Entry>>, Error> {
+        if self.0.len() == 1 {
+            return Ok(Vec::new());
+        }
+        let list = |store: &Store| {
+            let mut list = store.list()?;
+            list.retain(|entry| entry.kind != EntryKind::Unfinished);
+            Ok(list)
+        };
+        self.0.iter().map(list).collect()
+    }
+}
+
+fn is_at(entry: &Entry, what: &Path) -> bool {
+    let cid = what.to_str().and_then(|text| parse_cid(text).ok());
+    let place = Path::new(&entry.path);
+    let is_inside = what.starts_with(place) || resolved(what).starts_with(resolved(place));
+    cid.is_some_and(|cid| cid.to_string() == entry.cid)
+        || entry.kind != EntryKind::Copied && is_inside
+}
+
+fn is_called(entry: &Entry, what: &Path) -> bool {
+    Path::new(&entry.path).file_name() == what.file_name()
+}

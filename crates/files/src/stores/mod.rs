@@ -1,0 +1,209 @@
+//! The stores of a data directory.
+//!
+//! A `share` that finds the data directory in use has a store of its own below it
+//! ([`DataDir::nested`]). While it runs it is asked over its socket. After it has ended, its store
+//! stays until the data directory is next opened, which a running daemon can put off for weeks.
+//!
+//! All functions block.
+
+pub(crate) mod entry;
+mod holders;
+pub(crate) mod remove;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use peerglass_store::disk::{Root, lost_blocks};
+use peerglass_store::{Cid, DiskStore, OpenError, parse_cid};
+
+use crate::daemon::{RawPath, Request};
+use crate::data_dir::DataDir;
+use crate::error::{Code, Error};
+use crate::piped::{forget_piped, remove_leftovers};
+use crate::stores::entry::{Entry, entries};
+use crate::stores::remove::Collection;
+use crate::text::name;
+
+pub(crate) const LOOKING: &str = "look at what is shared";
+
+/// Access to one store.
+#[derive(Clone)]
+pub(crate) enum Store {
+    /// There is no store yet.
+    Missing,
+    /// No node runs, and the store is open.
+    Open(DiskStore),
+    /// A node has the store, and takes requests.
+    Served(DataDir),
+}
+
+impl Store {
+    pub(crate) fn open(dir: &DataDir) -> Result<Self, Error> {
+        if dir.service.is_some() {
+            return Ok(Self::Served(dir.clone()));
+        }
+        remove_leftovers(dir);
+        if !dir.path().is_dir() {
+            return Ok(Self::Missing);
+        }
+        match open_or_wait(dir) {
+            Ok(store) => Ok(Self::Open(store)),
+            Err(OpenError::InUse(_)) => Ok(Self::Served(dir.clone())),
+            Err(error) => Err(Error::new(Code::Failed, LOOKING, error)),
+        }
+    }
+
+    fn open_nested(dir: DataDir) -> Option<Self> {
+        if dir.is_served() {
+            return Some(Self::Served(dir));
+        }
+        // Without an index a process is about to make one. A store that is in use by a process
+        // without a socket is that of a command which shares nothing, such as `search`.
+        let has_index = dir.path().join("index.redb").is_file();
+        let store = has_index.then(|| DiskStore::open(dir.path()).ok());
+        store.flatten().map(Self::Open)
+    }
+
+    fn list(&self) -> Result<Vec<Entry>, Error> {
+        match self {
+            Self::Missing => Ok(Vec::new()),
+            Self::Open(store) => entries(store),
+            Self::Served(dir) => dir.query(&Request::List),
+        }
+    }
+}
+
+/// The stores of a data directory, its own first.
+pub(crate) struct Stores(Vec<Store>);
+
+impl Stores {
+    pub(crate) fn open(dir: &DataDir, collection: Collection) -> Result<Self, Error> {
+        let mut stores = vec![Store::open(dir)?];
+        if collection == Collection::Shares {
+            stores.extend(dir.nested().into_iter().filter_map(Store::open_nested));
+        }
+        Ok(Self(stores))
+    }
+
+    /// Returns what the stores hold, and an error if one of them could not be asked.
+    pub(crate) fn list(&self) -> (Vec<Entry>, Result<(), Error>) {
+        let (mut merged, mut outcome) = (Vec::<Entry>::new(), Ok(()));
+        for store in &self.0 {
+            match store.list() {
+                Ok(listed) if merged.is_empty() => merged = listed,
+                Ok(listed) => listed.into_iter().for_each(|new| merge(&mut merged, new)),
+                Err(failure) => outcome = outcome.and(Err(failure)),
+            }
+        }
+        (merged, outcome)
+    }
+}
+
+/// Returns the entries of all stores, and an error if one of them could not be asked.
+pub fn list(dir: &DataDir) -> (Vec<Entry>, Result<(), Error>) {
+    match Stores::open(dir, Collection::Shares) {
+        Ok(stores) => stores.list(),
+        Err(error) => (Vec::new(), Err(error)),
+    }
+}
+
+/// Adds `new`, as one entry with the same share of another store.
+fn merge(all: &mut Vec<Entry>, new: Entry) {
+    let is_same = |old: &&mut Entry| (&old.cid, &old.path) == (&new.cid, &new.path);
+    match all.iter_mut().find(is_same) {
+        None => all.push(new),
+        Some(old) if new.served && !old.served => {
+            // What is published is noted in one store only.
+            let shown_to = [&old.shown_to[..], &new.shown_to].concat();
+            *old = Entry { shown_to, ..new };
+        }
+        // Both are shown if they differ in who gets it.
+        Some(old) if new.served && old.audience != new.audience => all.push(new),
+        Some(old) => {
+            old.shown_to.retain(|who| !new.shown_to.contains(who));
+            old.shown_to.extend(new.shown_to);
+        }
+    }
+}
+
+/// A path as seen from here, or a CID.
+pub(crate) fn locate(what: &Path) -> RawPath {
+    let is_cid = what.to_str().is_some_and(|text| parse_cid(text).is_ok());
+    match is_cid && !what.exists() {
+        true => RawPath::of(what),
+        false => RawPath::here(what),
+    }
+}
+
+/// Makes sure that a name means one content only: the user knows which, and nobody else.
+pub(crate) fn only_one<'a>(
+    roots: impl Iterator<Item = &'a Root>,
+    doing: impl FnOnce() -> String,
+) -> Result<(), Error> {
+    let mut all: Vec<(u64, Cid)> = roots.map(|root| (root.when, root.cid)).collect();
+    let different: BTreeSet<Cid> = all.iter().map(|(_, cid)| *cid).collect();
+    if different.len() < 2 {
+        return Ok(());
+    }
+    all.sort_unstable_by_key(|(when, _)| std::cmp::Reverse(*when));
+    let cids: Vec<String> = all.iter().map(|(_, cid)| cid.to_string()).collect();
+    let why = format!(
+        "{} different things are kept under this name: say which by its CID. The newest first: {}",
+        different.len(),
+        cids.join(" ")
+    );
+    Err(Error::new(Code::Usage, doing(), why))
+}
+
+/// Opens a store. Another command that uses it and can be asked nothing will soon be done.
+pub(crate) fn open_or_wait(dir: &DataDir) -> Result<DiskStore, OpenError> {
+    /// For longer it is better to say so than to wait.
+    const PATIENCE: Duration = Duration::from_secs(if cfg!(unix) { 60 } else { 0 });
+    /// Nobody has to know of less.
+    const SOON: Duration = Duration::from_secs(2);
+    let (began, mut is_told) = (Instant::now(), false);
+    loop {
+        let store = DiskStore::open(dir.path());
+        let is_waited_for = matches!(&store, Err(OpenError::InUse(_)))
+            && began.elapsed() < PATIENCE
+            && !dir.is_served();
+        if !is_waited_for {
+            let store = store?;
+            warn_of_lost_index(dir);
+            // On a full disk this fails, and the command may be the one that makes room.
+            let _ = forget_piped(&store);
+            return Ok(store);
+        }
+        if began.elapsed() > SOON && !is_told {
+            dir.reporter.warn(
+                "waiting for another peerglass that uses the data directory: if it is suspended, \
+                 resume it with `fg` in its terminal",
+            );
+            is_told = true;
+        }
+        std::thread::sleep(Duration::from_millis(50));
+    }
+}
+
+/// Copies cannot be given back without the index that knew them.
+pub(crate) fn warn_of_lost_index(dir: &DataDir) {
+    if let Some(place) = lost_blocks(dir.path()) {
+        dir.reporter.warn(format_args!(
+            "the index of the data directory was missing or empty, so nothing is known of what was \
+             shared or stored. Blocks of copies are in {}: they are of use again once you put back \
+             the index, and this folder as `blocks`. Delete it when you do not need them",
+            name(&place)
+        ));
+    }
+}
+
+/// Returns `path` without symbolic links, or as it is if it does not exist.
+pub(crate) fn resolved(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| path.to_owned())
+}
+
+/// Returns whether one path is, or is inside, the other.
+pub(crate) fn overlap(one: &Path, other: &Path) -> bool {
+    one.starts_with(other) || other.starts_with(one)
+}

@@ -1,0 +1,218 @@
+//! Removing shares and copies from every store of a data directory.
+
+use std::path::{Path, PathBuf};
+
+use peerglass_core::plain::one_line;
+use peerglass_store::disk::{Root, RootKind};
+use peerglass_store::{DiskStore, StorageError, parse_cid};
+
+use super::merge;
+use crate::daemon::{RawPath, Request};
+use crate::data_dir::DataDir;
+use crate::error::{Code, Error, While};
+use crate::hint::Hint;
+use crate::report::Emit;
+use crate::stores::entry::{Entry, EntryKind};
+use crate::stores::{Store, Stores, locate, only_one};
+use crate::text::name;
+
+/// What a name is looked for among: copies are never let go by ending a share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Collection {
+    /// Shares and downloads.
+    Shares,
+    /// Stored copies.
+    Copies,
+}
+
+/// Removes each of `what` from all stores, and emits the removed entries.
+pub fn remove(
+    dir: &DataDir,
+    collection: Collection,
+    what: &[PathBuf],
+    emit: Emit<'_, Entry>,
+) -> Result<(), Error> {
+    let stores = Stores::open(dir, collection)?;
+    let removed = what
+        .iter()
+        .try_for_each(|one| remove_one(dir, &stores, collection, one, emit));
+    // Also of those before one that is not shared.
+    stores.collect()?;
+    removed
+}
+
+fn remove_one(
+    dir: &DataDir,
+    stores: &Stores,
+    collection: Collection,
+    what: &Path,
+    emit: Emit<'_, Entry>,
+) -> Result<(), Error> {
+    let (gone, outcome) = stores.remove(collection, what);
+    gone.iter().cloned().try_for_each(emit)?;
+    let has_failed = outcome
+        .as_ref()
+        .is_err_and(|why| why.code() != Code::NotFound);
+    if collection == Collection::Copies || has_failed {
+        return outcome;
+    }
+    let Some(share) = stores.covering(what, &gone) else {
+        return outcome;
+    };
+    let (what, unshare) = (name(what), Hint::new("unshare").arg(&share));
+    let why = format!(
+        "the share {} has it: `{unshare}` ends that",
+        one_line(&share)
+    );
+    if gone.is_empty() {
+        let doing = format!("unshare {what} alone");
+        return Err(Error::new(Code::NotFound, doing, why));
+    }
+    dir.reporter
+        .warn(format_args!("{what} is still available, because {why}"));
+    Ok(())
+}
+
+impl Stores {
+    /// Removes `what` from every store. Returns what was removed, and an error if a store could not
+    /// be asked or none had it.
+    fn remove(&self, collection: Collection, what: &Path) -> (Vec<Entry>, Result<(), Error>) {
+        let (mut gone, mut outcome, mut not_found) = (Vec::new(), Ok(()), Ok(()));
+        for store in &self.0 {
+            let removed = match store {
+                Store::Missing => collection.remove(None, what),
+                Store::Open(store) => collection.remove(Some(store), what),
+                Store::Served(dir) => dir.query(&collection.request(locate(what))),
+            };
+            match removed {
+                Ok(removed) => removed.into_iter().for_each(|new| merge(&mut gone, new)),
+                Err(failure) if failure.code() == Code::NotFound => {
+                    not_found = not_found.and(Err(failure))
+                }
+                Err(failure) => outcome = outcome.and(Err(failure)),
+            }
+        }
+        if gone.is_empty() {
+            outcome = outcome.and(not_found);
+        }
+        (gone, outcome)
+    }
+
+    /// Returns the path of a share through which `what`, or the content of `gone`, is available.
+    fn covering(&self, what: &Path, gone: &[Entry]) -> Option<String> {
+        let place = what.canonicalize().ok();
+        let covers = |share: &Entry| {
+            let folder = Path::new(&share.path).canonicalize().ok();
+            let both = place.as_ref().zip(folder);
+            both.is_some_and(|(place, folder)| place.starts_with(folder))
+                || gone.iter().any(|gone| gone.cid == share.cid)
+        };
+        let mut shares = self.list().0.into_iter();
+        let is_share =
+            |entry: &Entry| ![EntryKind::Copied, EntryKind::Unfinished].contains(&entry.kind);
+        let found = shares.find(|share| is_share(share) && covers(share));
+        found.map(|share| share.path)
+    }
+
+    /// Removes the blocks that no share or copy needs. A running process does that itself.
+    fn collect(&self) -> Result<(), Error> {
+        for store in &self.0 {
+            if let Store::Open(store) = store {
+                let collected = store.collect();
+                collected.while_doing(|| "remove what was noted of it".to_owned())?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Collection {
+    fn request(self, what: RawPath) -> Request {
+        match self {
+            Collection::Shares => Request::Unshare(what),
+            Collection::Copies => Request::Discard(what),
+        }
+    }
+
+    /// Forgets what has this path, name or CID.
+    pub(crate) fn remove(
+        self,
+        store: Option<&DiskStore>,
+        what: &Path,
+    ) -> Result<Vec<Entry>, Error> {
+        let doing = || match self {
+            Collection::Shares => format!("unshare {}", name(what)),
+            Collection::Copies => format!("discard {}", name(what)),
+        };
+        let copies = match store {
+            Some(store) => copies_called(store, what).while_doing(doing)?,
+            None => Vec::new(),
+        };
+        let gone = match (self, store) {
+            (_, None) => Vec::new(),
+            (Collection::Shares, Some(store)) => end_share(store, what, &doing())?,
+            (Collection::Copies, Some(store)) => {
+                only_one(copies.iter(), doing)?;
+                store
+                    .unshare_if(|root| copies.contains(root))
+                    .while_doing(doing)?
+            }
+        };
+        if gone.is_empty() {
+            let why = match (self, copies.first()) {
+                (Collection::Shares, Some(copy)) => {
+                    let discard = Hint::new("discard").arg(copy.cid.to_string());
+                    format!(
+                        "it is not shared. There is a copy of that name: `{discard}` lets it go"
+                    )
+                }
+                (Collection::Shares, None) => {
+                    "it is not shared: `peerglass list` shows what is".into()
+                }
+                (Collection::Copies, _) => {
+                    "there is no such copy: `peerglass list` shows what is kept".into()
+                }
+            };
+            return Err(Error::new(Code::NotFound, doing(), why));
+        }
+        Ok(gone.iter().map(|root| Entry::of(root, None)).collect())
+    }
+}
+
+/// The copies with this name or CID.
+fn copies_called(store: &DiskStore, what: &Path) -> Result<Vec<Root>, StorageError> {
+    let cid = what.to_str().and_then(|text| parse_cid(text).ok());
+    let name = what.file_name().unwrap_or_default().to_string_lossy();
+    let is_called = |root: &Root| match cid {
+        Some(cid) => root.cid == cid,
+        None => root.name == name,
+    };
+    let mut copies = store.roots()?;
+    copies.retain(|root| root.kind == RootKind::Pinned && is_called(root));
+    Ok(copies)
+}
+
+/// Ends what is shared or fetched at the path, or else what has the CID.
+fn end_share(store: &DiskStore, what: &Path, doing: &str) -> Result<Vec<Root>, Error> {
+    let doing = || doing.to_owned();
+    let gone = store.unshare_path(what).while_doing(doing)?;
+    for root in &gone {
+        store.give_up_copies(&root.path).while_doing(doing)?;
+    }
+    if !gone.is_empty() {
+        return Ok(gone);
+    }
+    let place = std::path::absolute(what).unwrap_or_else(|_| what.to_owned());
+    let begun = store.give_up(|root| root.path == place);
+    let gone = begun.while_doing(doing)?;
+    let cid = what.to_str().and_then(|text| parse_cid(text).ok());
+    let Some(cid) = cid.filter(|_| gone.is_empty()) else {
+        return Ok(gone);
+    };
+    let is_share = |root: &Root| root.cid == cid && root.kind != RootKind::Pinned;
+    let gone = store.unshare_if(is_share).while_doing(doing)?;
+    match gone.is_empty() {
+        true => store.give_up(is_share).while_doing(doing),
+        false => Ok(gone),
+    }
+}
