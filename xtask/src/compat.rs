@@ -63,7 +63,10 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     problems.extend(compile_program().err());
 
     if problems.is_empty() {
-        println!("{} libraries are compatible", libraries.len());
+        let (new, released): (Vec<_>, Vec<_>) =
+            libraries.iter().partition(|one| one.released.is_none());
+        let (new, released) = (new.len(), released.len());
+        println!("{released} libraries are compatible, and {new} are new since {RELEASED}");
         return Ok(());
     }
     Err(format!(

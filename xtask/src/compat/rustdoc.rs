@@ -13,8 +13,8 @@ use crate::tools::{self, Failure};
 /// What cargo-semver-checks needs to see.
 pub(super) const FLAGS: &str = "-Z unstable-options --output-format json --document-private-items \
                      --document-hidden-items --cap-lints allow";
-/// The crates that users do not link.
-const NO_LIBRARIES: [&str; 4] = ["peerglass", "peerglass-py", "peerglass-fuzz", "xtask"];
+/// The crates that users do not link. Cargo itself skips a package that has no library.
+const NO_LIBRARIES: [&str; 3] = ["peerglass-py", "peerglass-fuzz", "xtask"];
 
 /// A library and the files that describe its API.
 pub(super) struct Library {
@@ -36,15 +36,19 @@ pub(super) fn libraries() -> Result<Vec<Library>, Failure> {
     }
     let current = folder().join("api");
     document(&tools::root(), &current)?;
+    pair(&released, &current)
+}
 
-    let (old, new) = (crates_in(&released)?, crates_in(&current)?);
+/// Pairs each library in the folder `current` with its file in `released`, if it has one.
+fn pair(released: &Path, current: &Path) -> Result<Vec<Library>, Failure> {
+    let (old, new) = (crates_in(released)?, crates_in(current)?);
     if let Some(lost) = old.iter().find(|name| !new.contains(name)) {
         return Err(format!("the released library {lost} is missing"));
     }
     let file = |folder: &Path, name: &str| folder.join(name).with_extension("json");
     let library = |name: String| Library {
-        released: old.contains(&name).then(|| file(&released, &name)),
-        current: file(&current, &name),
+        released: old.contains(&name).then(|| file(released, &name)),
+        current: file(current, &name),
         name,
     };
     Ok(new.into_iter().map(library).collect())
@@ -119,4 +123,31 @@ fn git(arguments: &[&str]) -> Command {
     let mut git = Command::new("git");
     git.args(arguments).current_dir(tools::root());
     git
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn folder_with(name: &str, crates: &[&str]) -> PathBuf {
+        let folder = tools::target_dir().join("compat-pairs").join(name);
+        fs::create_dir_all(&folder).unwrap();
+        for name in crates {
+            fs::write(folder.join(name).with_extension("json"), "{}").unwrap();
+        }
+        folder
+    }
+
+    #[test]
+    fn a_new_library_has_no_baseline_and_a_removed_one_is_an_error() {
+        let one = folder_with("one", &["peerglass_kad"]);
+        let two = folder_with("two", &["peerglass", "peerglass_kad"]);
+
+        let libraries = pair(&one, &two).unwrap();
+        let baselines: Vec<_> = libraries.into_iter().map(|one| one.released).collect();
+        assert_eq!(baselines, [None, Some(one.join("peerglass_kad.json"))]);
+
+        let removed = pair(&two, &one).err().unwrap();
+        assert_eq!(removed, "the released library peerglass is missing");
+    }
 }
