@@ -1,44 +1,55 @@
-//! Python as its tools want it: ruff on every file, a type checker on the package.
+//! Python lints: ruff on every file and pyright on the package, as `pyproject.toml` configures.
 
 use std::process::Command;
 
 use super::Verdict;
-use crate::test::readers;
+use crate::test::{programs, readers};
 use crate::tools::{self, Failure};
 
-/// What is asked of whom, from the root.
-const TOOLS: [&[&str]; 3] = [
-    &["ruff", "check", "--quiet", "."],
-    &["ruff", "format", "--check", "--quiet", "."],
-    &["mypy", "--no-error-summary", "python/peerglass"],
+const RUFF: [&[&str]; 2] = [
+    &["check", "--quiet", "."],
+    &["format", "--check", "--quiet", "."],
 ];
 
 pub(crate) fn check() -> Result<Verdict, Failure> {
+    programs::set_up();
     readers::set_up_python();
     let python = tools::python();
     if !python.exists() {
-        let problem = "its packages could not be installed: see above".to_owned();
-        let problems = if tools::in_ci() {
-            vec![problem]
-        } else {
-            Vec::new()
-        };
-        return Ok(Verdict::new("not looked at".to_owned(), problems));
+        return Ok(skipped("the Python packages are not installed: see above"));
     }
-    let mut problems = Vec::new();
-    for tool in TOOLS {
-        let mut command = Command::new(&python);
-        command.arg("-m").args(tool).current_dir(tools::root());
-        problems.extend(tools::quiet(&mut command).err());
-    }
+    let mut problems: Vec<_> = RUFF
+        .iter()
+        .filter_map(|arguments| tools::quiet(module("ruff").args(*arguments)).err())
+        .collect();
     if !problems.is_empty() {
         problems.push(format!(
-            "to repair most: {0} -m ruff check --fix . && {0} -m ruff format .",
+            "to fix most: {0} -m ruff check --fix . && {0} -m ruff format .",
             python.display()
         ));
     }
-    Ok(Verdict::new(
-        "every file is as ruff wants it, and the package's types agree".to_owned(),
-        problems,
-    ))
+    // Without Node on the path, pyright would download one.
+    if programs::is_there("node", "--version") {
+        let mut pyright = module("pyright");
+        pyright.arg("--warnings").arg("--pythonpath").arg(&python);
+        // Skips the query for a newer version.
+        pyright.env("PYRIGHT_PYTHON_IGNORE_WARNINGS", "1");
+        problems.extend(tools::quiet(&mut pyright).err());
+    } else if problems.is_empty() {
+        return Ok(skipped("ruff passes, but pyright needs Node: install it"));
+    }
+    Ok(Verdict::new("ruff and pyright pass".to_owned(), problems))
+}
+
+/// Returns a command that runs a Python module in the repository's root.
+fn module(name: &str) -> Command {
+    let mut command = Command::new(tools::python());
+    command.args(["-m", name]).current_dir(tools::root());
+    command
+}
+
+/// Returns the verdict for a missing tool, which is a failure in CI.
+fn skipped(why: &str) -> Verdict {
+    let problems = Vec::from_iter(tools::in_ci().then(|| why.to_owned()));
+    Verdict::new(format!("skipped: {why}"), problems)
 }

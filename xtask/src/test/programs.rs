@@ -35,7 +35,8 @@ pub(crate) fn set_up() {
     }
 }
 
-fn is_there(program: &str, version: &str) -> bool {
+/// Returns whether `program` can be started with the argument `version`.
+pub(crate) fn is_there(program: &str, version: &str) -> bool {
     Command::new(program)
         .arg(version)
         .stdin(Stdio::null())

@@ -1,5 +1,5 @@
-//! The Python package: built, laid out as an installed one, and held against its tests and its
-//! notebooks.
+//! Builds the Python package, lays it out as a wheel would, and runs its tests, doctests and
+//! notebooks. The report is `pytest_results.json` in the repository's root.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -61,6 +61,7 @@ fn tests(python: &Path, package: &Path) -> Result<Tally, Failure> {
         .args(["-m", "pytest", "--quiet", "--color=no", "-rf"])
         .args(["--numprocesses=auto", "--dist=worksteal"])
         .args(["--cov", "--cov-report=term", "--cov-fail-under=95"])
+        .args(["--json-report", "--json-report-file=pytest_results.json"])
         .args(["--doctest-modules", "--ignore-glob=*_native*"])
         // Tests of assignments are for students' solutions; ours are those of `test_assignment.py`.
         .arg("--ignore")
