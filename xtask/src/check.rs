@@ -3,10 +3,13 @@
 //! The checks that only read come first, the ones that compile last. Each says one line when all is
 //! fine and the details when not; all run, so that one round shows everything there is to repair.
 
+mod commands;
 mod dependencies;
 pub(crate) mod layers;
 mod lengths;
 mod licences;
+mod links;
+mod markdown;
 mod packages;
 mod python;
 mod rooms;
@@ -40,13 +43,15 @@ impl Verdict {
 
 type Check = fn(&Metadata) -> Result<Verdict, Failure>;
 
-const CHECKS: [(&str, Check); 10] = [
+const CHECKS: [(&str, Check); 12] = [
     ("layers", layers::check),
     ("rooms", rooms::check),
     ("licences", licences::check),
     ("packages", packages::check),
     ("lengths", |_| lengths::check()),
     ("words", |_| words::check()),
+    ("links", |_| links::check()),
+    ("commands", |_| commands::check()),
     ("python", |_| python::check()),
     ("format", |_| format()),
     ("clippy", |_| clippy()),

@@ -198,3 +198,37 @@ pub(crate) enum Command {
     /// Write the manual pages of all commands
     Man(ManArgs),
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use clap::CommandFactory;
+
+    use super::Cli;
+
+    /// Formats the name of `command` and the flags that its help shows.
+    fn line(command: &clap::Command) -> String {
+        let mut flags = BTreeSet::new();
+        for argument in command.get_arguments().filter(|arg| !arg.is_hide_set()) {
+            let longs = argument.get_long_and_visible_aliases().unwrap_or_default();
+            let shorts = argument.get_short_and_visible_aliases().unwrap_or_default();
+            flags.extend(longs.iter().map(|long| format!(" --{long}")));
+            flags.extend(shorts.iter().map(|short| format!(" -{short}")));
+        }
+        format!("{}{}\n", command.get_name(), String::from_iter(flags))
+    }
+
+    /// `cargo xtask check commands` compares the documentation with this listing.
+    #[test]
+    fn the_listing_names_every_command_and_flag() {
+        let mut program = Cli::command();
+        program.build();
+        let commands = std::iter::once(&program).chain(program.get_subcommands());
+        let listing: String = commands.map(line).collect();
+        assert!(
+            listing == include_str!("../commands.txt"),
+            "crates/cli/commands.txt is out of date; replace its contents with:\n{listing}"
+        );
+    }
+}
