@@ -113,7 +113,7 @@ fn dispatch<T: DeserializeOwned>(dir: &DataDir, request: &Request) -> Result<T, 
     serde_json::from_value(reply).while_doing(|| "read what was done".to_owned())
 }
 
-/// Does what is asked of the store alone.
+/// Executes a request that needs no node.
 pub(crate) fn execute_on_store(
     store: &DiskStore,
     request: &Request,
@@ -183,7 +183,7 @@ fn copy_in(
     })
 }
 
-/// What is kept under a name, or what it is in, and where in that it is.
+/// Returns the root that `what` names or lies in, and the path inside that root.
 fn find_root(store: &DiskStore, what: &RawPath) -> Result<(Root, PathBuf), Error> {
     let path = what.path();
     let below = |folder: &Path| {
@@ -225,9 +225,9 @@ fn copy_out(
         None => return Err(Error::new(Code::Usage, doing(), "the name is not UTF-8")),
     };
     let is_directory = matches!(look(store, &cid), Ok(Found::Directory));
-    // The same command again puts a folder to where it is already, and not into that.
-    let is_written_so = out.as_os_str().as_encoded_bytes().ends_with(b"/");
-    let is_within = is_folder(out) && (!is_directory || is_written_so);
+    // A repeated command must write a directory to the same place, not into itself.
+    let ends_with_slash = out.as_os_str().as_encoded_bytes().ends_with(b"/");
+    let is_within = is_folder(out) && (!is_directory || ends_with_slash);
     let out = match is_within {
         true => {
             make_folder(out)?;
@@ -235,8 +235,8 @@ fn copy_out(
         }
         false => out.to_owned(),
     };
-    let given = store.retrieve(&cid, &out, overwrite, unix_seconds());
-    let given = given.map_err(|why| {
+    let retrieved = store.retrieve(&cid, &out, overwrite, unix_seconds());
+    let retrieved = retrieved.map_err(|why| {
         if let ParityError::Download(DownloadError::OutputExists(path)) = &why {
             return Error::new(Code::Failed, doing(), output_exists(path, overwrite));
         }
@@ -246,18 +246,18 @@ fn copy_out(
         };
         Error::new(Code::Failed, doing(), format!("{why}{advice}"))
     })?;
-    let left = given.left_out.iter();
+    let left = retrieved.left_out.iter();
     Ok(Retrieved {
         left_out: left
             .map(|left| format!("{}: {}", left.path.display(), left.why))
             .collect(),
         cid: cid.to_string(),
-        path: given.path.display().to_string(),
-        bytes: given.progress.total,
+        path: retrieved.path.display().to_string(),
+        bytes: retrieved.progress.total,
     })
 }
 
-/// How many entries should have been taken and could not be.
+/// Returns the number of entries that were skipped because of an error.
 pub(crate) fn failures(imported: &Imported) -> usize {
     let left = imported.left_out.iter();
     left.filter(|left| left.why.is_failure()).count()

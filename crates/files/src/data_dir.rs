@@ -5,6 +5,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use peerglass_store::{DiskStore, OpenError};
@@ -28,7 +29,7 @@ pub struct DataDir {
     is_temporary: bool,
     pub(crate) reporter: Reporter,
     /// The node that this process runs in it for a [`Files`](crate::Files).
-    pub(crate) service: Option<Service>,
+    pub(crate) service: Option<Arc<Service>>,
 }
 
 impl DataDir {
@@ -38,7 +39,7 @@ impl DataDir {
             Some(path) => path.to_owned(),
             None => platform_data_dir()?,
         };
-        // Every command narrows an existing directory, also one that opens no store in it.
+        // Every command restricts the permissions, even one that opens no store.
         if path.is_dir() {
             let doing = || format!("make {} private", name(&path));
             peerglass_store::make_directory(&path).while_doing(doing)?;
@@ -140,8 +141,8 @@ impl DataDir {
     }
 }
 
-/// Where programs of this platform keep a user's data (XDG base directories; Apple's and
-/// Microsoft's guidelines).
+/// Returns the platform's directory for user data (XDG base directories; Apple's and Microsoft's
+/// guidelines).
 pub(crate) fn platform_data_dir() -> Result<PathBuf, Error> {
     let var = |name: &str| {
         std::env::var_os(name)

@@ -9,7 +9,7 @@ use peerglass_transfer::FetchError;
 use crate::error::{Code, Error, Lines};
 use crate::text::count;
 
-/// The failure of a fetch, with what was tried and what came of it.
+/// Converts the error of a fetch, and adds the connection attempts and their outcomes.
 pub(crate) async fn explain_fetch(node: &Node, what: String, error: GetError) -> Error {
     let code = match &error {
         GetError::Path { .. } => Code::NotFound,
@@ -22,7 +22,7 @@ pub(crate) async fn explain_fetch(node: &Node, what: String, error: GetError) ->
     if matches!(error, GetError::Path { .. }) {
         return Error::new(code, what, error);
     }
-    // A node that has stopped has nothing to tell.
+    // A stopped node reports no attempts.
     let attempts = node.attempts().await.unwrap_or_default();
     let (connected, contacts) = match node.status().await {
         Ok(status) => (status.peers.len(), status.contacts),

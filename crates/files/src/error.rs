@@ -36,18 +36,18 @@ pub enum ErrorKind {
 /// The exit code that a failure gives a command. It is also part of the daemon's replies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Code {
-    /// Nobody reads the results any more (`| head`): the end, but no failure.
+    /// Standard output was closed (`| head`). The command ends without an error.
     Unheard = 0,
-    /// It could not be done.
+    /// The operation failed.
     Failed = 1,
-    /// The command line or an input file is wrong.
+    /// An argument or an input file is invalid.
     Usage = 2,
-    /// Nobody has what was asked for.
+    /// The content does not exist, or no peer has it.
     NotFound = 3,
-    /// A law is broken, or not what a scenario expects came of it. No failure of the command: it was
-    /// asked to find that.
+    /// The command found what it checks for: a violated invariant, an unmet expectation, or
+    /// corruption.
     Broken = 4,
-    /// Somebody pressed Ctrl-C.
+    /// The operation was interrupted, as by Ctrl-C.
     Interrupted = 130,
 }
 
@@ -82,7 +82,7 @@ impl Error {
         self.code
     }
 
-    /// The code as a number, what was being done, and why it failed: for another process.
+    /// Returns the exit code, the operation and the cause, to send them to another process.
     pub(crate) fn parts(&self) -> (u8, String, String) {
         let text = self.to_string();
         let doing = format!("cannot {}: ", one_line(&self.doing));
@@ -90,7 +90,7 @@ impl Error {
         (self.code as u8, self.doing.clone(), why.to_owned())
     }
 
-    /// What [`Error::parts`] told.
+    /// Reverses [`Error::parts`].
     pub(crate) fn of_parts(code: u8, doing: String, why: String) -> Self {
         let all = [Code::Usage, Code::NotFound, Code::Broken, Code::Interrupted];
         let code = all.into_iter().find(|known| *known as u8 == code);
@@ -130,7 +130,7 @@ impl Display for Lines {
 
 impl StdError for Lines {}
 
-/// An error as text that a terminal may have: names in it may be anybody's.
+/// Formats an error with control characters escaped, because names in it are untrusted.
 fn text_of(error: &(dyn StdError + 'static)) -> String {
     if error.is::<Lines>() || error.is::<FilterError>() {
         lines(error).to_string()
@@ -146,7 +146,7 @@ impl From<Code> for ExitCode {
 }
 
 impl Display for Error {
-    /// `cannot DOING: WHY`, then the causes behind it that say something new, one a line.
+    /// Writes `cannot DOING: WHY`, then each further cause on its own line.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut said = text_of(&*self.source);
         write!(f, "cannot {}: {said}", one_line(&self.doing))?;
@@ -166,9 +166,9 @@ impl Display for Error {
 
 /// Turns any error into a [`Error`] that says what was being done.
 pub trait While<T> {
-    /// It failed while `doing`.
+    /// Marks an error as a failure of the operation `doing`.
     fn while_doing(self, doing: impl FnOnce() -> String) -> Result<T, Error>;
-    /// It failed while `doing`, because of what the user gave.
+    /// Marks an error as invalid input to the operation `doing`.
     fn blaming_input(self, doing: impl FnOnce() -> String) -> Result<T, Error>;
 }
 

@@ -67,7 +67,7 @@ pub struct Files {
 #[derive(Default)]
 struct State {
     /// The handle's own node.
-    service: Option<Service>,
+    service: Option<Arc<Service>>,
     /// Its socket and its tasks, which end when they are dropped.
     _background: Vec<Box<dyn Send>>,
 }
@@ -196,6 +196,8 @@ impl Files {
     ///
     /// `target` is a new path, or a directory into which a file goes. Content that is already there
     /// is not fetched again. A code is accepted unseen; [`Files::redeem`] shows its offers first.
+    /// The handle's own node serves the download to peers that know its CID, unless it is
+    /// [download-only](Options::download_only).
     ///
     /// # Errors
     ///
@@ -582,7 +584,7 @@ impl State {
             background.push(Box::new(Maintenance::start(&service, SCRUB_INTERVAL)));
         }
         Self {
-            service: Some(service),
+            service: Some(Arc::new(service)),
             _background: background,
         }
     }

@@ -135,7 +135,7 @@ impl Fetcher<'_> {
                     *senders.entry(peer).or_default() += 1;
                 }
             };
-            let doing = || format!("get {}", short(text));
+            let doing = || format!("get {}", abbreviate(text));
             let sources = what.sources();
             // Only a bare CID may be disclosed to other peers.
             let node = match &what.ticket {
@@ -189,8 +189,7 @@ impl Fetcher<'_> {
         };
         let fetched = run_leased(&*lease, fetching).await;
         drop(meter);
-        // What is not whole is gone on with by the same command; when there is nothing to go on with,
-        // nothing is left behind.
+        // An incomplete download is kept so that it can be resumed.
         if !node
             .store()
             .roots()
@@ -258,17 +257,17 @@ impl Fetched {
     }
 }
 
-/// Where what is fetched goes.
+/// The destination of a fetch.
 #[derive(Clone, Copy)]
 enum To<'a> {
-    /// To standard output, by way of this file.
+    /// Standard output, through this file.
     Output(&'a Path),
-    /// There.
+    /// This path.
     Place(&'a Path),
 }
 
 impl To<'_> {
-    /// Whether it matters what is fetched.
+    /// Returns whether the path depends on the type of the content.
     fn depends(self) -> bool {
         match self {
             To::Output(_) => true,
@@ -276,14 +275,14 @@ impl To<'_> {
         }
     }
 
-    /// The path for what was found, or why there is none.
+    /// Returns the path for the `found` content, or why there is none.
     fn path(self, found: Option<&Found>, what: &Source) -> Result<PathBuf, String> {
         match (self, found) {
             (To::Output(_), Some(Found::Directory)) => Err(
                 "it is a folder: name a place for it with -o, or one file in it with /PATH"
                     .to_owned(),
             ),
-            // Alone it leads nowhere, or to what the sharer chose among the files here.
+            // A lone link would dangle, or point to a local file that the sender chose.
             (_, Some(Found::Link(target))) => Err(format!(
                 "it is a link to {}, which does not come with it: name that instead, with /PATH",
                 one_line(target)
@@ -294,7 +293,7 @@ impl To<'_> {
     }
 }
 
-/// Whether `out` means a folder: it is one, or is written like one.
+/// Returns whether `out` is a directory or ends with a separator.
 pub(crate) fn is_folder(out: &Path) -> bool {
     let written = out.as_os_str().as_encoded_bytes();
     out.is_dir()
@@ -316,8 +315,7 @@ pub(crate) fn output_exists(path: &Path, overwrite: bool) -> String {
     format!("{path} exists already and is not this content: give another output path with -o{or}")
 }
 
-/// A folder that was named for a file is made, as long as the one above it is there: otherwise the
-/// name is more likely misspelt.
+/// Creates a target directory, but not its parent: a missing parent is more likely a typo.
 pub(crate) fn make_folder(folder: &Path) -> Result<(), Error> {
     let doing = || format!("make the folder {}", name(folder));
     match fs::create_dir(folder) {
@@ -334,11 +332,8 @@ pub(crate) fn make_folder(folder: &Path) -> Result<(), Error> {
     }
 }
 
-/// How many bytes are at `out`, if that is the content already. Found out without asking anybody,
-/// so that it also works when nobody is there.
-///
-/// Content that other software cut into other pieces is not recognized here, but later, by its
-/// blocks.
+/// Returns the size of `out` if it already is the content. This works offline. Content that other
+/// software chunked differently is only recognized later, by its blocks.
 async fn size_if_present(cid: Cid, out: &Path, reporter: &Reporter) -> Option<u64> {
     let options = ImportOptions {
         hash: HashKind::from_code(cid.hash().code())?,
@@ -358,7 +353,7 @@ async fn size_if_present(cid: Cid, out: &Path, reporter: &Reporter) -> Option<u6
     (imported.root == cid).then_some(imported.bytes)
 }
 
-/// Takes an import's blocks and keeps none.
+/// A sink that discards all blocks.
 struct Discard;
 
 impl BlockSink for Discard {
@@ -375,8 +370,8 @@ impl BlockSink for Discard {
     }
 }
 
-/// Tickets are long; errors should not be.
-fn short(what: &str) -> String {
+/// Abbreviates a ticket for an error message.
+fn abbreviate(what: &str) -> String {
     if what.chars().count() <= 70 {
         what.to_owned()
     } else {

@@ -21,12 +21,12 @@ pub struct RateLimits {
 }
 
 impl RateLimits {
-    /// Whether nothing is to be changed.
+    /// Returns whether no limit is changed.
     pub fn is_none(&self) -> bool {
         self.up.is_none() && self.down.is_none()
     }
 
-    /// Changes what is named, and nothing else.
+    /// Applies the limits that are set.
     pub fn apply(&self, rates: &Rates) {
         for (limit, ceiling) in [(&rates.up, self.up), (&rates.down, self.down)] {
             if let Some(Ceiling(rate)) = ceiling {
@@ -36,13 +36,13 @@ impl RateLimits {
     }
 }
 
-/// How they stand, for other processes.
+/// Returns the limits as they are sent to other processes.
 pub(crate) fn rates_as_json(rates: &Rates) -> Value {
     let [up, down] = [&rates.up, &rates.down].map(|limit| String::from(Ceiling(limit.get())));
     json!({ "up": up, "down": down })
 }
 
-/// A limit, or that there is none.
+/// A rate limit, or none.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Ceiling(pub Option<Rate>);
@@ -72,7 +72,7 @@ impl From<Ceiling> for String {
     }
 }
 
-/// How many bytes may be kept, or that any number may.
+/// A limit in bytes, or none.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize)]
 pub struct Quota {
     /// The limit in bytes, if there is one.
@@ -94,12 +94,12 @@ impl FromStr for Quota {
     }
 }
 
-/// How much is kept.
+/// The space that copies and parity use.
 #[derive(Deserialize, Serialize)]
 pub struct Usage {
     /// Bytes of copies and parity.
     pub kept: u64,
-    /// How many there may be.
+    /// The quota in bytes.
     pub quota: Option<u64>,
 }
 

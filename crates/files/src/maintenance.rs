@@ -47,27 +47,27 @@ impl Maintenance {
     }
 }
 
-/// Bytes a second: a tenth or less of what disks can do.
+/// The scrubbing rate in bytes a second: at most a tenth of a disk's speed.
 const SPEED: f64 = 20e6;
-/// How long it waits at most until it looks at the clock again, which may have been set.
+/// The maximum sleep before the clock is read again, because it may have been set.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(600);
 const FILE: &str = "checked.json";
 
-/// What came of the last check of all that is kept.
+/// The result of the last verification of all content.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct LastCheck {
-    /// Seconds from the Unix epoch.
+    /// The time, in seconds since the Unix epoch.
     pub when: u64,
     /// Bytes read.
     pub bytes: u64,
     /// The number of files read.
     pub files: u64,
-    /// The damaged files, and shares that have lost something else.
+    /// The corrupt files, and the shares that have lost other blocks.
     pub damaged: Vec<String>,
 }
 
 impl LastCheck {
-    /// A check that has just ended.
+    /// Summarizes a verification that has just ended.
     pub(crate) fn of(verified: &[Verified]) -> Self {
         let mut damaged = Vec::new();
         for share in verified.iter().filter(|share| share.is_damaged()) {
@@ -86,16 +86,17 @@ impl LastCheck {
         }
     }
 
-    /// Notes that these were mended since.
-    pub(crate) fn forget<'a>(dir: &Path, mended: impl Iterator<Item = &'a str>) {
-        let mended: Vec<&str> = mended.collect();
-        if let Some(mut last) = Self::read(dir).filter(|_| !mended.is_empty()) {
-            last.damaged.retain(|path| !mended.contains(&path.as_str()));
+    /// Removes repaired paths from the saved result.
+    pub(crate) fn forget<'a>(dir: &Path, repaired: impl Iterator<Item = &'a str>) {
+        let repaired: Vec<&str> = repaired.collect();
+        if let Some(mut last) = Self::read(dir).filter(|_| !repaired.is_empty()) {
+            last.damaged
+                .retain(|path| !repaired.contains(&path.as_str()));
             last.write(dir);
         }
     }
 
-    /// Whether it found something at or below `path` damaged that nobody has written to since.
+    /// Returns whether a file at or below `path` was corrupt and has not been modified since.
     pub(crate) fn finds_damage_in(&self, path: &Path) -> bool {
         let found = self.damaged.iter().map(Path::new);
         let mut below =
@@ -109,7 +110,7 @@ impl LastCheck {
         })
     }
 
-    /// Notes it. If that fails, the next check comes earlier.
+    /// Saves the result. If that fails, the next check comes earlier.
     pub(crate) fn write(&self, dir: &Path) {
         if let Ok(json) = serde_json::to_vec(self) {
             let _ = private::replace(&dir.join(FILE), &json);
@@ -121,13 +122,13 @@ impl LastCheck {
     }
 }
 
-/// Checks go on as long as this is kept.
+/// The scrubbing thread, which ends when this is dropped.
 struct Scrubber {
     _alive: Sender<()>,
 }
 
 impl Scrubber {
-    /// Reads all that is in `store` once in `every`, on a thread of its own.
+    /// Verifies `store` once in `every`.
     fn start(store: DiskStore, every: Duration, reporter: Reporter) -> Self {
         let (alive, ended) = channel();
         std::thread::spawn(move || scrub_periodically(&store, every, &ended, &reporter));
@@ -155,7 +156,8 @@ fn scrub_periodically(
                     for path in &last.damaged {
                         let path = one_line(path);
                         reporter.warn(format_args!(
-                            "{path} is damaged: `peerglass verify` says how, `peerglass repair` mends it"
+                            "{path} is damaged: `peerglass verify` says how, `peerglass repair` \
+                             mends it"
                         ));
                     }
                     last.write(&dir);
@@ -174,7 +176,7 @@ fn scrub_periodically(
     }
 }
 
-/// Reads all, at a speed that nobody notices.
+/// Verifies all content at [`SPEED`].
 fn check(store: &DiskStore, ended: &Receiver<()>) -> Result<LastCheck, Error> {
     let began = Instant::now();
     let verified = read_targets(store, &select(store, &[])?, &mut |bytes| {
@@ -187,7 +189,7 @@ fn check(store: &DiskStore, ended: &Receiver<()>) -> Result<LastCheck, Error> {
     Ok(LastCheck::of(&verified))
 }
 
-/// Waits, and tells whether the node has ended meanwhile.
+/// Waits, and returns whether the scrubber was dropped meanwhile.
 fn wait_for_end(ended: &Receiver<()>, wait: Duration) -> bool {
     ended.recv_timeout(wait) != Err(RecvTimeoutError::Timeout)
 }

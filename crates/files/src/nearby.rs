@@ -64,7 +64,7 @@ pub(crate) async fn near_of(dir: &DataDir, node: &Node) -> Result<Near, RunError
     }
 }
 
-/// What this machine offers openly, for as long as its node runs. Nothing, until somebody asks for it.
+/// The shares that this node lists. The protocol starts on first use.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Listed {
     near: Arc<OnceCell<Near>>,
@@ -72,7 +72,7 @@ pub(crate) struct Listed {
 }
 
 impl Listed {
-    /// Offers these too.
+    /// Lists `offers`, replacing those of the same name.
     pub(crate) async fn add(&self, node: &Node, offers: Vec<Offer>) -> Result<(), Error> {
         self.near(node).await.while_doing(offering)?;
         self.change(|all| {
@@ -82,12 +82,12 @@ impl Listed {
         .await
     }
 
-    /// Offers these no longer.
+    /// Unlists the matching offers.
     pub(crate) async fn remove(&self, is_gone: impl Fn(&Offer) -> bool) -> Result<(), Error> {
         self.change(|all| all.retain(|offer| !is_gone(offer))).await
     }
 
-    /// What is offered, by its CID.
+    /// Returns whether `cid` is listed.
     pub(crate) fn has(&self, cid: &Cid) -> bool {
         let offers = self.offers.lock().unwrap_or_else(PoisonError::into_inner);
         offers.iter().any(|offer| offer.is(cid))
@@ -117,13 +117,13 @@ fn offering() -> String {
     "offer it to everybody around".to_owned()
 }
 
-/// What this machine is called.
+/// Returns the host name.
 fn host() -> String {
-    let told = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
+    let kernel = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
     let named = ["HOSTNAME", "COMPUTERNAME"]
         .iter()
         .find_map(|name| std::env::var(name).ok());
-    let name = told.or(named).map(|name| name.trim().to_owned());
+    let name = kernel.or(named).map(|name| name.trim().to_owned());
     name.filter(|name| !name.is_empty())
         .unwrap_or_else(|| "a machine without a name".to_owned())
 }

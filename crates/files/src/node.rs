@@ -207,7 +207,7 @@ fn starting() -> String {
 async fn remove_piped(dir: &DataDir) -> Result<(), Error> {
     remove_leftovers(dir);
     let dir = dir.path().to_owned();
-    // What is wrong with the directory is told by the node that starts in it.
+    // Starting the node reports problems with the directory.
     blocking(move || match dir.is_dir().then(|| DiskStore::open(&dir)) {
         Some(Ok(store)) => forget_piped(&store).while_doing(|| "look at earlier shares".to_owned()),
         _ => Ok(()),
@@ -221,7 +221,7 @@ pub async fn report_notices(node: &Node, reporter: &Reporter) -> Error {
     let mut told = BTreeSet::new();
     loop {
         match notices.recv().await {
-            // Once a file, not once a block of it.
+            // Once per file, not per block.
             Ok(Notice::Unreadable {
                 file: Some(file),
                 why,
@@ -255,7 +255,7 @@ pub async fn report_notices(node: &Node, reporter: &Reporter) -> Error {
     }
 }
 
-/// Does what waits for the disk.
+/// Runs blocking work on the runtime's thread pool.
 pub async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
@@ -265,7 +265,7 @@ pub async fn blocking<T: Send + 'static>(
     }
 }
 
-/// Seconds from the Unix epoch.
+/// Returns the seconds since the Unix epoch.
 pub fn unix_seconds() -> u64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     now.unwrap_or_default().as_secs()

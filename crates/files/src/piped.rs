@@ -15,7 +15,7 @@ use crate::data_dir::DataDir;
 use crate::error::{Error, While};
 use crate::scratch::{Scratch, is_scratch, sweep};
 
-/// What it is called, as others see it too.
+/// The file name of piped input, which receivers see too.
 pub const PIPED: &str = "piped";
 
 /// What released versions called its directory. They did not lock it, so only a store can tell that
@@ -35,8 +35,7 @@ pub(crate) fn remove_leftovers(dir: &DataDir) {
     sweep(&dir.piped());
 }
 
-/// Forgets what was piped to a `share` with this store: it was to be shared no longer than that
-/// ran.
+/// Removes the shares of piped input, which must not outlive their command.
 pub fn forget_piped(store: &DiskStore) -> Result<(), StorageError> {
     let is_left = |root: &Root| {
         let directory = root.path.parent().unwrap_or(Path::new(""));
@@ -45,7 +44,7 @@ pub fn forget_piped(store: &DiskStore) -> Result<(), StorageError> {
     };
     let left = store.unshare_if(is_left)?;
     for root in &left {
-        // It may be gone already, or on a disk that is.
+        // It may be gone already, or on a disk that was removed.
         let _ = root.path.parent().map(std::fs::remove_dir_all);
     }
     if !left.is_empty() {
@@ -54,7 +53,7 @@ pub fn forget_piped(store: &DiskStore) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// A file that is gone when this is.
+/// A temporary path, removed when this is dropped.
 #[derive(Debug)]
 pub struct Piped {
     directory: Scratch,
@@ -62,7 +61,7 @@ pub struct Piped {
 }
 
 impl Piped {
-    /// A name that is not taken.
+    /// Reserves a path in a new private directory.
     pub fn new() -> Result<Self, Error> {
         let directory = Scratch::new(&std::env::temp_dir());
         let directory = directory.while_doing(|| "make a place for what is piped".to_owned())?;
@@ -70,12 +69,12 @@ impl Piped {
         Ok(Self { directory, path })
     }
 
-    /// Where it is.
+    /// Returns the path.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The directory that has nothing else in it.
+    /// Returns the directory, which contains nothing else.
     pub fn directory(&self) -> &Path {
         self.directory.path()
     }

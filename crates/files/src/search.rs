@@ -31,11 +31,11 @@ pub struct Match {
     pub ticket: String,
 }
 
-/// Strangers who are asked at most.
+/// The maximum number of unknown peers that are asked.
 const MAX_STRANGERS: usize = 20;
 
 impl Match {
-    /// All that somebody publishes.
+    /// Returns all files that a peer publishes.
     fn all_of(one: &Followed) -> impl Iterator<Item = Self> {
         one.files.iter().filter_map(|file| {
             Some(Self {
@@ -104,7 +104,7 @@ pub async fn search(
     done
 }
 
-/// What people on the same network offer openly.
+/// Returns the shares that are listed on the LAN.
 async fn around(near: &Near, timeout: Duration) -> Result<Vec<Match>, Error> {
     let mut around = Vec::new();
     let seen = |seen: peerglass_node::Seen| {
@@ -122,7 +122,7 @@ async fn around(near: &Near, timeout: Duration) -> Result<Vec<Match>, Error> {
     Ok(around)
 }
 
-/// What strangers publish who have something with these words.
+/// Returns unknown peers with findable shares that match `terms`.
 async fn strangers(node: &Node, terms: &[String], options: &SearchOptions) -> Vec<Followed> {
     if !options.everywhere {
         return Vec::new();

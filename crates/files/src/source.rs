@@ -17,14 +17,14 @@ use peerglass_store::{Cid, parse_cid};
 use crate::error::{Error, While};
 use crate::text::hex;
 
-/// What a person names.
+/// A parsed ticket or CID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Source {
-    /// The CID named, which the path begins at.
+    /// The CID at which the path begins.
     pub(crate) root: Cid,
     /// The ticket, if one was given.
     pub(crate) ticket: Option<Ticket>,
-    /// Names separated by single slashes, or nothing.
+    /// Names separated by single slashes; empty for the root.
     pub(crate) path: String,
 }
 
@@ -56,7 +56,7 @@ impl Source {
         })
     }
 
-    /// Peers said to have it.
+    /// Returns the peer of the ticket.
     pub(crate) fn sources(&self) -> Vec<PeerInfo> {
         let source = |ticket: &Ticket| PeerInfo {
             id: ticket.peer,
@@ -65,7 +65,7 @@ impl Source {
         self.ticket.iter().map(source).collect()
     }
 
-    /// A name for it that is no path.
+    /// Returns an id that can be a file name.
     pub(crate) fn id(&self) -> String {
         if self.path.is_empty() {
             return self.root.to_string();
@@ -74,7 +74,7 @@ impl Source {
         format!("{}-{}", self.root, hex(&path[..8]))
     }
 
-    /// Where it goes unless somebody says otherwise: the last name of the path, or the CID.
+    /// Returns the default target: the last name of the path, or the CID.
     pub(crate) fn name(&self) -> PathBuf {
         match self.path.rsplit('/').next() {
             None | Some("" | "." | "..") => self.root.to_string().into(),
@@ -92,7 +92,7 @@ pub(crate) fn rejoin<'a>(first: &str, rest: &'a [String]) -> (String, &'a [Strin
     whole.unwrap_or_else(|| (first.to_owned(), rest))
 }
 
-/// Without quotes that were pasted along. One that closes none belongs to the last name of a path.
+/// Removes pasted quotes. An unmatched one belongs to the last name of a path.
 fn unquoted(text: &str) -> &str {
     const QUOTES: [char; 3] = ['"', '\'', '`'];
     if !text.contains('/') {
@@ -105,7 +105,7 @@ fn unquoted(text: &str) -> &str {
     })
 }
 
-/// The CID and the path behind it.
+/// Splits `text` into the CID and the path.
 fn split(text: &str) -> (String, String) {
     let url = text.starts_with("https://") || text.starts_with("http://");
     let gateway = text.split_once("/ipfs/").filter(|_| url);
@@ -118,7 +118,7 @@ fn split(text: &str) -> (String, String) {
             false,
         ),
     };
-    // The parser of CIDs knows these, and says what to do.
+    // The CID parser has advice for these.
     if rest.starts_with("/ipns/") || rest.starts_with("ipns://") {
         return (text.to_owned(), String::new());
     }
@@ -132,13 +132,13 @@ fn split(text: &str) -> (String, String) {
     }
 }
 
-/// Names separated by single slashes.
+/// Removes empty names from a path.
 fn tidy(path: &str) -> String {
     let names: Vec<_> = path.split('/').filter(|name| !name.is_empty()).collect();
     names.join("/")
 }
 
-/// `%20` and its like as what they stand for (RFC 3986, section 2.1). What is no such thing stays.
+/// Decodes percent-encoding (RFC 3986, section 2.1). Invalid escapes stay.
 fn unescaped(text: &str) -> String {
     percent_encoding::percent_decode_str(text)
         .decode_utf8_lossy()

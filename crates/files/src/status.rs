@@ -148,7 +148,7 @@ fn served_paths(node: &Node) -> Result<Vec<String>, Error> {
     Ok(served.map(|root| root.path.display().to_string()).collect())
 }
 
-/// Whether the router at home lets others in; empty if nobody asked it to.
+/// Describes the UPnP port mapping. Returns an empty string if none was requested.
 pub fn describe_forwarding(node: &Node) -> String {
     let forwarding = node.forwarding().borrow().clone();
     match forwarding {
@@ -174,7 +174,7 @@ pub fn describe_forwarding(node: &Node) -> String {
     }
 }
 
-/// How the peers are connected that `picked` picks.
+/// Counts the `picked` peers by connection type.
 pub(crate) fn count_ways<P>(
     ways: &BTreeMap<P, Way>,
     picked: impl Fn(&P) -> bool,

@@ -5,17 +5,17 @@ use std::path::Path;
 
 use peerglass_core::plain::one_line;
 
-/// `1 block`, `2 blocks`.
+/// Formats a number with its noun: `1 block`, `2 blocks`.
 pub fn count(number: u64, what: &str) -> String {
     format!("{number} {what}{}", if number == 1 { "" } else { "s" })
 }
 
-/// A name of a file in a text for people.
+/// Formats a path with control characters escaped.
 pub fn name(path: &Path) -> impl Display + '_ {
     one_line(path.display())
 }
 
-/// Bytes as `status` names a closed group, and others a hash.
+/// Encodes bytes as lower-case hexadecimal.
 pub(crate) fn hex(bytes: &[u8]) -> String {
     data_encoding::HEXLOWER.encode(bytes)
 }

@@ -136,15 +136,15 @@ pub(crate) fn verify_store(
     Ok(verified)
 }
 
-/// Something that is to be looked at.
+/// A root to verify or repair.
 pub(crate) struct Target {
     pub(crate) root: Root,
-    /// Only what is there.
+    /// The path inside the root to which that is restricted.
     pub(crate) within: Option<PathBuf>,
 }
 
 impl Target {
-    /// The damaged files that are meant.
+    /// Returns the damaged files within the target.
     pub(crate) fn damaged<'a>(&'a self, report: &'a Report) -> impl Iterator<Item = &'a Damaged> {
         let damaged = report.damaged.iter();
         damaged.filter(|file| {
@@ -155,7 +155,7 @@ impl Target {
     }
 }
 
-/// What is kept under these names; all if there are none.
+/// Returns the targets with these paths, names or CIDs; all if there are none.
 pub(crate) fn select(store: &DiskStore, what: &[RawPath]) -> Result<Vec<Target>, Error> {
     let roots = store
         .roots()
@@ -189,7 +189,7 @@ pub(crate) fn select(store: &DiskStore, what: &[RawPath]) -> Result<Vec<Target>,
             (!some.is_empty()).then_some(some)
         });
         for root in meant.ok_or_else(|| unknown(name))? {
-            // A file in a folder that is shared.
+            // The name may be that of a file in a shared directory.
             let is_placed = !root.path.as_os_str().is_empty();
             let within = path.strip_prefix(&root.path).ok().filter(|_| is_placed);
             let within = within.filter(|below| !below.as_os_str().is_empty());
@@ -208,7 +208,7 @@ fn unknown(what: &RawPath) -> Error {
     Error::new(Code::NotFound, doing, why)
 }
 
-/// Reads all of it. `progress` is told the bytes read so far, and may end it.
+/// Verifies `targets`. `progress` receives the bytes read so far, and can cancel.
 pub(crate) fn read_targets(
     store: &DiskStore,
     targets: &[Target],

@@ -111,7 +111,7 @@ fn all_copies(dir: &DataDir) -> Result<Vec<PathBuf>, Error> {
     Ok(copies.map(|entry| entry.cid.into()).collect())
 }
 
-/// The file that is there, or all files below it.
+/// Returns `top` if it is a file, otherwise all files below it.
 fn files(top: &Path) -> Result<Vec<PathBuf>, Error> {
     let (mut found, mut left) = (Vec::new(), vec![top.to_owned()]);
     while let Some(path) = left.pop() {

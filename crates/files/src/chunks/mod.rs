@@ -1,7 +1,7 @@
-//! A folder of chunks, as some other content stores keep files: pieces of 64 KiB, each in a file named
-//! by its SHA-256, and `cas_index.json` beside them, which says what they make.
+//! A directory of chunks, the format of some other content stores: 64 KiB chunks, each in a file
+//! named by its SHA-256, and `cas_index.json`, which lists the chunks of each file.
 //!
-//! All chunks of a file XORed are its parity chunk: it brings back one that is lost.
+//! The parity chunk of a file is the XOR of its chunks. It restores one lost chunk.
 
 pub(crate) mod convert;
 
@@ -20,40 +20,40 @@ use time::OffsetDateTime;
 
 use crate::text::hex;
 
-/// The name of the index in such a folder.
+/// The file name of the index.
 const INDEX: &str = "cas_index.json";
-/// The size of a chunk that is written here.
+/// The size of the chunks that are written.
 const CHUNK: usize = 1 << 16;
-/// The largest chunk that is read: those programs make none like it.
-const LARGEST: u64 = 64 << 20;
+/// The maximum size of a chunk that is read. The other stores write none this large.
+const MAX_CHUNK: u64 = 64 << 20;
 
-/// Why a folder, or a file in it, cannot be used.
+/// An error in a directory of chunks.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ChunksError {
     /// A system call failed.
     #[error("{path}: {1}", path = .0.display())]
     Disk(PathBuf, #[source] io::Error),
-    /// The index is no index.
+    /// The index cannot be parsed.
     #[error("{path} is damaged, and is left as it is: {1}", path = .0.display())]
     Index(PathBuf, String),
-    /// What the index says of a file cannot be true.
+    /// An index entry is invalid.
     #[error("the index says of it what cannot be: {0}")]
     Entry(String),
-    /// More is lost than parity brings back.
+    /// More chunks are lost than parity can restore.
     #[error("damaged or missing, and more than its parity can mend: {}", .0.join(", "))]
     Lost(Vec<String>),
-    /// All chunks are whole, but they are not the file.
+    /// All chunks are intact, but the hash of the file does not match.
     #[error("its chunks do not make the file with this SHA-256")]
     Other,
 }
 
-/// What the index says of a file.
+/// The index entry of a file.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct Entry {
     hash: String,
     original_name: String,
     size: u64,
-    /// Recorded, but meant by nobody: the one parity chunk is for all others.
+    /// Recorded but unused: one parity chunk covers all data chunks.
     #[serde(default)]
     k: u32,
     #[serde(default)]
@@ -69,22 +69,22 @@ pub(crate) struct Entry {
     last_accessed: String,
 }
 
-/// What is found in an index under a name.
+/// A name in the index.
 #[derive(Debug)]
 pub(crate) struct Listed {
     pub(crate) name: String,
-    /// Or why it cannot be understood.
+    /// The entry, or why it cannot be parsed.
     pub(crate) entry: Result<Entry, ChunksError>,
 }
 
-/// A folder of chunks.
+/// A directory of chunks.
 #[derive(Debug)]
 pub(crate) struct Chunks {
     path: PathBuf,
 }
 
 impl Chunks {
-    /// The folder, by its own path or by that of its index.
+    /// Accepts the path of the directory or of its index.
     pub(crate) fn at(path: &Path) -> Self {
         let path = match path.file_name() {
             Some(name) if name == INDEX && !path.is_dir() => path.parent().unwrap_or(path),
@@ -95,7 +95,7 @@ impl Chunks {
         }
     }
 
-    /// All files that the index knows.
+    /// Returns all files in the index.
     pub(crate) fn files(&self) -> Result<Vec<Listed>, ChunksError> {
         let read = |(key, value): (String, Value)| {
             let name = value.get("original_name").and_then(Value::as_str);
@@ -116,7 +116,7 @@ impl Chunks {
         index.map_err(|why| ChunksError::Index(path, why))
     }
 
-    /// Writes the file into `out`. Nothing in it is to be used unless this succeeds.
+    /// Writes the file to `out`. The output must be discarded on failure.
     pub(crate) fn restore(&self, entry: &Entry, out: &mut File) -> Result<(), ChunksError> {
         let lost: BTreeSet<&str> = entry
             .data_chunks
@@ -124,9 +124,9 @@ impl Chunks {
             .filter(|name| self.read(name).is_none())
             .map(String::as_str)
             .collect();
-        let mended = match lost.len() {
+        let rebuilt = match lost.len() {
             0 => None,
-            _ => Some(self.mend(entry, &lost).ok_or_else(|| {
+            _ => Some(self.reconstruct(entry, &lost).ok_or_else(|| {
                 ChunksError::Lost(lost.iter().map(|name| (*name).to_owned()).collect())
             })?),
         };
@@ -136,8 +136,8 @@ impl Chunks {
                 true => None,
                 false => self.read(name),
             };
-            let chunk = read.as_ref().or(mended.as_ref());
-            // Another program may have taken it away a moment ago.
+            let chunk = read.as_ref().or(rebuilt.as_ref());
+            // Another program may have just removed it.
             let chunk = chunk.ok_or_else(|| ChunksError::Lost(vec![name.clone()]))?;
             whole.update(chunk);
             out.write_all(chunk)
@@ -149,17 +149,17 @@ impl Chunks {
         }
     }
 
-    /// The chunk with this name, if it is there and whole. A name that is no hash is that of no chunk.
+    /// Returns the chunk if `name` is a hash, and the chunk exists and matches it.
     fn read(&self, name: &str) -> Option<Vec<u8>> {
         let is_hash = name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit());
         let mut chunk = Vec::new();
         let file = is_hash.then(|| File::open(self.path.join(name)))?.ok()?;
-        file.take(LARGEST).read_to_end(&mut chunk).ok()?;
+        file.take(MAX_CHUNK).read_to_end(&mut chunk).ok()?;
         (hash(&chunk) == name.to_ascii_lowercase()).then_some(chunk)
     }
 
-    /// The one chunk that is lost, from the others and parity.
-    fn mend(&self, entry: &Entry, lost: &BTreeSet<&str>) -> Option<Vec<u8>> {
+    /// Reconstructs a single lost chunk from the others and the parity.
+    fn reconstruct(&self, entry: &Entry, lost: &BTreeSet<&str>) -> Option<Vec<u8>> {
         let (Some(name), [parity]) = (lost.first(), &entry.parity_chunks[..]) else {
             return None;
         };
@@ -167,7 +167,7 @@ impl Chunks {
         for chunk in entry.data_chunks.iter().filter(|chunk| chunk != name) {
             add(&mut sum, &self.read(chunk)?);
         }
-        // The last chunk is shorter than the others, and so than its parity.
+        // The last chunk is shorter than the others, and so than the parity.
         let last = (entry.size % sum.len().max(1) as u64) as usize;
         let mut sizes = [sum.len(), last].into_iter();
         let size = sizes.find(|size| hash(&sum[..*size]) == name.to_ascii_lowercase())?;
@@ -175,7 +175,7 @@ impl Chunks {
         Some(sum)
     }
 
-    /// Adds a file under this name, and makes the folder if there is none. What the index knew stays.
+    /// Adds a file, and creates the directory if necessary. Existing entries stay.
     pub(crate) fn add(&self, name: &str, content: &mut impl Read) -> Result<Entry, ChunksError> {
         private::create_directory(&self.path).map_err(|why| self.disk(why))?;
         let (mut whole, mut sum) = (Context::new(&SHA256), Vec::new());
@@ -208,11 +208,11 @@ impl Chunks {
             stored_at: now.clone(),
             last_accessed: now,
         };
-        self.note(&entry)?;
+        self.add_to_index(&entry)?;
         Ok(entry)
     }
 
-    /// Writes a chunk, if it is not there already, and returns its name.
+    /// Writes a chunk unless it exists, and returns its name.
     fn write(&self, chunk: &[u8]) -> Result<String, ChunksError> {
         let name = hash(chunk);
         if self.read(&name).is_none() {
@@ -221,9 +221,9 @@ impl Chunks {
         Ok(name)
     }
 
-    /// Puts a file into the index. Others may do so in the same moment.
-    fn note(&self, entry: &Entry) -> Result<(), ChunksError> {
-        let alone = File::open(&self.path).and_then(|folder| folder.lock().map(|()| folder));
+    /// Adds an entry to the index, under a lock against concurrent writers.
+    fn add_to_index(&self, entry: &Entry) -> Result<(), ChunksError> {
+        let lock = File::open(&self.path).and_then(|folder| folder.lock().map(|()| folder));
         let mut index = match self.index() {
             Err(ChunksError::Disk(_, why)) if why.kind() == io::ErrorKind::NotFound => Map::new(),
             index => index?,
@@ -234,11 +234,11 @@ impl Chunks {
         let text = serde_json::to_string_pretty(&index);
         let text = text.map_err(|why| ChunksError::Entry(why.to_string()))?;
         self.replace(INDEX, text.as_bytes())?;
-        drop(alone);
+        drop(lock);
         Ok(())
     }
 
-    /// Puts a file into the folder in one step.
+    /// Writes a file atomically.
     fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), ChunksError> {
         private::replace(&self.path.join(name), bytes).map_err(|why| self.disk(why))
     }
@@ -249,7 +249,7 @@ impl Chunks {
 }
 
 impl Entry {
-    /// What it is called, without folders: the index may be anybody's.
+    /// Returns the file name without directories, because the index is untrusted.
     pub(crate) fn name(&self) -> &str {
         let names = [&self.original_name, &self.hash].into_iter();
         let mut names = names.filter_map(|name| name.rsplit(['/', '\\']).next());
@@ -257,18 +257,18 @@ impl Entry {
         name.unwrap_or("unnamed")
     }
 
-    /// Its SHA-256.
+    /// Returns the SHA-256 of the file.
     pub(crate) fn hash(&self) -> &str {
         &self.hash
     }
 
-    /// Its bytes.
+    /// Returns the size in bytes.
     pub(crate) fn size(&self) -> u64 {
         self.size
     }
 }
 
-/// Adds a chunk to a parity, which grows to the longest.
+/// XORs a chunk into the parity, which grows to the longest chunk.
 fn add(sum: &mut Vec<u8>, chunk: &[u8]) {
     sum.resize(sum.len().max(chunk.len()), 0);
     sum.iter_mut()
@@ -280,7 +280,7 @@ fn hash(bytes: &[u8]) -> String {
     hex(digest(&SHA256, bytes).as_ref())
 }
 
-/// The time as those programs write it: without a zone. It is that of Greenwich.
+/// Returns the time in UTC, without a zone, as the other stores write it.
 fn now() -> String {
     let since = SystemTime::now()
         .duration_since(UNIX_EPOCH)

@@ -17,7 +17,7 @@ use crate::text::count;
 /// The size from which hashing takes so long that the code is reported first.
 const LARGE: u64 = 256 << 20;
 
-/// Who may use a code, and how hard it is to guess.
+/// The number of words in a code, and how often it can be redeemed.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 pub(crate) struct Terms {
     pub(crate) words: u8,
@@ -51,7 +51,7 @@ impl Issuer {
         self.0.get_or_try_init(|| start).await
     }
 
-    /// Says what a code is for.
+    /// Sets the offers for which a code is exchanged.
     pub(crate) async fn fill(&self, code: &str, offers: Vec<Offer>) -> Result<(), Error> {
         let code = code.parse().blaming_input(making)?;
         match self.0.get() {
@@ -64,7 +64,7 @@ impl Issuer {
     }
 }
 
-/// Says a code before so many bytes are read, if that takes a while.
+/// Reports a code before hashing `total` bytes, if that takes a while.
 pub(crate) fn report_early(code: impl std::fmt::Display, total: u64, reporter: &Reporter) {
     if total >= LARGE {
         reporter.info(format_args!(
@@ -77,7 +77,7 @@ fn making() -> String {
     "make a code".to_owned()
 }
 
-/// What the other side calls something that is shared.
+/// Returns the name under which receivers see a path.
 pub(crate) fn name_of(path: &Path) -> String {
     let name = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let name = name
@@ -86,7 +86,7 @@ pub(crate) fn name_of(path: &Path) -> String {
     name.unwrap_or_else(|| "shared".to_owned())
 }
 
-/// Says who used a code, and who guessed, until the node stops.
+/// Reports redemptions and wrong guesses, until the node stops.
 async fn report_uses(mut news: broadcast::Receiver<Event>, reporter: Reporter) {
     loop {
         match news.recv().await {

@@ -24,17 +24,17 @@ use crate::report::{Emit, Reporter, Stage};
 use crate::source::rejoin;
 use crate::text::{count, hex, name};
 
-/// What `peerglass get` is asked for.
+/// The parsed argument of `get`.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Query {
-    /// What a code is for, or what stands at a path in it.
+    /// A code, and a path inside its share.
     Code(ShortCode, String),
-    /// What a ticket or a CID names, with the path behind it.
+    /// A ticket or a CID, with its path.
     Other(String),
 }
 
 impl Query {
-    /// The words of a code may stand apart, as they are said.
+    /// Parses arguments. The words of a code may be separate arguments.
     pub fn of(what: &str, rest: &[String]) -> Result<Self, Error> {
         let is_number = !what.is_empty() && what.bytes().all(|byte| byte.is_ascii_digit());
         let (what, rest) = match is_number {
@@ -57,11 +57,11 @@ impl Query {
     }
 }
 
-/// A ticket or a CID, with a path behind it.
+/// Appends a path to a ticket or CID.
 fn within(what: &str, path: &str) -> String {
     match path {
         "" => what.to_owned(),
-        // The last slash keeps the end of a name from being trimmed, as that of pasted text is.
+        // The trailing slash keeps spaces at the end of a name from being trimmed.
         path => format!("{}/{path}/", what.trim()),
     }
 }
@@ -114,26 +114,26 @@ impl Redeemed {
         emit: Emit<'_, Delivery>,
     ) -> Result<(), Error> {
         let reporter = &fetcher.dir.reporter;
-        let things = &self.known.things;
-        if !path.is_empty() && things.len() > 1 {
+        let offers = &self.known.things;
+        if !path.is_empty() && offers.len() > 1 {
             let doing = format!("get {path} alone");
             let why = "the code is for several things: fetch all, or one by its ticket";
             return Err(Error::new(Code::Usage, doing, why));
         }
         let targets = match path {
-            "" => targets(out, things)?.into_iter().map(Some).collect(),
+            "" => targets(out, offers)?.into_iter().map(Some).collect(),
             _ => vec![out.map(Path::to_owned)],
         };
         let mut missing = 0;
-        for (offer, place) in things.iter().zip(targets) {
+        for (offer, place) in offers.iter().zip(targets) {
             if let Some(place) = &place {
                 warn_of_renaming(out, offer, place, reporter);
             }
             let what = within(&offer.ticket, path);
             match fetcher.get(&what, place.as_deref(), emit).await {
                 Ok(()) => {}
-                // The others may arrive all the same.
-                Err(why) if things.len() > 1 && why.code() != Code::Interrupted => {
+                // The other offers may still succeed.
+                Err(why) if offers.len() > 1 && why.code() != Code::Interrupted => {
                     reporter.warn(why);
                     missing += 1;
                 }
@@ -143,7 +143,7 @@ impl Redeemed {
         match missing {
             0 => Ok(()),
             _ => {
-                let all = count(things.len() as u64, "thing");
+                let all = count(offers.len() as u64, "thing");
                 let why =
                     format!("{missing} of {all} did not arrive whole, and the others are there");
                 Err(Error::new(
@@ -156,8 +156,8 @@ impl Redeemed {
     }
 }
 
-/// Finds whoever made the code, and asks what it is for. That is noted at once: the other side tells it
-/// once.
+/// Finds the creator of the code and receives its offers. They are saved at once, because the
+/// creator sends them only once.
 async fn exchange(fetcher: &Fetcher<'_>, code: &ShortCode, note: &Note) -> Result<Known, Error> {
     let doing = || "find who made the code".to_owned();
     let (dir, reporter) = (fetcher.dir.for_fetch(&id(code)), &fetcher.dir.reporter);
@@ -207,21 +207,21 @@ async fn exchange(fetcher: &Fetcher<'_>, code: &ShortCode, note: &Note) -> Resul
     known
 }
 
-/// Where each thing goes: under the name that its owner gave it, made harmless.
-fn targets(out: Option<&Path>, things: &[Offer]) -> Result<Vec<PathBuf>, Error> {
+/// Returns the target of each offer. Names from the sender are sanitized.
+fn targets(out: Option<&Path>, offers: &[Offer]) -> Result<Vec<PathBuf>, Error> {
     let named = |offer: &Offer| {
         let name = offer.name.replace(is_obeyed, "_");
         match name.as_str() {
-            // That would be standard output.
+            // `-` would be standard output.
             "-" => PathBuf::from("./-"),
             name if safe_name(name.as_bytes()) => PathBuf::from(name),
             _ => PathBuf::from("fetched"),
         }
     };
-    // Files of one name can come from several folders.
+    // Files from different directories can have the same name.
     let names = || {
         let mut names: Vec<PathBuf> = Vec::new();
-        for offer in things {
+        for offer in offers {
             let name = named(offer);
             let name = match names.contains(&name) {
                 true => numbered(&name, names.len() + 1),
@@ -231,7 +231,7 @@ fn targets(out: Option<&Path>, things: &[Offer]) -> Result<Vec<PathBuf>, Error> 
         }
         names
     };
-    match (out, things) {
+    match (out, offers) {
         (None, _) => Ok(names()),
         (Some(out), _) if is_folder(out) => {
             make_folder(out)?;
@@ -241,7 +241,7 @@ fn targets(out: Option<&Path>, things: &[Offer]) -> Result<Vec<PathBuf>, Error> 
         (Some(out), _) => {
             let what = format!(
                 "put {} into {}",
-                count(things.len() as u64, "thing"),
+                count(offers.len() as u64, "thing"),
                 out.display()
             );
             let why = "the code is for several: name a folder that is there with -o";
@@ -250,9 +250,9 @@ fn targets(out: Option<&Path>, things: &[Offer]) -> Result<Vec<PathBuf>, Error> 
     }
 }
 
-/// A name for a file of which there is one with the same name already. Of a long one the end stays.
+/// Prefixes a duplicate name with a number. A long name loses its beginning.
 fn numbered(name: &Path, number: usize) -> PathBuf {
-    /// What disks take, without the ending of what is not complete.
+    /// The file name limit, less the suffix of an incomplete download.
     const LONGEST: usize = 250;
     let (before, name) = (format!("{number}-"), name.display().to_string());
     let ends = name.char_indices().map(|(at, _)| &name[at..]);
@@ -260,11 +260,11 @@ fn numbered(name: &Path, number: usize) -> PathBuf {
     format!("{before}{}", ends.next().unwrap_or_default()).into()
 }
 
-/// Says so when something does not get the name that its owner gave it, though nobody chose another.
+/// Warns if an offer is not saved under its own name, unless the user chose another.
 fn warn_of_renaming(out: Option<&Path>, offer: &Offer, place: &Path, reporter: &Reporter) {
     let is_chosen = out.is_some_and(|out| !is_folder(out));
     let is_same = place.file_name() == Some(offer.name.as_ref());
-    // Where the owner's name is no text, a sign already stands for what could not be read.
+    // A name that is not UTF-8 arrives with replacement characters.
     let is_whole = !offer.name.contains(char::REPLACEMENT_CHARACTER);
     let (own, place) = (one_line(&offer.name), name(place));
     match (is_same, is_whole) {
@@ -279,26 +279,26 @@ fn warn_of_renaming(out: Option<&Path>, offer: &Offer, place: &Path, reporter: &
     }
 }
 
-/// A name for the code that does not tell it.
+/// Returns an id that does not reveal the code.
 fn id(code: &ShortCode) -> String {
     let key = Key::of(code.to_string().as_bytes()).to_bytes();
     format!("{PREFIX}{}", hex(&key[..8]))
 }
 
-/// What the names of notes begin with.
+/// The prefix of the files with redeemed codes.
 const PREFIX: &str = "code-";
 
-/// What a code was for. It serves once, also if nobody agrees at first.
+/// The offers of a redeemed code. The code is used up even if the user declines them.
 #[derive(Deserialize, Serialize)]
 struct Known {
     things: Vec<Offer>,
     agreed: bool,
 }
 
-/// Where that is noted.
+/// The file that holds a [`Known`].
 struct Note(PathBuf);
 
-/// How long.
+/// How long a redeemed code is kept.
 const RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
 
 impl Note {
@@ -318,7 +318,7 @@ impl Note {
     }
 }
 
-/// Removes what was noted long ago.
+/// Removes the files of expired codes.
 fn remove_expired(folder: &Path) {
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         let name = entry.file_name();
@@ -327,7 +327,7 @@ fn remove_expired(folder: &Path) {
         let modified = entry.metadata().and_then(|entry| entry.modified());
         let age = modified.ok().and_then(|then| then.elapsed().ok());
         if is_note && age.is_some_and(|age| age > RETENTION) {
-            // What stays is of no use, and does no harm.
+            // A leftover is harmless.
             let _ = fs::remove_file(entry.path());
         }
     }

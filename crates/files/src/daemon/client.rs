@@ -47,8 +47,8 @@ impl DataDir {
     pub(crate) fn query<T: DeserializeOwned>(&self, request: &Request) -> Result<Vec<T>, Error> {
         let Some(items) = self.ask(request)? else {
             let why = format!(
-                "the data directory {} is in use by another peerglass that does not answer: wait until \
-             it is done, or stop it",
+                "the data directory {} is in use by another peerglass that does not answer: wait \
+                 until it is done, or stop it",
                 name(self.path())
             );
             return Err(Error::new(Code::Failed, LOOKING, why));

@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::report::Reporter;
 
-/// The interval between probes, and between looks at a process that has not answered one.
+/// The interval between probes, and between checks of a process that has not answered one.
 const TICK: Duration = Duration::from_secs(1);
 /// Ticks without an answer after which the user is told, and after which the command fails.
 const WARN_AFTER: u32 = 3;
@@ -24,19 +24,19 @@ const FAIL_AFTER: u32 = 30;
 
 /// Sends `request` and returns the whole answer, or `None` if no process listens in `home`.
 pub(super) fn exchange(
-    home: &Path,
+    dir: &Path,
     request: &[u8],
     reporter: &Reporter,
 ) -> io::Result<Option<String>> {
     let exchange = async {
-        probe(home, reporter).await?;
-        let Some(stream) = connect(home).await? else {
+        probe(dir, reporter).await?;
+        let Some(stream) = connect(dir).await? else {
             return Ok(None);
         };
         tokio::select! {
             biased;
             answer = talk(stream, request) => answer.map(Some),
-            silence = keep_probing(home, reporter) => Err(io::Error::other(format!(
+            silence = keep_probing(dir, reporter) => Err(io::Error::other(format!(
                 "{silence}. It has the request, and may still carry it out"
             ))),
         }
@@ -50,8 +50,8 @@ pub(super) fn exchange(
 }
 
 /// Returns whether a process listens in `home`, even a suspended one.
-pub(super) fn is_listening(home: &Path) -> bool {
-    !matches!(run(connect(home)), Ok(None))
+pub(super) fn is_listening(dir: &Path) -> bool {
+    !matches!(run(connect(dir)), Ok(None))
 }
 
 /// Runs `work` on its own thread: some callers are inside a runtime, and others have none.
@@ -64,8 +64,8 @@ fn run<T: Send>(work: impl Future<Output = io::Result<T>> + Send) -> io::Result<
     joined.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-async fn connect(home: &Path) -> io::Result<Option<UnixStream>> {
-    let Ok((path, _directory)) = super::short(home) else {
+async fn connect(dir: &Path) -> io::Result<Option<UnixStream>> {
+    let Ok((path, _directory)) = super::short_socket(dir) else {
         return Ok(None);
     };
     match UnixStream::connect(path).await {
@@ -86,18 +86,18 @@ async fn talk(mut stream: UnixStream, request: &[u8]) -> io::Result<String> {
 }
 
 /// Returns when the process stops answering.
-async fn keep_probing(home: &Path, reporter: &Reporter) -> io::Error {
+async fn keep_probing(dir: &Path, reporter: &Reporter) -> io::Error {
     loop {
         sleep(TICK).await;
-        if let Err(silence) = probe(home, reporter).await {
+        if let Err(silence) = probe(dir, reporter).await {
             return silence;
         }
     }
 }
 
 /// Waits until the process has answered an empty request, or has ended.
-async fn probe(home: &Path, reporter: &Reporter) -> io::Result<()> {
-    let Some(stream) = connect(home).await? else {
+async fn probe(dir: &Path, reporter: &Reporter) -> io::Result<()> {
+    let Some(stream) = connect(dir).await? else {
         return Ok(());
     };
     let process = stream.peer_cred().ok().and_then(|peer| peer.pid());

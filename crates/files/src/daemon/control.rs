@@ -111,8 +111,8 @@ pub fn ensure_daemon(dir: &DataDir, flags: &[OsString]) -> Result<(), Error> {
     let why = match status.background {
         true if flags.is_empty() => return Ok(()),
         true => {
-            "one runs already, and goes on as it was started: end it with `peerglass stop`, and the \
-             same command starts one as you say"
+            "one runs already, and goes on as it was started: end it with `peerglass stop`, and \
+             the same command starts one as you say"
         }
         false => {
             "a command that shares uses the data directory: end that one first, or name another \
@@ -148,14 +148,14 @@ fn spawn_daemon(dir: &DataDir, flags: &[OsString]) -> Result<(), Error> {
         .stdin(Stdio::null())
         .stdout(out.try_clone().while_doing(doing)?)
         .stderr(out);
-    // Ctrl-C in this terminal is not meant for it.
+    // Ctrl-C in this terminal must not reach the daemon.
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
     let mut node = command.spawn().while_doing(doing)?;
     let began = Instant::now();
     while !dir.is_served() {
         let ended = node.try_wait().while_doing(doing)?;
-        // Another command may have started one in the same moment: that one will do.
+        // A daemon that another command has just started is as good.
         let others = || matches!(DiskStore::open(home), Err(OpenError::InUse(_)));
         if ended.is_some() && !others() || began.elapsed() > STARTING {
             return Err(Error::new(Code::Failed, doing(), exit_reason(&log)));
@@ -165,7 +165,7 @@ fn spawn_daemon(dir: &DataDir, flags: &[OsString]) -> Result<(), Error> {
     Ok(())
 }
 
-/// Why a node in the background ended, as far as it could write that down.
+/// Returns why a daemon exited, as far as its log tells.
 fn exit_reason(log: &Path) -> String {
     let said = std::fs::read_to_string(log).unwrap_or_default();
     let at = name(log);
@@ -193,7 +193,7 @@ pub fn stop_daemon(dir: &DataDir) -> Result<(), Error> {
         }
     }
     dir.ask(&Request::Stop)?;
-    // Whoever starts another one next finds the data directory free.
+    // The next daemon must find the data directory unlocked.
     let began = Instant::now();
     while matches!(DiskStore::open(dir.path()), Err(OpenError::InUse(_))) {
         if began.elapsed() > ENDING {

@@ -51,68 +51,67 @@ pub fn listen(service: &Service, dir: &DataDir) -> Box<dyn Send> {
     Box::new(())
 }
 
-/// What a command asks of the peerglass that uses the directory.
+/// A request to the process that uses a data directory. Names and fields are the wire format.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Request {
-    /// How it stands.
+    /// Returns the [`Status`](crate::Status).
     Status,
-    /// What is shared.
+    /// Lists the entries of the store.
     List,
-    /// Share something no longer: a path or a CID.
+    /// Ends the share with a path or CID.
     Unshare(RawPath),
-    /// Let a copy go: a name or a CID.
+    /// Deletes the copy with a name or CID.
     Discard(RawPath),
-    /// Share this too.
+    /// Adds a share.
     Share(ShareRequest),
-    /// Make a code.
+    /// Creates a code.
     Code(Terms),
-    /// This is what a code is for.
+    /// Sets the offers of a code.
     Fill(String, Vec<Offer>),
-    /// Show it to everybody around who asks.
+    /// Lists shares on the LAN.
     Offer(Vec<Offer>),
-    /// Stop showing the share with this CID to those who ask around.
+    /// Unlists the share with this CID.
     Unlist(String),
-    /// Show these shares to all who follow, and perhaps to whoever looks for their names: names, CIDs and
-    /// bytes.
+    /// Publishes shares (name, CID, size), and makes them findable if the flag is set.
     Publish(Vec<(String, String, u64)>, bool),
-    /// Make parity for what has this CID: as many blocks for as many as said.
+    /// Computes parity: the CID, and a code such as `32+4`.
     Protect(String, String),
-    /// Read what has these names, or all, and tell what is damaged.
+    /// Verifies the named content, or all.
     Verify(Vec<RawPath>),
-    /// Mend that; also with what peers have, if they are waited for.
+    /// Repairs the named content, or all. With a timeout, peers are asked too.
     Repair(Vec<RawPath>, Option<std::time::Duration>),
-    /// Keep a copy of what is there, perhaps with parity.
+    /// Stores a copy, optionally with parity.
     Store(RawPath, Option<String>),
-    /// Give back what has this name, to this place, and whether it may replace what is there.
+    /// Writes content to a path: name, path, and whether to overwrite.
     Retrieve(RawPath, RawPath, bool),
-    /// Remove what nothing keeps any more.
+    /// Removes unreferenced blocks.
     Clean,
-    /// Keep at most so many bytes, if something is said of that, and tell how many there are.
+    /// Sets the quota if one is given, and returns the usage.
     Quota(Option<Quota>),
-    /// Keep to these limits, and tell those that hold.
+    /// Changes the rate limits, and returns them.
     Limit(RateLimits),
-    /// End.
+    /// Stops the node.
     Stop,
 }
 
-/// A path, whatever bytes it is made of.
+/// A path as bytes, because it need not be UTF-8.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct RawPath(Vec<u8>);
 
 impl RawPath {
-    /// A path as seen from here: whoever answers may be in another directory.
+    /// Makes `path` absolute, because the other process has another working directory.
     pub(crate) fn here(path: &Path) -> Self {
         let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
         Self::of(&path)
     }
 
-    /// As it is written: it may be no path.
+    /// Keeps `path` as written, because it may be a CID or a name.
     pub(crate) fn of(path: &Path) -> Self {
         Self(path.as_os_str().as_encoded_bytes().to_vec())
     }
 
-    /// The path.
+    /// Returns the path.
     pub(crate) fn path(&self) -> PathBuf {
         #[cfg(unix)]
         return <OsString as std::os::unix::ffi::OsStringExt>::from_vec(self.0.clone()).into();
@@ -121,19 +120,19 @@ impl RawPath {
     }
 }
 
-/// What comes back, a line each.
+/// One line of a reply.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Reply {
-    /// A part of the answer.
+    /// One result.
     Item(Value),
-    /// It failed: the code that scripts see, what was being done, and why.
+    /// A failure: the exit code, the operation and the cause.
     Failed(u8, String, String),
-    /// That was all.
+    /// The end of a successful reply.
     Done,
 }
 
-/// Where it listens.
+/// Returns the path of the socket.
 #[cfg(unix)]
 fn socket(dir: &Path) -> PathBuf {
     dir.join(SOCKET)
@@ -142,10 +141,10 @@ fn socket(dir: &Path) -> PathBuf {
 #[cfg(unix)]
 const SOCKET: &str = "peerglass.sock";
 
-/// The same as the system takes it, as long as the file is kept: the path of a socket has room for
-/// some hundred bytes, and a data directory may lie deeper.
+/// Returns a path of the socket that fits the limit of about 100 bytes, however deep the data
+/// directory is. It is valid while the returned file is open.
 #[cfg(unix)]
-fn short(dir: &Path) -> std::io::Result<(PathBuf, Option<std::fs::File>)> {
+fn short_socket(dir: &Path) -> std::io::Result<(PathBuf, Option<std::fs::File>)> {
     const ROOM: usize = 100;
     let path = socket(dir);
     if path.as_os_str().len() < ROOM || !cfg!(target_os = "linux") {

@@ -9,21 +9,21 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::{short, socket};
+use super::{short_socket, socket};
 use crate::daemon::service::Service;
 use crate::daemon::{Reply, Request};
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error};
 use crate::text::name;
 
-/// The longest request: a path, mostly.
+/// The maximum size of a request in bytes.
 const MAX_REQUEST: u64 = 1 << 20;
 
 /// How long a request may take to arrive.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How often it is looked whether the data directory is still there: without it nobody could end a
-/// node that serves in the background.
+/// The interval between checks that the data directory still exists. Without its socket a daemon
+/// could not be stopped.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The socket on which a service answers other processes. Dropping it closes the socket.
@@ -44,7 +44,7 @@ impl Listener {
 impl Drop for Listener {
     fn drop(&mut self) {
         self.task.abort();
-        // If it stays, the next one removes it.
+        // The next listener removes a leftover.
         let _ = std::fs::remove_file(&self.path);
     }
 }
@@ -55,7 +55,7 @@ fn bind(dir: &Path) -> io::Result<UnixListener> {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
-    let (path, _directory) = short(dir)?;
+    let (path, _directory) = short_socket(dir)?;
     UnixListener::bind(path)
 }
 
@@ -76,7 +76,7 @@ async fn accept(listener: UnixListener, path: PathBuf, service: Service) {
     }
 }
 
-/// Answers one request. Whoever asked may have gone.
+/// Answers one request. The client may have disconnected.
 async fn answer(stream: UnixStream, service: Service) {
     let (read, mut write) = stream.into_split();
     let mut line = String::new();

@@ -17,23 +17,23 @@ use crate::text::name;
 
 const FOLDER: &str = "followed";
 
-/// Somebody whom one follows.
+/// A followed peer. The fields are the stored format.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct Followed {
-    /// What one calls them.
+    /// The local name for the peer.
     pub(crate) name: String,
-    /// Their node.
+    /// The peer id.
     pub(crate) peer: String,
     addresses: Vec<String>,
-    /// The folder that was found last.
+    /// The CID of its last known published directory.
     folder: Option<String>,
     pub(crate) files: Vec<PublishedFile>,
-    /// Somebody whom one does not follow: of them one sees what they let everybody find.
+    /// Whether the peer is not followed, so that only its findable files count.
     #[serde(skip)]
     is_stranger: bool,
 }
 
-/// A file that somebody publishes.
+/// A file that a peer publishes.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct PublishedFile {
     pub(crate) path: String,
@@ -42,9 +42,9 @@ pub(crate) struct PublishedFile {
 }
 
 impl Followed {
-    /// Somebody whose ticket one has, or whose id.
+    /// Creates an entry from a ticket or a peer id.
     pub(crate) fn new(who: &str, called: Option<&str>) -> Result<Self, Error> {
-        let doing = || format!("follow {}", one_line(short(who)));
+        let doing = || format!("follow {}", one_line(abbreviate(who)));
         let (peer, addresses) = match who.parse::<Ticket>() {
             Ok(ticket) => {
                 let addresses = ticket.addresses.iter().map(ToString::to_string);
@@ -76,7 +76,7 @@ impl Followed {
         })
     }
 
-    /// Somebody whom one does not know: they are called by the end of their id.
+    /// Creates an entry for an unknown peer, named by the end of its id.
     pub(crate) fn stranger(PeerInfo { id, addresses }: PeerInfo) -> Option<Self> {
         let mut stranger = Self::new(&id.to_string(), None).ok()?;
         stranger.is_stranger = true;
@@ -84,7 +84,7 @@ impl Followed {
         Some(stranger)
     }
 
-    /// Where they are. None if the file was damaged.
+    /// Returns the id and addresses, or `None` if the stored ones are invalid.
     pub(crate) fn info(&self) -> Option<PeerInfo> {
         let addresses = self.addresses.iter().map(|address| address.parse());
         Some(PeerInfo {
@@ -93,12 +93,12 @@ impl Followed {
         })
     }
 
-    /// The folder that was found last.
+    /// Returns the CID of the last known published directory.
     pub(crate) fn folder(&self) -> Option<Cid> {
         parse_cid(self.folder.as_deref()?).ok()
     }
 
-    /// Notes what they publish now.
+    /// Records what the peer publishes now.
     pub(crate) fn learn(&mut self, folder: Cid, listing: Listing) {
         self.folder = Some(folder.to_string());
         let findable = format!("{FINDABLE}/");
@@ -117,7 +117,7 @@ impl Followed {
         self.files = listing.files.into_iter().filter_map(file).collect();
     }
 
-    /// What to fetch a file with.
+    /// Returns a ticket for `file`.
     pub(crate) fn ticket(&self, file: &PublishedFile) -> Option<String> {
         let PeerInfo { id, addresses } = self.info()?;
         let ticket = Ticket {
@@ -128,7 +128,7 @@ impl Followed {
         Some(ticket.to_string())
     }
 
-    /// Writes it down, in the place of what was known before.
+    /// Saves the entry, replacing an earlier one.
     pub(crate) fn save(&self, dir: &Path) -> Result<(), Error> {
         let doing = || format!("note that you follow {}", self.name);
         let folder = dir.join(FOLDER);
@@ -137,7 +137,7 @@ impl Followed {
         private::replace(&self.place(dir), &text).while_doing(doing)
     }
 
-    /// Forgets them.
+    /// Deletes the entry.
     pub(crate) fn forget(&self, dir: &Path) -> Result<(), Error> {
         let gone = fs::remove_file(self.place(dir));
         gone.while_doing(|| format!("follow {} no longer", self.name))
@@ -148,7 +148,7 @@ impl Followed {
     }
 }
 
-/// All whom one follows, by name.
+/// Returns all followed peers, sorted by name.
 pub(crate) fn load_followed(dir: &DataDir) -> Result<Vec<Followed>, Error> {
     let doing = || "look whom you follow".to_owned();
     let entries = match fs::read_dir(dir.path().join(FOLDER)) {
@@ -174,8 +174,8 @@ pub(crate) fn load_followed(dir: &DataDir) -> Result<Vec<Followed>, Error> {
     Ok(all)
 }
 
-/// Tickets are long; errors should not be.
-fn short(who: &str) -> String {
+/// Abbreviates a ticket for an error message.
+fn abbreviate(who: &str) -> String {
     match who.chars().count() {
         0..=60 => who.to_owned(),
         _ => who.chars().take(24).chain(['…']).collect(),

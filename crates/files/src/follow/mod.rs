@@ -73,7 +73,7 @@ pub async fn follow(
                 let doing = format!("follow {}", one.name);
                 return Err(Error::new(Code::NotFound, doing, why));
             }
-            // Known by another name until now.
+            // The peer may have been followed under another name.
             for old in known
                 .iter()
                 .filter(|old| new.is_some() && old.peer == one.peer)
@@ -108,7 +108,7 @@ pub fn unfollow(dir: &DataDir, name: &str) -> Result<(), Error> {
     one.forget(dir.path())
 }
 
-/// Asks what all of them publish now, and tells of whom that could be learnt.
+/// Queries the publications of all peers. Returns each with whether the query succeeded.
 pub(crate) async fn refresh(
     node: &Node,
     all: Vec<Followed>,

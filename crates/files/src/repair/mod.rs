@@ -26,15 +26,15 @@ use crate::repair::passes::OnRepair;
 use crate::text::name;
 use crate::verify::{Target, select};
 
-/// Who is asked for what cannot be made here, and for how long in vain.
+/// The node that fetches what local data cannot restore, and its timeout.
 #[derive(Clone, Copy)]
 pub(crate) struct Peers<'a> {
     pub(crate) node: &'a Node,
     pub(crate) timeout: Duration,
 }
 
-/// Mends what is kept under these names, or all; with `peers` also from them. Returns what was not
-/// repaired.
+/// Repairs the named content, or all; with `peers` also from the network. Passes each change to
+/// `changed`, and returns what was not repaired.
 pub(crate) async fn repair_store(
     store: &DiskStore,
     peers: Option<Peers<'_>>,
@@ -44,7 +44,7 @@ pub(crate) async fn repair_store(
     let (is_named, at) = (!what.is_empty(), store.clone());
     let (mut rest, mut repaired, mut whole) = (Vec::new(), Vec::new(), Vec::new());
     let mut shares = blocking(move || select(&at, &what)).await?;
-    // Of several versions of a file that all miss something, the last one is meant.
+    // If several versions of a file are damaged, the newest is restored.
     shares.sort_by_key(|one| Reverse(one.root.when));
     let (mut files, mut reports) = (BTreeSet::new(), Vec::new());
     let mut record = |repair: Repair| {
@@ -109,7 +109,7 @@ fn unshare_corrupt(
     for root in ended {
         let report = store.verify(&root, &mut peerglass_store::import::unwatched);
         let suspects = store.suspects(&root).while_doing(doing)?;
-        // What its owner has changed or deleted since is no damage.
+        // A change or deletion by the user is not corruption.
         let was_corrupt = |file: &Damaged| {
             let is_suspect = suspects.iter().any(|suspect| suspect.path == file.path);
             files.contains(&file.path) && (file.damage == Damage::Decayed || is_suspect)
@@ -141,9 +141,9 @@ async fn repair_files(
     };
     let (report, mending, suspects) = blocking(look).await?;
     let damaged = target.damaged(&report).cloned();
-    // To a share of the damage, or of another version, what was just mended looks damaged.
+    // A repaired file looks damaged to a share of another version.
     let damaged: Vec<_> = damaged.filter(|file| !files.contains(&file.path)).collect();
-    // Whoever names a folder does not mean each file that they have written in it.
+    // Naming a directory does not revert the user's changes to the files in it.
     let is_meant = |file: &Damaged| {
         is_named && (file.path == target.root.path || target.within.as_ref() == Some(&file.path))
     };
@@ -151,7 +151,7 @@ async fn repair_files(
         let left = |why: &str| Repair::new(&file.path, RepairState::Left, why);
         let command = Hint::new("repair").arg(&file.path);
         let repair = match file.damage {
-            // The store's own are mended together.
+            // Blocks in the store are repaired together, later.
             Damage::Copy => continue,
             Damage::Refused => lost_here(file, "it cannot be read: look at who owns it"),
             _ if suspects.iter().any(|suspect| suspect.path == file.path) => left(
@@ -174,7 +174,7 @@ async fn repair_files(
     Ok(report)
 }
 
-/// Mends one file, and returns what became of it.
+/// Repairs one file, and returns the outcome.
 async fn repair_file(
     store: &DiskStore,
     peers: Option<Peers<'_>>,
@@ -210,7 +210,7 @@ async fn repair_file(
     };
     let (at, file) = (store.clone(), damaged.clone());
     if let Some(lost) = lost {
-        // What was begun is of no use alone.
+        // A partial copy is useless.
         let _ = blocking(move || Ok(at.give_up_copy(&file))).await;
         return Ok(lost);
     }
@@ -247,7 +247,7 @@ fn lost_here(file: &Damaged, why: &str) -> Repair {
     }
 }
 
-/// Fetches what the copy beside a damaged file lacks, and nothing else.
+/// Fetches only the blocks that the replacement of a damaged file lacks.
 async fn fetch(
     Peers { node, timeout }: Peers<'_>,
     root: &Cid,
@@ -256,8 +256,8 @@ async fn fetch(
     // Peers are found by the whole share, and asked only if they know it already.
     let node = node.within(*root);
     let get = Get::new(damaged.cid, damaged.copy_path());
-    // A node in the background has a patience of its own. One that was started for this says more
-    // of why it gives up, and has a second for that.
+    // A daemon has its own timeout. A node that was started for this repair explains its failure
+    // better, so it gets one more second.
     let (came, mut is_whole) = watch::channel(false);
     let silence = async {
         let limit = timeout.saturating_add(Duration::from_secs(1));
@@ -272,6 +272,9 @@ async fn fetch(
     });
     tokio::select! {
         fetched = fetching => fetched.map(drop).map_err(|why| why.to_string()),
-        () = silence => Err(format!("nobody gave any of it for {} s (--patience)", timeout.as_secs())),
+        () = silence => {
+            let seconds = timeout.as_secs();
+            Err(format!("nobody gave any of it for {seconds} s (--patience)"))
+        }
     }
 }

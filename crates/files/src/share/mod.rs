@@ -115,11 +115,11 @@ pub(crate) async fn protect(
     })
 }
 
-/// Shows shares to all who follow, or to whoever looks for their names too: names, CIDs and bytes.
+/// Publishes shares (name, CID, size) to followers, and optionally makes them findable.
 pub(crate) async fn publish(
     node: &Node,
     shares: Vec<(String, String, u64)>,
-    are_findable: bool,
+    findable: bool,
 ) -> Result<(), Error> {
     let doing = || "publish it".to_owned();
     let entry = |(name, cid, size): (String, String, u64)| {
@@ -130,17 +130,15 @@ pub(crate) async fn publish(
         .into_iter()
         .map(entry)
         .collect::<Result<_, Error>>()?;
-    node.publish(shares, are_findable)
-        .await
-        .while_doing(doing)?;
+    node.publish(shares, findable).await.while_doing(doing)?;
     Ok(())
 }
 
-/// Tells those who follow what is still shared, if anything was ever published. Nobody waits for it.
+/// Publishes the current shares in the background, if anything was ever published.
 pub(crate) fn republish(node: &Node, reporter: &Reporter) {
     let (node, reporter) = (node.clone(), reporter.clone());
     tokio::spawn(async move {
-        // Of one that is being stopped nobody needs to know.
+        // A failure of a stopping node is not worth a warning.
         if matches!(node.store().published(), Ok(Some(_)))
             && let Err(why) = publish(&node, Vec::new(), false).await
             && node.status().await.is_ok()

@@ -124,7 +124,7 @@ impl Entry {
     }
 }
 
-/// All that is noted in a store, with what is wrong with it.
+/// Returns the entries of a store, each with its problem.
 pub(crate) fn entries(store: &DiskStore) -> Result<Vec<Entry>, Error> {
     let doing = || "list what is shared".to_owned();
     let roots = store.roots().while_doing(doing)?;
@@ -132,7 +132,7 @@ pub(crate) fn entries(store: &DiskStore) -> Result<Vec<Entry>, Error> {
     let names = published
         .as_ref()
         .map(|all| export::list(store, &all.folder));
-    // What cannot be read is told by whoever publishes it again.
+    // Republishing reports a directory that cannot be read.
     let names = names.and_then(Result::ok).unwrap_or_default();
     let shown_to = |root: &Root| {
         let to_followers = names.iter().any(|entry| entry.cid == root.cid);
@@ -168,7 +168,7 @@ pub(crate) fn entries(store: &DiskStore) -> Result<Vec<Entry>, Error> {
     Ok(roots.iter().map(shown).collect())
 }
 
-/// The CIDs of shares.
+/// Returns the CIDs of entries.
 pub(crate) fn cids(shares: &[Entry]) -> impl Iterator<Item = Cid> {
     shares.iter().filter_map(|shown| parse_cid(&shown.cid).ok())
 }

@@ -114,11 +114,11 @@ fn merge(all: &mut Vec<Entry>, new: Entry) {
     match all.iter_mut().find(is_same) {
         None => all.push(new),
         Some(old) if new.served && !old.served => {
-            // What is published is noted in one store only.
+            // Publications are recorded in one store only.
             let shown_to = [&old.shown_to[..], &new.shown_to].concat();
             *old = Entry { shown_to, ..new };
         }
-        // Both are shown if they differ in who gets it.
+        // Both are kept if their audiences differ.
         Some(old) if new.served && old.audience != new.audience => all.push(new),
         Some(old) => {
             old.shown_to.retain(|who| !new.shown_to.contains(who));
@@ -127,7 +127,7 @@ fn merge(all: &mut Vec<Entry>, new: Entry) {
     }
 }
 
-/// A path as seen from here, or a CID.
+/// Makes a path absolute, and leaves a CID as it is.
 pub(crate) fn locate(what: &Path) -> RawPath {
     let is_cid = what.to_str().is_some_and(|text| parse_cid(text).is_ok());
     match is_cid && !what.exists() {
@@ -136,7 +136,7 @@ pub(crate) fn locate(what: &Path) -> RawPath {
     }
 }
 
-/// Makes sure that a name means one content only: the user knows which, and nobody else.
+/// Fails if `roots` have different CIDs: only the user can choose between them.
 pub(crate) fn only_one<'a>(
     roots: impl Iterator<Item = &'a Root>,
     doing: impl FnOnce() -> String,
@@ -156,17 +156,17 @@ pub(crate) fn only_one<'a>(
     Err(Error::new(Code::Usage, doing(), why))
 }
 
-/// Opens a store. Another command that uses it and can be asked nothing will soon be done.
+/// Opens a store. Waits for a process that has it open without a socket, which is a short command.
 pub(crate) fn open_or_wait(dir: &DataDir) -> Result<DiskStore, OpenError> {
-    /// For longer it is better to say so than to wait.
-    const PATIENCE: Duration = Duration::from_secs(if cfg!(unix) { 60 } else { 0 });
-    /// Nobody has to know of less.
-    const SOON: Duration = Duration::from_secs(2);
-    let (began, mut is_told) = (Instant::now(), false);
+    /// The maximum wait.
+    const MAX_WAIT: Duration = Duration::from_secs(if cfg!(unix) { 60 } else { 0 });
+    /// The wait after which the user is warned.
+    const WARN_AFTER: Duration = Duration::from_secs(2);
+    let (began, mut has_warned) = (Instant::now(), false);
     loop {
         let store = DiskStore::open(dir.path());
         let is_waited_for = matches!(&store, Err(OpenError::InUse(_)))
-            && began.elapsed() < PATIENCE
+            && began.elapsed() < MAX_WAIT
             && !dir.is_served();
         if !is_waited_for {
             let store = store?;
@@ -175,18 +175,18 @@ pub(crate) fn open_or_wait(dir: &DataDir) -> Result<DiskStore, OpenError> {
             let _ = forget_piped(&store);
             return Ok(store);
         }
-        if began.elapsed() > SOON && !is_told {
+        if began.elapsed() > WARN_AFTER && !has_warned {
             dir.reporter.warn(
                 "waiting for another peerglass that uses the data directory: if it is suspended, \
                  resume it with `fg` in its terminal",
             );
-            is_told = true;
+            has_warned = true;
         }
         std::thread::sleep(Duration::from_millis(50));
     }
 }
 
-/// Copies cannot be given back without the index that knew them.
+/// Warns if the index was lost, without which copies cannot be retrieved.
 pub(crate) fn warn_of_lost_index(dir: &DataDir) {
     if let Some(place) = lost_blocks(dir.path()) {
         dir.reporter.warn(format_args!(

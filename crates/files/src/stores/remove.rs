@@ -16,7 +16,7 @@ use crate::stores::entry::{Entry, EntryKind};
 use crate::stores::{Store, Stores, locate, only_one};
 use crate::text::name;
 
-/// What a name is looked for among: copies are never let go by ending a share.
+/// The entries among which a name is looked up. Ending a share never deletes a copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Collection {
     /// Shares and downloads.
@@ -36,7 +36,7 @@ pub fn remove(
     let removed = what
         .iter()
         .try_for_each(|one| remove_one(dir, &stores, collection, one, emit));
-    // Also of those before one that is not shared.
+    // Also after a failure, for the entries that were removed before it.
     stores.collect()?;
     removed
 }
@@ -134,7 +134,7 @@ impl Collection {
         }
     }
 
-    /// Forgets what has this path, name or CID.
+    /// Removes the entries with this path, name or CID.
     pub(crate) fn remove(
         self,
         store: Option<&DiskStore>,
@@ -179,7 +179,7 @@ impl Collection {
     }
 }
 
-/// The copies with this name or CID.
+/// Returns the copies with this name or CID.
 fn copies_called(store: &DiskStore, what: &Path) -> Result<Vec<Root>, StorageError> {
     let cid = what.to_str().and_then(|text| parse_cid(text).ok());
     let name = what.file_name().unwrap_or_default().to_string_lossy();
@@ -192,7 +192,7 @@ fn copies_called(store: &DiskStore, what: &Path) -> Result<Vec<Root>, StorageErr
     Ok(copies)
 }
 
-/// Ends what is shared or fetched at the path, or else what has the CID.
+/// Ends the share or download at a path, or else the one with a CID.
 fn end_share(store: &DiskStore, what: &Path, doing: &str) -> Result<Vec<Root>, Error> {
     let doing = || doing.to_owned();
     let gone = store.unshare_path(what).while_doing(doing)?;
