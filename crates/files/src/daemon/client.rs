@@ -53,8 +53,8 @@ impl DataDir {
             );
             return Err(Error::new(Code::Failed, LOOKING, why));
         };
-        let shown = items.into_iter().map(serde_json::from_value);
-        shown
+        let typed = items.into_iter().map(serde_json::from_value);
+        typed
             .collect::<Result<_, _>>()
             .while_doing(|| LOOKING.to_owned())
     }

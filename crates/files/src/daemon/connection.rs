@@ -22,7 +22,7 @@ const TICK: Duration = Duration::from_secs(1);
 const WARN_AFTER: u32 = 3;
 const FAIL_AFTER: u32 = 30;
 
-/// Sends `request` and returns the whole answer, or `None` if no process listens in `home`.
+/// Sends `request` and returns the whole answer, or `None` if no process listens in `dir`.
 pub(super) fn exchange(
     dir: &Path,
     request: &[u8],
@@ -49,7 +49,7 @@ pub(super) fn exchange(
     })
 }
 
-/// Returns whether a process listens in `home`, even a suspended one.
+/// Returns whether a process listens in `dir`, even a suspended one.
 pub(super) fn is_listening(dir: &Path) -> bool {
     !matches!(run(connect(dir)), Ok(None))
 }
