@@ -1,7 +1,7 @@
-"""An application that greets everybody it meets and tells the time to whoever asks.
+"""An application that greets each peer it discovers, and answers requests for the time.
 
 python hello.py alice        # on this LAN; start a few
-python hello.py              # in a simulated world that loses half of all frames
+python hello.py              # on a simulated network that loses half of all frames
 """
 
 import asyncio
@@ -13,7 +13,7 @@ from peerglass.world import World
 
 
 async def hello(name: str, peer: net.Net) -> None:
-    """The application. It does not know in which of the two worlds it is."""
+    """The application. The code is the same on a real and a simulated network."""
     async for item in peer:
         match item:
             case net.Stranger():
@@ -26,7 +26,7 @@ async def hello(name: str, peer: net.Net) -> None:
 
 
 def simulate() -> None:
-    """Three people, a bad network, and a program that is killed."""
+    """Simulates three peers on a lossy network, one of which is killed and restarted."""
     with World(seed=1) as world:
         world.trouble("lan", loss=0.5, lasting=600)
         for name in ["alice", "bob", "carol"]:

@@ -1,14 +1,17 @@
-"""Peer-to-peer networks that you can see through.
+"""Simulate, inspect and run peer-to-peer protocols.
 
 >>> import peerglass as pg
 >>> run = pg.Scenario(peers=50, duration="30 s", lookup=[{"count": 10, "at": "20 s"}]).simulate()
 >>> run.summary["lookups"]["ended"]
 10
 
-A `Scenario` says what is simulated. `Scenario.simulate` gives a `Run`: tables for pandas, Polars,
-PyArrow and DuckDB, pictures that a notebook shows by itself, and every step of every algorithm. An
-`Experiment` compares scenarios, and a `Node` runs the same protocol on real sockets.
-`peerglass.net` sends messages between programs.
+A `Scenario` describes a simulation. `Scenario.simulate` returns a `Run`, which has tables for
+pandas, Polars, PyArrow and DuckDB, charts for notebooks, and every step of every algorithm.
+`Scenario.check` is a bounded model checker. An `Experiment` compares scenarios, and a `Node` runs
+the same protocol on real sockets. `peerglass.net` sends messages between programs.
+
+In this API a *law* is an invariant, a *surprise* is a fault that the model checker injects, and an
+*ask* is a command from the application to its peer.
 """
 
 from peerglass import net

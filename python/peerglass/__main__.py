@@ -1,5 +1,6 @@
-"""`python -m peerglass`: assignments, for those who teach and learn. Simulations and nodes have a
-program of their own, `peerglass`.
+"""`python -m peerglass`: the assignment commands, for teachers and students.
+
+Simulations and nodes are run by the separate `peerglass` program.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from peerglass.assignment import command
 
 
 def main() -> int:
-    """Runs the command line. Gives the exit code."""
+    """Runs the command line, and returns the exit code."""
     if isinstance(sys.stdout, io.TextIOWrapper):
         # Redirected output on Windows has a narrow encoding, and solutions print anything.
         sys.stdout.reconfigure(errors="backslashreplace")

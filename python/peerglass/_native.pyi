@@ -7,7 +7,8 @@ NativeProtocol = tuple[type, list[Any], list[str], list[Callable[..., None]]]
 
 __version__: str
 
-class PeerglassError(Exception): ...
+class PeerglassError(Exception):
+    """An operation failed. The message names the object, the cause and the remedy."""
 
 class Table:
     def __len__(self) -> int: ...
@@ -97,6 +98,7 @@ class Node:
 def identity_in(folder: str | Path) -> str: ...
 
 class Peer:
+    """A peer of a run. `Peer(3)` prints as `p3`, and compares and hashes like the integer 3."""
     def __init__(self, number: int) -> None: ...
     @property
     def number(self) -> int: ...
@@ -110,15 +112,24 @@ class Peer:
     def __ge__(self, other: Peer | int) -> bool: ...
 
 class Context:
+    """A handler's access to time, randomness and effects. It is valid until the handler returns."""
+
     @property
-    def me(self) -> Peer: ...
+    def me(self) -> Peer:
+        """The local peer."""
     @property
-    def now(self) -> float: ...
-    def send(self, to: Peer | int, message: Any) -> None: ...
-    def wake_in(self, delay: str | float, timer: Any = None) -> None: ...
-    def emit(self, name: str, /, **fields: Any) -> None: ...
-    def choose(self, options: Iterable[T]) -> T: ...
-    def random(self) -> float: ...
+    def now(self) -> float:
+        """The peer's clock, in seconds."""
+    def send(self, to: Peer | int, message: Any) -> None:
+        """Sends a message: an instance of a `@message` class, or any plain value."""
+    def wake_in(self, delay: str | float, timer: Any = None) -> None:
+        """Schedules `on_timer(timer)` after a delay: `"250 ms"`, or a number of seconds."""
+    def emit(self, name: str, /, **fields: Any) -> None:
+        """Emits an event to the application, invariants and records: `emit("answered", n=3)`."""
+    def choose(self, options: Iterable[T]) -> T:
+        """Picks an option with the run's RNG. The model checker tries each."""
+    def random(self) -> float:
+        """Draws from [0, 1) with the run's RNG. The model checker tries a low and a high value."""
 
 class Message:
     def __new__(cls, of: type, fields: tuple[str, ...], codec: object = None) -> Message: ...

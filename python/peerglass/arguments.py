@@ -21,7 +21,7 @@ def refuse_for_own_protocol(keys: Mapping[str, Any], laws: Iterable[Any]) -> Non
     """Raises if a scenario about a `Protocol` class has a key or a law that would never be used."""
     if keys.get("workload"):
         raise PeerglassError(
-            "`workload` is for built-in protocols: give your own its commands with "
+            "`workload` is for built-in protocols: send commands to a Protocol class with "
             'asks=[pg.ask(peer, command, at="1 s"), …]'
         )
     if keys.get("protocol") not in (None, "python"):
@@ -47,5 +47,5 @@ def peer_number(peer: Any) -> int:
     if hasattr(peer, "__index__"):
         return operator.index(peer)
     if float(peer) != int(peer):
-        raise PeerglassError(f"{peer!r} is not a peer: give a whole number or a Peer")
+        raise PeerglassError(f"{peer!r} is not a peer: pass an integer or a Peer")
     return int(peer)

@@ -1,4 +1,4 @@
-"""Experiments: variants of a scenario under the same seeds, and what differs between them."""
+"""Experiments: run variants of a scenario with the same seeds, and compare the results."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ Tell = Callable[[str, int, int], None]
 
 
 class Experiment:
-    """Variants of a scenario, each run under the same seeds: what differs is the variant's doing.
+    """Variants of a scenario, each run with the same seeds (common random numbers).
 
-    Several scenarios are held against the first of them. `sweep` runs all again for each value at a
-    place of the scenario, and for each combination. A measure is a function that takes a `Run` and
-    gives a number, or a formula of such measures and the summary's numbers (docs/experiments.md).
-    A function returns `None` or NaN for a run that has no value. Runs have the seeds from `seed`
-    on, whatever seeds the scenarios have.
+    The first scenario is the baseline. `sweep` maps scenario keys to lists of values, and repeats
+    the comparison for each combination. A measure (a metric) is a function from a `Run` to a
+    number, or a formula over such measures and the summary's fields (docs/experiments.md). A
+    function returns `None` or NaN for a run that has no value. Seeds count up from `seed`; the
+    scenarios' own seeds are ignored.
 
     >>> few = Scenario(peers=20, duration="20 s", lookup=[{"count": 9, "at": "15 s"}])
     >>> many = few.but(peers=40)
@@ -53,7 +53,7 @@ class Experiment:
     ) -> None:
         scenarios = {"as it is": about} if isinstance(about, Scenario) else dict(about)
         if not scenarios:
-            raise PeerglassError("there is nothing to compare: give a scenario at least")
+            raise PeerglassError("the experiment has no scenario: pass at least one")
         self.title = title or next(iter(scenarios.values())).title
         self._measures = dict(measures)
         self._scenarios: list[Scenario] = []
@@ -75,8 +75,9 @@ class Experiment:
         measures: Mapping[str, Measure] | None = None,
         runs: int | None = None,
     ) -> Self:
-        """The experiment of a file, as `peerglass compare` takes it. `measures` come on top of its
-        own, `runs` take the place of what it says.
+        """Loads an experiment file, as `peerglass compare` does.
+
+        `measures` are added to those of the file, and `runs` overrides its number of runs.
         """
         new = cls.__new__(cls)
         new._file, new._runs, new._measures = Path(file), runs, dict(measures or {})
@@ -102,7 +103,7 @@ class Experiment:
         return _native.Experiment(self.title, told, measures, runs, seed, confidence)
 
     def __getstate__(self) -> dict[str, Any]:
-        # It is made again where it is needed.
+        # The native object cannot be pickled; the receiver rebuilds it on first use.
         return {name: value for name, value in vars(self).items() if name != "_native"}
 
     @property
@@ -117,15 +118,15 @@ class Experiment:
         folder: str | Path | None = None,
         progress: Progress | bool | None = None,
     ) -> Comparison:
-        """Makes all runs, and compares them.
+        """Executes all runs, and compares them.
 
-        They are made here, on all processors; a protocol of your own and measures that are
-        functions take one. `workers` are others who share the work, as computers do with
-        `peerglass compare --shard`: a number of processes, a `distributed.Client` of Dask, the
+        By default they run in this process on all cores, or on one core if a protocol or a measure
+        is written in Python. `workers` distributes them in shards, like
+        `peerglass compare --shard`. It is a number of processes, a Dask `distributed.Client`, the
         module `ray`, or an `Executor`.
 
-        `folder` keeps each run as it ends. What was interrupted goes on from there, unless Python
-        has a part in it: that may have changed since. `progress` is as in `Scenario.simulate`.
+        `folder` stores each run as it ends. An interrupted experiment resumes from there, unless it
+        uses Python code, which may have changed since. `progress` is as in `Scenario.simulate`.
         """
         self._native.check()
         kept = None if folder is None else _native.Rows(Path(folder))
@@ -155,7 +156,7 @@ class Experiment:
         return found
 
     def _spread(self, to: Any, done: list[str], tell: Tell) -> list[str]:
-        """The rows of all runs, each part made by one of the workers."""
+        """Distributes the shards to workers, and returns the rows of all runs."""
         total = len(self._native.trials("1/1"))
         known = set(done)
         rows = [""] * total
@@ -172,7 +173,7 @@ class Experiment:
         return rows
 
     def _part(self, shard: str, threads: int, done: list[str], tell: Tell) -> list[str]:
-        """The rows of a part, made here."""
+        """Runs one shard in this process, and returns its rows."""
         if not self._needs_python:
             return self._native.run(threads, shard, done, tell)
         own = {name: measure for name, measure in self._measures.items() if callable(measure)}
@@ -190,48 +191,51 @@ class Experiment:
 
 
 def _work(experiment: Experiment, shard: str, done: list[str]) -> list[str]:
-    """What one of the workers does."""
+    """Runs one shard in a worker."""
     return experiment._part(shard, 1, done, lambda row, so_far, total: None)
 
 
 class Comparison:
-    """What an experiment says. As text it is what `peerglass compare` prints: every measure of
-    every variant with its interval, and in words what is sure.
+    """The results of an experiment.
+
+    `str()` returns the output of `peerglass compare`: each measure of each variant with its
+    confidence interval, and the significant differences in words.
     """
 
     def __init__(self, native: _native.Comparison) -> None:
         self._native = native
         self.variants: list[str] = native.variants
-        """The variants. The others are held against the first."""
+        """The names of the variants. The first is the baseline."""
 
     @property
     def runs(self) -> Table:
-        """A row a run: its variant, its seed, and every number of its summary."""
+        """One row per run: its variant, its seed, and every number of its summary."""
         return Table(self._native.runs())
 
     @property
     def means(self) -> Table:
-        """A row for each measure of each variant: its mean, the interval `low` to `high`, and how
-        many runs have it.
+        """One row per measure and variant: the mean, the confidence interval `low` to `high`, and
+        the number of runs that have a value.
         """
         return Table(self._native.means())
 
     @property
     def differences(self) -> Table:
-        """A row for each measure of each variant but the first: by how much it `differs` from the
-        first, seed by seed. `low` and `high` say how many `times` as much it is, or how much `more`
-        where it can be zero; `says` is the same in words.
+        """One row per measure and non-baseline variant, compared with the baseline seed by seed.
+
+        `differs` is whether the difference is significant. `low` and `high` bound a ratio
+        (`times`), or a difference (`more`) if the measure can be zero. `says` is the same in words.
         """
         return Table(self._native.differences())
 
     def chart(self, measure: str | None = None) -> Chart:
-        """The means of a measure with their intervals, or of the first."""
+        """Plots the means and confidence intervals of a measure, by default the first."""
         found = json.loads(self._native.json())
         cells = [cell for cell in found["cells"] if measure in (None, cell["measure"])]
         if not cells:
             known = ", ".join(sorted({cell["measure"] for cell in found["cells"]}))
-            raise PeerglassError(f"there is no measure `{measure}`: there are {known}")
-        measure = cells[0]["measure"]
+            raise PeerglassError(f"unknown measure `{measure}`: choose from {known}")
+        measure = str(cells[0]["measure"])
         values = [
             {"variant": name, "setting": setting}
             | {field: mean[field] for field in ("mean", "low", "high")}
@@ -244,7 +248,7 @@ class Comparison:
         return Chart(_spec(measure, values))
 
     def save(self, folder: str | Path) -> Path:
-        """Leaves all runs in a folder as `runs.csv`, and what they say as `comparison.txt`."""
+        """Writes all runs to `runs.csv` and the report to `comparison.txt` in `folder`."""
         folder = Path(folder)
         folder.mkdir(parents=True, exist_ok=True)
         self._native.write_table(folder)
@@ -289,7 +293,7 @@ def _text(value: Any) -> str:
 
 
 def _spec(measure: str, values: list[dict[str, Any]]) -> dict[str, Any]:
-    """A dot for each mean and a line for its interval, the variants below each other."""
+    """Returns a Vega-Lite chart with a row per variant: the mean and its confidence interval."""
     x = {"field": "low", "type": "quantitative", "title": measure, "scale": {"zero": False}}
     settings = len({value["setting"] for value in values})
     colour = {"color": {"field": "setting", "type": "nominal", "title": None}}

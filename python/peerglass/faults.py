@@ -1,4 +1,4 @@
-"""What goes wrong, in short: each gives a `[[fault]]` table of a scenario (docs/scenarios.md)."""
+"""Fault injection. Each function returns a `[[fault]]` table of a scenario (docs/scenarios.md)."""
 
 from __future__ import annotations
 
@@ -14,28 +14,28 @@ Time = str | float
 
 
 def crash(*peers: int, at: Time, back: Time | None = None) -> Fault:
-    """These peers go down, and come back at a later time if one is given."""
+    """Crashes `peers` at the time `at`, and restarts them at `back` if it is given."""
     fault = {"kind": "crash", "at": at, "who": {"peers": [peer_number(peer) for peer in peers]}}
     return fault if back is None else fault | {"until": back}
 
 
 def loss(share: float, at: Time = 0, until: Time | None = None) -> Fault:
-    """This share of all messages is lost."""
+    """Drops each message with the probability `share`."""
     return _link("loss", at, until, share=share)
 
 
 def copies(share: float, at: Time = 0, until: Time | None = None) -> Fault:
-    """This share of all messages arrives twice."""
+    """Duplicates each message with the probability `share`."""
     return _link("duplicate", at, until, share=share)
 
 
 def delay(extra: Time, at: Time = 0, until: Time | None = None) -> Fault:
-    """Every message takes so much longer."""
+    """Adds `extra` to the latency of every message."""
     return _link("delay", at, until, extra=as_text(extra))
 
 
 def partition(*sides: Iterable[int], at: Time, until: Time | None = None) -> Fault:
-    """Peers of different sides cannot reach each other; one side is cut off from all others."""
+    """Partitions the network between `sides`. A single side is cut off from all other peers."""
     if len(sides) == 1 and all(isinstance(side, Iterable) for side in sides[0]):
         sides = cast("tuple[Iterable[int], ...]", tuple(sides[0]))  # a list of sides
     scopes = [{"peers": [peer_number(peer) for peer in side]} for side in sides]
@@ -43,14 +43,16 @@ def partition(*sides: Iterable[int], at: Time, until: Time | None = None) -> Fau
 
 
 def as_table(fault: Fault) -> Fault:
-    """Returns a fault as scenario files say it: how long it lasts, not when it ends."""
+    """Returns a fault in the form of scenario files, with a duration instead of an end time."""
     fault = {**fault, "at": as_text(fault["at"])}
     if (until := fault.pop("until", None)) is not None:
         if "for" in fault:
-            raise PeerglassError(f"{fault['kind']}: it has both `until` and `for`; remove one")
+            raise PeerglassError(f"{fault['kind']} fault has both `until` and `for`: remove one")
         lasts = nanoseconds(until) - nanoseconds(fault["at"])
         if lasts <= 0:
-            raise PeerglassError(f"{fault['kind']}: it would end at {until}, before it begins")
+            raise PeerglassError(
+                f"{fault['kind']} fault would end at {until}, before it begins: set a later end"
+            )
         fault["for"] = f"{lasts} ns"
     return fault
 

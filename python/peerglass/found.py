@@ -15,27 +15,27 @@ class IncompleteSearchWarning(UserWarning):
 
 
 class Found:
-    """The result of `Scenario.check`: what was covered, and the shortest run that breaks a law.
+    """The result of `Scenario.check`: the coverage, and the shortest counterexample.
 
-    It is false only if every run within the fault budget was searched and all laws hold, so
-    `assert not scenario.check()` is a test. It is true if a law is broken (`broken`), if the search
-    is incomplete (`gaps`), or if there are `at_rest` laws and no run comes to rest (`rested`).
-    An incomplete search without a violation also issues an `IncompleteSearchWarning`.
+    It is false only if every run within the fault budget was searched and all invariants hold, so
+    `assert not scenario.check()` is a test. It is true if an invariant is violated (`broken`), if
+    the search is incomplete (`gaps`), or if there are `at_rest` laws and no run becomes quiescent
+    (`rested`). An incomplete search without a violation also issues an `IncompleteSearchWarning`.
     """
 
     def __init__(self, answer: dict[str, Any], has_rest_laws: bool = False) -> None:
         self._answer = answer
         self.rested: bool = answer["rested"]
-        """Whether some run came to rest: no message in flight, and no timer with an effect."""
+        """Whether some run became quiescent: no message in flight, and no timer with an effect."""
         self._is_untried = has_rest_laws and not self.rested
         self.broken: str | None = answer.get("says")
-        """Which law is broken, and how; `None` if no violation was found."""
+        """Which invariant is violated, and how; `None` if no violation was found."""
         self.states: int = answer["states"]
         """The number of states visited."""
         self.gaps: tuple[str, ...] = tuple(answer["gaps"])
         """Why runs within the fault budget were skipped, one sentence per reason."""
         self.complete: bool = answer["complete"] and not self.gaps
-        """Whether there is no other state, with any number of surprises of the chosen kinds."""
+        """Whether every state was visited, with any number of faults of the chosen kinds."""
         self.path: list[dict[str, Any]] = answer.get("path", [])
         """The counterexample, one item per event."""
         self.cycle: int | None = answer.get("cycle")
@@ -49,7 +49,7 @@ class Found:
 
     @property
     def covered(self) -> str:
-        """What was searched, in words."""
+        """A description of the runs that were searched."""
         if self.complete:
             return "every reachable state"
         surprises = self._answer["covered"]
@@ -75,21 +75,21 @@ class Found:
         lines = [f"{verdict} {covered}"]
         lines += [f"the search is incomplete: {gap}" for gap in self.gaps]
         if self._is_untried:
-            lines.append("the `at_rest` laws were never tried at rest: no run comes to rest")
+            lines.append("the `at_rest` laws were never evaluated: no run becomes quiescent")
         return "\n".join(lines)
 
     __repr__ = __str__
 
     @property
     def run(self) -> Run:
-        """The records of the run that breaks the law. Its events are a millisecond apart."""
+        """The records of the counterexample. Its events are a millisecond apart."""
         if self.broken is None:
-            raise PeerglassError("there is no run to show: no violation was found")
+            raise PeerglassError("there is no counterexample: no violation was found")
         run: Run = self._answer["run"]
         return run
 
     def sequence(self) -> pictures.Picture:
-        """The run as a chart of messages."""
+        """Returns the counterexample as a sequence diagram."""
         return self.run.sequence(limit=self.run.count("kind == sent") + len(self.path))
 
     def _repr_html_(self) -> str:
@@ -98,7 +98,7 @@ class Found:
 
 
 def in_lines(path: list[dict[str, Any]]) -> list[str]:
-    """A run in words, a line each event."""
+    """Formats a counterexample, one line per event."""
     lines = []
     is_down: dict[int, bool] = {}
     for number, event in enumerate(path, 1):

@@ -1,17 +1,18 @@
-"""Messages between programs, without a server (asyncio).
+"""Serverless, end-to-end encrypted messaging between programs, for asyncio.
 
     async with peerglass.net.open("alice.db") as alice:
         bob = alice.add(bobs_card)
-        sent = await alice.send(bob, "hello")          # on this disk: it goes on after a crash
-        await sent.delivered()                         # on Bob's disk
+        sent = await alice.send(bob, "hello")          # stored locally: survives a crash
+        await sent.delivered()                         # stored on Bob's disk
         answer = await alice.request(bob, "weather/1", "Oslo")
         async for item in alice:
             if isinstance(item, Message):
                 print(item.text)
-                item.accept()                          # only now does it leave the inbox
+                item.accept()                          # removes it from the inbox
 
-`alice.card` is one word to paste: whoever has it can write to her. The same code runs on a
-simulated network: `peerglass.world`.
+A *card* (`alice.card`) is a signed contact record, encoded as one token; anyone who has it can send
+to that peer. A *carrier* is a transport, and a *stranger* is a peer that is not a contact.
+`peerglass.world` runs the same code on a simulated network.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ Body = str | bytes
 def _bytes(body: Body) -> bytes:
     if not isinstance(body, str | bytes | bytearray | memoryview):
         raise TypeError(
-            f"cannot send a {type(body).__name__}: give text or bytes, as json.dumps does"
+            f"cannot send a {type(body).__name__}: pass text or bytes, as json.dumps does"
         )
     return body.encode() if isinstance(body, str) else bytes(body)
 
@@ -70,67 +71,67 @@ async def _result(call: Callable[..., _native.NetCall], *arguments: Any) -> Any:
 
 @dataclass(frozen=True)
 class _Said:
-    """Something that somebody says."""
+    """The fields common to all payloads received from a peer."""
 
     sender: str
-    """Their key: proved."""
+    """The sender's authenticated public key."""
     topic: str
     body: bytes
 
     @property
     def text(self) -> str:
-        """What it says, as text."""
+        """The body decoded as UTF-8, with invalid bytes replaced."""
         return self.body.decode(errors="replace")
 
 
 @dataclass(frozen=True)
 class Message(_Said):
-    """A message. It stays on disk until it is accepted, and comes again after a restart."""
+    """A received message. It stays on disk, and is redelivered after a restart, until accepted."""
 
     again: bool
-    """Whether it may have come before the program was started anew."""
+    """Whether it may already have been delivered before a restart."""
     _item: _native.NetItem = field(repr=False)
 
     def accept(self) -> None:
-        """It is not needed any more. Call this when whatever it leads to is done."""
+        """Removes the message from the inbox. Call this after it is fully processed."""
         self._item.accept()
 
 
 @dataclass(frozen=True)
 class Question(_Said):
-    """Somebody asks, and waits. If nobody answers, they are told so."""
+    """An incoming request. If it is never answered, the requester is notified."""
 
     _item: _native.NetItem = field(repr=False)
 
     def answer(self, answer: Body) -> None:
-        """Answers it."""
+        """Sends the response."""
         self._settle(self._item.answer(_bytes(answer)))
 
     def refuse(self, why: str) -> None:
-        """Says why there is no answer."""
+        """Rejects the request with a reason."""
         self._settle(self._item.refuse(why))
 
     @staticmethod
     def _settle(is_first: bool) -> None:
         if not is_first:
-            raise PeerglassError("the question was answered before")
+            raise PeerglassError("the request was already answered or refused")
 
 
 @dataclass(frozen=True)
 class Broadcast(_Said):
-    """Something that somebody tells everybody who is there. It is kept nowhere."""
+    """A message to all of the sender's online contacts. It is not stored."""
 
 
 @dataclass(frozen=True)
 class Stranger:
-    """Somebody who is no contact is near, or has written."""
+    """An unknown peer that was discovered nearby or has sent a message."""
 
     key: str
     name: str
     card: str
-    """To add them by."""
+    """Its contact record, for `Net.add`."""
     has_written: bool
-    """What they wrote arrives once they are added."""
+    """Whether it has sent messages. They are delivered once it is added."""
     namesake: str | None
     """The key of a contact of the same name: see `Net.replace`."""
 
@@ -147,16 +148,16 @@ class Person:
     key: str
     name: str
     here: bool
-    """Whether they have answered lately."""
+    """Whether the contact has responded recently."""
     waiting: int
-    """Messages that have not arrived."""
+    """The number of undelivered messages to the contact."""
 
 
 class Unanswered(PeerglassError):
-    """A question has no answer."""
+    """A request got no response."""
 
     became: Literal["not sent", "may have run", "refused"]
-    """What became of the question."""
+    """The outcome of the request."""
 
     def __init__(self, became: Literal["not sent", "may have run", "refused"], why: str) -> None:
         super().__init__(why)
@@ -165,13 +166,13 @@ class Unanswered(PeerglassError):
 
 @dataclass(frozen=True)
 class Sent:
-    """A message that is on this disk, and on its way."""
+    """An outgoing message that is stored on the local disk."""
 
     _sent: _native.NetSent = field(repr=False)
 
     @property
     def id(self) -> str:
-        """The same in each copy."""
+        """The message ID, which is the same in every retransmission."""
         return self._sent.id()
 
     @property
@@ -180,7 +181,10 @@ class Sent:
         return self._sent.state()
 
     async def delivered(self, timeout: float | None = None) -> None:
-        """Waits until it is on the receiver's disk. After a `TimeoutError` it is still sent."""
+        """Waits until the message is on the receiver's disk.
+
+        Raises `TimeoutError` after `timeout` seconds; sending continues.
+        """
         try:
             async with asyncio.timeout(timeout):
                 await _result(self._sent.delivered)
@@ -191,7 +195,7 @@ class Sent:
 
 
 class Net:
-    """An identity, contacts and messages, as long as the `async with` block lasts."""
+    """A messaging peer: an identity, contacts and messages. It runs inside `async with`."""
 
     def __init__(self, peer: _native.NetPeer | Callable[[], _native.NetPeer]) -> None:
         self._start = peer if callable(peer) else None
@@ -202,12 +206,12 @@ class Net:
     @property
     def _peer(self) -> _native.NetPeer:
         if self._started is None:
-            raise PeerglassError("the peer is not started: `async with open(…) as net`")
+            raise PeerglassError("the peer is not started: use `async with open(…) as net`")
         return self._started
 
     async def __aenter__(self) -> Self:
         if self._start is None or self._started is not None:
-            raise PeerglassError("this peer was started before: `open` it anew")
+            raise PeerglassError("the peer was already started: call `open` again")
         self._started = await asyncio.to_thread(self._start)
         return self
 
@@ -216,37 +220,39 @@ class Net:
 
     @property
     def card(self) -> str:
-        """This peer's card. Whoever has it can write to it."""
+        """This peer's signed contact record. Anyone who has it can send to this peer."""
         return self._peer.card()[0]
 
     @property
     def key(self) -> str:
-        """Who this peer is."""
+        """This peer's public key, which identifies it."""
         return self._peer.card()[1]
 
     @property
     def addresses(self) -> list[str]:
-        """Where others can reach this peer beyond the LAN, as it stands on the card."""
+        """The addresses in the card, at which this peer is reachable from outside the LAN."""
         return self._peer.card()[2]
 
     def add(self, card: str, *, friend: bool = False) -> str:
-        """Adds a contact, and gives their key: the name by which all else is asked. Friends hold
-        messages for each other's friends who are away.
+        """Adds a contact, and returns its key, by which the other methods identify it.
+
+        Friends act as store-and-forward relays for each other's offline friends.
         """
         return self._peer.add(card, friend)
 
     def replace(self, who: str, card: str) -> str:
-        """Accepts that a contact has a new key, and gives it. What waits for them goes to the owner
-        of `card`: make sure by another way that it is the same person.
+        """Replaces a contact's key with that of `card`, and returns the new key.
+
+        Queued messages go to the owner of `card`: verify out of band that it is the same person.
         """
         return self._peer.replace(who, card)
 
     def remove(self, who: str) -> None:
-        """Removes a contact, and what waits for them."""
+        """Removes a contact and the messages queued for it."""
         self._peer.remove(who)
 
     async def people(self) -> list[Person]:
-        """All contacts."""
+        """Returns all contacts."""
         return [Person(*person) for person in await _result(self._peer.people)]
 
     async def send(
@@ -258,13 +264,15 @@ class Net:
         expires: float | None = None,
         key: str | None = None,
     ) -> Sent:
-        """Sends a message. It is on disk then, and sent until it has arrived or expires (in
-        seconds). Under the same `key` it stays one message, however often it is sent.
+        """Stores a message on disk, and retransmits it until it is delivered or expires.
+
+        `expires` is in seconds. `key` is an idempotency key: calls with the same key send one
+        message.
         """
         return Sent(await _result(self._peer.send, to, _bytes(body), topic, expires, key))
 
     def cancel(self, sent: Sent) -> None:
-        """Gives a message up, unless it has arrived."""
+        """Cancels a message, unless it has been delivered."""
         self._peer.cancel(sent._sent)
 
     async def request(
@@ -276,8 +284,10 @@ class Net:
         timeout: float = 10,
         repeatable: bool = False,
     ) -> bytes:
-        """Asks somebody who is there now. It runs once at most, unless it is `repeatable`. Raises
-        `Unanswered` if there is no answer in time, with the reason for each failed dial.
+        """Sends a request to an online peer, and returns the response.
+
+        The request runs at most once, unless it is `repeatable` (idempotent). Raises `Unanswered`
+        if there is no response in time, with the reason for each failed dial.
         """
         asked = (to, topic, _bytes(body), timeout, repeatable)
         answer: bytes | None
@@ -287,17 +297,17 @@ class Net:
         return answer
 
     async def connect(self, to: str, *, timeout: float = 10) -> None:
-        """Looks whether there is a way to somebody now."""
+        """Checks that a peer is reachable now. Raises `Unanswered` otherwise."""
         # An empty topic is answered by the peer itself.
         await self.request(to, "", timeout=timeout, repeatable=True)
 
     async def broadcast(self, topic: str, body: Body) -> int:
-        """Tells all contacts who are there now, and gives how many that were."""
+        """Sends to all online contacts, and returns their number."""
         reached: int = await _result(self._peer.broadcast, topic, _bytes(body))
         return reached
 
     async def metrics(self) -> str:
-        """How the peer stands, as Prometheus reads it."""
+        """Returns the peer's metrics in the Prometheus text format."""
         metrics: str = await _result(self._peer.metrics)
         return metrics
 
@@ -306,7 +316,7 @@ class Net:
 
     async def __anext__(self) -> Message | Question | Broadcast | Stranger:
         async with self._turn:
-            # Whoever gives up waiting has lost nothing: the next to ask gets what comes.
+            # Cancellation safety: the next call gets the item that a cancelled one waited for.
             if self._coming is None:
                 self._coming = asyncio.ensure_future(_result(self._peer.next))
             item = await asyncio.shield(self._coming)
@@ -326,11 +336,12 @@ def open(
     settings: str | PathLike[str] | None = None,
     log: str | PathLike[str] | None = None,
 ) -> Net:
-    """A peer that keeps its identity and its messages in `file`, or as a file of `settings` says.
+    """Returns a peer that stores its identity and messages in `file`, or as `settings` specifies.
 
-    `name` is what others see. `carriers` are `lan`, `libp2p` and `websocket`, in the order in which
-    they count; without any it is the LAN. `strangers` who write are told of (`ask`), added
-    (`welcome`) or not heard (`ignore`). `log` gets a line of JSON for all that the peer does.
+    `settings` is the path of a configuration file. `name` is the display name. `carriers` are
+    `lan`, `libp2p` and `websocket`, in order of preference; the default is `lan`. `strangers`
+    selects whether unknown senders are reported (`ask`), added (`welcome`) or ignored (`ignore`).
+    `log` is a file that gets one line of JSON per event.
     """
     carriers = [carriers] if isinstance(carriers, str) else carriers
     return Net(

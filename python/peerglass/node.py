@@ -1,4 +1,4 @@
-"""Protocols of one's own between real peers: the class that was simulated, on sockets."""
+"""Runs a `Protocol` class on real sockets, unchanged from the simulation."""
 
 from __future__ import annotations
 
@@ -20,29 +20,31 @@ from peerglass.protocol import Event, Protocol, survivors
 T = TypeVar("T")
 
 HERE = ("/ip4/127.0.0.1/udp/0/quic-v1", "/ip4/127.0.0.1/tcp/0")
-"""Any port, for programs on this machine only."""
+"""The default listen addresses: ephemeral ports on the loopback interface."""
 
 ADDRESS = re.compile(r"\s*/(ip[46]|dns[46]?|dnsaddr)/")
-"""How the address of a node begins. `/ipfs/…` is ordinary text."""
+"""The prefix of a node's multiaddr. `/ipfs/…` is ordinary text."""
 
-_STOPPED = "this node has stopped: make another one"
+_STOPPED = "the node has stopped: create a new Node"
 
 
 class Address(str):
-    """Who a node is and where: a text that can be printed here and given to `meet` there."""
+    """A node's multiaddr with its peer ID. Pass it to `Node.meet` on another node."""
 
     __slots__ = ()
 
 
 def identity(folder: str | Path) -> str:
-    """The id of the node that keeps its data in `folder`. So its address is known before it runs:
+    """Returns the peer ID of the node whose data directory is `folder`.
+
+    This gives a node's address before it runs:
     `f"/ip4/192.168.1.5/udp/4001/quic-v1/p2p/{identity('data')}"`.
     """
     return _native.identity_in(folder)
 
 
 class Node:
-    """A peer on real sockets that runs a `Protocol`, as long as the `async with` block does.
+    """A peer that runs a `Protocol` on real sockets inside an `async with` block.
 
     ```python
     async with pg.Node(PingPong) as a, pg.Node(PingPong) as b:
@@ -50,13 +52,12 @@ class Node:
         print(await anext(a.events()))
     ```
 
-    By itself it can be reached from this machine only. With `lan` it listens to others, and those
-    on the same network who run the same protocol are met by themselves; for one address, say
-    `listen`.
+    By default it listens on loopback only. With `lan` it accepts connections from other machines,
+    and discovers peers on the LAN that run the same protocol. `listen` sets specific addresses.
 
-    `folder` keeps its identity and what survives a crash; without one it is another peer each
-    time. Nodes with the same `group` of addresses call its members `Peer(0)`, `Peer(1)` and so on,
-    as in a simulation. `record` is a folder that takes its records, for `peerglass.open`.
+    `folder` stores its identity and persistent state; without one, each start has a new identity.
+    Nodes with the same `group` of addresses number its members `Peer(0)`, `Peer(1)` and so on, as
+    in a simulation. `record` is a folder for its records, which `peerglass.open` reads.
     """
 
     def __init__(
@@ -84,7 +85,7 @@ class Node:
 
     async def __aenter__(self) -> Self:
         if self._native is not None:
-            raise PeerglassError("this node runs already: make another one")
+            raise PeerglassError("the node is already running: create a new Node")
         if self._has_stopped:
             raise PeerglassError(_STOPPED)
         loop = asyncio.get_running_loop()
@@ -121,7 +122,7 @@ class Node:
         if self._has_stopped:
             raise PeerglassError(_STOPPED)
         if self._native is None:
-            raise PeerglassError("this node does not run yet: `async with pg.Node(…) as node:`")
+            raise PeerglassError("the node is not started: use `async with pg.Node(…) as node:`")
         return self._native
 
     def _hear(self, kind: str, what: Any) -> None:
@@ -136,21 +137,21 @@ class Node:
 
     @property
     def address(self) -> Address:
-        """Who it is and where, for others."""
+        """The address at which other nodes can reach this one."""
         assert self._has_stopped or self._running
         return self._address
 
     async def meet(self, address: str) -> Peer:
-        """The peer at an address, as the protocol on this node names it."""
+        """Returns the `Peer` by which this node's protocol refers to the node at `address`."""
         return await asyncio.to_thread(self._running.meet, address)
 
     async def who(self, peer: Peer) -> Address | None:
-        """Who a peer is and where, if this node knows."""
+        """Returns a peer's address, or `None` if it is unknown."""
         found = await asyncio.to_thread(self._running.who, peer)
         return None if found is None else Address(found)
 
     async def ask(self, command: Any) -> None:
-        """Has the protocol's `on_command` called. An `Address` in it becomes the `Peer`."""
+        """Passes a command to `on_command`. Each `Address` in it is converted to a `Peer`."""
         self._check()
         await asyncio.to_thread(self._running.ask, await self._named(command))
 
@@ -177,21 +178,22 @@ class Node:
         return value if all(map(operator.is_, named, parts)) else join(named)
 
     async def events(self) -> AsyncIterator[Event]:
-        """What the protocol tells with `cx.emit`, from the start, each once. A handler that raises
-        ends the protocol, and its exception comes out here.
+        """Yields each event that the protocol has emitted since the start, once.
+
+        An exception in a handler stops the protocol, and is raised here.
         """
         while (event := await self._next(self._events)) is not None:
             yield event
 
     async def met(self) -> AsyncIterator[Peer]:
-        """Each peer that is connected and runs the same protocol: somebody to talk to."""
+        """Yields each peer that connects and runs the same protocol."""
         while (peer := await self._next(self._met)) is not None:
             yield peer
 
     async def _next(self, queue: asyncio.Queue[T | None]) -> T | None:
         what = await queue.get()
         if what is None:
-            # Whoever comes next hears it too.
+            # Leaves the end marker for other consumers.
             queue.put_nowait(None)
             self._check()
         return what
@@ -209,6 +211,6 @@ _RUNNING: weakref.WeakSet[Node] = weakref.WeakSet()
 
 @atexit.register
 def _stop_all() -> None:
-    """Nodes call handlers from threads of their own, which must end before the interpreter does."""
+    """Stops all nodes: their threads call handlers, and must end before the interpreter does."""
     for node in list(_RUNNING):
         node._running.stop()

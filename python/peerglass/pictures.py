@@ -1,4 +1,4 @@
-"""Pictures for notebooks: static, self-contained, without a server or a widget."""
+"""Static, self-contained visualisations for notebooks. They need no server or widget."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ if TYPE_CHECKING:
 
 SIZE = 420
 LINKS = 1500
-"""Links drawn at most: beyond, a picture is one grey disc."""
+"""Maximum number of links drawn. More would merge into a grey disc."""
 
 INK, FAINT, GOOD, BAD, MARK = "#2b3440", "#9aa7b5", "#2c7fb8", "#d7301f", "#f28e2b"
 
 
 class Picture:
-    """An SVG that a notebook shows by itself."""
+    """An SVG image that notebooks display inline."""
 
     def __init__(self, svg: str, note: str = "") -> None:
         self.svg = svg
@@ -27,27 +27,27 @@ class Picture:
 
     @property
     def html(self) -> str:
-        """The picture with what is said below it."""
+        """The image and its caption, as HTML."""
         return f"<div>{self.svg}<p>{html.escape(self.note)}</p></div>"
 
     def save(self, file: str | Path) -> Path:
-        """Writes the SVG, which any browser shows."""
+        """Writes the SVG to `file`, and returns the path."""
         file = Path(file)
         file.write_text(self.svg, encoding="utf-8")
         return file
 
     def __repr__(self) -> str:
-        return '<Picture: a notebook shows it, save("picture.svg") writes it>'
+        return '<Picture: display it in a notebook, or call save("picture.svg")>'
 
     def _repr_html_(self) -> str:
         return self.html
 
 
 class Chart:
-    """A plot in Vega-Lite, drawn by Jupyter itself. `spec` can be changed before it is shown."""
+    """A Vega-Lite chart that Jupyter renders. `spec` can be changed before it is displayed."""
 
     def __init__(self, spec: dict[str, Any]) -> None:
-        # Jupyter draws version 5, which has all that is used here.
+        # Jupyter renders version 5, which has every feature used here.
         schema = str(spec.get("$schema", "")).replace("/v6.json", "/v5.json")
         self.spec = {**spec, "$schema": schema}
 
@@ -59,7 +59,7 @@ class Chart:
 
 
 def ring(topology: Topology) -> Picture:
-    """Peers on the ring of their keys, and who knows whom."""
+    """Draws the peers on the key ring, with the links between them."""
     where = _places(topology)
     edges = [edge for edge in topology.edges if edge["key"] == "contact"] or topology.edges
     every = max(1, math.ceil(len(edges) / LINKS))
@@ -84,8 +84,8 @@ def ring(topology: Topology) -> Picture:
 def path(
     name: str, peer: int, steps: list[dict[str, Any]], keys: Mapping[int, float], walk: str
 ) -> str:
-    """An operation: whom it asked, in order, on the ring of keys; and each step as text."""
-    # A peer stands in a record as {"peer": 7}.
+    """Returns HTML for an operation: the queried peers in order on the key ring, and its steps."""
+    # Records encode a peer as {"peer": 7}.
     asked: list[int] = [
         step["fields"]["peer"]["peer"]
         for step in steps
@@ -97,7 +97,7 @@ def path(
         start = _at(keys.get(peer, 0.0))
         ways = "".join(_line(start, _at(keys[to]), GOOD, 0.9) for to in asked if to in keys)
         dots = "".join(
-            _dot(_at(keys[to]), GOOD, 4, f"asked as number {number}: p{to}")
+            _dot(_at(keys[to]), GOOD, 4, f"query {number}: p{to}")
             + _label(_at(keys[to]), str(number))
             for number, to in enumerate(asked, 1)
             if to in keys
@@ -108,7 +108,7 @@ def path(
 
 
 def sequence(rows: list[dict[str, Any]], limit: int) -> Picture:
-    """Messages between peers as arrows, time running down; lost ones end in a cross."""
+    """Draws a sequence diagram. Time runs down, and a lost message ends in a cross."""
     ends = {row["cause"]: row for row in rows if row["kind"] != "sent" and "cause" in row}
     sent = [row for row in rows if row["kind"] == "sent"][:limit]
     peers = sorted({row["peer"] for row in sent} | {row["other"] for row in sent})
@@ -135,7 +135,7 @@ def sequence(rows: list[dict[str, Any]], limit: int) -> Picture:
 
 
 def overview(title: str, topology: Topology, summary: Mapping[str, Any]) -> str:
-    """A run: its last topology, and what came of it."""
+    """Returns HTML for a run: its final topology and its summary."""
     numbers = "".join(
         f"<tr><td>{html.escape(name)}</td><td>{html.escape(_short(value))}</td></tr>"
         for name, value in summary.items()
@@ -145,7 +145,7 @@ def overview(title: str, topology: Topology, summary: Mapping[str, Any]) -> str:
 
 
 def escape(text: str) -> str:
-    """A text that can stand in a page."""
+    """Escapes text for HTML."""
     return html.escape(text)
 
 

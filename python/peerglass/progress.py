@@ -1,4 +1,4 @@
-"""How far something is, told while it goes on."""
+"""Progress reporting."""
 
 from __future__ import annotations
 
@@ -11,8 +11,10 @@ Progress = Callable[[float], None]
 
 @contextmanager
 def shown(doing: str, progress: Progress | bool | None) -> Iterator[Progress | None]:
-    """What is told the share that is done: `progress` itself; or a line on standard error if it is
-    `True`, or `None` and somebody sits at a terminal. The line goes when it is over.
+    """Yields the callback that receives the completed fraction, or `None`.
+
+    A callable `progress` is yielded as it is. If it is `True`, or `None` on a terminal, the
+    callback draws a line on standard error, which is erased at the end.
     """
     if callable(progress):
         yield progress

@@ -1,11 +1,11 @@
-"""Protocols of one's own: what one peer does when something happens to it."""
+"""User-defined protocols: sans-IO state machines whose handlers react to one peer's events."""
 
 from __future__ import annotations
 
 import dataclasses
 import inspect
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, dataclass_transform
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast, dataclass_transform
 
 from peerglass import _native, values
 from peerglass._native import Context, Peer, PeerglassError
@@ -19,12 +19,12 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 MESSAGES: dict[str, type] = {}
-"""The newest message class of each name: some stand in no module."""
+"""The latest message class of each name, including classes that are not module globals."""
 
 
 @dataclass_transform(frozen_default=True)
 def message(cls: type[T]) -> type[T]:
-    """Makes a class with annotated fields a message: a frozen dataclass that crosses networks.
+    """Turns a class with annotated fields into a message: a serializable frozen dataclass.
 
     >>> @message
     ... class Ping:
@@ -32,55 +32,55 @@ def message(cls: type[T]) -> type[T]:
     >>> Ping(3)
     Ping(n=3)
     """
-    made = dataclasses.dataclass(frozen=True)(cls)
-    fields = tuple(field.name for field in dataclasses.fields(made))  # type: ignore[arg-type]
+    made = cast("Any", dataclasses.dataclass(frozen=True)(cls))
+    fields = tuple(field.name for field in dataclasses.fields(made))
     parameters = inspect.signature(made).parameters.values()
     positional = tuple(p.name for p in parameters if p.kind is p.POSITIONAL_OR_KEYWORD)
     is_plain = positional == fields and not hasattr(made, "__post_init__")
     codec = None if is_plain else values.MessageCodec(made, fields)
-    made.__peerglass_message__ = _native.Message(made, fields, codec)  # type: ignore[attr-defined]
+    made.__peerglass_message__ = _native.Message(made, fields, codec)
     MESSAGES[made.__name__] = made
     return made
 
 
 def messages_of(protocol: type[Protocol]) -> list[_native.Message]:
-    """Returns the classes that names on the wire mean to a protocol.
+    """Returns the classes that a protocol's type names on the wire resolve to.
 
-    Only names cross networks, and other protocols of this process may have the same.
+    Only names are sent, and other protocols in this process may use the same ones.
     """
     return values.visible_to(protocol, MESSAGES.values())
 
 
 class Protocol:
-    """What one peer does. Write the handlers that are needed; the others do nothing.
+    """The state machine of one peer. Override the handlers you need; the defaults do nothing.
 
-    A peer's state is the attributes of `self`. After a crash they are gone, but for those whose
-    names stand in `survives`: `start` is called, they are put back, and `restart` is called.
+    A peer's state is the attributes of `self`. A crash loses all except those named in `survives`.
+    On recovery, `start` is called, these attributes are restored, and `restart` is called.
     """
 
     survives: tuple[str, ...] = ()
 
     def start(self, cx: Context) -> None:
-        """The peer comes up."""
+        """Called when the peer starts, also after a crash."""
 
     def restart(self, cx: Context) -> None:
-        """The peer is back after a crash, and has what survived it."""
+        """Called after a crash, once the attributes in `survives` are restored."""
 
     def on_message(self, sender: Peer, message: Any, cx: Context) -> None:
-        """A message arrived."""
+        """Called when a message arrives."""
 
     def on_timer(self, timer: Any, cx: Context) -> None:
-        """What `cx.wake_in` set came back. One that is no longer wanted does nothing."""
+        """Called when a timer set with `cx.wake_in` fires. Ignore timers that are obsolete."""
 
     def on_command(self, command: Any, cx: Context) -> None:
-        """The application asks for something."""
+        """Called when the application issues a command."""
 
     def on_unreachable(self, peer: Peer, cx: Context) -> None:
-        """A message could not be delivered, and the network says so."""
+        """Called when the network reports that a message to `peer` could not be delivered."""
 
 
 class Ask(NamedTuple):
-    """Something that an application asks of its peer."""
+    """A command that the application issues to a peer at a given time."""
 
     peer: int
     command: Any
@@ -88,12 +88,12 @@ class Ask(NamedTuple):
 
 
 def ask(peer: int, command: Any, at: str | float = "1 s") -> Ask:
-    """Has the application of a peer ask for something: `on_command(command)` is called."""
+    """Schedules a command: `on_command(command)` is called on `peer` at the time `at`."""
     return Ask(peer_number(peer), command, at)
 
 
 class Event:
-    """Something that a peer told its application. Its fields are attributes."""
+    """An event that a peer emitted to its application. Its fields are attributes."""
 
     def __init__(self, name: str, fields: Mapping[str, Any]) -> None:
         self.name = name
@@ -111,8 +111,10 @@ class Event:
 
 
 class SeenPeer:
-    """A peer as laws see it: its `state` (the protocol's own object), whether it is `up`, and the
-    `events` that it told so far.
+    """A peer as invariants see it.
+
+    `state` is its protocol instance, `up` whether it is running, and `events` what it has emitted
+    so far.
     """
 
     def __init__(self, peer: Peer, state: Any, up: bool, events: Sequence[Event]) -> None:
@@ -126,7 +128,7 @@ class SeenPeer:
 
 
 class World(NamedTuple):
-    """Everything that a law may look at."""
+    """The global state that an invariant inspects."""
 
     peers: tuple[SeenPeer, ...]
 
@@ -135,13 +137,13 @@ Law = Callable[[World], None]
 
 
 class LawBroken(AssertionError, PeerglassError):
-    """A law does not hold. `run` is the run until then, to look at."""
+    """An invariant was violated. `run` holds the records up to the violation."""
 
     run: Run
 
 
 def survivors(protocol: type[Protocol]) -> list[str]:
-    """The names of what survives a crash, if they are names."""
+    """Validates and returns the names of the attributes that survive a crash."""
     names = protocol.survives
     if isinstance(names, str) or not all(isinstance(name, str) for name in names):
         raise PeerglassError(

@@ -1,4 +1,4 @@
-"""A recorded run, and the ways to look at it."""
+"""Recorded runs and their views."""
 
 from __future__ import annotations
 
@@ -23,68 +23,69 @@ Row = dict[str, Any]
 
 
 def open_run(folder: str | Path) -> Run:
-    """Opens a recorded run: of `Scenario.simulate`, `peerglass sim --out` or a real node's
-    `--record`.
-    """
+    """Opens a run recorded by `Scenario.simulate`, `peerglass sim --out` or a node's `--record`."""
     return Run(Path(folder))
 
 
 class Run:
-    """A recorded run. Everything here is computed from its records.
+    """A recorded run. All views are computed from its records.
 
-    In a notebook it shows itself: who knew whom at the end, and what came of it.
+    A notebook displays its final topology and its summary.
     """
 
     def __init__(
         self, folder: Path, _holder: tempfile.TemporaryDirectory[str] | None = None
     ) -> None:
         self.folder = folder
-        # Records that nobody asked to keep go when the run does.
+        # Temporary records are deleted when the run is garbage-collected.
         self._holder = _holder
         self._native = _native.Recorded(folder)
 
     @cached_property
     def header(self) -> dict[str, Any]:
-        """What the run was: engine, seed, scenario."""
+        """The run's metadata: engine version, seed and scenario."""
         header: dict[str, Any] = json.loads(self._native.header())
         return header
 
     @cached_property
     def summary(self) -> dict[str, Any]:
-        """What came of it, in numbers. A real node's run has none."""
+        """The run's summary statistics. Empty for a real node's run."""
         file = self.folder / "summary.json"
         return json.loads(file.read_text(encoding="utf-8")) if file.exists() else {}
 
     @property
     def unmet(self) -> list[dict[str, Any]]:
-        """The scenario's expectations that were not met: `that`, what was `found`, the `hint`."""
+        """The scenario's unmet expectations, each with the keys `that`, `found` and `hint`."""
         return list(self.summary.get("unmet", []))
 
     def __len__(self) -> int:
-        """How many records there are."""
+        """Returns the number of records."""
         return len(self._native)
 
     # Tables.
 
     @property
     def records(self) -> Table:
-        """Everything that happened, in order; the columns are those of docs/records.md."""
+        """All records in order, with the columns of docs/records.md."""
         return self.filter(None)
 
     def filter(self, condition: str | None) -> Table:
-        """The records that pass a filter (docs/filters.md): `type == FIND_NODE && peer == 7`."""
+        """Returns the records that match a filter such as `type == FIND_NODE && peer == 7`.
+
+        The syntax is in docs/filters.md.
+        """
         table = Table(self._native.records(condition))
         self._warn_of_slips(condition, len(table))
         return table
 
     def count(self, condition: str) -> int:
-        """How many records pass a filter."""
+        """Returns the number of records that match a filter."""
         passed = self._native.count(condition)
         self._warn_of_slips(condition, passed)
         return passed
 
     def _warn_of_slips(self, condition: str | None, passed: int) -> None:
-        """Nothing is a valid answer, so a misspelt type would go unnoticed."""
+        """Warns of a misspelt type, which would otherwise just give an empty result."""
         if passed or not condition:
             return
         for name in re.findall(r'\btype\s*==\s*"?(\w+)', condition):
@@ -101,21 +102,21 @@ class Run:
 
     @property
     def messages(self) -> Table:
-        """A row a message: who sent it to whom, when it arrived, or why it did not."""
+        """One row per message: sender, receiver, and arrival time or the reason for its loss."""
         return Table(self._native.messages())
 
     @property
     def operations(self) -> Table:
-        """A row an operation (a lookup, a join, a fetch) whose steps were recorded."""
+        """One row per operation (a lookup, a join, a fetch) whose steps were recorded."""
         return Table(self._native.operations())
 
     @property
     def peers(self) -> Table:
-        """A row a peer: when it came, whether it is up, what it sent and received."""
+        """One row per peer: when it joined, whether it is up, and what it sent and received."""
         return Table(self._native.peers())
 
     def rows(self, condition: str | None = None, limit: int | None = None) -> Iterator[Row]:
-        """The records that pass a filter as dicts with their contents, without any library."""
+        """Iterates over the matching records as dicts with all fields. Needs no other library."""
         lines = self._native.export("jsonl", condition, limit).decode().splitlines()
         self._warn_of_slips(condition, len(lines) - 1)
         return (json.loads(line) for line in lines[1:])
@@ -123,40 +124,39 @@ class Run:
     # Views.
 
     def topology(self, at: str | float | None = None) -> Topology:
-        """Who was there and who knew whom at a time (`"30 s"`, or seconds), or at the end."""
+        """Returns the overlay graph at a time (`"30 s"`, or seconds), by default at the end."""
         text = self._native.topology(None if at is None else nanoseconds(at))
         return Topology(json.loads(text))
 
     def operation(self, name: str) -> Operation:
-        """One operation step by step: `run.operation("p7:kad#1")`."""
+        """Returns one operation with its steps: `run.operation("p7:kad#1")`."""
         return Operation(self, name)
 
     def sequence(self, condition: str | None = None, limit: int = 40) -> pictures.Picture:
-        """A chart of messages between peers, time running down: the first `limit` that pass."""
+        """Returns a sequence diagram of the first `limit` matching messages."""
         wanted = "kind in {sent, received, dropped}"
         rows = list(self.rows(f"({condition}) && {wanted}" if condition else wanted, limit * 4))
         return pictures.sequence(rows, limit)
 
     def chart(self, what: str = "messages", condition: str | None = None) -> pictures.Chart:
-        """A plot for notebooks: `messages` over time, `hops` of lookups, `latency`, or how many
-        were `alive`.
-        """
+        """Plots `messages` over time, `hops` of lookups, `latency`, or the peers `alive`."""
         spec = self._native.export(f"vega:{what}", condition)
         return pictures.Chart(json.loads(spec))
 
     def why(self, seq: int) -> list[Row]:
-        """What led to a record, from the first cause to the record itself."""
+        """Returns a record's causal chain, from the root cause to the record itself."""
         return [next(self.rows(f"seq == {number}")) for number in self._native.why(seq)]
 
     def export(self, format: str, file: str | Path, condition: str | None = None) -> Path:
-        """Writes the records for another program (docs/exports.md): `pcapng`, `chrome`, `csv`…"""
+        """Exports the records as `pcapng`, `chrome`, `csv` or another format (docs/exports.md)."""
         file = Path(file)
         file.write_bytes(self._native.export(format, condition))
         return file
 
     def save(self, folder: str | Path) -> Path:
-        """Keeps the records in a folder, which must not be there yet. A run of a built-in protocol
-        includes its `scenario.toml`.
+        """Copies the records to `folder`, which must not exist.
+
+        A run of a built-in protocol includes its `scenario.toml`.
         """
         folder = Path(folder)
         if folder.exists():
@@ -169,8 +169,8 @@ class Run:
 
     def __reduce__(self) -> NoReturn:
         raise TypeError(
-            "a Run cannot be pickled, its records are files: hand over run.summary, or "
-            "run.save(folder) and peerglass.open that"
+            "cannot pickle a Run, because its records are files: pass run.summary, or use "
+            "run.save(folder) and peerglass.open(folder)"
         )
 
     def __repr__(self) -> str:
@@ -183,12 +183,12 @@ class Run:
 
 
 class Operation:
-    """One run of an algorithm at one peer: its steps, and the messages that it cost."""
+    """One execution of an algorithm at one peer: its steps and its messages."""
 
     def __init__(self, run: Run, name: str) -> None:
         peer, _, operation = name.partition(":")
         if not operation or not peer.removeprefix("p").isdigit():
-            raise PeerglassError(f"`{name}` is no operation: write p7:kad#1")
+            raise PeerglassError(f"invalid operation name `{name}`: write p7:kad#1")
         self.name = name
         self.peer = int(peer.removeprefix("p"))
         self._run = run
@@ -196,7 +196,7 @@ class Operation:
 
     @cached_property
     def steps(self) -> list[Row]:
-        """Each step with what it held, in order."""
+        """The step records with their fields, in order."""
         found = list(
             self._run.rows(
                 f'kind == step && peer == {self.peer} && operation == "{self._operation}"'
@@ -204,7 +204,7 @@ class Operation:
         )
         if not found:
             raise PeerglassError(
-                f"no step of {self.name} was recorded: `run.operations` lists those there are"
+                f"no step of {self.name} was recorded: `run.operations` lists the recorded ones"
             )
         return found
 

@@ -1,4 +1,4 @@
-"""What is simulated."""
+"""Scenarios: the input of the simulator and the model checker."""
 
 from __future__ import annotations
 
@@ -21,19 +21,20 @@ from peerglass.run import Run
 from peerglass.units import as_text, nanoseconds
 
 KINDS = ("lost", "copied", "crash", "early")
-"""Surprises that the checker knows."""
+"""The faults that the model checker can inject."""
 
 
 class Scenario:
-    """What is simulated: how many peers, the network between them, what they do, what goes wrong.
+    """A simulation setup: peers, network, workload and faults.
 
-    It takes the keys of a scenario file (docs/scenarios.md) as they are; tables are dicts. With a
-    `Protocol` of your own in place of the title, the peers run that: `asks` says what their
-    applications ask for, and `laws` what must hold; `at_rest` are laws for `check` alone.
+    Keyword arguments are the keys of a scenario file (docs/scenarios.md), with dicts for tables.
+    `about` is a title, or a `Protocol` subclass for the peers to run. With a class, `asks`
+    schedules commands and `laws` lists invariants. `at_rest` lists conditions that `check` alone
+    evaluates, in quiescent states.
 
-    >>> calm = Scenario(peers=20, duration="20 s", network={"loss": 0.0})
-    >>> lossy = calm.but({"network.loss": 0.2})
-    >>> lossy["network.loss"], calm["network.loss"]
+    >>> base = Scenario(peers=20, duration="20 s", network={"loss": 0.0})
+    >>> lossy = base.but({"network.loss": 0.2})
+    >>> lossy["network.loss"], base["network.loss"]
     (0.2, 0.0)
     """
 
@@ -62,11 +63,11 @@ class Scenario:
         if self._protocol is not None:
             self._keys.setdefault("join", {"within": "0 s"})
         elif self._asks or self._laws or self._at_rest:
-            raise PeerglassError("`asks` and `laws` are for a Protocol of your own: give its class")
+            raise PeerglassError("`asks` and `laws` need a user-defined Protocol: pass its class")
 
     @classmethod
     def from_file(cls, file: str | Path) -> Self:
-        """The scenario of a file. Paths inside start at its folder."""
+        """Loads a scenario file. Paths in it are relative to its folder."""
         file = Path(file)
         try:
             data = file.read_bytes()
@@ -78,7 +79,7 @@ class Scenario:
 
     @classmethod
     def from_text(cls, text: str, file: str | Path = "scenario.toml") -> Self:
-        """The scenario of a text; `file` is named in errors, and paths inside start there."""
+        """Parses a scenario. `file` is named in errors, and is the base of relative paths."""
         new = cls()
         new._text, new._file, new._is_from_file = text, Path(file), True
         try:
@@ -89,23 +90,25 @@ class Scenario:
 
     @property
     def title(self) -> str:
-        """What it shows, in a line."""
+        """The one-line title."""
         return str(self._keys.get("title", ""))
 
     @property
     def lesson(self) -> str:
-        """What to look at, and why it happens."""
+        """The scenario's explanation of what to observe and why it happens."""
         return str(self._keys.get("lesson", "")).strip()
 
     def __getitem__(self, key: str) -> Any:
-        """What stands at a key; a point leads into a table: `network.loss`."""
+        """Returns the value of a key. A dotted key reaches into a table: `network.loss`."""
         value: Any = self._keys
         for part in key.split("."):
             value = value[int(part) if isinstance(value, list) else part]
         return copy.deepcopy(value)
 
     def but(self, changes: Mapping[str, Any] | None = None, **keys: Any) -> Self:
-        """The same scenario with other values. A point leads into a table or list:
+        """Returns a copy with some values changed.
+
+        A dotted key reaches into a table or list:
         `but({"network.loss": 0.1, "churn.0.session.mean": "1 min"}, peers=500)`.
         """
         new = copy.copy(self)
@@ -130,7 +133,7 @@ class Scenario:
             place[path[-1]] = value
 
     def to_toml(self) -> str:
-        """The text of a scenario file that says the same."""
+        """Returns the text of an equivalent scenario file."""
         if self._text is not None:
             return self._text
         keys = self._keys
@@ -155,17 +158,19 @@ class Scenario:
         progress: Progress | bool | None = None,
         force: bool = False,
     ) -> Run:
-        """Runs it. The same version, scenario and seed give the same run to the last byte.
+        """Runs the simulation. The same version, scenario and seed give byte-identical records.
 
-        `folder` keeps the records there; without it they live as long as the `Run`. `capture` is
-        how much is recorded: `off` (the fastest: there is only `Run.summary`), `operations`,
-        `summary`, `full`, or `wire` with the bytes of messages. `progress`
-        is called with the share that is done, or draws a line if it is `True`; without it a line
-        is drawn on a terminal. Ctrl-C stops at once. `force` runs what needs more memory than
-        there is. `faults` come on top of those of the scenario.
+        `folder` stores the records; without it they are deleted with the `Run`. `capture` is the
+        recording level: `off` (the fastest, with only `Run.summary`), `operations`, `summary`,
+        `full`, or `wire`, which adds the bytes of messages. `faults` are added to those of the
+        scenario. `force` runs a scenario that needs more memory than the machine has.
 
-        A handler that raises ends the run with its own traceback; a broken law raises `LawBroken`.
-        An expectation (`expect`) that is not met gives a warning, and is listed in `Run.unmet`.
+        `progress` is a callback that receives the completed fraction, or a bool that turns the
+        progress line on or off; by default it is drawn on a terminal. Ctrl-C stops the run at once.
+
+        An exception in a handler ends the run and propagates with its traceback. An invariant
+        violation raises `LawBroken`. An unmet expectation (`expect`) issues a warning, and is
+        listed in `Run.unmet`.
         """
         scenario = self
         if faults := _several(faults, dict):
@@ -192,8 +197,8 @@ class Scenario:
                     progress=tell,
                 )
             except KeyboardInterrupt as stopped:
-                stopped.run = Run(where, _holder=holder)  # type: ignore[attr-defined]
-                stopped.add_note("sys.last_value.run is the run until then")
+                vars(stopped)["run"] = Run(where, _holder=holder)
+                stopped.add_note("sys.last_value.run holds the partial run")
                 raise
             if tell is not None and broken is None:
                 tell(1.0)
@@ -211,20 +216,21 @@ class Scenario:
         kinds: Iterable[str] = KINDS,
         states: int = 2_000_000,
     ) -> Found:
-        """Model-checks the scenario: searches the orders of events for a law violation.
+        """Model-checks the scenario: searches the interleavings for an invariant violation.
 
-        A surprise is a lost or copied message, a crash, or a timer that fires early, while messages
-        are under way: `kinds` says which there are. What is found has the fewest surprises, and
-        then the fewest events. It is for few peers; `states` ends what grows too large.
-        A search that skips runs lists the reasons in `Found.gaps`, and `assert not found` fails.
+        `surprises` is the fault budget of a run. `kinds` selects the faults: a `lost` or `copied`
+        (duplicated) message, a `crash`, or a timer that fires `early`, while messages are in
+        flight. The counterexample has the fewest faults, and then the fewest events. The search
+        suits few peers, and stops after `states` states. If it skips runs, `Found.gaps` lists the
+        reasons, and `assert not found` fails.
         """
         if self._protocol is None:
-            raise PeerglassError("only a Protocol of your own can be checked: give its class")
+            raise PeerglassError("`check` needs a user-defined Protocol: pass its class")
         kinds = _several(kinds, str)
         for unknown in set(kinds) - set(KINDS):
             near = difflib.get_close_matches(unknown, KINDS, 1)
-            hint = f"did you mean `{near[0]}`?" if near else f"there are {', '.join(KINDS)}"
-            raise PeerglassError(f"there is no surprise of the kind `{unknown}`: {hint}")
+            hint = f"did you mean `{near[0]}`?" if near else f"choose from {', '.join(KINDS)}"
+            raise PeerglassError(f"unknown fault kind `{unknown}`: {hint}")
         _native.check_scenario(*self.told())
         why = "`check` chooses its own faults and measures nothing; `simulate` uses this key"
         arguments.warn_of_unused(self._keys, arguments.NOT_CHECKED, why)
@@ -252,20 +258,20 @@ class Scenario:
                 raised.add_note("\n".join(["after", *in_lines(answer["path"])]))
             has_crashed = any(event["what"] == "crash" for event in answer["path"])
             if has_crashed and isinstance(raised, AttributeError):
-                raised.add_note("a peer that is down has only what survives: laws ask `peer.up`")
+                raised.add_note("a crashed peer keeps only `survives`: check `peer.up` in the law")
             raise raised
         return Found(answer, has_rest_laws=bool(self._at_rest))
 
     @property
     def protocol(self) -> type[Protocol] | None:
-        """The protocol of one's own that it is about."""
+        """The user-defined protocol class, or `None` for a built-in protocol."""
         return self._protocol
 
     def told(self) -> tuple[str, Path, _native.NativeProtocol | None]:
-        """What the engine is given: the text, the file that it stands for, and the protocol."""
+        """Returns the engine's input: the scenario's text, its file path, and the protocol."""
         if self._protocol is None:
             return self.to_toml(), self._file, None
-        # What a handler does to one must not reach other runs.
+        # A handler may mutate a command, which must not affect other runs.
         commands = [copy.deepcopy(ask.command) for ask in self._asks]
         own = self._protocol, commands, survivors(self._protocol), list(self._laws)
         return self.to_toml(), self._file, own
@@ -275,7 +281,7 @@ class Scenario:
 
 
 def _several(given: Any, one: Any) -> tuple[Any, ...]:
-    """What was given, also where one thing stands in place of a list of one."""
+    """Returns `given` as a tuple, wrapping a single instance of `one`."""
     return (given,) if isinstance(given, one) else tuple(given)
 
 
@@ -283,18 +289,18 @@ def _json(keys: Mapping[str, Any]) -> str:
     def other(value: Any) -> Any:
         if isinstance(value, Path):
             return str(value)
-        if hasattr(value, "item"):  # a number of NumPy
+        if hasattr(value, "item"):  # a NumPy scalar
             return value.item()
         hint = ": functions go into laws=[…] or at_rest=[…]" if callable(value) else ""
         raise PeerglassError(
-            f"cannot write the scenario down: {value!r} is no text, number, list or dict{hint}"
+            f"cannot serialize the scenario: {value!r} is not a string, number, list or dict{hint}"
         )
 
     return json.dumps(_without_none(keys), default=other)
 
 
 def _without_none(value: Any) -> Any:
-    """Keys that are `None` are left out: TOML has no such value."""
+    """Removes `None` values, which TOML cannot represent."""
     if isinstance(value, Mapping):
         return {key: _without_none(inner) for key, inner in value.items() if inner is not None}
     if isinstance(value, list | tuple):

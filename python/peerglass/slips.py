@@ -1,4 +1,4 @@
-"""Slips in the class of a protocol after which nothing happens, and nobody says why."""
+"""Validates protocol classes: finds mistakes that would otherwise fail silently."""
 
 from __future__ import annotations
 
@@ -13,16 +13,18 @@ from peerglass.protocol import Protocol, survivors
 
 HANDLERS = [name for name, of in vars(Protocol).items() if isinstance(of, FunctionType)]
 ALIKE = 0.9
-"""`on_comand` is meant to be `on_command`; `on_timeout` is a function of the student's own."""
+"""Minimum similarity for a typo: `on_comand` matches `on_command`, `on_timeout` no handler."""
 
 
 def refuse(protocol: Any) -> None:
-    """Raises an error that says what to write, if there is such a slip."""
+    """Raises `PeerglassError` with the fix if `protocol` is not a valid protocol class."""
     if isinstance(protocol, Protocol):
         name = type(protocol).__name__
-        raise PeerglassError(f"give the class, and each peer gets an object of its own: {name}")
+        raise PeerglassError(
+            f"each peer needs its own instance: pass the class {name}, not an object"
+        )
     if not (isinstance(protocol, type) and issubclass(protocol, Protocol)):
-        raise PeerglassError(f"{protocol!r} is no protocol: write class …(pg.Protocol)")
+        raise PeerglassError(f"{protocol!r} is not a protocol: write class …(pg.Protocol)")
     for why in _slips(protocol):
         raise PeerglassError(f"{protocol.__name__}: {why}")
 
@@ -32,15 +34,15 @@ def _slips(protocol: type[Protocol]) -> Iterator[str]:
     for name, value in [item for of in own for item in vars(of).items()]:
         if isinstance(value, FunctionType):
             if name in HANDLERS and inspect.isgeneratorfunction(value):
-                yield f"`{name}` has a `yield`, so it is never run: write it without"
+                yield f"`{name}` has a `yield`, so it never runs: remove the `yield`"
             if name in HANDLERS and inspect.iscoroutinefunction(value):
-                yield f"`{name}` is `async`, so it is never run: write `def`"
+                yield f"`{name}` is `async`, so it never runs: remove `async`"
             if meant := _meant(name):
                 yield f"`{name}` is never called: did you mean `{meant}`?"
         elif isinstance(value, list | dict | set) and not value and not name.startswith("__"):
             yield (
-                f"all peers would share `{name}`: write self.{name} = {value!r} in `start`, and "
-                "each has its own"
+                f"all peers would share `{name}`, a class attribute: write "
+                f"self.{name} = {value!r} in `start`"
             )
     yield from _wrong_signatures(protocol)
     yield from _prefixed(protocol, own)
@@ -52,7 +54,7 @@ def _slips(protocol: type[Protocol]) -> Iterator[str]:
         if name not in set_somewhere:
             near = difflib.get_close_matches(name, set_somewhere, 1, 0.7)
             hint = f": did you mean `{near[0]}`?" if near else ""
-            yield f"`{name}` is to survive a crash, and nothing sets it{hint}"
+            yield f"`{name}` is listed in `survives` but never assigned{hint}"
 
 
 def _wrong_signatures(protocol: type[Protocol]) -> Iterator[str]:
@@ -86,7 +88,7 @@ def _prefixed(protocol: type[Protocol], own: list[type[Protocol]]) -> Iterator[s
 
 
 def _meant(name: str) -> str | None:
-    """The handler that a function was meant to be, if it is none and its name is almost one."""
+    """Returns the handler of which `name` is a misspelling, if any."""
     if name in HANDLERS:
         return None
     plain = {handler.replace("_", ""): handler for handler in HANDLERS}
@@ -95,7 +97,7 @@ def _meant(name: str) -> str | None:
 
 
 def _names(of: type) -> Iterator[str]:
-    """Names that a class has or uses: what `setattr` sets is named there too."""
+    """Yields the names that a class defines or uses, including strings passed to `setattr`."""
     for name, value in vars(of).items():
         yield name
         if isinstance(value, FunctionType):

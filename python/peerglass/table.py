@@ -1,4 +1,4 @@
-"""Tables: rows in columns, which every dataframe library takes as they are."""
+"""Columnar tables, exported through the Arrow C stream interface."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ SHOWN = 10
 
 
 class Table:
-    """Rows in columns. pandas, Polars, PyArrow and DuckDB read it without a copy.
+    """A columnar table that pandas, Polars, PyArrow and DuckDB read without copying.
 
-    `to_pandas()`, `to_polars()` and `to_arrow()` need the library of that name, nothing else does:
-    `polars.DataFrame(table)` and `duckdb.sql("from table")` work as well.
+    Only `to_pandas()`, `to_polars()` and `to_arrow()` need the corresponding library.
+    `polars.DataFrame(table)` and `duckdb.sql("from table")` also work.
     """
 
     def __init__(self, native: _native.Table) -> None:
@@ -36,30 +36,30 @@ class Table:
         return self._native.columns
 
     def head(self, rows: int = 5) -> Table:
-        """The first rows."""
+        """Returns the first `rows` rows."""
         return Table(self._native.head(max(rows, 0)))
 
     def __arrow_c_stream__(self, requested_schema: object | None = None) -> object:
         return self._native.__arrow_c_stream__(requested_schema)
 
     def to_arrow(self) -> pyarrow.Table:
-        """As a table of PyArrow."""
+        """Converts to a PyArrow table."""
         return _library("pyarrow").table(self._native)
 
     def to_pandas(self, *, copy: bool = True) -> pandas.DataFrame:
-        """As a dataframe of pandas: copied into NumPy's types, or as it lies, in Arrow's."""
-        as_it_lies = _library("pandas").ArrowDtype
-        types = None if copy else as_it_lies
+        """Converts to a pandas dataframe: with NumPy dtypes, or Arrow-backed if not `copy`."""
+        arrow_dtype = _library("pandas").ArrowDtype
+        types = None if copy else arrow_dtype
         frame: pandas.DataFrame = self.to_arrow().to_pandas(types_mapper=types)
         return frame
 
     def to_polars(self) -> polars.DataFrame:
-        """As a dataframe of Polars."""
+        """Converts to a Polars dataframe."""
         frame: polars.DataFrame = _library("polars").DataFrame(self._native)
         return frame
 
     def __reduce__(self) -> NoReturn:
-        raise TypeError("a Table cannot be pickled: hand over table.to_arrow() or .to_pandas()")
+        raise TypeError("cannot pickle a Table: pass table.to_arrow() or .to_pandas()")
 
     def __repr__(self) -> str:
         return f"<Table: {len(self):,} rows of {', '.join(self.columns)}>"
@@ -86,4 +86,4 @@ def _library(name: str) -> Any:
     try:
         return importlib.import_module(name)
     except ImportError as why:
-        raise PeerglassError(f"this needs {name}: pip install {name}") from why
+        raise PeerglassError(f"{name} is not installed: pip install {name}") from why

@@ -1,4 +1,4 @@
-"""Who knew whom at a time."""
+"""Snapshots of the overlay graph."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class Topology:
-    """A graph of peers as it was at one time. `nodes` and `edges` are as networkx has them."""
+    """The overlay graph at one time. `nodes` and `edges` are in networkx's node-link format."""
 
     def __init__(self, graph: dict[str, Any]) -> None:
         self._graph = graph
@@ -23,24 +23,24 @@ class Topology:
 
     @property
     def time(self) -> float:
-        """Of when it is, in seconds."""
+        """The time of the snapshot, in seconds."""
         return int(self._graph["graph"]["t_ns"]) / 1e9
 
     @cached_property
     def keys(self) -> dict[int, float]:
-        """Where each peer sits on the ring of keys, from 0.0 to 1.0."""
+        """Each peer's position in the key space, from 0.0 to 1.0."""
         return {
             int(node["id"].removeprefix("p")): int(node["key"][:13], 16) / 16**13
             for node in self.nodes
             if "key" in node
         }
 
-    def to_networkx(self) -> networkx.MultiDiGraph:
-        """As a graph of networkx."""
+    def to_networkx(self) -> networkx.MultiDiGraph[str]:
+        """Converts the topology to a networkx graph."""
         try:
             library = importlib.import_module("networkx")
         except ImportError as why:
-            raise PeerglassError("this needs networkx: pip install networkx") from why
+            raise PeerglassError("networkx is not installed: pip install networkx") from why
         return library.node_link_graph(self._graph, edges="edges")
 
     def __repr__(self) -> str:

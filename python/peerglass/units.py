@@ -1,4 +1,4 @@
-"""Times as people write them."""
+"""Parsing and formatting of durations."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ UNITS = {
 
 
 def nanoseconds(time: str | float) -> int:
-    """`"1.5 s"`, `"250 ms"`, or a number of seconds, in nanoseconds.
+    """Converts `"1.5 s"`, `"250 ms"` or a number of seconds to nanoseconds.
 
     >>> nanoseconds("1.5 s"), nanoseconds(2)
     (1500000000, 2000000000)
@@ -27,10 +27,10 @@ def nanoseconds(time: str | float) -> int:
         return round(time * 10**9)
     found = re.fullmatch(r"\s*([0-9]+(?:\.[0-9]+)?)\s*([a-zµ]+)\s*", time)
     if not found or found[2] not in UNITS:
-        raise PeerglassError(f"`{time}` is no time: write 30 s, 250 ms or 1.5 min")
+        raise PeerglassError(f"invalid duration `{time}`: write 30 s, 250 ms or 1.5 min")
     return round(float(found[1]) * UNITS[found[2]])
 
 
 def as_text(time: str | float) -> str:
-    """Returns a time as scenario files write it; a number is one of seconds."""
+    """Returns a duration in the syntax of scenario files. A number means seconds."""
     return time if isinstance(time, str) else f"{nanoseconds(time)} ns"

@@ -16,7 +16,7 @@ import warnings
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Iterable, Iterator
 from types import FunctionType, ModuleType
-from typing import Any
+from typing import Any, cast
 
 from peerglass import _native
 
@@ -135,9 +135,9 @@ def shape_of(cls: Any) -> _native.Message | None:
     if issubclass(cls, enum.Enum):
         codec = _Enum(cls)
     elif issubclass(cls, tuple) and hasattr(cls, "_make"):
-        codec = _NamedTuple(cls, cls._fields, frozen=True)
+        codec = _NamedTuple(cls, cast("Any", cls)._fields, frozen=True)
     elif not issubclass(cls, dict | list | set | BaseException) and dataclasses.is_dataclass(cls):
-        frozen = cls.__dataclass_params__.frozen  # type: ignore[union-attr]
+        frozen = cast("Any", cls).__dataclass_params__.frozen
         codec = Codec(cls, (field.name for field in dataclasses.fields(cls)), frozen=frozen)
     elif cls in CONTAINERS:
         codec = _Container(cls)

@@ -1,7 +1,7 @@
-"""Where work is done, if not here: in other processes, on Dask or on Ray.
+"""Distributes jobs to subprocesses, Dask or Ray.
 
-Each piece of work crosses as bytes, with the message classes that it needs: classes of a notebook
-are nowhere else.
+Each job is pickled with the message classes that it needs, because workers cannot import classes
+that a notebook defines.
 """
 
 from __future__ import annotations
@@ -22,39 +22,39 @@ from peerglass.protocol import MESSAGES
 Submit = Callable[[Callable[[bytes], Any], bytes], "Future[Any]"]
 
 SPREAD = 4
-"""Pieces for each worker: whoever is done early takes one more."""
+"""Jobs per worker, for load balancing."""
 
 MANY = 64
-"""Pieces for workers who do not say how many they are."""
+"""The number of jobs if the number of workers is unknown."""
 
 
 @contextmanager
 def on(workers: Any) -> Iterator[tuple[Submit, int]]:
-    """A way to hand work to `workers`, and into how many pieces it is best cut.
+    """Yields a function that submits a job to `workers`, and the preferred number of jobs.
 
-    They are a number of processes here, a `distributed.Client`, the module `ray`, or any
+    `workers` is a number of local processes, a `distributed.Client`, the module `ray`, or any
     `concurrent.futures.Executor`.
     """
-    if isinstance(workers, int) and workers > 0:
-        with _processes(workers) as submit:
-            yield submit, workers * SPREAD
-    elif isinstance(workers, Executor):
-        yield workers.submit, MANY
+    if isinstance(workers, Executor):
+        yield lambda work, job: workers.submit(work, job), MANY
     elif hasattr(workers, "get_executor"):
         yield workers.get_executor(pure=False).submit, MANY
     elif getattr(workers, "__name__", "") == "ray":
         yield lambda work, job: workers.remote(work).remote(job).future(), MANY
+    elif isinstance(workers, int) and workers > 0:
+        with _processes(workers) as submit:
+            yield submit, workers * SPREAD
     else:
         raise PeerglassError(
-            f"{workers!r} are no workers: give a number of processes, a distributed.Client, the "
-            "module ray, or an Executor of concurrent.futures"
+            f"invalid workers {workers!r}: pass a number of processes, a distributed.Client, the "
+            "module ray, or a concurrent.futures.Executor"
         )
 
 
 def scatter(
     submit: Submit, work: Callable[..., Any], pieces: Sequence[tuple[Any, ...]]
 ) -> Iterator[tuple[int, Any]]:
-    """Calls `work` with each of `pieces`; gives what comes of it as it comes, with its number."""
+    """Calls `work` with each of `pieces`, and yields `(index, result)` in order of completion."""
     # The registry holds every message class of this process. One that the work refers to is
     # pickled with it, so an unrelated one that cannot be pickled must not stop it.
     messages = {name: cls for name, cls in MESSAGES.items() if _can_pickle(cls)}
@@ -69,7 +69,7 @@ def scatter(
 
 
 def call(job: bytes) -> Any:
-    """Does a piece of work that crossed as bytes."""
+    """Unpickles and runs a job."""
     messages, work, arguments = _pickle().loads(job)
     MESSAGES.update(messages)
     return work(*arguments)
@@ -77,7 +77,7 @@ def call(job: bytes) -> Any:
 
 @contextmanager
 def _processes(count: int) -> Iterator[Submit]:
-    """Processes of this machine, each for one piece of work. They end with whoever waits."""
+    """Yields a function that runs each job in a new subprocess. Kills them on exit."""
     running: set[subprocess.Popen[bytes]] = set()
 
     def work_apart(_: Callable[[bytes], Any], job: bytes) -> Any:
@@ -87,14 +87,14 @@ def _processes(count: int) -> Iterator[Submit]:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             env={**os.environ, "PYTHONPATH": path},
-            # Ctrl-C is for us alone, and we end them.
+            # Only the parent receives Ctrl-C, and then kills the workers.
             start_new_session=True,
         )
         running.add(process)
         answer, _none = process.communicate(job)
         running.discard(process)
         if process.returncode != 0:
-            raise PeerglassError(f"a process that worked for us ended with {process.returncode}")
+            raise PeerglassError(f"a worker process exited with code {process.returncode}")
         is_done, outcome = _pickle().loads(answer)
         if is_done:
             return outcome
@@ -110,14 +110,14 @@ def _processes(count: int) -> Iterator[Submit]:
 
 
 def serve() -> None:
-    """Does one piece of work that comes by standard input, and answers by standard output."""
+    """Runs one job from standard input, and writes the result to standard output."""
     with os.fdopen(os.dup(1), "wb") as out:
-        # What handlers print is for people.
+        # Keeps what handlers print out of the result.
         os.dup2(2, 1)
         try:
             answer = _pickle().dumps((True, call(sys.stdin.buffer.read())))
         except Exception as why:
-            why.add_note("in another process:\n" + "".join(traceback.format_exception(why)))
+            why.add_note("in a worker process:\n" + "".join(traceback.format_exception(why)))
             try:
                 answer = _pickle().dumps((False, why))
             except Exception:
@@ -135,7 +135,7 @@ def _can_pickle(value: Any) -> bool:
 
 
 def _pickle() -> Any:
-    """Plain pickle knows classes by their place only, and a notebook's have none elsewhere."""
+    """Returns cloudpickle: `pickle` stores classes by import path, and a notebook's have none."""
     try:
         return importlib.import_module("cloudpickle")
     except ImportError as why:

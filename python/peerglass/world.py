@@ -1,7 +1,7 @@
-"""Applications of `peerglass.net` on a simulated network, for tests.
+"""Deterministic simulation testing for `peerglass.net` applications.
 
-The application is the same as on real carriers. asyncio runs on the world's clock, so `sleep` and
-`timeout` take no time, and the same seed gives the same run.
+The application code is the same as on real transports. asyncio runs on simulated time, so `sleep`
+and `timeout` take no real time, and the same seed gives the same run.
 
 >>> async def thanks(peer):
 ...     async for item in peer:
@@ -30,13 +30,13 @@ __all__ = ["World"]
 T = TypeVar("T")
 Application = Callable[[net.Net], Coroutine[Any, Any, object]]
 
-# Seconds that the world goes on at a time. Some, so that a task which never waits does not stop
-# the clock; not many, so that Ctrl-C is heard.
+# Bounds of one simulation step, in seconds. The minimum keeps a task that never waits from
+# stopping the clock, and the maximum keeps Ctrl-C responsive.
 _LEAST, _MOST = 1e-6, 60.0
 
 
 class _Selector(selectors.SelectSelector):
-    """Lets the world go on where asyncio would wait."""
+    """A selector that advances the simulation instead of blocking."""
 
     def __init__(self, world: _native.NetWorld) -> None:
         super().__init__()
@@ -57,9 +57,9 @@ class _Loop(asyncio.SelectorEventLoop):
 
 
 class World:
-    """A simulated network, as long as the `with` block lasts. Times are seconds.
+    """A simulated network, used in a `with` block. Times are in seconds.
 
-    `carriers` has a name for each way between peers, and how long an answer takes by it.
+    `carriers` maps the name of each transport to its round-trip time.
     """
 
     def __init__(self, seed: int = 0, carriers: Mapping[str, float] | None = None) -> None:
@@ -79,28 +79,28 @@ class World:
 
     @property
     def now(self) -> float:
-        """The time since the world began."""
+        """The simulated time since the start."""
         return self._world.now()
 
     def open(self, name: str) -> net.Net:
-        """Starts the peer of this name, with what is on its disk. If it runs, it is killed."""
+        """Starts the named peer from its stored state. A running instance is killed first."""
         self._applications.setdefault(name, None)
         self.crash(name)
         return net.Net(self._world.open(name))
 
     def start(self, name: str, application: Application) -> net.Net:
-        """The same, with an application on it. What that raises comes out of `run`."""
+        """Starts a peer as `open` does, and an application on it. `run` raises its exceptions."""
         self._applications[name] = application
         return self.restart(name)
 
     def crash(self, name: str) -> None:
-        """Kills a program, as `kill -9` does."""
+        """Kills a peer and its application, as `kill -9` does."""
         self._world.crash(_known("peer", name, self._applications))
         if task := self._running.pop(name, None):
             task.cancel()
 
     def restart(self, name: str) -> net.Net:
-        """Starts a program again, from its beginning."""
+        """Restarts a peer, and runs its application from the beginning."""
         peer = self.open(_known("peer", name, self._applications))
         if application := self._applications[name]:
             hosted = self._host(name, application, peer)
@@ -110,35 +110,39 @@ class World:
     def trouble(
         self, carrier: str, *, lasting: float, loss: float = 0, doubles: float = 0, delay: float = 0
     ) -> None:
-        """From now on a carrier loses and doubles these shares of all frames, and takes longer."""
+        """Injects faults into a transport for the next `lasting` seconds.
+
+        `loss` and `doubles` are the probabilities that a frame is dropped or duplicated. `delay` is
+        added latency.
+        """
         if not (0 <= loss <= 1 and 0 <= doubles <= 1):
-            raise PeerglassError("`loss` and `doubles` are shares, from 0 to 1: 40 % is 0.4")
+            raise PeerglassError("`loss` and `doubles` are probabilities from 0 to 1: 40 % is 0.4")
         self._world.trouble(
             _known("carrier", carrier, self._carriers), loss, doubles, delay, lasting
         )
 
     def partition(self, side: Iterable[str], *, lasting: float) -> None:
-        """From now on these peers are cut off from all others."""
+        """Cuts the peers of `side` off from all others for the next `lasting` seconds."""
         names = [side] if isinstance(side, str) else side
         self._world.partition([_known("peer", name, self._applications) for name in names], lasting)
 
     def run(self, test: Awaitable[T], *, timeout: float | None = 86_400) -> T:
-        """Lets the world go on until `test` is over, and gives its result."""
+        """Advances the simulation until `test` completes, and returns its result."""
         return self._runner.run(self._watch(test, timeout))
 
     def run_for(self, lasting: float) -> None:
-        """Lets the world go on for a while."""
+        """Advances the simulation by `lasting` seconds."""
         self.run(asyncio.sleep(lasting), timeout=None)
 
     def check(self) -> None:
-        """Raises unless all that was called delivered is on its receiver's disk."""
+        """Raises unless every message reported as delivered is on its receiver's disk."""
         self._world.check()
 
     async def _host(self, name: str, application: Application, peer: net.Net) -> None:
         try:
             await application(peer)
         except Exception as why:
-            # What a killed program does on its way out, a real one would not have done.
+            # Ignores errors in a killed application's cleanup, which a real one would never run.
             if self._running.get(name) is asyncio.current_task() and not self._raised.done():
                 why.add_note(f"in {name} at {self.now:.3f} s of World(seed={self._seed})")
                 self._raised.set_result(why)
@@ -151,11 +155,11 @@ class World:
         if self._raised.done():
             raise self._raised.result()
         if is_late:
-            raise TimeoutError(f"it still waits after {timeout} s of World(seed={self._seed})")
+            raise TimeoutError(f"the test timed out after {timeout} s of World(seed={self._seed})")
         return task.result()
 
 
 def _known(what: str, name: str, names: Collection[str]) -> str:
     if name not in names:
-        raise PeerglassError(f"no {what} is called {name!r}: there are {', '.join(names)}")
+        raise PeerglassError(f"unknown {what} {name!r}: choose from {', '.join(names)}")
     return name

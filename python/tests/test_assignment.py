@@ -82,7 +82,7 @@ def test_a_test_that_the_reference_fails_too_is_an_error_and_earns_nothing(blank
     (blank / "test_open.py").write_text("def test_nothing():\n    {}['tests']\n")
     out = blank / "results.json"
     told = run("grade", "--task", blank, "--format", "gradescope", "-o", out, code=1)
-    assert "error: the reference solution fails test_nothing: the test raises KeyError" in told
+    assert "error: the reference solution fails test_nothing: the test raised KeyError" in told
     first = json.loads(out.read_text())["tests"][0]
     assert (first["status"], first["score"]) == ("failed", 0)
     assert "Tell your teacher" in first["output"]
@@ -96,7 +96,7 @@ def test_a_test_that_trips_over_a_wrong_answer_fails(blank: Path, tmp_path: Path
         Task(blank), tmp_path, "import peerglass\ndef peers(): return peerglass.Peer(1)"
     )
     assert (outcome.status, outcome.score) == ("failed", 0)
-    assert "the test raises TypeError" in outcome.says and "test_open.py, line 2" in outcome.says
+    assert "the test raised TypeError" in outcome.says and "test_open.py, line 2" in outcome.says
 
 
 MORE = """
@@ -168,7 +168,7 @@ def test_students_have_no_reference_and_see_every_test_fail(blank: Path, tmp_pat
 
 def test_mistakes_are_told_with_what_to_do(blank: Path, tmp_path: Path) -> None:
     assert "exists already: choose another name" in run("new", blank, code=2)
-    assert "there are blank, broadcast" in run("new", tmp_path / "x", "--like", "raft", code=2)
+    assert "choose from blank, broadcast" in run("new", tmp_path / "x", "--like", "raft", code=2)
     assert "holds no assignment" in run("verify", tmp_path, code=2)
     assert "at least 1" in run("verify", blank, "--times", "0", code=2)
-    assert "there is no test test_x" in run("grade", "--task", blank, "--only", "test_x", code=2)
+    assert "unknown test test_x" in run("grade", "--task", blank, "--only", "test_x", code=2)

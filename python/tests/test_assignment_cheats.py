@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import socket
 import subprocess
 import sys
@@ -13,6 +12,7 @@ from assignments import ECHO, append, graded
 from peerglass import PeerglassError
 from peerglass.assignment import layout, sandbox
 from peerglass.assignment.task import Task
+from prerequisites import require
 
 TESTS = """
 import pytest
@@ -59,11 +59,7 @@ def task(tmp_path_factory: pytest.TempPathFactory) -> Task:
 
 @pytest.fixture
 def confined() -> None:
-    if sandbox.landlock_version():
-        return
-    if skips := os.environ.get("PEERGLASS_SKIPS"):
-        append(Path(skips), "confined solutions: the system has no Landlock")
-    pytest.skip("the system has no Landlock")
+    require(sandbox.landlock_version(), "Landlock")
 
 
 def test_the_reference_earns_all_points(task: Task) -> None:
@@ -75,20 +71,20 @@ def test_the_reference_earns_all_points(task: Task) -> None:
 @pytest.mark.parametrize(
     ("does", "says"),
     [
-        ("while True: pass", "took longer than 10 s\nin on_message, line"),
+        ("while True: pass", "timed out after 10 s\nin on_message, line"),
         ("self.x = bytearray(1 << 40)", "memory\nin on_message, line 6"),
-        ("1 / 0", "raises ZeroDivisionError: division by zero\nin on_message, line 6: 1 / 0"),
+        ("1 / 0", "raised ZeroDivisionError: division by zero\nin on_message, line 6: 1 / 0"),
         ("cx.send(sender, object())", "in on_message, line 6: cx.send(sender, object())"),
-        ("cx.send(sender)", "raises TypeError"),
+        ("cx.send(sender)", "raised TypeError"),
         ("return (", "Python cannot read line"),
-        ("os._exit(0)", "it ended Python with 0"),
-        ("sys.exit(0)", "raises SystemExit"),
-        ("raise KeyboardInterrupt", "raises KeyboardInterrupt"),
-        ("import pytest; pytest.skip()", "raises Skipped"),
-        ("import pytest; pytest.xfail()", "raises XFailed"),
-        ("import pytest; pytest.exit('done', 0)", "raises Exit"),
-        ("import unittest; raise unittest.SkipTest", "raises SkipTest"),
-        ("print('\\x1b[2J\\ud800')", "it printed:\n\\x1b[2J\\ud800"),
+        ("os._exit(0)", "the solution exited with code 0"),
+        ("sys.exit(0)", "raised SystemExit"),
+        ("raise KeyboardInterrupt", "raised KeyboardInterrupt"),
+        ("import pytest; pytest.skip()", "raised Skipped"),
+        ("import pytest; pytest.xfail()", "raised XFailed"),
+        ("import pytest; pytest.exit('done', 0)", "raised Exit"),
+        ("import unittest; raise unittest.SkipTest", "raised SkipTest"),
+        ("print('\\x1b[2J\\ud800')", "output:\n\\x1b[2J\\ud800"),
     ],
 )
 def test_a_solution_that_breaks_fails_and_is_told_where(
@@ -103,7 +99,7 @@ def test_a_solution_that_breaks_fails_and_is_told_where(
     ("source", "says"),
     [
         ("", "cannot import name 'Echo' from 'solution'"),
-        ("Echo = 3", "the test raises TypeError"),
+        ("Echo = 3", "the test raised TypeError"),
         (ECHO.format("pass").replace(", cx)", ")"), "write `def on_message(self, sender, mes"),
         (ECHO.format("pass\n    def __init__(self, name): pass"), "missing 1 required"),
     ],
@@ -212,7 +208,7 @@ def test_the_memory_of_a_solution_holds_no_test_and_no_credential(
 ) -> None:
     monkeypatch.setenv("COURSE_TOKEN", "hunter2")
     outcome = graded(Task(task.folder), tmp_path, SEARCHES, -1)
-    assert outcome.test.is_hidden and "it raises Exception: 0\n" in outcome.says
+    assert outcome.test.is_hidden and "the solution raised Exception: 0\n" in outcome.says
 
 
 @pytest.mark.usefixtures("confined")
@@ -260,7 +256,7 @@ raise Exception(worked)
 """
         )
         outcome = graded(task, tmp_path, source)
-    assert f"it raises Exception: {allowed}\n" in outcome.says
+    assert f"the solution raised Exception: {allowed}\n" in outcome.says
     assert results.read_text() == "0" and not task.is_exposed
 
 

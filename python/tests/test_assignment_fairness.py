@@ -104,7 +104,7 @@ def test_the_state_limit_and_a_timeout_replace_the_lesson(tmp_path: Path) -> Non
     (folder / "hidden/reference.py").unlink()
     limit = graded(Task(folder), tmp_path, ECHO.format("pass")).says
     hidden = Test("hidden/test_hidden.py::test_it", 1, "the lesson")
-    for says, advice in ((limit, "state limit"), ("it took longer than 10 s\nsecret", "of time")):
+    for says, advice in ((limit, "state limit"), ("timed out after 10 s\nsecret", "of time")):
         told = Outcome(hidden, FAILED, says, 0).for_student()
         assert advice in told and "the lesson" not in told and "secret" not in told
 

@@ -76,7 +76,7 @@ def test_gradescope_is_told_points_and_lessons_and_nothing_hidden(autograder: Pa
     told = results(autograder)
     assert told["score"] == 1
     assert [test["status"] for test in told["tests"]] == ["passed", "failed"]
-    assert told["tests"][1]["output"] == "What is true of one message is to be true of each."
+    assert told["tests"][1]["output"] == "Echo every message, not only the first."
     assert "all_that_is_said" not in str(told)
 
 
@@ -125,11 +125,11 @@ def run_cell(monkeypatch: pytest.MonkeyPatch, source: str) -> None:
     ("does", "score", "says"),
     [
         ("cx.send(sender, message)", 1, "✓"),
-        ("cx.send(sender, Pnig())", 0, "it raises NameError"),
-        ("print('so far')", 0, "it printed:\n    so far"),
-        ("os._exit(0)", 0, "it ended Python with 0"),
-        ("sys.exit(0)", 0, "it raises SystemExit"),
-        ("raise KeyboardInterrupt", 0, "it raises KeyboardInterrupt"),
+        ("cx.send(sender, Pnig())", 0, "the solution raised NameError"),
+        ("print('so far')", 0, "output:\n    so far"),
+        ("os._exit(0)", 0, "Python exited with code 0"),
+        ("sys.exit(0)", 0, "the solution raised SystemExit"),
+        ("raise KeyboardInterrupt", 0, "the solution raised KeyboardInterrupt"),
         ("import pytest; pytest.skip()", 0, "skipped"),
     ],
 )
@@ -160,7 +160,7 @@ def test_a_cell_that_catches_its_timeout_earns_nothing(
     ]
     run_cell(monkeypatch, ECHO.format("\n        ".join(lines)))
     assert grade(blank) == 0
-    assert "it took longer than 2 s" in capsys.readouterr().out
+    assert "timed out after 2 s" in capsys.readouterr().out
 
 
 def test_a_cell_is_graded_on_a_system_without_fork(

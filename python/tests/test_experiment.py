@@ -138,10 +138,10 @@ def test_what_cannot_be_compared_is_refused_with_what_to_do(lookups: pg.Experime
         ({"measures": {"peers": "peers +"}}, "ends too early"),
     ]:
         with pytest.raises(pg.PeerglassError, match=says):
-            pg.Experiment(scenario, **mistake).run()  # type: ignore[arg-type]
-    with pytest.raises(pg.PeerglassError, match="no workers"):
+            pg.Experiment(scenario, **mistake).run()
+    with pytest.raises(pg.PeerglassError, match="invalid workers"):
         lookups.run(workers="all")
-    with pytest.raises(pg.PeerglassError, match="there are messages, seconds"):
+    with pytest.raises(pg.PeerglassError, match="choose from messages, seconds"):
         lookups.run().chart("second")
 
 
@@ -205,7 +205,7 @@ class Deadly(pg.Protocol):
 def test_a_worker_that_dies_is_told() -> None:
     scenario = pg.Scenario(Deadly, peers=1, asks=[pg.ask(0, 1)])
     experiment = pg.Experiment(scenario, measures={"peers": "peers"}, runs=2)
-    with pytest.raises(pg.PeerglassError, match="a process that worked for us ended with 3"):
+    with pytest.raises(pg.PeerglassError, match="a worker process exited with code 3"):
         experiment.run(workers=1)
 
 

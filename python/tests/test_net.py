@@ -211,5 +211,5 @@ def test_a_peer_that_is_not_started_says_so(tmp_path: Path) -> None:
         async with peer:
             pass
 
-    with pytest.raises(PeerglassError, match="started before"):
+    with pytest.raises(PeerglassError, match="already started"):
         asyncio.run(twice())

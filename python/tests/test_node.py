@@ -93,7 +93,7 @@ def test_an_address_becomes_the_peer_wherever_it_stands_in_a_command() -> None:
         async with pg.Node(Echo) as a, pg.Node(Echo) as b:
             there = b.address
             await a.ask([{there: 1}, (there, "hello"), Invitation(there)])
-            with pytest.raises(pg.PeerglassError, match="runs already"):
+            with pytest.raises(pg.PeerglassError, match="already running"):
                 await a.__aenter__()
             return await first(a), repr(a)
 
@@ -214,7 +214,7 @@ def test_mistakes_are_told_before_anything_is_sent() -> None:
 
     with pytest.raises(pg.PeerglassError, match="no address of a peer"):
         asyncio.run(wrong("next door"))
-    with pytest.raises(pg.PeerglassError, match="does not run yet"):
+    with pytest.raises(pg.PeerglassError, match="not started"):
         asyncio.run(pg.Node(PingPong).ask(None))
 
 

@@ -203,7 +203,7 @@ class Paxos(pg.Protocol):
         for acceptor in range(2, 5):
             cx.send(pg.Peer(acceptor), ("prepare", self.ballot))
 
-    def on_message(self, sender: pg.Peer, message: tuple, cx: pg.Context) -> None:  # type: ignore[type-arg]
+    def on_message(self, sender: pg.Peer, message: tuple, cx: pg.Context) -> None:
         match message:
             case ("prepare", ballot) if ballot > self.promised:
                 self.promised = ballot
@@ -227,7 +227,7 @@ class Paxos(pg.Protocol):
 class Forgetful(Paxos):
     """Does not tell what it has accepted."""
 
-    def on_message(self, sender: pg.Peer, message: tuple, cx: pg.Context) -> None:  # type: ignore[type-arg]
+    def on_message(self, sender: pg.Peer, message: tuple, cx: pg.Context) -> None:
         if message[0] == "prepare":
             self.accepted = (0, None)
         super().on_message(sender, message, cx)

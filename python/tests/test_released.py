@@ -6,7 +6,6 @@ import asyncio
 import importlib
 import inspect
 import json
-import os
 import re
 import runpy
 import shutil
@@ -18,6 +17,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
+from prerequisites import require
 
 SAMPLES = Path(__file__).resolve().parents[2] / "released/5675c0d"
 API = [
@@ -31,11 +31,6 @@ def unpack(name: str, folder: Path) -> Path:
     with tarfile.open(SAMPLES / f"{name}.tar.gz") as archive:
         archive.extractall(folder, filter="tar")
     return folder / name
-
-
-def require(is_there: object, what: str) -> None:
-    if not is_there:
-        (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)(f"needs {what}")
 
 
 def run_offline(command: list[Any], folder: Path) -> None:

@@ -114,7 +114,7 @@ class Restless(pg.Protocol):
 def test_laws_that_were_never_tried_are_named() -> None:
     lab = pg.Scenario(Restless, peers=2, asks=ASKS, at_rest=[nothing_is_told])
     found = lab.check(kinds=())
-    assert found and not found.rested and "never tried" in str(found)
+    assert found and not found.rested and "never evaluated" in str(found)
 
 
 def test_a_peer_that_there_is_not_gives_no_all_clear() -> None:
@@ -129,7 +129,7 @@ def test_what_a_crash_does_is_said() -> None:
 
     lab = pg.Scenario(PingPong, peers=2, asks=ASKS)
     assert "is lost: p0 is down" in str(lab.but(at_rest=is_answered).check(1))
-    with pytest.raises(AttributeError, match="only what survives"):
+    with pytest.raises(AttributeError, match="keeps only `survives`"):
         lab.but(laws=lambda world: world.peers[0].state.sent < 5).check(1)
     assert lab.but(faults=pg.crash(1, at=0.5)).simulate().count("type == answered") == 0
 
@@ -204,7 +204,7 @@ def test_one_thing_stands_for_a_list_of_one_and_mistakes_are_named() -> None:
     lab = pg.Scenario(Coin, peers=2, asks=ASKS[0], faults=pg.loss(0.5), laws=never_tails)
     assert lab["fault"][0]["share"] == 0.5
     for mistake, says in [
-        (lambda: pg.Scenario(Coin(), peers=2), "give the class"),
+        (lambda: pg.Scenario(Coin(), peers=2), "pass the class"),
         (lambda: lab.check(kinds="copies"), "did you mean `copied`"),
         (lambda: pg.Scenario(Coin, peers=2, law=[never_tails]).check(), r"laws=\[…\]"),
         (lambda: lab.simulate(faults=pg.crash(1, at="2 s", back="1 s")), "before it begins"),

@@ -81,13 +81,13 @@ def test_what_an_application_raises_ends_the_run_with_its_seed() -> None:
 def test_slips_are_named() -> None:
     with World() as world:
         alice = world.open("alice")
-        with pytest.raises(PeerglassError, match="there are lan"):
+        with pytest.raises(PeerglassError, match="choose from lan"):
             world.trouble("wifi", loss=1, lasting=1)
         with pytest.raises(PeerglassError, match="from 0 to 1"):
             world.trouble("lan", loss=40, lasting=1)
-        with pytest.raises(PeerglassError, match="there are alice"):
+        with pytest.raises(PeerglassError, match="choose from alice"):
             world.crash("alcie")
-        with pytest.raises(TimeoutError, match="still waits"):
+        with pytest.raises(TimeoutError, match="timed out"):
             world.run(anext(alice), timeout=60)
 
 

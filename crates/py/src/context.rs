@@ -36,7 +36,7 @@ pub(crate) enum Dice {
 /// Choices among more than so many are thrown, not tried.
 const TRIED: usize = 8;
 
-/// What a handler may see and do.
+/// A handler's access to time, randomness and effects. It is valid until the handler returns.
 #[pyclass(module = "peerglass")]
 pub(crate) struct Context {
     me: u32,
@@ -96,20 +96,20 @@ impl Context {
 
 #[pymethods]
 impl Context {
-    /// The peer itself.
+    /// The local peer.
     #[getter]
     fn me(&self) -> Peer {
         Peer(self.me)
     }
 
-    /// Its clock, in seconds.
+    /// The peer's clock, in seconds.
     #[getter]
     fn now(&mut self) -> f64 {
         self.has_read_clock = true;
         self.now.as_secs_f64()
     }
 
-    /// Sends a message: an instance of a class made with `@message`, or any plain value.
+    /// Sends a message: an instance of a `@message` class, or any plain value.
     fn send(&mut self, to: &Bound<'_, PyAny>, message: &Bound<'_, PyAny>) -> PyResult<()> {
         let to = match to.cast::<Peer>() {
             Ok(peer) => peer.get().0,
@@ -121,14 +121,14 @@ impl Context {
         self.note(Deed::Send(to, data, message.clone().unbind()))
     }
 
-    /// Has `on_timer(timer)` called after a delay: `"250 ms"`, or a number of seconds.
+    /// Schedules `on_timer(timer)` after a delay: `"250 ms"`, or a number of seconds.
     #[pyo3(signature = (delay, timer = None))]
     fn wake_in(&mut self, delay: &Bound<'_, PyAny>, timer: Option<Py<PyAny>>) -> PyResult<()> {
         let timer = timer.unwrap_or_else(|| delay.py().None());
         self.note(Deed::Wake(duration(delay)?, timer))
     }
 
-    /// Tells the application something, which laws and records see: `emit("answered", n=3)`.
+    /// Emits an event to the application, invariants and records: `emit("answered", n=3)`.
     #[pyo3(signature = (name, /, **fields))]
     fn emit(&mut self, name: String, fields: Option<&Bound<'_, PyDict>>) -> PyResult<()> {
         let mut told = Vec::new();
@@ -138,7 +138,7 @@ impl Context {
         self.note(Deed::Tell(name, told))
     }
 
-    /// One of several, chosen by the dice of the run. The checker tries each.
+    /// Picks an option with the run's RNG. The model checker tries each.
     fn choose<'py>(&mut self, options: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
         let options = in_order(options)?;
         if options.is_empty() {
@@ -150,7 +150,7 @@ impl Context {
         Ok(options[index].clone())
     }
 
-    /// A number from 0.0 up to 1.0, by the dice of the run. The checker tries a low and a high one.
+    /// Draws from [0, 1) with the run's RNG. The model checker tries a low and a high value.
     fn random(&mut self) -> f64 {
         if let Dice::Thrown(rng) = &mut self.dice {
             return rng.unit();

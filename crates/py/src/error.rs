@@ -11,7 +11,7 @@ create_exception!(
     peerglass,
     PeerglassError,
     PyException,
-    "Something that was asked for cannot be done; the text says what, why, and what helps."
+    "An operation failed. The message names the object, the cause and the remedy."
 );
 
 /// The exception for an error of the library, with all that it says.

@@ -4,7 +4,7 @@ use pyo3::basic::CompareOp;
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyType};
 
-/// A peer of a run: `Peer(3)` is `p3`, and compares and hashes as the number 3 does.
+/// A peer of a run. `Peer(3)` prints as `p3`, and compares and hashes like the integer 3.
 #[pyclass(frozen, from_py_object, module = "peerglass")]
 #[derive(Clone, Copy)]
 pub(crate) struct Peer(pub(crate) u32);
@@ -16,7 +16,7 @@ impl Peer {
         Self(number)
     }
 
-    /// Its number in the run.
+    /// The peer's number in the run.
     #[getter]
     fn number(&self) -> u32 {
         self.0

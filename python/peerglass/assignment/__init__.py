@@ -1,4 +1,4 @@
-"""Assignments: a task, a student's file, tests that explain, and wrong solutions that must fail.
+"""Autograded assignments: a task, starter code, tests, and faulty solutions that must fail.
 
 ```text
   ping/
@@ -6,19 +6,19 @@
     hidden/    reference.py  test_hidden.py  wrong/*.py  for teachers
 ```
 
-Tests are whatever pytest collects. `points` says what one is worth, and what there is to learn
-from it:
+Tests are whatever pytest collects. `points` sets a test's score and its *lesson*, the hint that a
+student sees when it fails:
 
 ```python
-@points(2, "A message can be lost: whoever waits for an answer asks again.")
+@points(2, "Messages can be lost: retransmit until the response arrives.")
 def test_lost_messages_are_sent_again() -> None:
     for seed in seeds(5):
         run = ...
 ```
 
-`python -m peerglass assignment` lays assignments out, verifies them, packs them for students,
-Gradescope and nbgrader, and grades. docs/assignments.md is the manual; `attempt.py` shows how a
-solution is kept apart from the tests.
+`python -m peerglass assignment` creates, verifies and grades assignments, and packages them for
+students, Gradescope and nbgrader. docs/assignments.md is the manual; `attempt.py` shows how a
+solution is isolated from the tests.
 """
 
 from peerglass.assignment.grade import grade

@@ -59,7 +59,7 @@ def attempt(job: Job, scratch: Path, notebook: ModuleType | None = None) -> Resu
     if session.failures:
         result.says, result.key = session.failures[0]
         if session.printed:
-            result.says += f"\nit printed:\n{session.printed[:SHOWN]}"
+            result.says += f"\noutput:\n{session.printed[:SHOWN]}"
     return result
 
 
@@ -77,7 +77,7 @@ def _placeholder() -> ModuleType:
 
 @contextlib.contextmanager
 def _confined(job: Job, scratch: Path, seconds: int, session: Session) -> Iterator[Client]:
-    """Runs the solution's process, and tells the session what it printed and how it ended."""
+    """Runs the solution's process, and reports its output and exit status to the session."""
     shared, output = files.helpers(Path(job.folder)), scratch / "tests/output"
     process = _start(job, scratch / "solution", output, seconds)
     assert process.stdin and process.stdout, "both are pipes"
@@ -98,7 +98,7 @@ def _confined(job: Job, scratch: Path, seconds: int, session: Session) -> Iterat
             session.printed += printed.read(SHOWN)
         if client.fatal:
             session.failures.clear()
-            session.fail(str(client.fatal) or f"it ended Python with {process.returncode}")
+            session.fail(str(client.fatal) or f"the solution exited with code {process.returncode}")
 
 
 def _start(job: Job, home: Path, output: Path, seconds: int) -> subprocess.Popen[bytes]:

@@ -1,4 +1,4 @@
-"""Keeps the attributes of proxies in step with their originals.
+"""Keeps the attributes of proxies in sync with their originals.
 
 A test reads a copy of an attribute, and may change it in place (`self.log.append(…)`) or assign
 to it. Changes are written back before the solution runs again. A copy is watched until the next
@@ -22,7 +22,7 @@ class Attributes:
     def __init__(self, channel: Channel) -> None:
         self._channel = channel
         self._touched: dict[int, Proxy] = {}
-        # By proxy and name: the copy that the test got, and its form when it was last in step.
+        # By proxy and name: the copy that the test got, and its form when it was last in sync.
         self._watched: dict[tuple[int, str], tuple[Proxy, Any, Any]] = {}
         self._is_writing = False
 

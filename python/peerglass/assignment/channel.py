@@ -64,6 +64,7 @@ class Channel(ABC):
     @abstractmethod
     def fail(self, explanation: str | None) -> NoReturn:
         """Ends all calls. `None` means that the other end closed the pipe."""
+        raise NotImplementedError
 
     # Calls.
 
@@ -88,7 +89,7 @@ class Channel(ABC):
                 case ["fatal", str(explanation)]:
                     self.fail(explanation)
                 case _:
-                    self.fail("it sent invalid data to the grader")
+                    self.fail("the solution sent invalid data to the grader")
 
     def send(self, line: list[Any]) -> None:
         """Writes a line."""
@@ -119,7 +120,7 @@ class Channel(ABC):
         try:
             return Decoder(self).decode(form)
         except Exception as why:
-            self.fail(f"it passed a value that the grader cannot use: {why}")
+            self.fail(f"the solution passed a value that the grader cannot use: {why}")
 
     def _exception(self, operation: str, form: Any, text: str, explanation: str) -> Exception:
         kind = self._decode(form)

@@ -66,7 +66,7 @@ class Client(Channel):
                 return getattr(target, name)
             case "describe", (int(number),) if isinstance(self._exported[number], type):
                 return proxies.describe(self._exported[number]) | {"methods": [], "properties": []}
-        self.fail("it made a request that the grader does not allow")
+        self.fail("the solution made a request that the grader does not allow")
 
     def _is_offered(self, value: Any) -> bool:
         return self.is_exported(value) and not isinstance(value, type)

@@ -16,29 +16,29 @@ from peerglass.assignment.verification import verify
 
 
 def add(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
-    """Adds the command with all that it does."""
-    assignment = commands.add_parser("assignment", help="lay out, verify, pack and grade")
+    """Adds the `assignment` command and its subcommands."""
+    assignment = commands.add_parser("assignment", help="create, verify, package and grade")
     verbs = assignment.add_subparsers(required=True, metavar="VERB")
     known = ", ".join(layout.finished())
 
-    new = verbs.add_parser("new", help=f"lay one out in a new folder; finished ones: {known}")
+    new = verbs.add_parser("new", help=f"create an assignment in a new folder; templates: {known}")
     new.add_argument("folder", type=Path)
-    new.add_argument("--like", help="the finished one that it begins as")
+    new.add_argument("--like", help="the template to copy")
     new.set_defaults(run=_new)
 
-    checks = verbs.add_parser("verify", help="check the tests against right and wrong solutions")
+    checks = verbs.add_parser("verify", help="check the tests against correct and faulty solutions")
     _with_task(checks)
     checks.add_argument("--times", type=int, default=10, help="multiplies the reference's seeds")
     checks.set_defaults(run=_verify)
 
-    handout = verbs.add_parser("handout", help="pack what students get")
+    handout = verbs.add_parser("handout", help="package the files for students")
     _with_task(handout)
     handout.add_argument("-o", "--out", type=Path, help="default: NAME.zip")
     handout.set_defaults(run=_handout)
 
-    gradescope = verbs.add_parser("gradescope", help="pack an autograder for Gradescope")
+    gradescope = verbs.add_parser("gradescope", help="package an autograder for Gradescope")
     _with_task(gradescope)
-    gradescope.add_argument("--wheel", type=Path, required=True, help="of peerglass, for Linux")
+    gradescope.add_argument("--wheel", type=Path, required=True, help="a Linux wheel of peerglass")
     gradescope.add_argument("-o", "--out", type=Path, help="default: NAME-autograder.zip")
     gradescope.set_defaults(run=_gradescope)
 
@@ -47,15 +47,15 @@ def add(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     nbgrader.add_argument("-o", "--out", type=Path, required=True, help="such as source/ps1")
     nbgrader.set_defaults(run=_nbgrader)
 
-    grade = verbs.add_parser("grade", help="run the tests that are here against a solution")
+    grade = verbs.add_parser("grade", help="run the assignment's tests against a solution")
     grade.add_argument("solution", type=Path, nargs="?", help="default: solution.py of the task")
-    grade.add_argument("--task", type=Path, default=Path(), help="its folder; default: this one")
-    grade.add_argument("--only", metavar="TEST", help="one test")
+    grade.add_argument("--task", type=Path, default=Path(), help="default: this folder")
+    grade.add_argument("--only", metavar="TEST", help="run only this test")
     grade.add_argument("--format", choices=reports.FORMATS, default="text")
-    grade.add_argument("-o", "--out", type=Path, help="write the results there")
+    grade.add_argument("-o", "--out", type=Path, help="write the results to this file")
     whose = grade.add_mutually_exclusive_group()
-    whose.add_argument("--student", help="whose solution it is, for questions with own answers")
-    whose.add_argument("--metadata", type=Path, help="the same, from Gradescope's file")
+    whose.add_argument("--student", help="the student's ID, for per-student questions")
+    whose.add_argument("--metadata", type=Path, help="read the student's ID from Gradescope's file")
     grade.set_defaults(run=_grade)
 
 
@@ -65,9 +65,8 @@ def _with_task(parser: argparse.ArgumentParser) -> None:
 
 def _new(args: argparse.Namespace) -> int:
     folder = layout.new(args.folder, args.like)
-    print(f"{folder} is there: README.md has the task, and")
+    print(f"created {folder}; the task is in README.md. To check its tests, run")
     print(f"  python -m peerglass assignment verify {shlex.quote(str(folder))}")
-    print("tries its tests")
     if leak := notebook.leak(folder):
         _warn(leak)
     return 0
@@ -87,7 +86,7 @@ def _handout(args: argparse.Namespace) -> int:
     task = Task(args.task)
     out = args.out or Path(f"{task.folder.name}.zip")
     names = layout.handout(task, out)
-    print(f"{out} has {', '.join(names)}")
+    print(f"{out} contains {', '.join(names)}")
     return 0
 
 
@@ -124,7 +123,7 @@ def _outcomes(args: argparse.Namespace, solution: Path) -> list[Outcome]:
     task = Task(args.task, args.student or (args.metadata and _submitted_by(args.metadata)))
     tests = [test for test in task.tests() if args.only is None or test.is_named(args.only)]
     if not tests:
-        raise PeerglassError(f"there is no test {args.only} here")
+        raise PeerglassError(f"unknown test {args.only}: omit --only to run and list all tests")
     outcomes = task.grade(solution, tests)
     for outcome in outcomes:
         if outcome.status == BROKEN:
@@ -166,11 +165,9 @@ def _warn(text: str) -> None:
 
 
 def _submitted_by(metadata: Path) -> str:
-    """The first of those who submitted a solution to Gradescope."""
+    """Returns the email address of the first submitter in Gradescope's metadata."""
     try:
         users = json.loads(metadata.read_text(encoding="utf-8"))["users"]
         return str(users[0]["email"])
     except (OSError, ValueError, LookupError, TypeError) as why:
-        raise PeerglassError(
-            f"{metadata} does not say who submitted the solution: {why!r}"
-        ) from why
+        raise PeerglassError(f"{metadata} does not name the submitter: {why!r}") from why

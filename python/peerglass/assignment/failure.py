@@ -26,14 +26,14 @@ _FEWER_STATES = (
 
 
 class FatalError(BaseException):
-    """The solution cannot go on. It is no `Exception`, so that a test does not catch it."""
+    """The solution cannot continue. Not an `Exception`, so that tests do not catch it."""
 
 
 def of_solution(why: BaseException, solution: Namespace) -> str:
     """Explains an exception that came out of a solution."""
     where = _where(traceback.walk_tb(why.__traceback__), solution)
     if isinstance(why, MemoryError):
-        return f"it used more than {MEMORY >> 30} GB of memory{where}"
+        return f"the solution used more than {MEMORY >> 30} GB of memory{where}"
     is_misencoded = "null bytes" in str(why) or "'utf-8' codec" in str(why)
     if isinstance(why, SyntaxError | ValueError) and is_misencoded and not where:
         return "Python cannot read the solution's encoding: save the file as UTF-8"
@@ -41,7 +41,7 @@ def of_solution(why: BaseException, solution: Namespace) -> str:
         return f"Python cannot read line {why.lineno} of the solution: {why.msg}"
     if isinstance(why, PeerglassError | AttributeError) and not where:
         return str(why)
-    return f"it raises {type(why).__name__}: {why}{where}"
+    return f"the solution raised {type(why).__name__}: {why}{where}"
 
 
 def of_test(why: BaseException, solution: Namespace, task: Path) -> tuple[str, str]:
@@ -56,11 +56,11 @@ def of_test(why: BaseException, solution: Namespace, task: Path) -> tuple[str, s
     elif _where(traceback.walk_tb(why.__traceback__), solution):
         says = of_solution(why, solution)
     elif isinstance(why, AssertionError):
-        says = str(why) or f"this does not hold: {line.removeprefix('assert ')}"
+        says = str(why) or f"assertion failed: {line.removeprefix('assert ')}"
     elif isinstance(why, PeerglassError | ImportError):
         says = str(why).removesuffix(" (unknown location)")
     else:
-        says = f"the test raises {type(why).__name__}: {why}"
+        says = f"the test raised {type(why).__name__}: {why}"
         says += f"\nin {place}: {line}" if own else ""
     notes = "".join(f"\n{note}" for note in getattr(why, "__notes__", ()))
     return says + notes, f"{type(why).__name__} in {place}"
@@ -69,7 +69,7 @@ def of_test(why: BaseException, solution: Namespace, task: Path) -> tuple[str, s
 def too_long(seconds: int, frame: FrameType | None, solution: Namespace) -> str:
     """Explains a timeout that interrupted `frame`."""
     stack = reversed(list(traceback.walk_stack(frame))) if frame else ()
-    return f"it took longer than {seconds} s{_where(stack, solution)}"
+    return f"timed out after {seconds} s{_where(stack, solution)}"
 
 
 def undecided(says: str) -> str | None:
@@ -78,7 +78,7 @@ def undecided(says: str) -> str | None:
     The texts are fixed, because `says` may hold the inputs of a hidden test.
     """
     first = says.partition("\n")[0]
-    if first.startswith("it took longer than"):
+    if first.startswith("timed out after"):
         return (
             "The test ran out of time. Look for an endless loop, or messages that never stop. "
             + _FEWER_STATES

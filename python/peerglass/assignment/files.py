@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 
 TASKS = Path(__file__).resolve().parent / "tasks"
-"""Finished assignments, and `blank`, which is the smallest one."""
+"""The built-in assignment templates. `blank` is the minimal one."""
 
 OPEN, HIDDEN = "test_open.py", "hidden/test_hidden.py"
 STARTER, REFERENCE = "solution.py", "hidden/reference.py"
@@ -15,7 +15,7 @@ _BACKUPS = ("~", "#", ".bak", ".backup", ".old", ".orig", ".rej", ".save", ".swp
 """Endings of the copies that editors and other tools leave behind."""
 
 _COPIED = 0.8
-"""A file with this share of a hidden file's own lines is a copy of it, perhaps an older one."""
+"""A file with this fraction of a hidden file's own lines is a copy, perhaps an older one."""
 
 
 def of(folder: Path, with_hidden: bool) -> dict[str, Path]:

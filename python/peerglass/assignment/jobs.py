@@ -1,4 +1,4 @@
-"""What the grader asks of a runner process, and the pool of those processes."""
+"""Jobs that the grader sends to runner processes, and the pool of those processes."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ class Pool:
             result = Result(**json.loads(runner.stdout.readline()))
         except (OSError, ValueError):
             _close_all([runner])
-            says = f"the test's process ended with {runner.returncode}"
+            says = f"the test's process exited with code {runner.returncode}"
             return Result(says=says, key=says)
         finally:
             watchdog.cancel()

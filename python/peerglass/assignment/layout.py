@@ -1,4 +1,4 @@
-"""Lays assignments out, and packs them for students and for Gradescope."""
+"""Creates assignments, and packages them for students and for Gradescope."""
 
 from __future__ import annotations
 
@@ -59,10 +59,10 @@ def finished() -> list[str]:
 
 
 def new(folder: Path, like: str | None = None) -> Path:
-    """Lays an assignment out: a finished one if the folder has its name, else the smallest one."""
+    """Creates an assignment from the template `like`, else the folder's namesake, else `blank`."""
     kind = like or (folder.name if folder.name in finished() else "blank")
     if kind not in finished():
-        raise PeerglassError(f"there is no assignment `{kind}`: there are {', '.join(finished())}")
+        raise PeerglassError(f"unknown template `{kind}`: choose from {', '.join(finished())}")
     if folder.exists():
         raise PeerglassError(f"{folder} exists already: choose another name")
     shutil.copytree(TASKS / kind, folder, ignore=shutil.ignore_patterns("__pycache__"))
@@ -84,8 +84,8 @@ def require_starter(task: Task) -> None:
     tests = [test for test in task.tests() if not test.is_hidden]
     if all(task.run(submission(task.folder / STARTER), test).has_passed for test in tests):
         raise PeerglassError(
-            "solution.py passes all open tests, and students would get it: write into it what they "
-            "begin with. For a finished assignment, `new NAME --like …` lays that out"
+            "solution.py passes all open tests, and students would get it: replace it with starter "
+            "code. For a built-in assignment, `new NAME --like …` creates that file"
         )
 
 

@@ -1,4 +1,4 @@
-"""What tests of assignments say of themselves, and the seeds that they use."""
+"""Points, lessons and seeds for the tests of assignments."""
 
 from __future__ import annotations
 
@@ -10,51 +10,53 @@ from typing import NamedTuple, TypeVar
 T = TypeVar("T", bound=Callable[..., None])
 
 TIMES = "PEERGLASS_SEEDS_TIMES"
-"""Set where a solution is tried on more seeds than students are: a threshold must not be luck."""
+"""The variable that multiplies the number of seeds, to expose thresholds met by chance."""
 
 
 class Marks(NamedTuple):
-    """What a test is worth, and what there is to learn from it."""
+    """A test's points and lesson."""
 
     points: float
     lesson: str
 
 
 def points(worth: float, lesson: str) -> Callable[[T], T]:
-    """Says what a test is worth. Whoever fails it is told the lesson, and never what a hidden test
-    does.
+    """Sets a test's points, and the hint for a student who fails it.
+
+    The body of a hidden test is never shown.
     """
 
     def marked(test: T) -> T:
-        test.__peerglass_marks__ = Marks(worth, lesson)  # type: ignore[attr-defined]
+        test.__peerglass_marks__ = Marks(worth, lesson)  # pyright: ignore[reportFunctionMemberAccess]
         return test
 
     return marked
 
 
 def marks_of(test: object) -> Marks:
-    """What `points` said. A test without it is worth one point."""
+    """Returns the marks set by `points`. The default is one point."""
     marks: Marks = getattr(test, "__peerglass_marks__", Marks(1, ""))
     return marks
 
 
 def times() -> int:
-    """So many times as many seeds as students are tried on."""
+    """Returns the multiplier of the number of seeds, which is 1 for students."""
     return int(os.environ.get(TIMES, "1"))
 
 
 def seeds(count: int) -> Iterator[int]:
-    """So many seeds, the same for everybody: nobody's points are luck."""
+    """Yields `count` seeds. They are the same for every student, so scores are reproducible."""
     yield from range(1, 1 + count * times())
 
 
 STUDENT = "PEERGLASS_STUDENT"
-"""Set by a grader who knows whose solution it is."""
+"""The variable in which the grader passes the student's ID."""
 
 
 def own_seed(task: str, student: str) -> int:
-    """The seed of a student: for questions to which everybody has another answer. Where a grader
-    knows who it is, that counts, and not what the solution says.
+    """Returns a per-student seed, for questions whose answer differs between students.
+
+    If the grader knows the student's ID, that overrides `student`.
 
     >>> own_seed("ping", "mia@example.org") == own_seed("ping", "mia@example.org ".strip())
     True

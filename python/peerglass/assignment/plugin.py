@@ -1,4 +1,4 @@
-"""What pytest is told of tests of assignments: `conftest.py` imports it."""
+"""The pytest plugin that an assignment's `conftest.py` imports."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import Any
 
 
 def pytest_collection_modifyitems(items: list[Any]) -> None:
-    """Puts the points of each test into its properties, where pytest-json-report has them."""
+    """Adds each test's points to its user properties, which pytest-json-report writes."""
     for item in items:
         marks = getattr(getattr(item, "function", None), "__peerglass_marks__", None)
         if marks is not None:

@@ -88,8 +88,8 @@ class Proxy(_Plain, metaclass=_ProxyType):
 
     __peerglass_channel__: Channel
 
-    @property
-    def __dict__(self) -> dict[str, Any]:  # type: ignore[override]
+    @property  # pyright: ignore[reportGeneralTypeIssues]
+    def __dict__(self) -> dict[str, Any]:  # pyright: ignore[reportIncompatibleVariableOverride]
         self.__peerglass_channel__.attributes.fetch(self)
         cached: dict[str, Any] = local.__get__(self)
         return cached
@@ -117,7 +117,7 @@ def describe(kind: type) -> dict[str, Any]:
         about["enum"] = next(index for index, base in enumerate(_ENUMS) if issubclass(kind, base))
         about["members"] = {name: member.value for name, member in kind.__members__.items()}
     elif issubclass(kind, tuple) and hasattr(kind, "_fields"):
-        about["row"] = list(kind._fields)
+        about["row"] = list(kind._fields)  # pyright: ignore[reportAttributeAccessIssue]
     elif issubclass(kind, Exception):
         about["exception"] = [base for base in kind.__bases__ if issubclass(base, Exception)]
     elif issubclass(kind, Protocol):
@@ -158,7 +158,7 @@ def build(channel: Channel, about: dict[str, Any]) -> type:
         base: Any = _ENUMS[about["enum"]]
         kind = base(name, members)
     elif "row" in about:
-        row = namedtuple(name, about["row"])  # type: ignore[misc]
+        row = namedtuple(name, about["row"])
         kind = type(name, (row,), {"__new__": _new_row, "__slots__": ()})
     elif about.get("frozen") or not channel.has_proxies:
         kind = _dataclass(name, about)
@@ -168,7 +168,7 @@ def build(channel: Channel, about: dict[str, Any]) -> type:
     # Not in closures: the checker would report it as a variable that handlers change.
     kind.__peerglass_channel__ = channel
     _forward(kind, about)
-    return kind  # type: ignore[no-any-return]
+    return kind
 
 
 def _proxy_class(name: str, about: dict[str, Any]) -> type:
@@ -202,7 +202,7 @@ def _dataclass(name: str, about: dict[str, Any]) -> type:
             vars(self).update(zip(fields, values, strict=True))
 
     kind.__init__ = initialize
-    return kind  # type: ignore[no-any-return]
+    return kind
 
 
 def _new_row(kind: Any, /, *values: Any, **keywords: Any) -> Any:

@@ -1,4 +1,4 @@
-"""Results as people and as other programs want them."""
+"""Output formats of grading results."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Outcomes = Sequence[Outcome]
 
 
 def text(outcomes: Outcomes) -> str:
-    """For a terminal: a line a test, with what there is to learn from those that failed."""
+    """Returns a report for the terminal: one line per test, and feedback for each failure."""
     lines = []
     for outcome in outcomes:
         sign = {PASSED: "✓", FAILED: "✗", BROKEN: "?"}[outcome.status]
@@ -24,12 +24,12 @@ def text(outcomes: Outcomes) -> str:
 
 
 def score(outcomes: Outcomes) -> float:
-    """All points together."""
+    """Returns the total points earned."""
     return sum(outcome.score for outcome in outcomes)
 
 
 def worth(outcomes: Outcomes) -> float:
-    """All points that there are."""
+    """Returns the total points available."""
     return sum(outcome.test.points for outcome in outcomes)
 
 
@@ -56,7 +56,7 @@ def gradescope_error(says: str) -> str:
 
 
 def json_report(outcomes: Outcomes) -> str:
-    """The report that pytest-json-report writes. It is for teachers: it says everything."""
+    """Returns a report in pytest-json-report's format. For teachers: it reveals hidden tests."""
     outcome_of = {PASSED: "passed", FAILED: "failed", BROKEN: "error"}
     tests = []
     for outcome in outcomes:
@@ -97,4 +97,4 @@ FORMATS: dict[str, Callable[[Outcomes], str]] = {
     "gradescope": gradescope,
     "json-report": json_report,
 }
-"""Each format by its name."""
+"""The formatters by name."""

@@ -53,7 +53,7 @@ def run(job: Job, notebook: ModuleType | None = None) -> Result:
             code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
     with contextlib.suppress(ValueError):
         return Result(**json.loads(line))
-    says = f"it ended Python with {code}" if is_ready else f"it took longer than {job.timeout} s"
+    says = f"Python exited with code {code}" if is_ready else f"timed out after {job.timeout} s"
     return Result(says=says, key=says)
 
 

@@ -75,7 +75,8 @@ class Session:
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
-        self.tests = [(item.nodeid, *marks_of(getattr(item, "function", None))) for item in items]
+        marked = [(item.nodeid, marks_of(getattr(item, "function", None))) for item in items]
+        self.tests = [(nodeid, marks.points, marks.lesson) for nodeid, marks in marked]
         items[:] = [item for item in items if self._nodeid in (None, item.nodeid)]
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:

@@ -44,7 +44,7 @@ class Test:
 
     @property
     def is_hidden(self) -> bool:
-        """Whether students do not have it."""
+        """Whether the test is withheld from students."""
         return self.file.startswith("hidden/")
 
     def is_named(self, name: str) -> bool:
@@ -73,7 +73,7 @@ class Outcome:
         return self.test.points if self.status == PASSED else 0
 
     def for_student(self) -> str:
-        """Returns what a student is told: of a hidden test only fixed advice."""
+        """Returns the feedback for a student. For a hidden test it is only fixed advice."""
         if self.status == PASSED:
             return ""
         if self.status == BROKEN:
@@ -90,12 +90,12 @@ class Task:
     """An assignment in its folder."""
 
     def __init__(self, folder: str | Path, student: str | None = None) -> None:
-        """`student` is whose solutions are graded, for `own_seed`."""
+        """`student` is the ID of the student being graded, for `own_seed`."""
         self.folder = Path(folder).resolve()
         if not (self.folder / OPEN).is_file():
             raise PeerglassError(
                 f"{self.folder} holds no assignment: there is no {OPEN}. "
-                "`python -m peerglass assignment new ping` lays one out"
+                "`python -m peerglass assignment new ping` creates one"
             )
         if importlib.util.find_spec("pytest") is None:
             raise PeerglassError("assignments need pytest: run `python -m pip install pytest`")
@@ -107,7 +107,7 @@ class Task:
 
     @property
     def title(self) -> str:
-        """The first heading of its text."""
+        """The first heading of its README.md."""
         text = (self.folder / "README.md").read_text(encoding="utf-8")
         return text.splitlines()[0].lstrip("# ").strip()
 
@@ -198,4 +198,4 @@ def _caught_by(file: Path) -> str:
     for node in ast.parse(file.read_bytes(), str(file)).body:
         if isinstance(node, ast.Assign) and getattr(node.targets[0], "id", "") == "CAUGHT_BY":
             return str(ast.literal_eval(node.value))
-    raise PeerglassError(f'{file} does not say which test has to catch it: CAUGHT_BY = "test_…"')
+    raise PeerglassError(f'{file} does not name the test that must fail: add CAUGHT_BY = "test_…"')

@@ -107,7 +107,7 @@ class Encoder:
         if TYPES.get(name) is not kind:
             return None
         if name in _BINARY:
-            return ["binary", name, value.hex()]
+            return ["binary", name, bytes(value).hex()]
         if name in _IMMUTABLE:
             return ["immutable", name, *map(self.encode, value)]
         if name in _SEQUENCES:

@@ -17,7 +17,7 @@ from peerglass.assignment.task import Task, Test
 
 
 class Check(NamedTuple):
-    """What is expected of a solution, and why that is not so."""
+    """An expectation about a solution, and the problem if it is not met."""
 
     subject: str
     expected: str
