@@ -190,7 +190,7 @@ def test_mistakes_are_explained(tmp_path: Path) -> None:
     mistakes: list[tuple[dict[str, Any], str]] = [
         ({"carriers": ["pigeon"]}, "`lan`, `libp2p` or `websocket`"),
         ({"strangers": "maybe"}, "ask, welcome or ignore"),
-        ({"settings": "alice.toml"}, "name a file, or settings"),
+        ({"settings": "alice.toml"}, "pass `file` or `settings`"),
     ]
     for wrong, expected in mistakes:
         with pytest.raises(PeerglassError, match=expected):
@@ -204,7 +204,7 @@ def test_a_peer_that_is_not_started_says_so(tmp_path: Path) -> None:
 
     async def twice() -> None:
         async with peer:
-            with pytest.raises(PeerglassError, match="is no key"):
+            with pytest.raises(PeerglassError, match="is not a key"):
                 await peer.send("bob", "hello")
             with pytest.raises(PeerglassError, match="no contact with this key"):
                 await peer.send(peer.key, "hello")

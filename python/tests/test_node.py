@@ -212,7 +212,7 @@ def test_mistakes_are_told_before_anything_is_sent() -> None:
         async with pg.Node(PingPong) as node:
             await node.meet(address)
 
-    with pytest.raises(pg.PeerglassError, match="no address of a peer"):
+    with pytest.raises(pg.PeerglassError, match="not a peer address"):
         asyncio.run(wrong("next door"))
     with pytest.raises(pg.PeerglassError, match="not started"):
         asyncio.run(pg.Node(PingPong).ask(None))

@@ -68,7 +68,7 @@ class Twins(pg.Protocol):
 
 
 def test_one_thing_under_two_names_is_refused_where_it_would_become_two() -> None:
-    with pytest.raises(pg.PeerglassError, match="stands in two places"):
+    with pytest.raises(pg.PeerglassError, match="referenced from two places"):
         pg.Scenario(Twins, peers=1).check()
 
 
@@ -161,7 +161,7 @@ class Greedy(pg.Protocol):
 
 
 def test_what_a_handler_keeps_or_changes_does_not_reach_others() -> None:
-    with pytest.raises(pg.PeerglassError, match="this `cx` is over"):
+    with pytest.raises(pg.PeerglassError, match="this `cx` has expired"):
         pg.Scenario(Keeper, peers=2, asks=ASKS).simulate(progress=False)
     lab = pg.Scenario(Greedy, peers=1, asks=[pg.ask(0, [])])
     for _ in range(2):

@@ -63,7 +63,7 @@ pub(crate) fn search<'py>(
     for (number, (peer, _)) in asks.iter().enumerate() {
         let Some(own) = of.get_mut(*peer) else {
             return Err(PeerglassError::new_err(format!(
-                "p{peer} is asked for something, but there are only {peers} peers"
+                "p{peer} gets a command, but there are only {peers} peers"
             )));
         };
         own.push(number);

@@ -155,7 +155,7 @@ impl Class {
                 value.find(&mut |data| matches!(data, Data::Peer(peer) if *peer >= real.group))
         {
             return Err(PeerglassError::new_err(format!(
-                "{what} holds p{peer}, whose number is another's after a restart: give all nodes \
+                "{what} holds p{peer}, whose number may change after a restart: give all nodes \
                  the same `group`"
             )));
         }

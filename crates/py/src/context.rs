@@ -86,7 +86,7 @@ impl Context {
     fn note(&mut self, deed: Deed) -> PyResult<()> {
         if self.is_over {
             return Err(PeerglassError::new_err(
-                "this `cx` is over: each call of a handler is given a new one, so use that and keep none",
+                "this `cx` has expired: use the current handler's, and do not store it",
             ));
         }
         self.deeds.push(deed);
@@ -114,7 +114,7 @@ impl Context {
         let to = match to.cast::<Peer>() {
             Ok(peer) => peer.get().0,
             Err(_) => to.extract().map_err(|_| {
-                PyTypeError::new_err(format!("{to} is no peer: send(peer, message) wants one"))
+                PyTypeError::new_err(format!("{to} is not a peer: call send(peer, message)"))
             })?,
         };
         let data = Data::of(message, "the message")?;
@@ -133,7 +133,7 @@ impl Context {
     fn emit(&mut self, name: String, fields: Option<&Bound<'_, PyDict>>) -> PyResult<()> {
         let mut told = Vec::new();
         for (key, value) in fields.into_iter().flatten() {
-            told.push((key.extract()?, Data::of(&value, "what is told")?));
+            told.push((key.extract()?, Data::of(&value, "the emitted event")?));
         }
         self.note(Deed::Tell(name, told))
     }
@@ -143,7 +143,7 @@ impl Context {
         let options = in_order(options)?;
         if options.is_empty() {
             return Err(PeerglassError::new_err(
-                "there is nothing to choose from: choose(options) wants one at least",
+                "choose(options) needs at least one option",
             ));
         }
         let index = self.index(options.len());
@@ -197,7 +197,7 @@ fn duration(delay: &Bound<'_, PyAny>) -> PyResult<Duration> {
     };
     seconds.ok_or_else(|| {
         PeerglassError::new_err(format!(
-            "`{delay}` is no time: write \"250 ms\", \"1.5 s\", or a number of seconds"
+            "invalid duration `{delay}`: write \"250 ms\", \"1.5 s\", or a number of seconds"
         ))
     })
 }

@@ -71,7 +71,7 @@ impl Form<'_> {
             Some(held) if !held.is_new(value) => Err(refused(
                 value,
                 self.what,
-                "it stands in two places, and would be two things here: put a copy into one of them",
+                "it is referenced from two places, and copying would split it: store a copy in one",
             )),
             _ => Ok(()),
         }
@@ -357,7 +357,9 @@ fn refused(value: &Bound<'_, PyAny>, what: &str, why: &str) -> PyErr {
         |_| value.get_type().to_string(),
         |text| text.to_string().chars().take(60).collect(),
     );
-    PeerglassError::new_err(format!("{what} holds {shown}, which has no form: {why}"))
+    PeerglassError::new_err(format!(
+        "{what} holds {shown}, which cannot be serialized: {why}"
+    ))
 }
 
 impl Data {

@@ -116,7 +116,7 @@ impl Experiment {
     fn variants(&self) -> PyResult<Vec<(String, Vec<(String, String)>, String, PathBuf)>> {
         let variant = |variant: &Variant| {
             let text = variant.scenario.to_toml();
-            let text = text.map_err(|why| raise("write the scenario down", &why))?;
+            let text = text.map_err(|why| raise("serialize the scenario", &why))?;
             let file = variant.scenario.origin.file.clone();
             Ok((variant.name.clone(), variant.setting.clone(), text, file))
         };
@@ -269,7 +269,7 @@ fn shard_of(text: &str) -> PyResult<Shard> {
 }
 
 fn written(row: &Row) -> PyResult<String> {
-    serde_json::to_string(row).map_err(|why| raise("write a run down", &why))
+    serde_json::to_string(row).map_err(|why| raise("serialize a run", &why))
 }
 
 /// Runs of an experiment in a folder, as the command line keeps them.
@@ -284,14 +284,14 @@ impl Rows {
     #[new]
     fn open(folder: PathBuf) -> PyResult<Self> {
         let rows = peerglass_runs::Rows::open(&folder)
-            .map_err(|why| raise("keep the runs of the experiment", &why))?;
+            .map_err(|why| raise("store the runs of the experiment", &why))?;
         Ok(Self { folder, rows })
     }
 
     /// Those that are there.
     fn read(&self) -> PyResult<Vec<String>> {
         let rows = peerglass_runs::Rows::read(&self.folder)
-            .map_err(|why| raise("go on with the experiment", &why))?;
+            .map_err(|why| raise("resume the experiment", &why))?;
         rows.iter().map(written).collect()
     }
 
@@ -299,7 +299,7 @@ impl Rows {
     fn add(&mut self, row: &str) -> PyResult<()> {
         let row = serde_json::from_str(row).map_err(|why| raise("read a run", &why))?;
         let added = self.rows.add(&row);
-        added.map_err(|why| raise("keep a run", &why))
+        added.map_err(|why| raise("store a run", &why))
     }
 }
 
@@ -326,13 +326,13 @@ impl Comparison {
 
     /// The same as JSON.
     fn json(&self) -> PyResult<String> {
-        serde_json::to_string(&self.found).map_err(|why| raise("write the comparison down", &why))
+        serde_json::to_string(&self.found).map_err(|why| raise("serialize the comparison", &why))
     }
 
     /// Leaves all runs as a table.
     fn write_table(&self, folder: PathBuf) -> PyResult<()> {
         let written = peerglass_runs::Rows::write_table(&folder, &self.rows);
-        written.map_err(|why| raise("keep the runs of the experiment", &why))
+        written.map_err(|why| raise("store the runs of the experiment", &why))
     }
 
     /// A row a run, a column a number: first what was measured.

@@ -115,7 +115,7 @@ pub(crate) fn judge(
         let name = law.bind(py).getattr("__name__")?.extract()?;
         let says = error.value(py).str()?.extract::<String>()?;
         let says = if says.is_empty() {
-            "it does not hold".to_owned()
+            "an assertion failed".to_owned()
         } else {
             says
         };

@@ -75,7 +75,7 @@ impl Executor {
 
 /// Who somebody is, as text.
 fn read_key(text: &str) -> PyResult<Public> {
-    let why = || PeerglassError::new_err(format!("{text:?} is no key: `add` gives them"));
+    let why = || PeerglassError::new_err(format!("{text:?} is not a key: use the one from `add`"));
     Public::parse(text).ok_or_else(why)
 }
 
@@ -110,7 +110,11 @@ pub(crate) fn open_net(
     let mut wanted = match (file, settings) {
         (Some(file), None) => Settings::new(file),
         (None, Some(settings)) => Settings::read(&settings).map_err(wrong)?,
-        _ => return Err(PeerglassError::new_err("name a file, or settings with one")),
+        _ => {
+            return Err(PeerglassError::new_err(
+                "no database file: pass `file` or `settings`",
+            ));
+        }
     };
     wanted = wanted.environment().map_err(wrong)?;
     if let Some(name) = name {
@@ -198,7 +202,7 @@ impl NetPeer {
         let (net, executor, to) = (self.0.clone(), self.1.clone(), read_key(to)?);
         let mut message = Message::new(body.to_vec()).topic(topic);
         if let Some(expires) = expires {
-            message = message.expires(seconds(expires, "let it expire then")?);
+            message = message.expires(seconds(expires, "set the expiry")?);
         }
         if let Some(key) = key {
             message = message.key(key);
@@ -229,7 +233,7 @@ impl NetPeer {
         done: Done,
     ) -> PyResult<NetCall> {
         let (net, to, body) = (self.0.clone(), read_key(to)?, body.to_vec());
-        let patience = seconds(patience, "wait so long")?;
+        let patience = seconds(patience, "set the timeout")?;
         self.1.spawn(done, async move {
             let answer = net.ask(to, topic, body, patience, is_repeatable).await;
             let became = match answer {
@@ -321,7 +325,7 @@ impl NetSent {
                 return Ok(());
             };
             let failures = dial_failures(&net, sent.to()).await;
-            let text = format!("cannot deliver it: {why}{failures}");
+            let text = format!("cannot deliver the message: {why}{failures}");
             Err(PeerglassError::new_err(text))
         })
     }

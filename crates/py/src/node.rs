@@ -112,7 +112,7 @@ impl Node {
         let peer = peer_at(address)?;
         let met = py.detach(|| runtime()?.block_on(self.node.meet(peer)).map_err(stopped))?;
         met.map(|peer| Peer(peer.0))
-            .ok_or_else(|| PeerglassError::new_err("the node knows too many peers already"))
+            .ok_or_else(|| PeerglassError::new_err("the node's peer table is full"))
     }
 
     /// Where the peer with a number is.
@@ -201,13 +201,13 @@ async fn pass_on(
             hosted.stop().await;
             class.take_raised().map(|raised| raised.noted(""))
         }
-        Some(mut hosted) => Some(raise("run the protocol any longer", &hosted.ended().await)),
+        Some(mut hosted) => Some(raise("keep the protocol running", &hosted.ended().await)),
     };
     let _ = Python::attach(|py| tell.call1(py, ("ended", why)));
 }
 
 fn stopped(why: peerglass_node::Stopped) -> PyErr {
-    raise("ask the node", &why)
+    raise("send the command to the node", &why)
 }
 
 fn recorder(folder: PathBuf) -> PyResult<BoxedRecorder> {
@@ -220,7 +220,7 @@ fn recorder(folder: PathBuf) -> PyResult<BoxedRecorder> {
 /// The id of the node that has its data in a folder, which is made if it is not there.
 #[pyfunction]
 pub(crate) fn identity_in(folder: PathBuf) -> PyResult<String> {
-    let doing = || format!("make an identity in {}", folder.display());
+    let doing = || format!("create an identity in {}", folder.display());
     identity::make_directory(&folder).map_err(|why| raise(&doing(), &why))?;
     let key = identity::load_or_create(&folder).map_err(|why| raise(&doing(), &why))?;
     Ok(key.public().to_peer_id().to_string())
@@ -243,8 +243,8 @@ fn address_of(peer: &PeerInfo) -> String {
 fn peer_at(text: &str) -> PyResult<PeerInfo> {
     let refused = || {
         PeerglassError::new_err(format!(
-            "`{text}` is no address of a peer: it looks like \
-             /ip4/192.168.1.5/udp/4001/quic-v1/p2p/12D3…, as a node's `address` does"
+            "`{text}` is not a peer address: expected \
+             /ip4/192.168.1.5/udp/4001/quic-v1/p2p/12D3…, as in a node's `address`"
         ))
     };
     let mut found: Option<PeerInfo> = None;

@@ -247,7 +247,7 @@ impl Protocol for Student {
         });
         match restored {
             Ok(()) => peer.call(Input::Restart, cx),
-            Err(error) => class.raise(error, || format!("when {} came back", cx.me())),
+            Err(error) => class.raise(error, || format!("when {} restarted", cx.me())),
         }
         Some(peer)
     }

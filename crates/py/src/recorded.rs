@@ -143,7 +143,7 @@ impl Recorded {
             .and_then(|(protocol, number)| Some((protocol, number.parse::<u32>().ok()?)))
             .ok_or_else(|| {
                 crate::error::PeerglassError::new_err(format!(
-                    "`{operation}` is no operation: write kad#7"
+                    "invalid operation name `{operation}`: write kad#7"
                 ))
             })?;
         py.detach(|| {

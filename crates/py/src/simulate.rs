@@ -26,7 +26,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_millis(50);
 pub(crate) fn scenario_to_toml(json: &str) -> PyResult<String> {
     let value: toml::Table =
         serde_json::from_str(json).map_err(|why| raise("read the scenario", &why))?;
-    toml::to_string(&value).map_err(|why| raise("write the scenario down", &why))
+    toml::to_string(&value).map_err(|why| raise("serialize the scenario", &why))
 }
 
 /// The text of a file as an editor saved it. `None`: its encoding is not known.
@@ -149,7 +149,7 @@ fn level(capture: &str) -> PyResult<Capture> {
         "full" => Ok(Capture::Full),
         "wire" => Ok(Capture::Wire),
         other => Err(PeerglassError::new_err(format!(
-            "there is no capture level `{other}`: use off, operations, summary, full or wire"
+            "unknown capture level `{other}`: use off, operations, summary, full or wire"
         ))),
     }
 }

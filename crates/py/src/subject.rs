@@ -45,7 +45,7 @@ impl Codec for Wire {
         let data = Data::decode(body, &self.class.messages, peers)?;
         // Such as an enum member that does not exist: in a handler it would end the protocol.
         let value = Python::attach(|py| data.to_python(py).map(Bound::unbind).ok());
-        let value = value.ok_or(WireError::Invalid("it is not a value of Python"))?;
+        let value = value.ok_or(WireError::Invalid("not a Python value"))?;
         Ok(Said::by(data, value))
     }
 
@@ -74,7 +74,7 @@ impl Subject for Students {
 
     fn mistake(&self, _: &Scenario) -> Option<(&'static str, String)> {
         Class::numbered(self.class).is_none().then(|| {
-            let why = "a protocol in Python is run from Python: peerglass.Scenario(Class, …)";
+            let why = "a Python protocol must be run from Python: peerglass.Scenario(Class, …)";
             ("class", why.to_owned())
         })
     }

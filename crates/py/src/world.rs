@@ -26,7 +26,7 @@ impl NetWorld {
     #[new]
     fn new(seed: u64, carriers: Vec<(String, f64)>) -> PyResult<Self> {
         let about = |(name, answer): (String, f64)| {
-            let typical = seconds(answer, "make a carrier so slow")?;
+            let typical = seconds(answer, "set the transport's round-trip time")?;
             Ok(About {
                 typical,
                 ..About::new(&name, Tier::Direct)
@@ -62,8 +62,8 @@ impl NetWorld {
         delay: f64,
         lasting: f64,
     ) -> PyResult<()> {
-        let lasting = seconds(lasting, "let it last so long")?;
-        let delay = Trouble::Delay(seconds(delay, "delay frames so long")?);
+        let lasting = seconds(lasting, "set the fault's duration")?;
+        let delay = Trouble::Delay(seconds(delay, "set the delay")?);
         for trouble in [Trouble::Loss(loss), Trouble::Doubles(doubles), delay] {
             self.world.trouble(carrier, trouble, lasting);
         }
@@ -73,13 +73,13 @@ impl NetWorld {
     fn partition(&mut self, side: Vec<String>, lasting: f64) -> PyResult<()> {
         let side: Vec<&str> = side.iter().map(String::as_str).collect();
         self.world
-            .partition(&side, seconds(lasting, "let it last so long")?);
+            .partition(&side, seconds(lasting, "set the fault's duration")?);
         Ok(())
     }
 
     /// Goes on until a call has its result, for so many seconds at most.
     fn advance(&mut self, most: f64) -> PyResult<()> {
-        let most = seconds(most, "go on so long")?;
+        let most = seconds(most, "advance the simulation")?;
         while let Ok(call) = self.called.try_recv() {
             self.calls.push(call);
         }

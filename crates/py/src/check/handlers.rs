@@ -242,7 +242,7 @@ fn told(input: &Input<'_>) -> String {
         Event::Start => "start".to_owned(),
         Event::Message { from, message } => format!("on_message(p{from}, {}, cx)", shown(message)),
         Event::Timer(timer) => format!("on_timer({}, cx)", shown(timer)),
-        Event::Ask(number) => format!("on_command, question {},", number + 1),
+        Event::Ask(number) => format!("on_command, command {},", number + 1),
     }
 }
 

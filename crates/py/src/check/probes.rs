@@ -65,7 +65,7 @@ impl Students {
         let changed = module(snapshot.py())?.call_method1("changed_since", arguments)?;
         for name in changed.extract::<Vec<String>>()? {
             self.note(&format!(
-                "`{name}` changed during the search, and is no part of a peer's state: keep state \
+                "`{name}` changed during the search, and is not part of a peer's state: keep state \
                  in `self`, and draw random numbers from `cx`"
             ));
         }

@@ -123,7 +123,7 @@ impl Data {
         if bytes.is_empty() {
             Ok(value)
         } else {
-            Err(WireError::Invalid("bytes are left over"))
+            Err(WireError::Invalid("trailing bytes"))
         }
     }
 
@@ -176,12 +176,12 @@ impl Data {
                     Some(shape) if shape.fields.len() == fields.len() => {
                         Data::Message(shape, fields)
                     }
-                    _ => return Err(WireError::Invalid("there is no such message here")),
+                    _ => return Err(WireError::Invalid("unknown message type")),
                 }
             }
             14 | 15 => Data::Big(*kind == 15, run(bytes)?.to_vec()),
             16 => Data::FrozenSet(many(bytes)?),
-            _ => return Err(WireError::Invalid("there is no such kind of value")),
+            _ => return Err(WireError::Invalid("unknown value tag")),
         })
     }
 }
@@ -211,5 +211,5 @@ fn run<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8], WireError> {
 fn text(bytes: &mut &[u8]) -> Result<String, WireError> {
     let text = core::str::from_utf8(run(bytes)?);
     text.map(str::to_owned)
-        .map_err(|_| WireError::Invalid("a text is not UTF-8"))
+        .map_err(|_| WireError::Invalid("a string is not UTF-8"))
 }
