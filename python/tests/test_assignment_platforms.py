@@ -127,7 +127,7 @@ def run_cell(monkeypatch: pytest.MonkeyPatch, source: str) -> None:
         ("cx.send(sender, message)", 1, "✓"),
         ("cx.send(sender, Pnig())", 0, "the solution raised NameError"),
         ("print('so far')", 0, "output:\n    so far"),
-        ("os._exit(0)", 0, "the solution exited with code 0"),
+        ("os._exit(0)", 0, "Python exited with code 0"),
         ("sys.exit(0)", 0, "the solution raised SystemExit"),
         ("raise KeyboardInterrupt", 0, "the solution raised KeyboardInterrupt"),
         ("import pytest; pytest.skip()", 0, "skipped"),
