@@ -8,10 +8,10 @@
 A `Scenario` says what is simulated. `Scenario.simulate` gives a `Run`: tables for pandas, Polars,
 PyArrow and DuckDB, pictures that a notebook shows by itself, and every step of every algorithm. An
 `Experiment` compares scenarios, and a `Node` runs the same protocol on real sockets.
-`peerglass.net` sends messages between programs.
+`peerglass.files` shares files, and `peerglass.net` sends messages between programs.
 """
 
-from peerglass import net
+from peerglass import files, net
 from peerglass._native import Context, Peer, PeerglassError, __version__
 from peerglass.experiment import Comparison, Experiment
 from peerglass.faults import copies, crash, delay, loss, partition
@@ -50,6 +50,7 @@ __all__ = [
     "copies",
     "crash",
     "delay",
+    "files",
     "identity",
     "loss",
     "message",

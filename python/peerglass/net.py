@@ -48,7 +48,7 @@ def _bytes(body: Body) -> bytes:
     return body.encode() if isinstance(body, str) else bytes(body)
 
 
-async def _result(call: Callable[..., _native.NetCall], *arguments: Any) -> Any:
+async def _result(call: Callable[..., _native.Call], *arguments: Any) -> Any:
     """What a call of the glue leads to, which is told from another thread."""
     loop = asyncio.get_running_loop()
     future: asyncio.Future[Any] = loop.create_future()

@@ -5,12 +5,14 @@
 //! calls this module as `peerglass._native`. Long calls let go of the interpreter and ask it now
 //! and then whether the user wants to stop.
 
+mod call;
 mod check;
 mod class;
 mod context;
 mod data;
 mod error;
 mod experiment;
+mod files;
 mod found;
 mod laws;
 mod message;
@@ -39,6 +41,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[pymodule(gil_used = true)]
 mod _native {
     #[pymodule_export]
+    use super::call::Call;
+    #[pymodule_export]
     use super::check::search;
     #[pymodule_export]
     use super::context::Context;
@@ -47,9 +51,11 @@ mod _native {
     #[pymodule_export]
     use super::experiment::{Comparison, Experiment, Rows};
     #[pymodule_export]
+    use super::files::{ClosedError, Files, InvalidInputError, NotFoundError, open_files};
+    #[pymodule_export]
     use super::message::Message;
     #[pymodule_export]
-    use super::net::{NetCall, NetItem, NetPeer, NetSent, open_net};
+    use super::net::{NetItem, NetPeer, NetSent, open_net};
     #[pymodule_export]
     use super::node::{Node, identity_in};
     #[pymodule_export]

@@ -7,71 +7,16 @@ use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use futures::future::{AbortHandle, BoxFuture, FutureExt, abortable};
 use peerglass_net::{
     AskError, Card, Item, Message, Net, Public, Question, Received, Sent, Settings, SettingsError,
     Strangers, Unanswered,
 };
-use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
-use tokio::sync::mpsc::UnboundedSender;
 
+use crate::call::{Call, Done, Executor};
 use crate::error::{PeerglassError, raise};
 use crate::runtime::runtime;
-
-/// Called with a result and `None`, or with `None` and an exception.
-type Done = Py<PyAny>;
-
-/// A call that has not had its result yet, perhaps.
-#[pyclass(frozen, module = "peerglass._native")]
-pub(crate) struct NetCall(AbortHandle);
-
-#[pymethods]
-impl NetCall {
-    /// Nobody waits for it any more.
-    fn cancel(&self) {
-        self.0.abort();
-    }
-}
-
-/// Where the calls of a peer are carried out.
-#[derive(Clone)]
-pub(crate) enum Executor {
-    /// On another thread.
-    Runtime,
-    /// By a simulated world, when it goes on.
-    World(UnboundedSender<BoxFuture<'static, ()>>),
-}
-
-impl Executor {
-    /// Has something done, and tells what came of it.
-    fn spawn<T, F>(&self, done: Done, work: F) -> PyResult<NetCall>
-    where
-        T: for<'py> IntoPyObject<'py> + Send + 'static,
-        F: Future<Output = PyResult<T>> + Send + 'static,
-    {
-        let (call, handle) = abortable(async move {
-            let result = work.await;
-            // At the end of the interpreter nobody waits any more.
-            Python::try_attach(move |py| {
-                let (value, error) = match result.and_then(|value| value.into_py_any(py)) {
-                    Ok(value) => (value, py.None()),
-                    Err(error) => (py.None(), error.into_value(py).into_any()),
-                };
-                // It only hands the result to a loop. If that is closed, nobody waits either.
-                let _ = done.call1(py, (value, error));
-            });
-        });
-        match self {
-            Self::Runtime => drop(runtime()?.spawn(call)),
-            Self::World(calls) => calls
-                .send(call.map(drop).boxed())
-                .map_err(|_| PeerglassError::new_err("the world of this peer has ended"))?,
-        }
-        Ok(NetCall(handle))
-    }
-}
 
 /// Who somebody is, as text.
 fn read_key(text: &str) -> PyResult<Public> {
@@ -173,7 +118,7 @@ impl NetPeer {
     }
 
     /// Key, name, whether they are here, and how many messages wait for them.
-    fn people(&self, done: Done) -> PyResult<NetCall> {
+    fn people(&self, done: Done) -> PyResult<Call> {
         let net = self.0.clone();
         self.1.spawn(done, async move {
             let people = net.people().await;
@@ -194,7 +139,7 @@ impl NetPeer {
         expires: Option<f64>,
         key: Option<String>,
         done: Done,
-    ) -> PyResult<NetCall> {
+    ) -> PyResult<Call> {
         let (net, executor, to) = (self.0.clone(), self.1.clone(), read_key(to)?);
         let mut message = Message::new(body.to_vec()).topic(topic);
         if let Some(expires) = expires {
@@ -227,7 +172,7 @@ impl NetPeer {
         patience: f64,
         is_repeatable: bool,
         done: Done,
-    ) -> PyResult<NetCall> {
+    ) -> PyResult<Call> {
         let (net, to, body) = (self.0.clone(), read_key(to)?, body.to_vec());
         let patience = seconds(patience, "wait so long")?;
         self.1.spawn(done, async move {
@@ -244,7 +189,7 @@ impl NetPeer {
         })
     }
 
-    fn broadcast(&self, topic: String, body: &[u8], done: Done) -> PyResult<NetCall> {
+    fn broadcast(&self, topic: String, body: &[u8], done: Done) -> PyResult<Call> {
         let (net, body) = (self.0.clone(), body.to_vec());
         self.1.spawn(done, async move {
             let reached = net.broadcast(topic, body).await;
@@ -254,7 +199,7 @@ impl NetPeer {
 
     /// The next thing that comes: what it is, and the fields of its class. `None`: the peer has
     /// stopped.
-    fn next(&self, done: Done) -> PyResult<NetCall> {
+    fn next(&self, done: Done) -> PyResult<Call> {
         let net = self.0.clone();
         self.1.spawn(done, async move {
             loop {
@@ -271,7 +216,7 @@ impl NetPeer {
         })
     }
 
-    fn metrics(&self, done: Done) -> PyResult<NetCall> {
+    fn metrics(&self, done: Done) -> PyResult<Call> {
         let net = self.0.clone();
         self.1.spawn(done, async move {
             let metrics = net.metrics().await;
@@ -314,7 +259,7 @@ impl NetSent {
     }
 
     /// Waits until it is on the receiver's disk.
-    fn delivered(&self, done: Done) -> PyResult<NetCall> {
+    fn delivered(&self, done: Done) -> PyResult<Call> {
         let (mut sent, net) = (self.0.clone(), self.2.clone());
         self.1.spawn(done, async move {
             let Err(why) = sent.delivered().await else {
@@ -327,7 +272,7 @@ impl NetSent {
     }
 
     /// Why its receiver cannot be dialled, to be appended to an error.
-    fn dial_failures(&self, done: Done) -> PyResult<NetCall> {
+    fn dial_failures(&self, done: Done) -> PyResult<Call> {
         let (to, net) = (self.0.to(), self.2.clone());
         let failures = async move { Ok(dial_failures(&net, to).await) };
         self.1.spawn(done, failures)

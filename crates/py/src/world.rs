@@ -8,8 +8,9 @@ use peerglass_trace::Off;
 use pyo3::prelude::*;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
+use crate::call::Executor;
 use crate::error::PeerglassError;
-use crate::net::{Executor, NetPeer, seconds};
+use crate::net::{NetPeer, seconds};
 
 /// A world, and the calls that wait for it. The package sees to it that names exist.
 #[pyclass(unsendable, module = "peerglass._native")]

@@ -1,0 +1,399 @@
+//! File sharing, for `peerglass.files`.
+//!
+//! Each method starts a [`Call`] on the Rust handle. Results and progress cross as JSON, which
+//! `python/peerglass/files/_results.py` turns into dataclasses.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use peerglass_files::{
+    Error, ErrorKind, Fetched, GetOptions, Hash, Message, Options, Progress, SearchOptions,
+    ShareOptions, Stage,
+};
+use pyo3::create_exception;
+use pyo3::prelude::*;
+use serde::Serialize;
+
+use crate::call::{Call, Done, Executor};
+use crate::error::{PeerglassError, raise};
+
+/// The minimum interval between progress reports within a stage. Each takes the interpreter lock.
+const REPORT_INTERVAL: Duration = Duration::from_millis(50);
+
+create_exception!(
+    peerglass.files,
+    InvalidInputError,
+    PeerglassError,
+    "An argument or an input file is invalid."
+);
+create_exception!(
+    peerglass.files,
+    NotFoundError,
+    PeerglassError,
+    "The content, entry or peer was not found."
+);
+create_exception!(
+    peerglass.files,
+    ClosedError,
+    PeerglassError,
+    "The handle is closed."
+);
+
+/// Opens a data directory and passes a [`Files`] to `done`.
+#[pyfunction]
+pub(crate) fn open_files(
+    dir: Option<PathBuf>,
+    options: OpenArguments,
+    logger: Py<PyAny>,
+    done: Done,
+) -> PyResult<Call> {
+    let options = options.parse()?.on_message(move |one| log(&logger, one));
+    let dir = dir.map_or_else(peerglass_files::Files::default_dir, Ok);
+    let dir = dir.map_err(exception)?;
+    Executor::Runtime.spawn(done, async move {
+        let opened = peerglass_files::Files::open_with(dir, options).await;
+        opened.map(Files::new).map_err(exception)
+    })
+}
+
+/// The Rust handle, until it is closed. Only dropping it unlocks the data directory, and Python
+/// may keep this object for much longer.
+#[pyclass(frozen, module = "peerglass._native")]
+pub(crate) struct Files(Mutex<Option<peerglass_files::Files>>);
+
+impl Files {
+    fn new(files: peerglass_files::Files) -> Self {
+        Self(Mutex::new(Some(files)))
+    }
+
+    fn handle(&self) -> PyResult<peerglass_files::Files> {
+        let files = self
+            .0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
+        files.ok_or_else(|| ClosedError::new_err("the handle is closed: open it again"))
+    }
+}
+
+#[pymethods]
+impl Files {
+    fn dir(&self) -> PyResult<PathBuf> {
+        Ok(self.handle()?.dir().to_owned())
+    }
+
+    fn is_attached(&self) -> PyResult<bool> {
+        Ok(self.handle()?.is_attached())
+    }
+
+    /// Returns a handle whose operations call `report` with their progress.
+    fn with_progress(&self, report: Py<PyAny>) -> PyResult<Self> {
+        let throttle = Throttle::default();
+        Ok(Self::new(self.handle()?.with_progress(move |progress| {
+            if throttle.admits(&progress) {
+                // This fails only if the caller's event loop is closed.
+                let _ = Python::try_attach(|py| report.call1(py, (json(&progress)?,)));
+            }
+        })))
+    }
+
+    fn share(&self, path: PathBuf, options: ShareArguments, done: Done) -> PyResult<Call> {
+        let (files, options) = (self.handle()?, options.parse()?);
+        spawn(done, async move { files.share_with(path, options).await })
+    }
+
+    fn get(&self, source: String, target: PathBuf, overwrite: bool, done: Done) -> PyResult<Call> {
+        let (files, options) = (self.handle()?, GetOptions::new().overwrite(overwrite));
+        spawn(done, async move {
+            let fetched = files.get_with(&source, target, options).await?;
+            Ok(fetched.into_iter().map(AllFields::from).collect::<Vec<_>>())
+        })
+    }
+
+    fn redeem(&self, code: String, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.redeem(&code).await })
+    }
+
+    fn list(&self, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.list().await })
+    }
+
+    fn unshare(&self, what: PathBuf, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.unshare(what).await })
+    }
+
+    fn store(&self, path: PathBuf, parity: Option<String>, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(
+            done,
+            async move { files.store(path, parity.as_deref()).await },
+        )
+    }
+
+    fn retrieve(
+        &self,
+        what: PathBuf,
+        target: PathBuf,
+        overwrite: bool,
+        done: Done,
+    ) -> PyResult<Call> {
+        let (files, options) = (self.handle()?, GetOptions::new().overwrite(overwrite));
+        spawn(
+            done,
+            async move { files.retrieve(what, target, options).await },
+        )
+    }
+
+    fn discard(&self, what: PathBuf, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.discard(what).await })
+    }
+
+    fn clean(&self, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.clean().await })
+    }
+
+    fn verify(&self, what: Vec<PathBuf>, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.verify(&what).await })
+    }
+
+    fn repair(&self, what: Vec<PathBuf>, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.repair(&what).await })
+    }
+
+    fn follow(&self, publisher: String, name: Option<String>, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move {
+            files.follow(&publisher, name.as_deref()).await
+        })
+    }
+
+    fn following(&self, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.following().await })
+    }
+
+    fn unfollow(&self, name: String, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.unfollow(&name).await })
+    }
+
+    fn search(&self, words: String, everywhere: bool, timeout: f64, done: Done) -> PyResult<Call> {
+        let options = SearchOptions::new().everywhere(everywhere);
+        let (files, options) = (self.handle()?, options.timeout(duration(timeout)?));
+        spawn(done, async move { files.search(&words, options).await })
+    }
+
+    fn nearby(&self, timeout: f64, done: Done) -> PyResult<Call> {
+        let (files, timeout) = (self.handle()?, duration(timeout)?);
+        spawn(done, async move { files.nearby(timeout).await })
+    }
+
+    fn providers(&self, source: String, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.providers(&source).await })
+    }
+
+    fn status(&self, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.status().await })
+    }
+
+    fn set_rate_limits(&self, up: Option<u64>, down: Option<u64>, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.set_rate_limits(up, down).await })
+    }
+
+    fn stop_requested(&self, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move {
+            files.stop_requested().await;
+            Ok(())
+        })
+    }
+
+    fn close(&self, done: Done) -> PyResult<Call> {
+        let files = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        spawn(done, async move {
+            match files {
+                Some(files) => files.close().await,
+                None => Ok(()),
+            }
+        })
+    }
+}
+
+/// Runs an operation and passes its result to `done`, as JSON.
+fn spawn<T: Serialize>(
+    done: Done,
+    work: impl Future<Output = Result<T, Error>> + Send + 'static,
+) -> PyResult<Call> {
+    Executor::Runtime.spawn(done, async move { json(&work.await.map_err(exception)?) })
+}
+
+fn json(value: &impl Serialize) -> PyResult<String> {
+    serde_json::to_string(value).map_err(|why| raise("pass the result to Python", &why))
+}
+
+fn exception(error: Error) -> PyErr {
+    let text = error.to_string();
+    match error.kind() {
+        ErrorKind::InvalidInput => InvalidInputError::new_err(text),
+        ErrorKind::NotFound => NotFoundError::new_err(text),
+        ErrorKind::Closed => ClosedError::new_err(text),
+        _ => PeerglassError::new_err(text),
+    }
+}
+
+fn log(logger: &Py<PyAny>, message: Message) {
+    let (level, text) = match message {
+        Message::Info(text) => ("info", text),
+        Message::Warning(text) => ("warning", text),
+        _ => return,
+    };
+    // `logging` reports the failures of its handlers itself.
+    let _ = Python::try_attach(|py| logger.call_method1(py, level, (text,)));
+}
+
+fn duration(timeout: f64) -> PyResult<Duration> {
+    Duration::try_from_secs_f64(timeout).map_err(|_| {
+        let why = format!("invalid timeout {timeout}: give a finite number of seconds, 0 or more");
+        InvalidInputError::new_err(why)
+    })
+}
+
+/// The stage and time of the last progress report.
+#[derive(Default)]
+struct Throttle(Mutex<Option<(Stage, Instant)>>);
+
+impl Throttle {
+    /// Admits the first and last report of each stage, and one per [`REPORT_INTERVAL`] between.
+    fn admits(&self, progress: &Progress) -> bool {
+        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_due = progress.done == progress.total
+            || last.is_none_or(|(stage, at)| {
+                stage != progress.stage || at.elapsed() >= REPORT_INTERVAL
+            });
+        if is_due {
+            *last = Some((progress.stage, Instant::now()));
+        }
+        is_due
+    }
+}
+
+/// A download with the fields that `peerglass get --json` omits.
+#[derive(Serialize)]
+struct AllFields {
+    blocks_by_peer: BTreeMap<String, u64>,
+    was_present: bool,
+    #[serde(flatten)]
+    fetched: Fetched,
+}
+
+impl From<Fetched> for AllFields {
+    fn from(fetched: Fetched) -> Self {
+        Self {
+            blocks_by_peer: fetched.blocks_by_peer.clone(),
+            was_present: fetched.was_present,
+            fetched,
+        }
+    }
+}
+
+/// The keyword arguments of `files.open`.
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+pub(crate) struct OpenArguments {
+    network: String,
+    listen: Vec<String>,
+    announce: Vec<String>,
+    bootstrap: Vec<String>,
+    relay: Vec<String>,
+    upnp: bool,
+    relaying: bool,
+    mdns: Option<bool>,
+    invitation: Option<PathBuf>,
+    download_only: bool,
+    earlier_shares: bool,
+    daemon: bool,
+    timeout: f64,
+}
+
+impl OpenArguments {
+    fn parse(self) -> PyResult<Options> {
+        let network = self.network.parse();
+        let network = network.map_err(|why| InvalidInputError::new_err(format!("{why}")))?;
+        let mut options = Options::new()
+            .network(network)
+            .upnp(self.upnp)
+            .relaying(self.relaying)
+            .download_only(self.download_only)
+            .earlier_shares(self.earlier_shares)
+            .daemon(self.daemon)
+            .timeout(duration(self.timeout)?);
+        options = self.listen.into_iter().fold(options, Options::listen);
+        options = self.announce.into_iter().fold(options, Options::announce);
+        options = self.bootstrap.into_iter().fold(options, Options::bootstrap);
+        options = self.relay.into_iter().fold(options, Options::relay);
+        if let Some(mdns) = self.mdns {
+            options = options.mdns(mdns);
+        }
+        if let Some(invitation) = self.invitation {
+            options = options.invitation(invitation);
+        }
+        Ok(options)
+    }
+}
+
+/// The keyword arguments of `Files.share`.
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+struct ShareArguments {
+    code: bool,
+    code_words: u8,
+    code_uses: u32,
+    listed: bool,
+    publish: bool,
+    findable: bool,
+    parity: Option<String>,
+    hash: Option<String>,
+    hidden: bool,
+    permissions: bool,
+    times: bool,
+}
+
+impl ShareArguments {
+    fn parse(self) -> PyResult<ShareOptions> {
+        let options = match self.hash.as_deref() {
+            None => ShareOptions::new(),
+            Some("blake3") => ShareOptions::new().hash(Hash::Blake3),
+            Some("sha256") => ShareOptions::new().hash(Hash::Sha256),
+            Some(other) => {
+                let why = format!("unknown hash {other:?}: use \"blake3\" or \"sha256\"");
+                return Err(InvalidInputError::new_err(why));
+            }
+        };
+        let options = options
+            .code(self.code)
+            .code_words(self.code_words)
+            .code_uses(self.code_uses)
+            .listed(self.listed)
+            .publish(self.publish)
+            .findable(self.findable)
+            .hidden(self.hidden)
+            .permissions(self.permissions)
+            .times(self.times);
+        Ok(match self.parity {
+            Some(parity) => options.parity(parity),
+            None => options,
+        })
+    }
+}

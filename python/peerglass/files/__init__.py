@@ -1,0 +1,65 @@
+"""File sharing without a server: what the `peerglass` command does, as a library.
+
+    async with files.open("a") as a, files.open("b") as b:
+        share = await a.share("x.bin")
+        await b.get(share.ticket, "y.bin")
+
+`async with` gives a `Files`. A plain `with` gives a `BlockingFiles`, which has the same methods
+without `await`. Results are frozen dataclasses, and failures raise `peerglass.PeerglassError` or a
+subclass. The node's notices and warnings go to the logger `peerglass.files`.
+"""
+
+from peerglass._native import ClosedError, InvalidInputError, NotFoundError
+from peerglass.files._blocking import BlockingFiles
+from peerglass.files._handle import Files
+from peerglass.files._opening import Opening, open
+from peerglass.files._results import (
+    Cleaned,
+    DamagedFile,
+    Entry,
+    Fetched,
+    LeftOut,
+    Match,
+    Neighbor,
+    Offer,
+    ParityHealth,
+    PeerStats,
+    Progress,
+    Publisher,
+    Repair,
+    Retrieved,
+    Share,
+    Status,
+    Stored,
+    Suspect,
+    Verified,
+)
+
+__all__ = [
+    "BlockingFiles",
+    "Cleaned",
+    "ClosedError",
+    "DamagedFile",
+    "Entry",
+    "Fetched",
+    "Files",
+    "InvalidInputError",
+    "LeftOut",
+    "Match",
+    "Neighbor",
+    "NotFoundError",
+    "Offer",
+    "Opening",
+    "ParityHealth",
+    "PeerStats",
+    "Progress",
+    "Publisher",
+    "Repair",
+    "Retrieved",
+    "Share",
+    "Status",
+    "Stored",
+    "Suspect",
+    "Verified",
+    "open",
+]

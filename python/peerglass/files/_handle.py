@@ -1,0 +1,224 @@
+"""The asyncio handle."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from os import PathLike
+from pathlib import Path
+from typing import Literal, TypeAlias, TypeVar
+
+from peerglass import _native
+from peerglass.files._calls import Channel, OnProgress, wait
+from peerglass.files._results import (
+    Cleaned,
+    Entry,
+    Fetched,
+    Match,
+    Neighbor,
+    Offer,
+    Publisher,
+    Repair,
+    Retrieved,
+    Share,
+    Status,
+    Stored,
+    Verified,
+    decode,
+)
+
+T = TypeVar("T")
+StrPath: TypeAlias = str | PathLike[str]
+
+
+class Files:
+    """A data directory and its node: `async with files.open(…) as handle`.
+
+    Methods may run concurrently, and cancelling a task cancels its operation. A `progress` callback
+    runs in the calling task, about 20 times a second at most; if it raises, the operation is
+    cancelled. Work that a daemon does for an attached handle reports no progress.
+    """
+
+    def __init__(self, native: _native.Files, channel: Channel) -> None:
+        self._native, self._channel = native, channel
+        self._dir, self._attached = native.dir(), native.is_attached()
+
+    @property
+    def dir(self) -> Path:
+        """The data directory."""
+        return self._dir
+
+    @property
+    def attached(self) -> bool:
+        """Whether another process runs the node."""
+        return self._attached
+
+    async def share(
+        self,
+        path: StrPath,
+        *,
+        code: bool = False,
+        code_words: int = 2,
+        code_uses: int = 1,
+        listed: bool = False,
+        publish: bool = False,
+        findable: bool = False,
+        parity: str | None = None,
+        hash: Literal["blake3", "sha256"] | None = None,
+        hidden: bool = True,
+        permissions: bool = True,
+        times: bool = False,
+        progress: OnProgress = None,
+    ) -> Share:
+        """Shares a file or directory in place, for as long as the node runs.
+
+        Args:
+            path: What to share.
+            code: Whether to make a short code, such as `417-ocean-violin`, besides the ticket.
+            code_words: Number of words in the code, from 2 to 8.
+            code_uses: Number of receivers that may use the code.
+            listed: Whether to offer the share to every peer on the LAN.
+            publish: Whether to show the share to followers.
+            findable: Whether to publish the share and index its name in the DHT.
+            parity: A Reed-Solomon code for `repair`, as data and parity blocks: `"32+4"`.
+            hash: The hash function; by default BLAKE3, or SHA2-256 on the network `ipfs`.
+            hidden: Whether to include hidden files.
+            permissions: Whether to record file permissions.
+            times: Whether to record modification times.
+            progress: Called with the bytes read so far.
+        """
+        options = {
+            "code": code,
+            "code_words": code_words,
+            "code_uses": code_uses,
+            "listed": listed,
+            "publish": publish,
+            "findable": findable,
+            "parity": parity,
+            "hash": hash,
+            "hidden": hidden,
+            "permissions": permissions,
+            "times": times,
+        }
+        return await self._call(Share, _native.Files.share, path, options, progress=progress)
+
+    async def get(
+        self, source: str, target: StrPath, *, overwrite: bool = False, progress: OnProgress = None
+    ) -> tuple[Fetched, ...]:
+        """Downloads a ticket, a CID or a code to `target`, verifying every block.
+
+        A ticket or CID may end in `/PATH` to select one file, and has one result. A code has one
+        result for each of its items. The same call resumes an interrupted download.
+        """
+        arguments = (source, target, overwrite)
+        return await self._call(
+            tuple[Fetched, ...], _native.Files.get, *arguments, progress=progress
+        )
+
+    async def redeem(self, code: str) -> tuple[Offer, ...]:
+        """Returns what a code offers, without downloading it. `get` still accepts the code."""
+        return await self._call(tuple[Offer, ...], _native.Files.redeem, code)
+
+    async def list(self) -> tuple[Entry, ...]:
+        """Returns the shares, downloads and stored copies of the data directory."""
+        return await self._call(tuple[Entry, ...], _native.Files.list)
+
+    async def unshare(self, path_or_cid: StrPath) -> tuple[Entry, ...]:
+        """Ends a share and returns the removed entries. The files stay."""
+        return await self._call(tuple[Entry, ...], _native.Files.unshare, path_or_cid)
+
+    async def store(
+        self, path: StrPath, *, parity: str | None = None, progress: OnProgress = None
+    ) -> Stored:
+        """Copies a file or directory into the data directory. `parity` is as in `share`."""
+        return await self._call(Stored, _native.Files.store, path, parity, progress=progress)
+
+    async def retrieve(
+        self,
+        name_or_cid: StrPath,
+        target: StrPath,
+        *,
+        overwrite: bool = False,
+        progress: OnProgress = None,
+    ) -> Retrieved:
+        """Writes a stored copy to `target`, verifying every block."""
+        arguments = (name_or_cid, target, overwrite)
+        return await self._call(Retrieved, _native.Files.retrieve, *arguments, progress=progress)
+
+    async def discard(self, name_or_cid: StrPath) -> tuple[Entry, ...]:
+        """Removes a stored copy and returns the removed entries."""
+        return await self._call(tuple[Entry, ...], _native.Files.discard, name_or_cid)
+
+    async def clean(self) -> Cleaned:
+        """Deletes the blocks that no entry refers to."""
+        return await self._call(Cleaned, _native.Files.clean)
+
+    async def verify(self, *what: StrPath, progress: OnProgress = None) -> tuple[Verified, ...]:
+        """Checks paths, names or CIDs against their hashes; by default every entry. Corruption is
+        reported in the results and raises nothing.
+        """
+        return await self._call(tuple[Verified, ...], _native.Files.verify, what, progress=progress)
+
+    async def repair(self, *what: StrPath, progress: OnProgress = None) -> tuple[Repair, ...]:
+        """Repairs corrupt files from parity, or else from peers. Without arguments it repairs all
+        corruption and leaves modified or deleted files alone.
+        """
+        return await self._call(tuple[Repair, ...], _native.Files.repair, what, progress=progress)
+
+    async def follow(self, ticket_or_peer: str, name: str | None = None) -> Publisher:
+        """Follows a publisher, so that `search` covers what it publishes."""
+        return await self._call(Publisher, _native.Files.follow, ticket_or_peer, name)
+
+    async def following(self) -> tuple[Publisher, ...]:
+        """Refreshes and returns the followed publishers."""
+        return await self._call(tuple[Publisher, ...], _native.Files.following)
+
+    async def unfollow(self, name: str) -> None:
+        """Stops following a publisher."""
+        await self._call(object, _native.Files.unfollow, name)
+
+    async def search(
+        self, words: str, *, everywhere: bool = False, timeout: float = 5
+    ) -> tuple[Match, ...]:
+        """Finds files whose path contains all words, among followed publishers and on the LAN.
+        `everywhere` also queries the DHT. `timeout` is in seconds.
+        """
+        return await self._call(tuple[Match, ...], _native.Files.search, words, everywhere, timeout)
+
+    async def nearby(self, *, timeout: float = 2) -> tuple[Neighbor, ...]:
+        """Returns the machines on the LAN that have listed shares. `timeout` is in seconds."""
+        return await self._call(tuple[Neighbor, ...], _native.Files.nearby, timeout)
+
+    async def providers(self, ticket_or_cid: str) -> tuple[str, ...]:
+        """Returns the ids of the peers that announce this content in the DHT."""
+        return await self._call(tuple[str, ...], _native.Files.providers, ticket_or_cid)
+
+    async def status(self) -> Status:
+        """Returns the node's addresses, connections and per-peer statistics."""
+        return await self._call(Status, _native.Files.status)
+
+    async def set_rate_limits(self, *, up: int | None, down: int | None) -> None:
+        """Sets both transfer limits, in bytes per second. `None` is unlimited."""
+        await self._call(object, _native.Files.set_rate_limits, up, down)
+
+    async def stop_requested(self) -> None:
+        """Waits until the node is closed or, with `daemon=True`, receives `peerglass stop`. An
+        attached handle returns at once.
+        """
+        await self._call(object, _native.Files.stop_requested)
+
+    async def close(self) -> None:
+        """Stops the node, unless another process runs it. Later calls raise `ClosedError`."""
+        await self._call(object, _native.Files.close)
+
+    async def _call(
+        self,
+        result: type[T],
+        method: Callable[..., _native.Call],
+        *arguments: object,
+        progress: OnProgress = None,
+    ) -> T:
+        def start(done: Callable[..., object], report: Callable[[str], object]) -> _native.Call:
+            native = self._native if progress is None else self._native.with_progress(report)
+            return method(native, *arguments, done)
+
+        return decode(result, await wait(self._channel, start, progress))

@@ -1,0 +1,103 @@
+"""Opening a data directory."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable
+from typing import Literal
+
+from peerglass import _native
+from peerglass._native import PeerglassError
+from peerglass.files._blocking import BlockingFiles
+from peerglass.files._calls import Channel, finish, loop_channel, thread_channel, wait
+from peerglass.files._handle import Files, StrPath
+
+_LOG = logging.getLogger("peerglass.files")
+
+
+def open(
+    dir: StrPath | None = None,
+    *,
+    network: Literal["lan", "private", "ipfs"] | None = None,
+    listen: str | Iterable[str] = (),
+    announce: str | Iterable[str] = (),
+    bootstrap: str | Iterable[str] = (),
+    relay: str | Iterable[str] = (),
+    upnp: bool = False,
+    relaying: bool = True,
+    mdns: bool | None = None,
+    invitation: StrPath | None = None,
+    download_only: bool = False,
+    earlier_shares: bool = False,
+    daemon: bool = False,
+    timeout: float = 60,
+) -> Opening:
+    """Returns a context manager that starts a node in a data directory, or attaches to the process
+    that already serves it.
+
+    Args:
+        dir: The data directory; by default that of the `peerglass` command.
+        network: The network to join; by default `lan`, or `private` with `relay` or `upnp`.
+        listen: Multiaddrs to listen on; by default TCP and QUIC on all interfaces.
+        announce: Further multiaddrs to advertise, such as a forwarded port.
+        bootstrap: Multiaddrs of peers to join through.
+        relay: Multiaddrs of relays, for a node behind NAT.
+        upnp: Whether to request a port mapping from the router.
+        relaying: Whether to act as a relay for other peers.
+        mdns: Whether to discover peers by mDNS; by default as the network does.
+        invitation: The key file of a closed group, from `peerglass invite`.
+        download_only: Whether to be a client that serves nothing. `share` then fails.
+        earlier_shares: Whether to serve what was shared from this directory before.
+        daemon: Whether to accept shares and `peerglass stop` from other processes.
+        timeout: Seconds without an answer after which `get`, `redeem`, `repair` and `follow` fail.
+    """
+    options = {
+        "network": network or ("private" if relay or upnp else "lan"),
+        "listen": _listed(listen),
+        "announce": _listed(announce),
+        "bootstrap": _listed(bootstrap),
+        "relay": _listed(relay),
+        "upnp": upnp,
+        "relaying": relaying,
+        "mdns": mdns,
+        "invitation": invitation,
+        "download_only": download_only,
+        "earlier_shares": earlier_shares,
+        "daemon": daemon,
+        "timeout": timeout,
+    }
+    return Opening(lambda done: _native.open_files(dir, options, _LOG, done))
+
+
+def _listed(addresses: str | Iterable[str]) -> list[str]:
+    return [addresses] if isinstance(addresses, str) else list(addresses)
+
+
+class Opening:
+    """What `open` returns. `async with` gives a `Files`, and `with` a `BlockingFiles`; leaving the
+    block closes the handle.
+    """
+
+    def __init__(self, start: Callable[[Callable[..., object]], _native.Call]) -> None:
+        self._start = start
+        self._files: Files | None = None
+
+    async def __aenter__(self) -> Files:
+        return await self._open(loop_channel)
+
+    async def __aexit__(self, *_: object) -> None:
+        files, self._files = self._files, None
+        if files is not None:
+            await files.close()
+
+    def __enter__(self) -> BlockingFiles:
+        return BlockingFiles(finish(self._open(thread_channel)))
+
+    def __exit__(self, *_: object) -> None:
+        finish(self.__aexit__())
+
+    async def _open(self, channel: Channel) -> Files:
+        if self._files is not None:
+            raise PeerglassError("this `files.open(…)` is already in use: call it again")
+        self._files = Files(await wait(channel, lambda done, _: self._start(done)), channel)
+        return self._files

@@ -1,0 +1,237 @@
+"""File sharing from Python, between nodes on the loopback interface."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import os
+import random
+import re
+import sys
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from peerglass import PeerglassError, files
+from test_released import run_offline
+
+CONTENT = random.Random(1).randbytes(3_000_000)
+PAGE = Path(__file__).resolve().parents[2] / "docs/files.md"
+
+
+@pytest.fixture(autouse=True)
+def workspace(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("x.bin").write_bytes(CONTENT)
+
+
+def local(name: str, **options: Any) -> files.Opening:
+    return files.open(name, network="private", listen="/ip4/127.0.0.1/tcp/0", **options)
+
+
+def address(node: files.BlockingFiles) -> str:
+    status = node.status()
+    return f"{status.addresses[0].split('/p2p/')[0]}/p2p/{status.peer}"
+
+
+@pytest.fixture
+def a() -> Iterator[files.BlockingFiles]:
+    with local("a") as node:
+        yield node
+
+
+@pytest.fixture
+def b(a: files.BlockingFiles) -> Iterator[files.BlockingFiles]:
+    with local("b", bootstrap=[address(a)]) as node:
+        yield node
+
+
+def test_the_examples_of_the_manual_run(tmp_path: Path) -> None:
+    for example in re.findall(r"```python\n(.*?)```", PAGE.read_text(), re.DOTALL):
+        run_offline([sys.executable, "-c", example], tmp_path)
+    assert Path("y.bin").read_bytes() == Path("z.bin").read_bytes() == CONTENT
+
+
+def test_a_download_reports_its_progress_and_its_sources() -> None:
+    reports: list[tuple[files.Progress, threading.Thread]] = []
+
+    def report(progress: files.Progress) -> None:
+        reports.append((progress, threading.current_thread()))
+
+    async def transfer() -> None:
+        async with local("a") as a, local("b") as b:
+            share = await a.share("x.bin")
+            [fetched] = await b.get(share.ticket, "y.bin", progress=report)
+            assert (fetched.cid, fetched.bytes) == (share.cid, len(CONTENT))
+            sender, receiver = await a.status(), await b.status()
+            assert list(fetched.blocks_by_peer) == [sender.peer]
+            [account] = receiver.accounts
+            assert account.peer == sender.peer and account.taken >= len(CONTENT)
+            [again] = await b.get(share.ticket, "y.bin")
+            assert again.was_present and not fetched.was_present
+
+    asyncio.run(transfer())
+    assert Path("y.bin").read_bytes() == CONTENT
+    assert {thread for _, thread in reports} == {threading.current_thread()}
+    assert reports[-1][0] == files.Progress(stage="fetching", done=len(CONTENT), total=len(CONTENT))
+
+
+def test_a_cancelled_download_resumes() -> None:
+    async def transfer() -> None:
+        async with local("a") as a, local("b") as b:
+            share = await a.share("x.bin")
+            await a.set_rate_limits(up=300_000, down=None)
+
+            def cancel(progress: files.Progress) -> None:
+                if progress.stage == "fetching" and progress.done:
+                    task.cancel()
+
+            task = asyncio.create_task(b.get(share.ticket, "y.bin", progress=cancel))
+            with pytest.raises(asyncio.CancelledError):
+                await task
+            assert not Path("y.bin").exists()
+            await a.set_rate_limits(up=None, down=None)
+            [fetched] = await b.get(share.ticket, "y.bin")
+            assert fetched.bytes_received < len(CONTENT)
+
+    asyncio.run(transfer())
+    assert Path("y.bin").read_bytes() == CONTENT
+
+
+def test_an_exception_in_progress_reaches_a_blocked_caller(
+    a: files.BlockingFiles, b: files.BlockingFiles
+) -> None:
+    def interrupt(_: files.Progress) -> None:
+        raise KeyboardInterrupt
+
+    share = a.share("x.bin")
+    a.set_rate_limits(up=300_000, down=None)
+    with pytest.raises(KeyboardInterrupt):
+        b.get(share.ticket, "y.bin", progress=interrupt)
+    assert not Path("y.bin").exists()
+
+
+def test_the_blocking_form_works_inside_an_event_loop() -> None:
+    async def notebook_cell() -> files.Share:
+        with local("a") as a:
+            return a.share("x.bin", hash="sha256")
+
+    assert asyncio.run(notebook_cell()).bytes == len(CONTENT)
+
+
+def test_the_blocking_form_has_every_method() -> None:
+    public = [name for name in vars(files.Files) if not name.startswith("_")]
+    assert public == [name for name in vars(files.BlockingFiles) if not name.startswith("_")]
+    for name in public:
+        assert not inspect.iscoroutinefunction(getattr(files.BlockingFiles, name))
+
+
+def test_a_code_is_inspected_and_then_downloaded(
+    a: files.BlockingFiles, b: files.BlockingFiles
+) -> None:
+    code = a.share("x.bin", code=True).code
+    assert code is not None
+    [offer] = b.redeem(code)
+    assert (offer.name, offer.bytes) == ("x.bin", len(CONTENT))
+    [fetched] = b.get(code, "y.bin")
+    assert Path(fetched.path).read_bytes() == CONTENT
+
+
+def test_shares_are_listed_and_ended(a: files.BlockingFiles) -> None:
+    share = a.share(Path("x.bin"))
+    [entry] = a.list()
+    assert (entry.cid, entry.kind, entry.served) == (share.cid, "shared", True)
+    assert [removed.cid for removed in a.unshare("x.bin")] == [share.cid]
+    assert a.list() == ()
+
+
+def test_a_copy_is_stored_retrieved_and_discarded(a: files.BlockingFiles) -> None:
+    stored = a.store("x.bin", parity="4+2")
+    assert stored.parity_bytes > 0
+    Path("y.bin").write_text("in the way")
+    with pytest.raises(PeerglassError, match=r"y\.bin"):
+        a.retrieve(stored.cid, "y.bin")
+    assert a.retrieve(stored.cid, "y.bin", overwrite=True).bytes == len(CONTENT)
+    assert Path("y.bin").read_bytes() == CONTENT
+    assert "copied" in [entry.kind for entry in a.discard(stored.cid)]
+    a.clean()
+    assert a.clean() == files.Cleaned(blocks=0, bytes=0)
+
+
+def test_corruption_is_found_and_repaired_from_parity(a: files.BlockingFiles) -> None:
+    a.share("x.bin", parity="4+2")
+    before = os.stat("x.bin")
+    with open("x.bin", "r+b") as file:
+        file.write(bytes(100))
+    os.utime("x.bin", ns=(before.st_atime_ns, before.st_mtime_ns))
+
+    [verified] = a.verify()
+    assert not verified.whole and verified.damaged[0].damage == "decayed"
+    assert verified.parity is not None and verified.parity.code == "4+2"
+    [repair] = a.repair("x.bin")
+    assert (repair.state, repair.from_) == ("mended", "parity")
+    assert Path("x.bin").read_bytes() == CONTENT
+
+
+def test_a_follower_finds_what_is_published(a: files.BlockingFiles, b: files.BlockingFiles) -> None:
+    share = a.share("x.bin", publish=True)
+    assert b.follow(share.ticket, "anna").files == 1
+    assert [publisher.name for publisher in b.following()] == ["anna"]
+    [match] = b.search("x.bin", timeout=1)
+    assert (match.who, match.bytes) == ("anna", len(CONTENT))
+    b.unfollow("anna")
+    assert b.following() == ()
+
+
+def test_content_that_is_not_shared_has_no_provider(
+    a: files.BlockingFiles, b: files.BlockingFiles
+) -> None:
+    assert b.providers(a.store("x.bin").cid) == ()
+
+
+def test_a_second_handle_attaches_to_a_daemon(b: files.BlockingFiles) -> None:
+    with local("daemon", daemon=True) as daemon:
+        with files.open("daemon", network="private") as client:
+            assert client.attached and not daemon.attached
+            assert client.dir.samefile("daemon")
+            share = client.share("x.bin")
+        b.get(share.ticket, "y.bin")
+    assert Path("y.bin").read_bytes() == CONTENT
+
+
+def test_a_download_only_client_serves_nothing(a: files.BlockingFiles) -> None:
+    with local("client", download_only=True) as client:
+        client.get(a.share("x.bin").ticket, "y.bin")
+        assert Path("y.bin").read_bytes() == CONTENT
+        assert [entry.served for entry in client.list()] == [False]
+        with pytest.raises(files.InvalidInputError, match="download"):
+            client.share("x.bin")
+
+
+def test_errors_have_classes_and_name_their_object(a: files.BlockingFiles) -> None:
+    with pytest.raises(files.InvalidInputError, match=r"missing\.bin"):
+        a.share("missing.bin")
+    with pytest.raises(files.InvalidInputError, match="md5"):
+        a.share("x.bin", hash="md5")  # type: ignore[arg-type]
+    with pytest.raises(files.InvalidInputError, match="timeout -1"):
+        a.nearby(timeout=-1)
+    with pytest.raises(files.InvalidInputError, match="moon"), files.open("c", network="moon"):  # type: ignore[arg-type]
+        pass
+    ticket = a.share("x.bin").ticket
+    a.close()
+    with pytest.raises(files.ClosedError):
+        a.status()
+    with local("b", timeout=1) as b, pytest.raises(files.NotFoundError):
+        b.get(ticket, "y.bin")
+
+
+def test_an_opening_is_used_by_one_block_at_a_time() -> None:
+    opening = local("a")
+    with opening as first:
+        peer = first.status().peer
+        with pytest.raises(PeerglassError, match="already in use"), opening:
+            pass
+    with opening as second:
+        assert second.status().peer == peer
