@@ -1,0 +1,27 @@
+//! Peer-to-peer file sharing, messaging and simulation: the library behind the `peerglass` command.
+//!
+//! Each protocol is a sans-IO state machine, so the same code runs on real networks, in a
+//! deterministic simulator and in a model checker. This crate is the only dependency you need.
+//!
+//! | module | use it to |
+//! |---|---|
+//! | [`files`] | share, download, store and repair files |
+//! | [`net`] | send end-to-end encrypted messages between programs |
+//! | [`lab`] | run scenarios and experiments in the simulator |
+//! | [`protocol`] | write a protocol of your own |
+//!
+//! [`files`], [`net`] and [`protocol::node`] need a Tokio runtime. Use your own, or the
+//! re-exported [`tokio`], as the examples do.
+
+// The other files in this directory are modules of the binary.
+#[path = "library/files.rs"]
+pub mod files;
+#[path = "library/lab.rs"]
+pub mod lab;
+#[path = "library/net.rs"]
+pub mod net;
+#[path = "library/protocol.rs"]
+pub mod protocol;
+
+#[doc(no_inline)]
+pub use {serde, tokio};

@@ -1,0 +1,27 @@
+//! Reliable, end-to-end encrypted messaging between programs.
+//!
+//! ```
+//! use peerglass::net::{Item, World};
+//!
+//! // A simulated network. `Net::open("alice.db").await` gives the same handle on real sockets.
+//! let mut world = World::new(1);
+//! let (alice, bob) = (world.open("alice"), world.open("bob"));
+//! let to = alice.add(world.introduce("alice", "bob"));
+//!
+//! let received = world.run(async move {
+//!     alice.send(to, "hello").await.ok()?;
+//!     bob.next().await
+//! })?;
+//! assert!(matches!(received, Some(Item::Message(message)) if message.text() == Some("hello")));
+//! # Ok::<(), peerglass::net::Stuck>(())
+//! ```
+//!
+//! [`Net`] is the handle and [`Settings`] configures it. A [`Card`] is a signed contact record, and
+//! a [`Carrier`] is a transport.
+
+pub use peerglass_net::{
+    About, Address, AskError, Broadcast, Card, CardError, Carrier, Config, Contact, DialFailure,
+    Hint, Id, Item, Message, Net, OpenError, Public, Question, ReachError, Received, SendError,
+    Sent, Settings, SettingsError, Signal, State, Stopped, Stranger, Strangers, Stuck, Tier,
+    Trouble, Unanswered, Undelivered, Unsent, World, carrier, carriers,
+};
