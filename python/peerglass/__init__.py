@@ -8,13 +8,14 @@
 A `Scenario` describes a simulation. `Scenario.simulate` returns a `Run`, which has tables for
 pandas, Polars, PyArrow and DuckDB, charts for notebooks, and every step of every algorithm.
 `Scenario.check` is a bounded model checker. An `Experiment` compares scenarios, and a `Node` runs
-the same protocol on real sockets. `peerglass.net` sends messages between programs.
+the same protocol on real sockets. `peerglass.files` shares files, and `peerglass.net` sends
+messages between programs.
 
 In this API a *law* is an invariant, a *surprise* is a fault that the model checker injects, and an
 *ask* is a command from the application to its peer.
 """
 
-from peerglass import net
+from peerglass import files, net
 from peerglass._native import Context, Peer, PeerglassError, __version__
 from peerglass.experiment import Comparison, Experiment
 from peerglass.faults import copies, crash, delay, loss, partition
@@ -53,6 +54,7 @@ __all__ = [
     "copies",
     "crash",
     "delay",
+    "files",
     "identity",
     "loss",
     "message",

@@ -125,17 +125,19 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
+/// Returns a reader of `bytes` pseudo-random bytes, the same on every run.
+fn keystream(bytes: u64) -> impl Read {
+    Read::take(support::Keystream::new("v1-2025-seed"), bytes)
+}
+
 fn write_input(path: &std::path::Path) -> std::io::Result<()> {
     let mut out = std::fs::File::create(path)?;
-    std::io::copy(
-        &mut support::Keystream::new("v1-2025-seed").take_bytes(GIB),
-        &mut out,
-    )?;
+    std::io::copy(&mut keystream(GIB), &mut out)?;
     Ok(())
 }
 
 fn last_byte() -> std::io::Result<Vec<u8>> {
-    let mut stream = support::Keystream::new("v1-2025-seed").take_bytes(GIB + 1);
+    let mut stream = keystream(GIB + 1);
     std::io::copy(&mut (&mut stream).take(GIB), &mut std::io::sink())?;
     let mut last = Vec::new();
     stream.read_to_end(&mut last)?;

@@ -29,6 +29,7 @@ pub(crate) const LOOKING: &str = "look at what is shared";
 
 /// Access to one store.
 #[derive(Clone)]
+#[allow(clippy::large_enum_variant, reason = "an operation holds one")]
 pub(crate) enum Store {
     /// There is no store yet.
     Missing,
