@@ -1,19 +1,21 @@
-//! [`Carrier`]: what leads to others. A LAN, libp2p, WebSockets; a mesh of radios, a mixnet.
+//! [`Carrier`]: the transport interface. A *carrier* is a transport, such as a LAN, libp2p or
+//! WebSockets; a radio mesh or a mixnet would fit too.
 //!
-//! A carrier moves frames of 1,200 bytes and more, and may lose, double and reorder them. All else is
-//! seen to above it: that messages arrive once, that nobody can read them, and which carrier is
-//! taken. So there is little to do for whoever writes one:
+//! A transport moves frames of at least 1,200 bytes, and may lose, duplicate and reorder them. The
+//! layer above provides deduplication, retransmission, encryption and transport selection, so an
+//! implementation is small:
 //!
 //! ```text
-//!   poll ──▶ Signal::Places     these addresses hear announcements: broadcast addresses, open links
-//!            Signal::Hints      others can reach this peer here
-//!            Signal::Frame      something came
-//!            Signal::Lost       nobody is at this address
-//!            Signal::Down       it cannot be used now, and why
-//!   send ◀── a frame for an address; if that is not connected, it is dialled
+//!   poll ──▶ Signal::Places     where announcements go: broadcast addresses, open connections
+//!            Signal::Hints      the addresses at which this peer is reachable
+//!            Signal::Frame      a frame has arrived
+//!            Signal::Lost       an address is unreachable
+//!            Signal::Down       the transport is unavailable, and why
+//!   send ◀── a frame for an address, which is dialled if it is not connected
 //! ```
 //!
-//! A carrier that is not there says so. It never pretends: what it takes has left, or is about to.
+//! A transport that is unavailable must report it. A frame that it accepts has been sent or is
+//! about to be.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};

@@ -1,11 +1,11 @@
-//! The carriers that there are.
+//! The built-in transports.
 //!
-//! | carrier | leads to | needs |
+//! | transport | reaches | needs |
 //! |---|---|---|
-//! | [`Lan`] | everybody on the same network, who are found by themselves | nothing |
-//! | [`Libp2p`] | peers of a node: over TCP and QUIC, as far as it can cross routers | a node |
-//! | [`WebSocket`] | whoever listens at an address, also through a web proxy | an address |
-//! | [`Hub`] | others in the same program: for tests | nothing |
+//! | [`Lan`] | every peer on the local network, discovered automatically | nothing |
+//! | [`Libp2p`] | peers of a node, over TCP and QUIC, with NAT traversal where possible | a node |
+//! | [`WebSocket`] | a peer that listens at an address, also through an HTTP proxy | an address |
+//! | [`Hub`] | peers in the same process, for tests | nothing |
 
 mod lan;
 pub(crate) mod libp2p;

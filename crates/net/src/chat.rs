@@ -1,24 +1,23 @@
-//! Conversations on a real LAN: [`Chat`](peerglass_chat::Chat), driven by UDP sockets, a disk and a
-//! clock.
+//! Chat on a real LAN: [`Chat`](peerglass_chat::Chat), driven by UDP sockets, a disk and a clock.
 //!
 //! ```text
 //!            every interface's broadcast address, port 50999
 //!                 ▲                          │
 //!   ┌─────────────┴──────────┐   ┌───────────▼────────────┐
-//!   │ own socket, free port  │   │ shared socket, 50999   │   several peers on one machine
-//!   │ sends all, hears       │   │ hears broadcasts       │   share it
-//!   │ what is for this peer  │   └───────────┬────────────┘
+//!   │ own socket, any port:  │   │ shared socket, 50999:  │   several peers on one machine
+//!   │ sends everything,      │   │ receives broadcasts    │   share it
+//!   │ receives unicast       │   └───────────┬────────────┘
 //!   └─────────────▲──────────┘               │
 //!                 └────────── Lan ◀──────────┘
 //!                              │  handler ──▶ saves ──▶ disk ──▶ datagrams, timers, events
 //!                             Chat
 //! ```
 //!
-//! Friends who are on no LAN with this peer are reached over libp2p ([`Lan::go_beyond`]): they meet by
-//! an [`Invitation`], and are announced to one by one.
+//! Friends outside the LAN are reached over libp2p ([`Lan::go_beyond`]). They connect with an
+//! [`Invitation`], and each receives announcements by unicast.
 //!
-//! [`Lan`] is no task of its own: whoever has one calls [`Lan::next`] in a loop, and nothing happens
-//! between two calls. So there are no locks and no queues to fill up.
+//! [`Lan`] does not spawn a task for the protocol. Its owner calls [`Lan::next`] in a loop, and the
+//! protocol makes no progress between calls, so it needs no locks or queues.
 
 mod addresses;
 mod far;

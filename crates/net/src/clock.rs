@@ -1,4 +1,4 @@
-//! A clock that tells Unix time and never goes back.
+//! A monotonic clock that reports Unix time.
 
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 

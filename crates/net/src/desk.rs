@@ -1,6 +1,6 @@
-//! [`Desk`]: between callers, who wait for answers, and a [`Mail`](peerglass_mail::Mail), which
-//! takes commands and tells events. Both drivers have one for each peer, the real one and the
-//! simulated one: so an application cannot tell them apart.
+//! [`Desk`]: the request dispatcher. It turns calls into commands for a
+//! [`Mail`](peerglass_mail::Mail), and its events into replies. The real and the simulated driver
+//! both use one per peer, so an application cannot tell them apart.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,14 +1,14 @@
-//! The loop between callers, carriers, disk, clock and protocol.
+//! The event loop that connects the messaging protocol to callers, transports, disk and clock.
 //!
 //! ```text
-//!   calls ─────┐                                                 ┌──▶ frames, to carriers
+//!   calls ─────┐                                                 ┌──▶ frames, to transports
 //!   signals ───┼──▶ handlers of Mail ──▶ saves ──one write──▶ disk ──▶ events, to callers
-//!   timers ────┘    (all that is there)                          └──▶ timers
+//!   timers ────┘    (all ready inputs)                           └──▶ timers
 //! ```
 //!
-//! Everything that has come up is handled before the disk is asked once: a disk that takes two
-//! milliseconds for a write still takes thousands of messages a second. Nothing leaves before what it
-//! depends on is written.
+//! All ready inputs are handled before a single disk write (group commit), so a disk that needs two
+//! milliseconds per write still sustains thousands of messages a second. The [`Runtime`] releases
+//! no effect before the state that it depends on is written.
 
 use std::collections::VecDeque;
 use std::future::{pending, poll_fn};

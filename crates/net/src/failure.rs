@@ -1,4 +1,4 @@
-//! [`DialFailure`]: why an address could not be dialled, and the table of the latest reasons.
+//! [`DialFailure`]: why a dial failed, and the table of the latest failures.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! One network over every way to reach somebody.
+//! Reliable, end-to-end encrypted messaging with one API over every transport.
 //!
 //! ```no_run
 //! # use peerglass_net::{Card, Item, Net};
@@ -18,8 +18,9 @@
 //! # Ok(()) }
 //! ```
 //!
-//! Which carrier is taken, what is sent again, and how it is sealed is seen to by
-//! [`peerglass_mail`]. This crate gives it sockets, a disk and a clock, or a simulated world:
+//! A *carrier* is a transport, and a *card* is a signed contact record. The sans-IO protocol in
+//! [`peerglass_mail`] selects the transport, retransmits and encrypts. This crate runs it with
+//! sockets, a disk and a clock, or in the simulator:
 //!
 //! ```text
 //!                       application
@@ -27,19 +28,20 @@
 //!                           Net ───────────── the same calls
 //!                 ┌──────────┴──────────┐
 //!              driver                 World
-//!    carriers, disk, system's clock   simulator, virtual time
+//!    transports, disk, system clock   simulator, virtual time
 //! ```
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | `net`, `message` | [`Net`], and what is said and heard |
+//! | `net`, `message` | [`Net`], and the messages that it sends and receives |
 //! | `settings` | [`Settings`], from code, a file and the environment |
-//! | [`carrier`], [`carriers`] | what leads to others: the trait, and those there are |
-//! | `driver`, `desk`, `places` | the loop; who waits for which answer; addresses |
-//! | `failure`, `steps` | why a dial failed; corrections of the system clock |
+//! | [`carrier`], [`carriers`] | the transport trait and its implementations |
+//! | `driver`, `desk` | the event loop; matching of replies to callers |
+//! | `handles`, `places` | the address table, and its use for messaging |
+//! | `failure`, `steps` | dial failures; corrections of the system clock |
 //! | `world` | [`World`]: applications in the simulator |
-//! | `metrics` | counts for Prometheus |
-//! | [`chat`] | the driver of `peerglass chat` on a LAN |
+//! | `metrics` | Prometheus metrics |
+//! | [`chat`] | the driver of `peerglass chat` |
 
 pub mod carrier;
 pub mod carriers;

@@ -1,7 +1,7 @@
-//! [`Log`]: what a peer does and decides, as lines of JSON for whatever collects logs.
+//! [`Log`]: a peer's actions and decisions as JSON Lines, for log collectors.
 //!
-//! Each line is a record. Those about a message have its `id`, which is the same at sender and
-//! receiver, on every carrier and after every restart. No line holds what a message says.
+//! Each line is a record. Records about a message carry its `id`, which is the same at sender and
+//! receiver, on every transport and across restarts. Message contents are never logged.
 
 use std::fs::File;
 use std::io::{self, Write};

@@ -1,4 +1,4 @@
-//! What applications say and hear.
+//! The messages, requests and broadcasts that applications send and receive.
 
 use std::fmt;
 use std::time::Duration;
@@ -205,7 +205,7 @@ impl Question {
 
 impl Drop for Question {
     fn drop(&mut self) {
-        self.reply(Err("nobody there answers this".to_owned()));
+        self.reply(Err("the application did not handle the request".to_owned()));
     }
 }
 

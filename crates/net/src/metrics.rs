@@ -1,4 +1,4 @@
-//! Counts for Prometheus, in the text format of OpenMetrics 1.0.
+//! Prometheus metrics, in the OpenMetrics 1.0 text format.
 
 use peerglass_mail::{Contact, Event, State};
 use prometheus_client::encoding::EncodeLabelSet;
@@ -68,30 +68,29 @@ impl Metrics {
 
     fn register(&mut self) {
         let all = &mut self.registry;
-        all.register("frames_sent", "Frames that left", self.sent.clone());
+        all.register("frames_sent", "Frames sent", self.sent.clone());
         let bytes = self.sent_bytes.clone();
-        all.register_with_unit(
-            "frames_sent",
-            "Bytes of frames that left",
-            Unit::Bytes,
-            bytes,
-        );
-        all.register("frames_received", "Frames that came", self.received.clone());
-        let help = "Frames that a carrier did not take";
+        all.register_with_unit("frames_sent", "Bytes of frames sent", Unit::Bytes, bytes);
+        all.register("frames_received", "Frames received", self.received.clone());
+        let help = "Frames that a transport rejected";
         all.register("frames_unsent", help, self.unsent.clone());
-        let help = "Attempts to connect that failed, by cause";
+        let help = "Failed connection attempts, by cause";
         all.register("dials_failed", help, self.dials_failed.clone());
         all.register(
             "carrier_up",
-            "Whether a carrier can be used",
+            "Whether a transport is available",
             self.is_up.clone(),
         );
-        let help = "Messages of this peer, by how far they have come";
+        let help = "Outgoing messages, by delivery state";
         all.register("messages", help, self.messages.clone());
-        all.register("messages_received", "Messages that came", self.came.clone());
-        let help = "Messages that have not arrived yet";
+        all.register("messages_received", "Messages received", self.came.clone());
+        let help = "Messages awaiting acknowledgement";
         all.register("messages_waiting", help, self.waiting.clone());
-        all.register("contacts_near", "Contacts who are there", self.near.clone());
+        all.register(
+            "contacts_near",
+            "Contacts that are online",
+            self.near.clone(),
+        );
     }
 
     pub(crate) fn sent(&self, carrier: u8, bytes: usize) {

@@ -1,4 +1,4 @@
-//! [`Net`]: what an application does with its messages.
+//! [`Net`]: the messaging API for applications.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -38,7 +38,7 @@ pub struct Stopped(pub Option<String>);
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SendError {
     /// It was not taken.
-    #[error("the message is not sent: {0}")]
+    #[error("the message was not sent: {0}")]
     Unsent(#[from] Unsent),
     /// There is no peer any more. It may be on disk.
     #[error(transparent)]
@@ -76,13 +76,13 @@ impl ReachError {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Undelivered {
     /// The receiver does not take it.
-    #[error("they do not take it: {0}")]
+    #[error("the receiver refused the message: {0}")]
     Refused(Refusal),
     /// Nobody has said in time that it has arrived. It may have.
-    #[error("nobody has said in time that it has arrived")]
+    #[error("the message expired before it was acknowledged; it may still have been delivered")]
     Expired,
     /// It was given up.
-    #[error("it was cancelled")]
+    #[error("the message was cancelled")]
     Cancelled,
     /// There is no peer any more. What is on disk goes on when it is started again.
     #[error(transparent)]

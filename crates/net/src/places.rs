@@ -1,4 +1,4 @@
-//! Handles for addresses, of all carriers in one table.
+//! The address table of the messaging driver, shared by all of its transports.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};

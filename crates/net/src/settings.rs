@@ -1,4 +1,4 @@
-//! [`Settings`]: how a peer is set up, from code, a file and the environment.
+//! [`Settings`]: a peer's configuration, from code, a file and the environment.
 
 mod ways;
 
@@ -54,7 +54,7 @@ pub enum OpenError {
     #[error(transparent)]
     Disk(#[from] SavedError),
     /// Its file cannot be made.
-    #[error("{path} cannot be made: {source}", path = .path.display())]
+    #[error("cannot create {path}: {source}", path = .path.display())]
     File {
         /// Which.
         path: PathBuf,
@@ -62,13 +62,14 @@ pub enum OpenError {
         source: io::Error,
     },
     /// It is of something else, or of a later version.
-    #[error("there is no peer in {}: name another file, or move it away to begin anew", .0.display())]
+    #[error("{} does not contain readable peer state: choose another file, or move it away to \
+             start afresh", .0.display())]
     Unreadable(PathBuf),
     /// There is no key without randomness.
-    #[error("the system gives no random numbers: {0}")]
+    #[error("the system's random number generator failed: {0}")]
     Dice(#[from] getrandom::Error),
     /// A carrier cannot be used.
-    #[error("the carrier `{name}` cannot be used: {why}")]
+    #[error("cannot start the transport `{name}`: {why}")]
     Carrier {
         /// Which.
         name: String,
@@ -84,7 +85,7 @@ pub enum OpenError {
 #[derive(Debug, Error)]
 pub enum SettingsError {
     /// The file cannot be read.
-    #[error("the settings in {path} cannot be read: {source}", path = .path.display())]
+    #[error("cannot read the settings file {path}: {source}", path = .path.display())]
     File {
         /// Which.
         path: PathBuf,
@@ -92,7 +93,7 @@ pub enum SettingsError {
         source: io::Error,
     },
     /// It is no valid TOML, or has a key that does not exist.
-    #[error("the settings in {path} are wrong: {why}", path = .path.display())]
+    #[error("invalid settings in {path}: {why}", path = .path.display())]
     Syntax {
         /// Which file.
         path: PathBuf,
@@ -100,7 +101,7 @@ pub enum SettingsError {
         why: String,
     },
     /// A value is not one of those there are.
-    #[error("{name} is {value:?}, and has to be {expected}")]
+    #[error("invalid value {value:?} for `{name}`: it must be {expected}")]
     Value {
         /// The key, or the variable.
         name: String,
@@ -159,7 +160,7 @@ impl Settings {
         };
         let text = peerglass_core::text::decode(&bytes);
         let text =
-            text.ok_or_else(|| wrong("its encoding is not known: save it as UTF-8".to_owned()))?;
+            text.ok_or_else(|| wrong("unknown text encoding: save the file as UTF-8".to_owned()))?;
         let mut keys: Keys =
             toml::from_str(&text).map_err(|error| wrong(describe(&error, &text)))?;
         let folder = path.parent().unwrap_or(Path::new(""));
@@ -473,10 +474,10 @@ mod tests {
         for (text, expected) in [
             (
                 "strangers = \"maybe\"",
-                "has to be `ask`, `welcome` or `ignore`",
+                "must be `ask`, `welcome` or `ignore`",
             ),
-            ("carriers = [\"pigeon\"]", "has to be `lan`, `libp2p`"),
-            ("carriers = [\"lan\", \"lan\"]", "has to be named once"),
+            ("carriers = [\"pigeon\"]", "must be `lan`, `libp2p`"),
+            ("carriers = [\"lan\", \"lan\"]", "must be listed only once"),
             ("colour = 1", "unknown field `colour`"),
         ] {
             let error = read(text).err().unwrap().to_string();

@@ -1,5 +1,5 @@
-//! UDP on the networks of this machine: two sockets, one of the peer's own, and one that all programs
-//! of its kind share.
+//! UDP on the local networks, with two sockets: one private to the peer, and one on a port that all
+//! peers on the machine share.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};

@@ -1,8 +1,8 @@
 //! [`World`]: applications on a simulated network.
 //!
-//! The code of an application is the same as on real carriers: it has a [`Net`], and cannot tell what
-//! is behind it. Here that is the simulator, with virtual time. A month passes in a second, the same
-//! seed gives the same run, and whatever can go wrong does when the test says so.
+//! An application uses the same [`Net`] as on real transports, and cannot tell the difference. Here
+//! the simulator runs it in virtual time: a month passes in a second, the same seed gives the same
+//! run, and the test injects faults ([`Trouble`]) when it chooses.
 //!
 //! ```
 //! use std::time::Duration;
@@ -93,7 +93,7 @@ impl From<Trouble> for LinkFault {
 /// What was waited for does not come: in 60 days of the world it has not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error(
-    "it has not come in 60 days of the simulated world: something waits for what never happens"
+    "the future did not complete within 60 simulated days: it awaits an event that never occurs"
 )]
 pub struct Stuck;
 

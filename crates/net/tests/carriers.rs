@@ -412,14 +412,14 @@ async fn a_carrier_that_cannot_be_used_is_an_error() {
     for (text, expected) in [
         (
             format!("carriers = [\"websocket\"]\n[websocket]\nlisten = \"{at}\""),
-            format!("the carrier `websocket` cannot be used: {at} cannot be listened at"),
+            format!("cannot start the transport `websocket`: cannot listen on {at}"),
         ),
         (
             format!(
                 "carriers = [\"libp2p\"]\n[libp2p]\nlisten = [\"/ip4/127.0.0.1/tcp/{}\"]",
                 at.port()
             ),
-            "the carrier `libp2p` cannot be used".to_owned(),
+            "cannot start the transport `libp2p`".to_owned(),
         ),
         (
             "carriers = [\"libp2p\"]\n[websocket]\nproxy = \"a:1\"".to_owned(),

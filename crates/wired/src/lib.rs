@@ -1,25 +1,29 @@
-//! Any protocol, as a driver of real peers sees it: frames in, frames out.
+//! Runs any sans-IO protocol on a real transport: frames in, frames out.
 //!
-//! A driver that runs one protocol can name its types. One that runs whatever it is given cannot,
-//! and need not: all that crosses a socket is bytes.
+//! A driver for one protocol can name that protocol's types. A driver for arbitrary protocols
+//! cannot, and does not need to, because only bytes cross a socket.
 //!
 //! ```text
 //!              ┌──────────────── Wired<P> ────────────────┐
 //!   frame ────▶│ Codec::decode ──▶ P::on_message          │
 //!   clock ────▶│ Timers ─────────▶ P::on_timer  ──effects─┼──▶ World: frames, records
-//!   command ──▶│                   P::on_command          │──▶ Turn:  what is to be saved first
-//!              └──────────────────────────────────────────┘──▶ events, to whoever listens
+//!   command ──▶│                   P::on_command          │──▶ Turn:  state to persist first
+//!              └──────────────────────────────────────────┘──▶ events, to the listener
 //! ```
 //!
-//! [`Wired`] holds a protocol with its types, [`AnyPeer`] is the same without them, and [`World`]
-//! is what a driver lends it for a call. The simulator needs none of this: it has the types, and
+//! [`Wired`] holds a protocol and its codec, [`AnyPeer`] is its type-erased interface, and
+//! [`World`] is what the driver provides during a call. State is persisted before anything is sent:
+//! no effect of a call is carried out until its saves are on disk.
+//!
+//! Messaging and chat in `peerglass-net` run on the typed runtime inside [`Wired`], which keeps the
+//! timers and enforces that rule. The simulator does not use this crate: it knows the types and
 //! encodes nothing.
 //!
-//! | module | holds |
+//! | module | contents |
 //! |---|---|
-//! | [`peer`] | [`AnyPeer`], [`Wired`], and what a call leads to ([`Turn`]) |
-//! | [`world`] | [`World`], and what it is told to record ([`Note`]) |
-//! | [`timers`] | [`Timers`] in the order in which they fire |
+//! | [`peer`] | [`AnyPeer`], [`Wired`], and the result of a call ([`Turn`]) |
+//! | [`world`] | [`World`], and what it is asked to record ([`Note`]) |
+//! | [`timers`] | [`Timers`], the timer queue |
 
 pub mod peer;
 // Shared by the drivers of this workspace; not part of the stable API.

@@ -1,5 +1,5 @@
-//! [`AnyPeer`]: one peer of some protocol, without its types; and [`Wired`], which makes one of any
-//! protocol that has a codec.
+//! [`AnyPeer`], a type-erased peer, and [`Wired`], which implements it for any protocol that has a
+//! codec.
 
 use core::any::Any;
 use core::fmt;
@@ -16,7 +16,7 @@ use crate::world::{Frame, Note, World};
 
 /// What a call led to, as far as the driver has to see to it.
 #[derive(Debug, PartialEq)]
-#[must_use = "what a peer saves has to be written, or it stands still"]
+#[must_use = "the peer makes no progress until its saves are written"]
 pub enum Turn {
     /// All effects have taken hold.
     Done,
@@ -242,7 +242,7 @@ where
 fn words_of(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
     text.or_else(|| panic.downcast_ref::<String>().cloned())
-        .unwrap_or_else(|| "a panic without words".to_owned())
+        .unwrap_or_else(|| "a panic without a message".to_owned())
 }
 
 #[cfg(test)]

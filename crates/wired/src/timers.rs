@@ -1,4 +1,4 @@
-//! Timers that protocols set, in the order they fire: by time, then by the order they were set.
+//! [`Timers`]: a timer queue, ordered by deadline and then by insertion.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

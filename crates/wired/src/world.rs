@@ -1,4 +1,5 @@
-//! [`World`]: what a driver lends a peer while a handler runs.
+//! [`World`]: the clock, RNG, address book, transport and recorder that a driver provides while a
+//! handler runs.
 
 use peerglass_core::wire::Directory;
 use peerglass_core::{Describe, Known, Peer, Rng, Time, Told};

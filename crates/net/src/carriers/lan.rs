@@ -1,4 +1,4 @@
-//! UDP on the networks of this machine. Who is there hears announcements by broadcast.
+//! The LAN transport: UDP on the local networks, with discovery by broadcast.
 
 use std::collections::VecDeque;
 use std::io;
@@ -37,8 +37,8 @@ impl Lan {
         let mut signals = VecDeque::new();
         if let Some(why) = unshared {
             let why = format!(
-                "port {PORT} cannot be shared ({why}): others find this peer only once it has found \
-                 them"
+                "cannot share UDP port {PORT} ({why}): other peers discover this one only after it \
+                 has discovered them"
             );
             signals.push_back(Signal::Down(why));
         }
@@ -63,7 +63,7 @@ impl Lan {
                 self.signals.push_back(Signal::Places(places));
             }
             Err(why) => {
-                let why = format!("the networks of this machine cannot be listed: {why}");
+                let why = format!("cannot list the network interfaces: {why}");
                 self.signals.push_back(Signal::Down(why));
             }
         }
@@ -103,7 +103,7 @@ impl Carrier for Lan {
     fn send(&mut self, to: &Address, frame: Vec<u8>) -> Result<(), String> {
         let to: SocketAddr = to
             .parse()
-            .map_err(|_| format!("{to} is no address on a LAN"))?;
+            .map_err(|_| format!("{to} is not a LAN address"))?;
         let sent = self.sockets.send(to, &frame);
         match sent {
             // What a full queue does not take is lost like anything else on a LAN.

@@ -1,13 +1,14 @@
-//! Peers of a libp2p node: TCP and QUIC, encrypted, with all that the node does to reach others.
+//! The libp2p transport: encrypted TCP and QUIC connections, with the node's NAT traversal.
 //!
-//! The node runs any protocol; here it runs one that only ferries frames:
+//! A node can host any protocol. Here it hosts one that passes frames through:
 //!
 //! ```text
 //!   Carrier::send ──▶ task ──▶ Ferry ──▶ the node's streams      Ferry ──▶ task ──▶ Signal
 //! ```
 //!
-//! Addresses are multiaddrs that end in a peer id, several of one peer with commas between them. Of
-//! who has been met, `/p2p/` and the id is enough: where they were is kept beside the node's key.
+//! An address is a multiaddr that ends in a peer ID, or a comma-separated list of them for one
+//! peer. For a peer that has been connected before, `/p2p/` and the ID are enough: its last
+//! addresses are stored beside the node's key.
 
 mod ferry;
 mod harbour;
@@ -145,7 +146,7 @@ impl Carrier for Libp2p {
 
     fn send(&mut self, to: &Address, frame: Vec<u8>) -> Result<(), String> {
         let sent = self.frames.try_send((Arc::clone(to), frame));
-        sent.map_err(|error| format!("the node does not take it: {error}"))
+        sent.map_err(|error| format!("cannot queue the frame for the node: {error}"))
     }
 
     fn take_failure(&mut self, address: &Address) -> Option<DialFailure> {

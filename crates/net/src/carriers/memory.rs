@@ -1,4 +1,4 @@
-//! [`Hub`]: a carrier within one program, for tests of applications on the real clock.
+//! [`Hub`]: an in-process transport, for testing applications in real time.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -120,9 +120,9 @@ impl Carrier for Plug {
 
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Signal> {
         // The hub holds the other end for as long as this one is there.
-        self.inbox
-            .poll_recv(cx)
-            .map(|signal| signal.unwrap_or_else(|| Signal::Down("it was unplugged".to_owned())))
+        self.inbox.poll_recv(cx).map(|signal| {
+            signal.unwrap_or_else(|| Signal::Down("disconnected from the hub".to_owned()))
+        })
     }
 
     fn send(&mut self, to: &Address, frame: Vec<u8>) -> Result<(), String> {
@@ -131,7 +131,7 @@ impl Carrier for Plug {
             let plug = hub
                 .plugs
                 .get(to)
-                .ok_or_else(|| format!("nobody is at {to}"))?;
+                .ok_or_else(|| format!("no peer at {to}"))?;
             if !hub.is_cut {
                 // A full queue loses what comes.
                 let _ = plug.try_send(Signal::Frame { from, frame });

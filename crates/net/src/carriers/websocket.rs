@@ -1,18 +1,19 @@
-//! WebSockets (RFC 6455): out of networks that let nothing but the web through.
+//! The WebSocket transport (RFC 6455), for networks that allow only web traffic.
 //!
-//! One peer listens, perhaps behind a web server that speaks TLS; others dial it, through a proxy if
-//! there is one. Both can send then. Peers that can only dial meet at a friend who listens: what they
-//! send each other is held there, and handed on at once.
+//! One peer listens, optionally behind a reverse proxy that terminates TLS. The others dial it,
+//! through an HTTP proxy if one is configured, and both sides can then send. Peers that can only
+//! dial communicate through a friend that listens: a store-and-forward relay, which passes their
+//! messages on immediately.
 //!
 //! ```text
 //!   alice ──wss://carol.example──▶ carol ◀──CONNECT──── proxy ◀──── bob
 //! ```
 //!
-//! Frames are sealed before they come here, so `ws://` shows no more than `wss://` does, but for who
-//! talks to whom.
+//! Frames are already end-to-end encrypted, so `ws://` reveals no more than `wss://` does, except
+//! which peers communicate.
 //!
-//! Whoever listens cannot dial those who came to it. So a link is dialled again when it fails or
-//! breaks, even if there is nothing to send.
+//! The listener cannot dial its clients. A client therefore reconnects when a connection fails or
+//! breaks, even if it has nothing to send.
 
 mod dial;
 mod link;
@@ -43,7 +44,7 @@ const LINKS: usize = 512;
 
 /// Why nobody can be listened to.
 #[derive(Debug, Error)]
-#[error("{address} cannot be listened at: {source}")]
+#[error("cannot listen on {address}: {source}")]
 pub struct ListenError {
     /// Where.
     address: SocketAddr,
@@ -151,10 +152,13 @@ impl WebSocket {
 
     fn dial(&mut self, to: &Address) -> Result<(), String> {
         if !to.starts_with("ws://") && !to.starts_with("wss://") {
-            return Err(format!("the link to {to} is closed"));
+            return Err(format!("the connection to {to} is closed"));
         }
         if self.links.len() >= 2 * LINKS {
-            return Err(format!("there are {} links already", self.links.len()));
+            return Err(format!(
+                "the limit of {} connections is reached",
+                self.links.len()
+            ));
         }
         let (frames, out) = mpsc::channel(QUEUE);
         let (address, dialler) = (Arc::clone(to), self.dialler.clone());
@@ -258,9 +262,9 @@ impl Carrier for WebSocket {
         if !self.links.contains_key(to) {
             self.dial(to)?;
         }
-        let link = self.links.get(to).ok_or("there is no link")?;
+        let link = self.links.get(to).ok_or("not connected")?;
         let sent = link.frames.try_send(frame);
-        sent.map_err(|error| format!("the link to {to} does not take it: {error}"))
+        sent.map_err(|error| format!("cannot queue the frame for {to}: {error}"))
     }
 
     fn take_failure(&mut self, address: &Address) -> Option<DialFailure> {

@@ -1,4 +1,4 @@
-//! Handles and the addresses behind them: of machines on the LAN, and of friends elsewhere.
+//! The address table of the chat driver: hosts on the LAN, and remote friends.
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -1,7 +1,8 @@
-//! [`Far`]: friends who are not on the same LAN, over libp2p.
+//! [`Far`]: friends outside the LAN, reached over libp2p.
 //!
-//! They are announced to like a LAN, one by one: whoever this peer was invited by, and whoever came
-//! by an invitation of its own. All that is said to them goes over links that only the two can read.
+//! The friends are the peers that invited this one and the peers that used its invitation. Each
+//! receives by unicast the announcements that a LAN receives by broadcast. All traffic to them uses
+//! end-to-end encrypted connections.
 
 use std::future::{pending, poll_fn};
 use std::path::PathBuf;

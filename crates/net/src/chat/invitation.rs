@@ -1,11 +1,11 @@
-//! [`Invitation`]: where somebody is, as one word for a friend who is not on the same LAN.
+//! [`Invitation`]: a peer's addresses, encoded as one token for a friend outside the LAN.
 //!
 //! ```text
-//!   pgi1 ‖ base64url( places with commas between them ‖ id ‖ first 4 bytes of the hash of these )
+//!   pgi1 ‖ base64url( comma-separated addresses ‖ ID ‖ first 4 bytes of the hash of these )
 //! ```
 //!
-//! The id is that of a libp2p peer, which its links prove. So whoever is met by an
-//! invitation is who gave it.
+//! The ID is a libp2p peer ID, which every connection authenticates. An invitation therefore leads
+//! only to the peer that issued it.
 
 use core::fmt;
 use core::str::FromStr;
@@ -35,7 +35,7 @@ pub struct Invitation(Address);
 pub enum InvitationError {
     /// It is neither a word of that kind nor an address.
     #[error(
-        "an invitation begins with `pgi1`: paste the whole word that INVITE shows to your friend, \
+        "an invitation begins with `pgi1`: paste the whole token that INVITE shows your friend, \
          or an address like /ip4/192.0.2.1/tcp/4001/p2p/12D3KooW…"
     )]
     Prefix,

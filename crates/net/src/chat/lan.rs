@@ -1,4 +1,4 @@
-//! [`Lan`]: the loop between sockets, disk, clock and protocol.
+//! [`Lan`]: the event loop that connects the chat protocol to sockets, disk and clock.
 
 use std::collections::VecDeque;
 use std::io;
@@ -47,17 +47,17 @@ pub struct Options {
 #[derive(Debug, Error)]
 pub enum NetError {
     /// The system refuses a socket, or says nothing of its networks.
-    #[error("the network cannot be used: {0}")]
+    #[error("cannot use the network: {0}")]
     Network(#[from] io::Error),
     /// There is no key without randomness.
-    #[error("the system gives no random numbers: {0}")]
+    #[error("the system's random number generator failed: {0}")]
     Dice(#[from] getrandom::Error),
     /// The file is of something else, or of a later version.
-    #[error("there is no messenger's state in {}: name another directory, or move the file away to \
-             begin anew", .0.as_deref().unwrap_or(Path::new("memory")).display())]
+    #[error("{} does not contain readable chat state: choose another directory, or move the file \
+             away to start afresh", .0.as_deref().unwrap_or(Path::new("memory")).display())]
     Unreadable(Option<PathBuf>),
     /// There is no way to those who are not on the LAN.
-    #[error("nobody beyond the LAN can be reached: {0}")]
+    #[error("cannot reach peers outside the LAN: {0}")]
     Beyond(#[from] Libp2pError),
     /// What has to survive cannot be kept, so nothing more may be said.
     #[error(transparent)]
@@ -166,9 +166,8 @@ impl Lan {
         };
         if let Some(why) = unshared {
             let why = format!(
-                "others find this peer only once it has found them: port {} cannot be shared \
-                 ({why})",
-                PORT
+                "cannot share UDP port {PORT} ({why}): other peers discover this one only after it \
+                 has discovered them"
             );
             lan.notices.push_back(Notice::Event(Event::Warning(why)));
         }
@@ -392,7 +391,7 @@ impl Lan {
                 // Only programs of this kind are there, and they sign.
                 let parsed = parsed.and_then(|(message, odd)| match message.get("SIG") {
                     Some(_) => Ok((message, odd)),
-                    None => Err("it is not signed"),
+                    None => Err("the message is not signed"),
                 });
                 let is_new =
                     parsed.is_ok() && self.far.as_mut().is_some_and(|far| far.befriend(&from));
@@ -410,7 +409,7 @@ impl Lan {
                 }
             }
             Signal::Down(why) => {
-                let why = format!("friends beyond this LAN cannot be reached any more: {why}");
+                let why = format!("friends outside the LAN are no longer reachable: {why}");
                 self.notices.push_back(Notice::Event(Event::Warning(why)));
             }
             // Who is there says so, and who says nothing for a while has gone.
@@ -430,7 +429,7 @@ impl Lan {
             held.extend(&self.config.lan);
             self.addresses.sweep(&held);
         }
-        let peer = peer.ok_or("its address cannot be used");
+        let peer = peer.ok_or("the sender's address is not usable");
         match peer.and_then(|peer| Ok((peer, parsed?))) {
             Ok((peer, (message, odd))) => {
                 if self.is_verbose {
@@ -539,7 +538,7 @@ impl Lan {
         let place = match place {
             Ok(path) => Ok(path.display().to_string()),
             Err(error) => Err(format!(
-                "it cannot be kept in {}: {error}",
+                "cannot save the file in {}: {error}",
                 self.received.display()
             )),
         };
@@ -561,7 +560,7 @@ impl Lan {
         self.notices.push_back(match stored {
             Ok(path) => Notice::Picture { of, path },
             Err(error) => {
-                let why = format!("the picture of {of} cannot be kept: {error}");
+                let why = format!("cannot save the picture of {of}: {error}");
                 Notice::Event(Event::Warning(why))
             }
         });
@@ -590,7 +589,7 @@ impl Lan {
                 sent.map_err(|error| error.to_string())
             }
             (Place::Far(address), Some(far)) => far.send(address, datagram),
-            (Place::Far(_), None) => Err("there is no way beyond the LAN".to_owned()),
+            (Place::Far(_), None) => Err("no transport to peers outside the LAN".to_owned()),
         };
         if let Err(why) = sent {
             self.dropped(Some(to), format!("not sent: {why}"));

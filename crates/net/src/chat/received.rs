@@ -1,4 +1,4 @@
-//! Files from others, on disk: whole, and never in the place of another.
+//! Stores received files: each is written completely, and never overwrites another.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -62,7 +62,7 @@ fn create(folder: &Path, name: &str) -> io::Result<(PathBuf, File)> {
     }
     Err(io::Error::new(
         io::ErrorKind::AlreadyExists,
-        format!("there are {MOST} files of this name"),
+        format!("{MOST} files already have this name"),
     ))
 }
 

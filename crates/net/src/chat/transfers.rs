@@ -1,8 +1,8 @@
-//! [`Transfers`]: files and folders that people send each other by file sharing.
+//! [`Transfers`]: files and folders that chat users send through file sharing.
 //!
-//! Each has a node of its own at both ends, and the two are a closed group whose invitation travels
-//! in the sealed offer. So nobody else learns the CID, or could use it. A node's data stays in a
-//! folder for as long as the offer stands: after a restart both sides go on where they were.
+//! Each transfer has its own node at both ends. The two nodes form a closed group whose invitation
+//! travels in the encrypted offer, so no other peer learns the CID or could use it. A node's data
+//! stays in a folder while the offer is valid, and both sides resume after a restart.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -141,7 +141,7 @@ impl Transfers {
             match start(&folder).await {
                 Ok(node) => (Some((node, id)), None),
                 Err(why) => {
-                    let why = format!("{name} cannot be fetched from here: {why}");
+                    let why = format!("cannot serve {name}: {why}");
                     (None, Some(Err(Event::Warning(why))))
                 }
             }
@@ -175,7 +175,7 @@ impl Transfers {
         };
         let name = received::names(name)
             .find(is_free)
-            .ok_or("there are too many of this name")?;
+            .ok_or("too many files have this name")?;
         private::directory(folder)?;
         private::replace(&folder.join(NAME), name.as_bytes())?;
         Ok(self.received.join(name))
@@ -250,7 +250,10 @@ async fn share(folder: &Path, path: &Path, id: u64, to: String) -> Result<(Node,
 }
 
 async fn fetch(folder: &Path, share: &Share, out: PathBuf) -> Result<String, Failed> {
-    let (ticket, secret) = share.ticket.split_once(' ').ok_or("its ticket is none")?;
+    let (ticket, secret) = share
+        .ticket
+        .split_once(' ')
+        .ok_or("the offer has an invalid ticket")?;
     let get = Get::by_ticket(&ticket.parse()?, out);
     private::replace(&folder.join(INVITATION), &STANDARD.decode(secret)?)?;
     let node = start(folder).await?;
@@ -264,7 +267,7 @@ async fn fetch(folder: &Path, share: &Share, out: PathBuf) -> Result<String, Fai
     });
     let fetched = tokio::select! {
         fetched = fetching => fetched.map_err(Failed::from),
-        () = too_much.notified() => Err("it is larger than was offered".into()),
+        () = too_much.notified() => Err("the content is larger than the offer stated".into()),
     };
     node.shutdown().await?;
     let finished = fetched?.finished;

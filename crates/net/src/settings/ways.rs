@@ -1,4 +1,4 @@
-//! [`Ways`]: carriers by their names, as files of settings and the environment have them.
+//! [`Ways`]: transports selected by name, as settings files and the environment specify them.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -67,11 +67,11 @@ impl Ways {
         let mut seen = BTreeSet::new();
         for name in &names {
             if !NAMES.contains(&&**name) {
-                let expected = "`lan`, `libp2p` or `websocket`; others are set up in code";
+                let expected = "`lan`, `libp2p` or `websocket`; other transports are added in code";
                 return Err(wrong("carriers", name, expected));
             }
             if !seen.insert(name) {
-                return Err(wrong("carriers", name, "named once"));
+                return Err(wrong("carriers", name, "listed only once"));
             }
         }
         self.names = names;
@@ -90,7 +90,7 @@ impl Ways {
             ("libp2p", self.libp2p != Libp2pKeys::default()),
         ] {
             if is_set_up && !has(name) {
-                let why = "it is set up, and not taken: add its name to `carriers`";
+                let why = "it is configured but not enabled: add its name to `carriers`";
                 return Err(failed(name, why));
             }
         }

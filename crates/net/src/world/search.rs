@@ -1,13 +1,13 @@
 //! Randomized fault injection: plans of messages, requests and faults, run in a [`World`].
 //!
-//! After the last step of a plan all temporary faults end. These invariants must hold then:
+//! After the last step of a plan all temporary faults end. These invariants must then hold:
 //!
-//! | invariant | |
+//! | invariant | meaning |
 //! |---|---|
-//! | delivered once a path exists | directly or through one friend; and the sender learns it |
-//! | once | no message is handed over twice, unless it is marked as redelivered |
-//! | truth | what is called delivered is on the receiver's disk |
-//! | at most once | no request runs twice, and none that is reported as not sent |
+//! | delivered once a path exists | directly or through one friend, and the sender is notified |
+//! | once | no message is delivered twice, unless it is marked as redelivered |
+//! | truth | a message reported as delivered is on the receiver's disk |
+//! | at most once | no request runs twice, and none runs that is reported as not sent |
 //!
 //! A failing plan is shrunk and printed. `PEERGLASS_PLANS=0..5000` searches other seeds.
 

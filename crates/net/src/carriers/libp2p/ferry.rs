@@ -1,4 +1,4 @@
-//! [`Ferry`]: the protocol that a node runs to carry frames.
+//! [`Ferry`]: the passthrough protocol that a node runs to carry frames.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,5 @@
-//! [`Harbour`]: the task between a node and a carrier. It knows peers by address, the node by handle.
+//! [`Harbour`]: the adapter task between a node and the transport. It translates between the
+//! transport's addresses and the node's handles.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! A node that listens where it did the last time, as long as nobody else does.
+//! Starts a node on the ports of its previous run, if they are still free.
 
 use std::collections::BTreeSet;
 use std::path::Path;

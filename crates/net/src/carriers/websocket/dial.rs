@@ -1,4 +1,4 @@
-//! Dialling: through a web proxy if there is one, with TLS if the address says so.
+//! Outbound connections: through an HTTP proxy if one is configured, and with TLS for `wss://`.
 
 use std::sync::Arc;
 use std::{fmt, io};
@@ -39,22 +39,22 @@ pub struct ProxyError {
 /// Why a link did not come up.
 #[derive(Debug, Error)]
 pub(super) enum DialError {
-    #[error("the proxy {0} cannot be reached: {1}")]
+    #[error("cannot connect to the proxy {0}: {1}")]
     ProxyUnreachable(String, io::Error),
     #[error(
-        "the proxy {0} answers \"{1}\": check the login in `http://name:password@{0}`. Only Basic \
-         authentication is supported"
+        "the proxy {0} responded \"{1}\": check the login in `http://name:password@{0}`. Only \
+         Basic authentication is supported"
     )]
     ProxyAuthentication(String, String),
-    #[error("the proxy {0} answers \"{1}\"")]
+    #[error("the proxy {0} responded \"{1}\"")]
     ProxyRefused(String, String),
-    #[error("no connection: {0}")]
+    #[error("cannot connect: {0}")]
     Connect(io::Error),
     #[error("TLS failed: {0}")]
     Tls(String),
     #[error("the WebSocket handshake failed: {0}")]
     Handshake(String),
-    #[error("no answer within {0} s")]
+    #[error("timed out after {0} s")]
     Timeout(u64),
 }
 
@@ -204,7 +204,7 @@ fn tls() -> Result<Arc<ClientConfig>, io::Error> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     if roots.is_empty() {
-        let why = "this machine has no list of certificate authorities (package ca-certificates)";
+        let why = "no trusted root certificates found: install the package ca-certificates";
         return Err(io::Error::other(why));
     }
     let provider = Arc::new(aws_lc_rs::default_provider());
@@ -244,7 +244,7 @@ impl Proxy {
         // Byte by byte, because what follows the answer is not the proxy's.
         while !answer.ends_with(b"\r\n\r\n") {
             if answer.len() >= LONGEST_ANSWER {
-                return Err(io::Error::other("its answer does not end"));
+                return Err(io::Error::other("its response header is too long"));
             }
             answer.push(stream.read_u8().await?);
         }

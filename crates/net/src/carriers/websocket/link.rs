@@ -1,4 +1,4 @@
-//! One link: dialled or taken, and what goes over it.
+//! One WebSocket connection, dialled or accepted, and its frames.
 
 use std::sync::Arc;
 use std::time::Duration;
