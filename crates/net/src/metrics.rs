@@ -84,7 +84,7 @@ impl Metrics {
         let help = "Outgoing messages, by delivery state";
         all.register("messages", help, self.messages.clone());
         all.register("messages_received", "Messages received", self.came.clone());
-        let help = "Messages not yet delivered";
+        let help = "Messages awaiting acknowledgement";
         all.register("messages_waiting", help, self.waiting.clone());
         all.register(
             "contacts_near",
