@@ -81,7 +81,7 @@ impl Write for Destination {
 pub(crate) fn file(path: &Path, read: &[&Path]) -> Result<WholeFile, Failure> {
     let doing = || format!("write {}", name(path));
     if is_in(path, read) {
-        let why = "this command reads it, and what it holds would be lost: choose another name";
+        let why = "this command reads it, and its contents would be lost: choose another name";
         return Err(Failure::new(Code::Usage, doing(), why));
     }
     let file = WholeFile::replacing(path).while_doing(doing)?;

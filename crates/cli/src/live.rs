@@ -40,8 +40,8 @@ impl LiveNode {
             wait(async { server.get("/status").await?.whole().await })?.while_doing(doing)?;
         let status: serde_json::Value = serde_json::from_slice(&status).unwrap_or_default();
         if status["program"] != "peerglass" {
-            let why = "what answers there is no node's control port: give the address that the \
-                       node printed when it was started with --control";
+            let why = "the server at that address is not a node's control port: give the address \
+                that the node printed when it was started with --control";
             return Err(Failure::new(Code::Failed, doing(), why));
         }
         let header = RunHeader::node(status["network"].as_str().unwrap_or_default(), 0);
@@ -105,7 +105,7 @@ async fn read(
             return Err(Failure::new(
                 Code::Failed,
                 doing(),
-                "what comes is no line of a record",
+                "the response is not a valid record line",
             ));
         }
         while let Some(line) = lines.next() {

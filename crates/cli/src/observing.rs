@@ -49,8 +49,8 @@ impl Observing {
             ));
             if !started.is_local() {
                 output.warn(
-                    "the control port can be reached from other machines, and whoever \
-                             reaches it sees everything that this node does",
+                    "the control port can be reached from other machines, and any client that \
+                     connects sees everything that this node does",
                 );
             }
             control = Some(started);
@@ -61,7 +61,11 @@ impl Observing {
             let collector = Server::at(collector).blaming_input(doing)?;
             let started = Otlp::start(node, collector).await.while_doing(doing)?;
             otlp = Some(started.ok_or_else(|| {
-                Failure::new(Code::Failed, doing(), "too many watch this node already")
+                Failure::new(
+                    Code::Failed,
+                    doing(),
+                    "this node has reached its maximum number of observers",
+                )
             })?);
         }
         Ok(Self { control, otlp })
@@ -83,7 +87,7 @@ impl Observing {
             let is_troubled = trouble.is_some();
             match trouble {
                 Some(why) if !troubled => output.warn(format_args!(
-                    "traces cannot be sent, and wait: {}",
+                    "traces cannot be sent, and are queued: {}",
                     one_line(why)
                 )),
                 None if troubled => output.say("traces are sent again"),
@@ -100,8 +104,7 @@ impl Observing {
         let status = otlp.finish().await;
         if status.lost > 0 {
             output.warn(format_args!(
-                "traces were lost, {} times a batch of them: the collector \
-                                      was away, or refused them",
+                "traces were lost (batches: {}): the collector was unreachable, or refused them",
                 status.lost
             ));
         }

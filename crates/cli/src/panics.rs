@@ -44,9 +44,9 @@ pub(crate) fn of_disk(
         Ok(result) => result,
         Err(_) if is_of_database() => {
             let why = "a file in it is damaged. Use another one with --data-dir; or move \
-                       index.redb in it away, and protocols/ if that does not help, and share your \
-                       files again. Copies made with `store` cannot be had without the index; their \
-                       blocks stay in blocks.lost-1";
+                index.redb in it away, and protocols/ if that does not help, and share your files \
+                again. Copies made with `store` cannot be read without the index; their blocks \
+                stay in blocks.lost-1";
             Err(Failure::new(Code::Failed, "use the data directory", why))
         }
         Err(panic) => resume_unwind(panic),
@@ -69,7 +69,7 @@ fn note(info: &PanicHookInfo<'_>) {
 fn fault(panic: &(dyn Any + Send)) -> Failure {
     let place = last().map_or_else(String::new, |place| format!(" at {place}"));
     let why = format!(
-        "the simulator itself failed{place}: {}. This is a mistake in Peerglass; please report it",
+        "the simulator itself failed{place}: {}. This is a bug in Peerglass; please report it",
         said(panic).unwrap_or("no message")
     );
     Failure::new(Code::Failed, "go on", why)

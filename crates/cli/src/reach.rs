@@ -24,9 +24,8 @@ fn who(ticket: &Ticket) -> String {
     let at = places(ticket, reach);
     match reach {
         Reach::Nobody => {
-            "this machine has no address, so nobody can reach it and the ticket leads \
-                          nowhere: connect it to a network and share again, or name an address of \
-                          it with --announce"
+            "this machine has no address, so no peer can reach it and the ticket is unusable: \
+             connect it to a network and share again, or name an address of it with --announce"
                 .to_owned()
         }
         Reach::Machine => {
@@ -39,21 +38,22 @@ fn who(ticket: &Ticket) -> String {
         ),
         Reach::Network => format!(
             "it can be fetched from the networks that this machine is on (as {at}), not from \
-             beyond their router: for that, have the router let others in with --upnp, or name a peer \
-             that others can reach with --relay. If the router forwards a port to this machine \
-             already, name both with --listen /ip4/0.0.0.0/tcp/PORT --announce /ip4/ROUTER/tcp/PORT"
+             beyond their router (NAT): for that, request a port mapping with --upnp, or name a \
+             publicly reachable relay with --relay. If the router forwards a port to this machine \
+             already, name both with --listen /ip4/0.0.0.0/tcp/PORT --announce \
+             /ip4/ROUTER/tcp/PORT"
         ),
         Reach::Everybody if at.is_empty() => format!(
-            "it can be fetched from everywhere: {} passes connections on, since this machine is \
-             behind a router, and most become direct at once",
+            "it can be fetched from everywhere: {} relays connections, since this machine is \
+             behind a NAT, and most become direct at once",
             routers::relays(ticket).join(" or ")
         ),
         Reach::Everybody if needs_ipv6(ticket) => format!(
-            "it can be fetched from everywhere over IPv6 (at {at}), unless a firewall is in the way, \
+            "it can be fetched from everywhere over IPv6 (at {at}), unless a firewall blocks it, \
              as in many routers; over IPv4 at most from the networks that this machine is on"
         ),
         Reach::Everybody => {
-            format!("it can be fetched from everywhere (at {at}), unless a firewall is in the way")
+            format!("it can be fetched from everywhere (at {at}), unless a firewall blocks it")
         }
     }
 }
@@ -90,8 +90,8 @@ fn places(ticket: &Ticket, reach: Reach) -> String {
 /// What to say when there was nobody yet to announce it to.
 pub(crate) fn unannounced(ticket: &Ticket) -> &'static str {
     match Reach::of_all(&ticket.addresses) {
-        Reach::Nobody => "nobody else is here yet: whoever comes is told",
-        _ => "nobody else is here yet: the ticket works, and whoever comes is told",
+        Reach::Nobody => "no other peer is here yet: shares are announced when one joins",
+        _ => "no other peer is here yet: the ticket works, and shares are announced when one joins",
     }
 }
 
@@ -142,7 +142,7 @@ mod tests {
     fn each_kind_of_address_is_said_to_lead_as_far_as_it_does() {
         let lan = "/ip4/192.168.1.5/tcp/1";
         for (addresses, words) in [
-            (&[][..], "nobody can reach it"),
+            (&[][..], "no peer can reach it"),
             (
                 &["/ip6/::1/tcp/1"],
                 "on this machine only: it listens on ::1",
@@ -154,7 +154,7 @@ mod tests {
             (&["/ip6/2a00::5/tcp/1", lan], "over IPv6 (at 2a00::5)"),
             (
                 &[RELAYED, lan],
-                "from everywhere: 8.8.8.8 passes connections on",
+                "from everywhere: 8.8.8.8 relays connections",
             ),
             (
                 &[&*RELAYED.replace("8.8.8.8", "10.0.0.9"), lan],

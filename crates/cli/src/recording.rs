@@ -146,8 +146,8 @@ pub(crate) fn open(path: &Path) -> Result<peerglass_archive::Recorded, Failure> 
         && let Some(missing) = run.missing()
     {
         output::warn(format_args!(
-            "the run {} is not whole: {}; what follows is of the rest. Copy the run again to have \
-             all",
+            "the run {} is not whole: {}; the output covers only the readable part. Copy the run \
+             again to get all of it",
             name(path),
             one_line(missing)
         ));

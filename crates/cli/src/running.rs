@@ -96,9 +96,9 @@ impl<'a> Nodes<'a> {
         let (args, output) = (self.args, self.output);
         if !args.announce.is_empty() && args.listen.is_empty() {
             output.warn(
-                "--announce without --listen: this node listens on another port each time, and no \
-             router can forward to that. Name the port that it forwards to, as in --listen \
-             /ip4/0.0.0.0/tcp/4001",
+                "--announce without --listen: this node listens on a different port each time, \
+                 and no router can forward to that. Name the port that it forwards to, as in \
+                 --listen /ip4/0.0.0.0/tcp/4001",
             );
         }
         args.routers.set_budget(&node);
@@ -193,8 +193,8 @@ impl Running {
         self.observing.finish(self.output).await;
         let value = result?;
         stopped.while_doing(|| {
-            "write all records (make room, or choose another place with --record; \
-                            what is whole can be read)"
+            "write all records (make room, or choose another place with --record; complete \
+             records can be read)"
                 .to_owned()
         })?;
         Ok(value)

@@ -145,7 +145,7 @@ fn what_was_done_before_an_interruption_is_kept() {
     });
     let ended = running
         .interrupt()
-        .fails(130, &["the same command goes on"]);
+        .fails(130, &["the same command resumes"]);
     assert!(ended.err.contains("interrupted after"), "{ended:?}");
     assert!(lines(&home, "kept/runs.jsonl") > 3);
 }

@@ -42,7 +42,7 @@ fn what_is_published_is_found_by_name_and_fetched_until_it_is_unshared() {
     let get = ["get", field(&found, "ticket"), "-o", "moon"];
     bob.run(&[&get, &ALONE[..]].concat()).fine();
     assert!(bob.read("moon") == song);
-    search(&["diary"]).fails(3, &["whom you follow (1 person)"]);
+    search(&["diary"]).fails(3, &["no followed peer has it (1 person)"]);
     songs.interrupt().fine();
     // What was published is still known while its owner is away.
     search(&["moon"]).fine();
@@ -75,7 +75,7 @@ fn what_is_published_is_found_by_name_and_fetched_until_it_is_unshared() {
         bob.run(&["follow"])
             .fine()
             .err
-            .contains("you follow nobody")
+            .contains("you follow no peers")
     );
 }
 
@@ -104,7 +104,7 @@ fn strangers_find_by_its_name_what_is_findable_and_nothing_else() {
     let get = ["get", field(&found, "ticket"), "-o", "song"];
     bob.run(&[&get, &ALONE[..]].concat()).fine();
     assert!(bob.read("song") == song);
-    search(&["--everywhere", "diary"]).fails(3, &["no stranger"]);
+    search(&["--everywhere", "diary"]).fails(3, &["no other peer has made it findable"]);
     // She is found by a word of the song, and the diary has the same.
     let all = search(&["--everywhere", "night"]).fine();
     assert_eq!(all.out.lines().count(), 1, "{all:#?}");

@@ -183,7 +183,7 @@ fn inspect_writes_the_same_graphs_as_topology() {
             .contains("<spell start=")
     );
     home.run(&["inspect", "run", "--as", "dot", "--filter", "peer == 3"])
-        .fails(2, &["drawn of all records", "--at"]);
+        .fails(2, &["uses all records", "--at"]);
     home.run(&["inspect", "run", "--as", "visio"])
         .fails(2, &["no format `visio`", "jsonl", "node-link"]);
 }
@@ -255,7 +255,7 @@ fn the_bytes_of_a_message_are_shown_field_by_field() {
     home.run(&["inspect", "run", "--packet", &timer])
         .fails(3, &["`timer`", "only messages"]);
     home.run(&["inspect", "run", "--packet", "99999999"])
-        .fails(3, &["there is none"]);
+        .fails(3, &["no record has this number"]);
     let plain = recorded();
     let sent = plain
         .run(&[

@@ -243,7 +243,7 @@ fn what_cannot_be_hunted_is_refused_with_what_to_do() {
     home.run(&["hunt", "sound.toml", "--seeds", "9..9"])
         .fails(2, &["9..9", "no seed in this range"]);
     home.run(&["hunt", "sound.toml", "--seeds", "all"])
-        .fails(2, &["no range of seeds", "0..100"]);
+        .fails(2, &["invalid range of seeds", "0..100"]);
     home.run(&["hunt", "sound.toml", "--threads", "0"])
         .fails(2, &["--threads"]);
     home.run(&["hunt", "missing.toml"])

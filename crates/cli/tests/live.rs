@@ -265,7 +265,7 @@ fn traces_reach_a_collector_that_was_away_at_first() {
     there
         .run(&[&["get", field(&shared, "ticket"), "-o", "copy"], &ALONE[..]].concat())
         .fine();
-    sharer.err("traces cannot be sent, and wait");
+    sharer.err("traces cannot be sent, and are queued");
     let first = bodies.recv_timeout(LIMIT).expect("it tries again");
     let ended = sharer.interrupt().fine();
     assert!(!ended.err.contains("lost"), "{ended:?}");
@@ -430,7 +430,7 @@ fn what_is_no_node_that_runs_is_said() {
         .fails(1, &["cannot connect to", &nobody]);
     let (other, _bodies) = collector(&[200]);
     home.run(&["inspect", "--live", other.trim_start_matches("http://")])
-        .fails(1, &["no node's control port", "--control"]);
+        .fails(1, &["not a node's control port", "--control"]);
     home.run(&["inspect", "--live", "not an address"])
         .fails(2, &["is not an address"]);
     home.run(&["inspect", "run", "--live", &nobody])

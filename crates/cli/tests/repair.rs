@@ -297,7 +297,7 @@ fn what_was_never_shared_is_never_written_to() {
     link("others/notes", "notes").unwrap();
     home.run(&["repair", "notes"]).fine();
     home.run(&["repair", "album/in/song"])
-        .fails(1, &["could not be mended"]);
+        .fails(1, &["could not be repaired"]);
     assert_eq!(tree(&home.path("others")).len(), 2);
     assert!(home.read("others/song") == b"song" && home.read("others/notes") == b"notes");
     assert!(home.read("notes").len() == 100_000 && !home.path("notes").is_symlink());

@@ -39,8 +39,8 @@ pub(crate) async fn explain_fetch(node: &Node, what: String, error: GetError) ->
             .clone()
             .all(|attempt| attempt.outcome != Outcome::Connected);
     if lost {
-        text = "nobody could be asked, because none of the --bootstrap peers answered: check that \
-                they run and that the addresses are right"
+        text = "no peer could be asked, because none of the --bootstrap peers answered: check \
+            that they run and that the addresses are right"
             .to_owned();
     }
     let silent = connected == 0 && matches!(error, GetError::Fetch(FetchError::TimedOut { .. }));
@@ -52,8 +52,7 @@ pub(crate) async fn explain_fetch(node: &Node, what: String, error: GetError) ->
                 the same command resumes"
                 .to_owned();
     } else if silent {
-        text = "nobody who has it could be reached: try again when they are online, it resumes"
-            .to_owned();
+        text = "no provider could be reached: try again when one is online, it resumes".to_owned();
     }
     text.extend(
         relays
@@ -117,7 +116,7 @@ fn line(attempt: &Attempt) -> String {
     };
     let hint = match (&attempt.outcome, Reach::of_all(&attempt.peer.addresses)) {
         (Outcome::Connected, _) | (_, Reach::Everybody) => "",
-        (_, Reach::Nobody) => " (whoever shares it had no network)",
+        (_, Reach::Nobody) => " (the sender had no network)",
         (_, Reach::Machine) => " (an address that only works on the machine that shares it)",
         (_, Reach::Network) => " (an address that only works in the network that it is shared in)",
     };

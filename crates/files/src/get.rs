@@ -216,7 +216,7 @@ impl Fetcher<'_> {
         };
         let or = match self.overwrite {
             true => "",
-            false => ", or replace what stands there with --overwrite",
+            false => ", or replace the existing entries with --overwrite",
         };
         let why =
             format!("{entries} left out, and the rest is there: give another place with -o{or}");

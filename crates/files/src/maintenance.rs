@@ -157,7 +157,7 @@ fn scrub_periodically(
                         let path = one_line(path);
                         reporter.warn(format_args!(
                             "{path} is damaged: `peerglass verify` says how, `peerglass repair` \
-                             mends it"
+                             repairs it"
                         ));
                     }
                     last.write(&dir);

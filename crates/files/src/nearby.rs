@@ -33,7 +33,7 @@ pub async fn nearby(
     timeout: Duration,
     emit: Emit<'_, Neighbor>,
 ) -> Result<u32, Error> {
-    let doing = || "look at what is offered around".to_owned();
+    let doing = || "list the shares on the local network".to_owned();
     let temporary = dir.temporary();
     let lease = launcher.launch(&temporary, None).await?;
     let work = async {
@@ -114,7 +114,7 @@ impl Listed {
 }
 
 fn offering() -> String {
-    "offer it to everybody around".to_owned()
+    "list the share on the local network".to_owned()
 }
 
 /// Returns the host name.

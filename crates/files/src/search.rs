@@ -87,11 +87,11 @@ pub async fn search(
         if found.is_empty() {
             let people = count(followed.len() as u64, "person");
             let others = match options.everywhere {
-                true => "no stranger lets it be found by these words",
-                false => "--everywhere asks strangers too",
+                true => "no other peer has made it findable by these words",
+                false => "--everywhere also searches peers that you do not follow",
             };
             let why = format!(
-                "nobody has it whom you follow ({people}), nobody around offers it openly, and \
+                "no followed peer has it ({people}), no peer on the local network lists it, and \
                  {others}"
             );
             let doing = format!("find {}", one_line(terms.join(" ")));

@@ -25,8 +25,8 @@ impl FromStr for OperationName {
     fn from_str(text: &str) -> Result<Self, String> {
         let wrong = || {
             format!(
-                "`{text}` is no operation: write p12:kad#7 for one, p12 for all of a peer, kad#7 \
-                 for those of that number at all peers"
+                "`{text}` is not an operation: write p12:kad#7 for one, p12 for all of a peer, \
+                 kad#7 for those of that number at all peers"
             )
         };
         let (peer, operation) = match text.split_once(':') {
@@ -160,8 +160,8 @@ impl FromStr for Export {
         records.or_else(|error| {
             graph().ok_or_else(|| {
                 format!(
-                    "{error}; for people, table; and for the graph of who \
-                                           knew whom, graphml, gexf, dot, node-link"
+                    "{error}; for reading, table; and for the topology graph, graphml, gexf, dot, \
+                     node-link"
                 )
             })
         })
@@ -181,15 +181,13 @@ impl FromStr for Seeds {
         match bounds {
             Some((from, to)) if from < to => Ok(Self(from..to)),
             Some(_) => Err(
-                "there is no seed in this range: the first number must be below the \
-                            second, which is not in it any more"
+                "there is no seed in this range: the first number must be below the second, which \
+                 is excluded"
                     .to_owned(),
             ),
-            None => Err(
-                "this is no range of seeds: write it like 0..100, the first and the one \
-                         behind the last"
-                    .to_owned(),
-            ),
+            None => {
+                Err("invalid range of seeds: write it like 0..100 (the end is excluded)".to_owned())
+            }
         }
     }
 }

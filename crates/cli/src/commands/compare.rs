@@ -66,7 +66,7 @@ pub(crate) fn run(args: &CompareArgs, output: Output) -> Result<(), Failure> {
     let rows = rows.while_doing(|| "run the experiment".to_owned())?;
     if rows.len() < experiment.trials(options.shard).count() {
         let next = match &args.out {
-            Some(dir) => format!("they are in {}: the same command goes on", name(dir)),
+            Some(dir) => format!("they are in {}: the same command resumes", name(dir)),
             None => "with --out they would have been kept".to_owned(),
         };
         let why = format!(

@@ -132,7 +132,7 @@ pub(crate) fn retrieve(args: &RetrieveArgs, output: Output) -> Result<(), Failur
             count(left, "name"),
             match args.overwrite {
                 true => "",
-                false => ", or replace what stands there with --overwrite",
+                false => ", or replace the existing entries with --overwrite",
             }
         );
         let doing = format!("put all of it into {path}");

@@ -59,7 +59,7 @@ pub(crate) async fn follow(args: &FollowArgs, output: Output) -> Result<(), Fail
     )
     .await?;
     if is_empty {
-        output.say("you follow nobody: `peerglass follow TICKET NAME`");
+        output.say("you follow no peers: `peerglass follow TICKET NAME`");
     }
     Ok(())
 }

@@ -66,12 +66,12 @@ async fn confirm(args: &GetArgs, code: &impl Display, offers: &[Offer]) -> Resul
         answer = answer => answer.map_err(io::Error::other).flatten(),
         () = signals::interruption() => return Err(signals::interrupted()),
     };
-    let doing = || "fetch what nobody agreed to".to_owned();
+    let doing = || "fetch without confirmation".to_owned();
     match answer.while_doing(doing)?.as_deref().map(str::trim) {
         Some("" | "y" | "Y" | "yes" | "Yes") => Ok(()),
         Some(_) => Err(Failure::new(Code::Interrupted, doing(), "you said no")),
         None => {
-            let why = "there is nobody to ask: --yes fetches it unasked";
+            let why = "standard input ended without an answer: --yes skips the confirmation";
             Err(Failure::new(Code::Usage, doing(), why))
         }
     }

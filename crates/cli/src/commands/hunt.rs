@@ -109,7 +109,7 @@ fn failure(error: HuntError) -> Failure {
         HuntError::Run { .. } => Code::Usage,
         HuntError::Engine { .. } => Code::Failed,
     };
-    Failure::new(code, "go on with the hunt", error)
+    Failure::new(code, "continue the hunt", error)
 }
 
 /// A bar, and a flag that Ctrl-C sets.

@@ -41,8 +41,12 @@ pub(crate) struct ManArgs {
 /// Runs `peerglass completions`.
 pub(crate) fn completions(args: &CompletionsArgs, mut program: Command) -> Result<(), Failure> {
     let Some(shell) = args.shell.or_else(Shell::from_env) else {
-        let why = "it is not known which one is yours: name bash, elvish, fish, powershell or zsh";
-        return Err(Failure::new(Code::Usage, "complete words in a shell", why));
+        let why = "the shell could not be detected: name bash, elvish, fish, powershell or zsh";
+        return Err(Failure::new(
+            Code::Usage,
+            "generate a shell completion script",
+            why,
+        ));
     };
     let mut text = Vec::new();
     clap_complete::generate(shell, &mut program, "peerglass", &mut text);

@@ -35,7 +35,7 @@ pub(crate) async fn run(args: &ListArgs, output: Output) -> Result<(), Failure> 
     if is_empty {
         let asked = count(asked.into(), "machine");
         output.say(format_args!(
-            "nobody around offers anything openly ({asked} with such offers met): `peerglass share \
+            "no peer on the local network lists a share ({asked} asked): `peerglass share \
              --listed PATH` does"
         ));
     }

@@ -46,8 +46,8 @@ async fn tell_problems(store: DiskStore, shares: Vec<Root>, output: Output) {
         for root in shares {
             if let Some(problem) = store.problem(&root.cid) {
                 output.warn(format_args!(
-                    "{} cannot be fetched whole: {problem}. Put back what was there, or end the \
-                     share with `{}`",
+                    "{} cannot be fetched whole: {problem}. Restore the original files, or end \
+                     the share with `{}`",
                     one_line(root.path.display()),
                     Hint::new("unshare").arg(&root.path)
                 ));

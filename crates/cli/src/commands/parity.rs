@@ -24,7 +24,7 @@ pub(crate) fn all_paths<'a>(
         let why = "name a file or directory, as in `--parity holiday.mp4`";
         return Err(Failure::new(
             failure::Code::Usage,
-            "find out what is meant",
+            "resolve the argument",
             why,
         ));
     }

@@ -71,7 +71,7 @@ impl Printer {
         if self.lost == 0 {
             return Ok(());
         }
-        let why = format!("{} could not be mended", count(self.lost, "thing"));
+        let why = format!("{} could not be repaired", count(self.lost, "thing"));
         Err(Failure::new(Code::Failed, "repair all", why))
     }
 }

@@ -36,7 +36,7 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
     let nodes = Nodes::new(&args.node, output)?;
     let plan = Plan::new(&nodes.dir, &paths, &args.node.options(), options(args))?;
     if piped.is_none() && hand_over(args, &nodes.dir, &plan, output)? {
-        output.say("the node in the background serves it: `peerglass status` tells how it stands");
+        output.say("the daemon serves it: `peerglass status` shows its state");
         return Ok(());
     }
     let scratch = match piped.is_some() && paths.len() == 1 {

@@ -56,7 +56,7 @@ pub(crate) fn list(data_dir: Option<&Path>, output: Output) -> Result<(), Failur
         output.item(entry, text)?;
     }
     if !is_any_served && shares.iter().any(Entry::is_dormant) && outcome.is_ok() {
-        output.say("nobody gets any of this now: `peerglass node` serves it again");
+        output.say("none of this is served now: `peerglass node` serves it again");
     }
     outcome
 }

@@ -38,7 +38,7 @@ pub(crate) fn run(args: &VerifyArgs, output: Output) -> Result<ExitCode, Failure
         output.say("nothing is kept, so there is nothing to read");
     }
     if is_damaged {
-        output.say("`peerglass repair` mends what can be mended");
+        output.say("`peerglass repair` attempts to repair the damage");
     }
     // Blocks without an index cannot be verified.
     let is_unknown = args.what.is_empty() && lost_blocks(dir.path()).is_some();

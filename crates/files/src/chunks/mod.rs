@@ -37,10 +37,10 @@ pub(crate) enum ChunksError {
     #[error("{path} is damaged, and is left as it is: {1}", path = .0.display())]
     Index(PathBuf, String),
     /// An index entry is invalid.
-    #[error("the index says of it what cannot be: {0}")]
+    #[error("its index entry is invalid: {0}")]
     Entry(String),
     /// More chunks are lost than parity can restore.
-    #[error("damaged or missing, and more than its parity can mend: {}", .0.join(", "))]
+    #[error("damaged or missing, and more than its parity can repair: {}", .0.join(", "))]
     Lost(Vec<String>),
     /// All chunks are intact, but the hash of the file does not match.
     #[error("its chunks do not make the file with this SHA-256")]

@@ -91,17 +91,16 @@ async fn report_uses(mut news: broadcast::Receiver<Event>, reporter: Reporter) {
     loop {
         match news.recv().await {
             Ok(Event::Guessed { number, left: 0 }) => reporter.warn(format_args!(
-                "somebody typed {number} with wrong words too often, and that code is closed now: \
-                 share again for a new one. With --words 3 it bears many more tries"
+                "a peer typed {number} with wrong words too often, and that code is closed now: \
+                 share again for a new one. With --words 3 it allows many more attempts"
             )),
             Ok(Event::Guessed { number, left }) => reporter.warn(format_args!(
-                "somebody typed {number} with wrong words; the code is closed after {} more",
+                "a peer typed {number} with wrong words; the code is closed after {} more",
                 count(left.into(), "wrong try").replace("trys", "tries")
             )),
             Ok(Event::Given { number, left, .. }) => reporter.info(match left {
                 0 => format!(
-                    "the code {number} was typed and is used up: whoever else wants it needs the \
-                     ticket"
+                    "the code {number} was typed and is used up: other receivers need the ticket"
                 ),
                 _ => format!("the code {number} was typed; it is good for {left} more"),
             }),

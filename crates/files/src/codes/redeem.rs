@@ -159,7 +159,7 @@ impl Redeemed {
 /// Finds the creator of the code and receives its offers. They are saved at once, because the
 /// creator sends them only once.
 async fn exchange(fetcher: &Fetcher<'_>, code: &ShortCode, note: &Note) -> Result<Known, Error> {
-    let doing = || "find who made the code".to_owned();
+    let doing = || "find the sender of the code".to_owned();
     let (dir, reporter) = (fetcher.dir.for_fetch(&id(code)), &fetcher.dir.reporter);
     let lease = fetcher.launcher.launch(&dir, None).await?;
     let node = lease.node();
@@ -169,7 +169,7 @@ async fn exchange(fetcher: &Fetcher<'_>, code: &ShortCode, note: &Note) -> Resul
             None => node.codes().await,
         };
         let codes = codes.while_doing(doing)?;
-        reporter.info("looking for whoever made the code");
+        reporter.info("looking for the sender of the code");
         let mut meter = None;
 
         let begin = |total| {
@@ -244,7 +244,7 @@ fn targets(out: Option<&Path>, offers: &[Offer]) -> Result<Vec<PathBuf>, Error> 
                 count(offers.len() as u64, "thing"),
                 out.display()
             );
-            let why = "the code is for several: name a folder that is there with -o";
+            let why = "the code is for several: name an existing folder with -o";
             Err(Error::new(Code::Usage, what, why))
         }
     }
@@ -273,7 +273,7 @@ fn warn_of_renaming(out: Option<&Path>, offer: &Offer, place: &Path, reporter: &
             "{own} is saved as {place}: its own name cannot be used here"
         )),
         (true, false) => reporter.warn(format_args!(
-            "it is saved as {place}: not all of its own name is text"
+            "it is saved as {place}: its original name is not valid Unicode"
         )),
         (true, true) => {}
     }

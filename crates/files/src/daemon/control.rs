@@ -77,8 +77,8 @@ pub fn find_daemon(dir: &DataDir, needs: &Requirements<'_>) -> Result<Option<Dae
         Some(_) if !needs.keep => return Ok(None),
         Some(why) => why,
         None if needs.is_customized && !needs.flags.iter().all(has_flag) => {
-            "a node runs already, and goes on as it was started: leave out what you say of \
-             addresses, relays and records, or end that node with `peerglass stop` first"
+            "a node runs already, and keeps its original options: omit the address, relay and \
+             recording options, or end that node with `peerglass stop` first"
         }
         None => return Ok(Some(Daemon::Existing)),
     };
@@ -94,9 +94,9 @@ pub(crate) fn mismatch(status: &Status, options: &Options) -> Result<Option<&'st
         )
     } else if status.group != options.group()? {
         Some(
-            "the node that uses the data directory is for others: for everybody, or for a closed \
-             group. End it with `peerglass stop`, name its invitation with --invited, or name \
-             another directory with --data-dir",
+            "the node that uses the data directory is for others: it is public, or in a different \
+             closed group. End it with `peerglass stop`, name its invitation with --invited, or \
+             name another directory with --data-dir",
         )
     } else {
         None
@@ -111,8 +111,8 @@ pub fn ensure_daemon(dir: &DataDir, flags: &[OsString]) -> Result<(), Error> {
     let why = match status.background {
         true if flags.is_empty() => return Ok(()),
         true => {
-            "one runs already, and goes on as it was started: end it with `peerglass stop`, and \
-             the same command starts one as you say"
+            "one runs already, and keeps its original options: end it with `peerglass stop`, then \
+             run this command again"
         }
         false => {
             "a command that shares uses the data directory: end that one first, or name another \
@@ -175,7 +175,9 @@ fn exit_reason(log: &Path) -> String {
     let write = || std::fs::write(log, "nothing was said\n");
     match write() {
         Err(error) => format!("it could not even write to {at}: {error}. Free some space there"),
-        Ok(()) => format!("it ended without a word in {at}: `peerglass node` shows more"),
+        Ok(()) => {
+            format!("it exited without logging an error in {at}: `peerglass node` shows more")
+        }
     }
 }
 
@@ -197,7 +199,7 @@ pub fn stop_daemon(dir: &DataDir) -> Result<(), Error> {
     let began = Instant::now();
     while matches!(DiskStore::open(dir.path()), Err(OpenError::InUse(_))) {
         if began.elapsed() > ENDING {
-            let why = "it was told to, and still uses its data directory";
+            let why = "it received the stop request, but still holds its data directory";
             return Err(Error::new(
                 Code::Failed,
                 "wait until the node has ended",
@@ -207,7 +209,7 @@ pub fn stop_daemon(dir: &DataDir) -> Result<(), Error> {
         std::thread::sleep(Duration::from_millis(20));
     }
     dir.reporter
-        .info("it has ended; what it shared stays noted");
+        .info("it has ended; its shares stay registered");
     if is_any_nested() {
         dir.reporter
             .info("`share` still runs in another terminal: `peerglass status` shows it");

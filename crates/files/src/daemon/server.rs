@@ -93,7 +93,7 @@ async fn answer(stream: UnixStream, service: Service) {
             Err(Error::new(Code::Failed, "hand the share over", why))
         }
         Ok(request) => service.execute(request, &service.reporter).await,
-        Err(error) => Err(Error::new(Code::Usage, "read what is asked", error)),
+        Err(error) => Err(Error::new(Code::Usage, "read the request", error)),
     };
     let replies: Vec<Reply> = match replies {
         Ok(items) => items

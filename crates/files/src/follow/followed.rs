@@ -59,7 +59,7 @@ impl Followed {
         let called = called.unwrap_or(&end).trim();
         let is_name = |char: char| char.is_alphanumeric() || matches!(char, '_' | '-');
         if called.is_empty() || called.len() > 60 || !called.chars().all(is_name) {
-            let why = "call them by one short word of letters and digits";
+            let why = "the name must be one short word of letters and digits";
             return Err(Error::new(Code::Usage, doing(), why));
         }
         let new = Self {
@@ -150,7 +150,7 @@ impl Followed {
 
 /// Returns all followed peers, sorted by name.
 pub(crate) fn load_followed(dir: &DataDir) -> Result<Vec<Followed>, Error> {
-    let doing = || "look whom you follow".to_owned();
+    let doing = || "read the list of followed peers".to_owned();
     let entries = match fs::read_dir(dir.path().join(FOLDER)) {
         Err(why) if why.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
         entries => entries.while_doing(doing)?,

@@ -51,7 +51,8 @@ pub async fn follow(
             if known.iter().any(is_other) {
                 // A name has only letters, digits, `_` and `-`, and may begin with a dash.
                 let why = format!(
-                    "you call somebody else so: give another name, or `peerglass unfollow -- {}`",
+                    "another followed peer has that name: give another name, or `peerglass \
+                     unfollow -- {}`",
                     new.name
                 );
                 return Err(Error::new(Code::Usage, format!("follow {}", new.name), why));
@@ -68,8 +69,8 @@ pub async fn follow(
     let looking = async {
         for (one, asked) in refresh(lease.node(), all, timeout).await {
             if new.is_some() && !asked {
-                let why = "nobody who could be asked knows what they publish. They have to run \
-                           `share --publish`, and you both have to be on one network";
+                let why = "no reachable peer knows what they publish. They must run `share \
+                    --publish` on the same network as you";
                 let doing = format!("follow {}", one.name);
                 return Err(Error::new(Code::NotFound, doing, why));
             }
@@ -102,7 +103,7 @@ pub fn unfollow(dir: &DataDir, name: &str) -> Result<(), Error> {
     let all = load_followed(dir)?;
     let Some(one) = all.iter().find(|one| one.name == name) else {
         let doing = format!("follow {} no longer", one_line(name));
-        let why = "you follow nobody of that name: `peerglass follow` lists all";
+        let why = "you follow no peer of that name: `peerglass follow` lists all";
         return Err(Error::new(Code::NotFound, doing, why));
     };
     one.forget(dir.path())

@@ -153,7 +153,9 @@ async fn repair_files(
         let repair = match file.damage {
             // Blocks in the store are repaired together, later.
             Damage::Copy => continue,
-            Damage::Refused => lost_here(file, "it cannot be read: look at who owns it"),
+            Damage::Refused => {
+                lost_here(file, "it cannot be read: check its owner and permissions")
+            }
             _ if suspects.iter().any(|suspect| suspect.path == file.path) => left(
                 "it looked damaged when this version was shared, so it is restored only from the \
                  earlier one",
@@ -274,7 +276,7 @@ async fn fetch(
         fetched = fetching => fetched.map(drop).map_err(|why| why.to_string()),
         () = silence => {
             let seconds = timeout.as_secs();
-            Err(format!("nobody gave any of it for {seconds} s (--patience)"))
+            Err(format!("no peer sent any of it for {seconds} s (--patience)"))
         }
     }
 }

@@ -21,8 +21,8 @@ pub(super) fn warn_of_damage(dir: &DataDir, paths: &[&Path]) -> Result<(), Error
         let full = std::path::absolute(path).while_doing(|| "share".to_owned())?;
         if last.finds_damage_in(&full) {
             dir.reporter.warn(format_args!(
-                "the disk has damaged {}, and it is shared as it is now: `peerglass repair` mends \
-                 it",
+                "the disk has damaged {}, and it is shared as it is now: `peerglass repair` \
+                 repairs it",
                 name(path)
             ));
         }

@@ -102,7 +102,7 @@ impl Plan {
                 dir.ask(&Request::Stop)?;
             }
             let Some(share) = reply?.and_then(|mut items| items.pop()) else {
-                let why = "the node in the background has ended: `peerglass node` starts one";
+                let why = "the daemon has exited: `peerglass node` starts one";
                 return Err(Error::new(Code::Failed, "hand the share over", why));
             };
             let mut share: Share = serde_json::from_value(share).while_doing(super::sharing)?;
@@ -244,8 +244,8 @@ pub fn report_daemon(dir: &DataDir, daemon: Daemon) -> Result<(), Error> {
     let dormant = entries.iter().filter(|entry| entry.is_dormant()).count();
     if dormant > 0 {
         dir.reporter.info(format_args!(
-            "earlier shares are not served with it ({dormant}): `peerglass list` names them; share \
-             again what others are to have"
+            "earlier shares are not served with it ({dormant}): `peerglass list` names them; \
+             share them again to serve them"
         ));
     }
     Ok(())

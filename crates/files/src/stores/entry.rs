@@ -75,7 +75,7 @@ pub enum Visibility {
     Strangers,
 }
 
-const DAMAGED: &str = "the disk has damaged it: `peerglass repair` mends it";
+const DAMAGED: &str = "the disk has damaged it: `peerglass repair` repairs it";
 
 impl Entry {
     pub(super) fn of(root: &Root, problem: Option<String>) -> Self {

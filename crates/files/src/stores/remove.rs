@@ -119,7 +119,7 @@ impl Stores {
         for store in &self.0 {
             if let Store::Open(store) = store {
                 let collected = store.collect();
-                collected.while_doing(|| "remove what was noted of it".to_owned())?;
+                collected.while_doing(|| "remove its index entry".to_owned())?;
             }
         }
         Ok(())
@@ -163,7 +163,7 @@ impl Collection {
                 (Collection::Shares, Some(copy)) => {
                     let discard = Hint::new("discard").arg(copy.cid.to_string());
                     format!(
-                        "it is not shared. There is a copy of that name: `{discard}` lets it go"
+                        "it is not shared. There is a copy of that name: `{discard}` removes it"
                     )
                 }
                 (Collection::Shares, None) => {

@@ -452,12 +452,10 @@ fn may_change_names(notice: &Notice) -> bool {
 fn read(path: &Path, most: usize) -> Result<Arc<[u8]>, String> {
     let about = fs::metadata(path).map_err(|error| error.to_string())?;
     if !about.is_file() {
-        Err("it is no file".to_owned())
+        Err("it is not a regular file".to_owned())
     } else if about.len() > most as u64 {
         let length = about.len();
-        Err(format!(
-            "it has {length} bytes, and {most} are possible here"
-        ))
+        Err(format!("it has {length} bytes, and the maximum is {most}"))
     } else {
         let bytes = fs::read(path).map_err(|error| error.to_string())?;
         Ok(bytes.into())

@@ -114,9 +114,9 @@ pub(super) fn before(recorded: &Recorded, seq: u64, output: Output) -> Result<()
             "record {seq}, which led to this, is not in the run"
         )),
         End::NotOlder(seq) => output.warn(format_args!(
-            "record {seq} is said to have led to an older one: the run is damaged"
+            "record {seq} is recorded as the cause of an earlier record: the run is damaged"
         )),
-        End::TooLong => output.warn("the chain goes on: it is too long to be followed"),
+        End::TooLong => output.warn("the causal chain is truncated: it is too long to be followed"),
     }
     Ok(())
 }
@@ -132,6 +132,6 @@ pub(super) fn missing(seq: u64) -> Failure {
     Failure::new(
         Code::NotFound,
         format!("show record {seq}"),
-        "there is none of this number: `peerglass inspect RUN` says how many there are",
+        "no record has this number: `peerglass inspect RUN` says how many there are",
     )
 }

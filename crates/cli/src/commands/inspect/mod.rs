@@ -69,7 +69,7 @@ pub(crate) fn run(args: &InspectArgs, output: Output) -> Result<(), Failure> {
         Some(Export::Table) if args.out.is_some() => Err(Failure::new(
             Code::Usage,
             "write a table into a file",
-            "it is for people: send it there with `>`, or choose csv",
+            "the table format is for terminals: redirect it with `>`, or choose csv",
         )),
         Some(Export::Table) => list(&recorded, filter, args.limit, output),
         None if args.filter.is_none() && args.limit.is_none() => match &recorded {
@@ -178,8 +178,8 @@ fn graph(recorded: &Recorded, format: GraphFormat, args: &InspectArgs) -> Result
     if matches!(recorded, Recorded::Live(_)) {
         return Err(Failure::new(
             Code::Usage,
-            "draw the graph of who knew whom",
-            "a running node tells its own side only: record it (--record DIR), and give the \
+            "draw the topology graph",
+            "a running node reports only its own side: record it (--record DIR), and give the \
              directory",
         ));
     }
@@ -194,8 +194,8 @@ fn graph(recorded: &Recorded, format: GraphFormat, args: &InspectArgs) -> Result
 }
 
 fn no_part_of_a_graph(options: &str) -> Failure {
-    let why = format!("it is drawn of all records: leave out {options}; --at says at which time");
-    Failure::new(Code::Usage, "draw the graph of who knew whom", why)
+    let why = format!("the graph uses all records: leave out {options}; --at says at which time");
+    Failure::new(Code::Usage, "draw the topology graph", why)
 }
 
 fn file_name(path: &Path) -> String {

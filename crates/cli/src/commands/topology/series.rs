@@ -107,7 +107,7 @@ pub(super) fn show(
     let step = u64::try_from(every.as_nanos())
         .ok()
         .filter(|step| *step > 0)
-        .ok_or_else(|| failure("--every must be some time".to_owned()))?;
+        .ok_or_else(|| failure("--every must be greater than zero".to_owned()))?;
     if !output.json {
         let [
             time,
@@ -148,7 +148,7 @@ pub(super) fn show(
             shown += 1;
             if shown > MOST {
                 return Err(failure(format!(
-                    "that are more than {MOST} instants: let more time pass between them"
+                    "that gives more than {MOST} instants: use a longer interval"
                 )));
             }
         }
