@@ -157,6 +157,8 @@ fn copy_in(
         hidden: true,
         ..ImportOptions::default()
     };
+    let code = code.map(str::parse::<parity::Code>).transpose();
+    let code = code.blaming_input(doing)?;
     let room = store.has_room_for(path, &options);
     room.map_err(|why| match why {
         QuotaError::Import(why) => Error::new(Code::Usage, doing(), why),
@@ -166,7 +168,6 @@ fn copy_in(
     let made = made.blaming_input(doing)?;
     let mut parity_bytes = 0;
     if let Some(code) = code {
-        let code = code.parse::<parity::Code>().blaming_input(doing)?;
         let parity = store.protect(&made.root, code, &mut |_| reporter.flow());
         parity_bytes = parity.while_doing(doing)?.bytes;
     }

@@ -51,8 +51,8 @@ const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// the daemon, and shares outlive the handle. Attaching needs Unix.
 ///
 /// Clones share the node. Every operation needs a Tokio runtime, and dropping its future cancels
-/// it; a cancelled fetch resumes when it is repeated. Another process may still complete a request
-/// that it has received.
+/// it; a cancelled fetch resumes when it is repeated. `unshare`, `retrieve`, the hashing in `repair`
+/// and a request that another process has received still run to their end.
 #[derive(Clone)]
 pub struct Files {
     /// The directory without the node, which `state` holds.
@@ -172,9 +172,16 @@ impl Files {
         let (path, node) = (path.as_ref().to_owned(), Arc::clone(&self.options));
         self.blocking(move |dir| {
             // The process may have been replaced since the handle was opened.
-            if let Some(status) = dir.status()?
-                && let Some(why) = mismatch(&status, &node)?
-            {
+            let status = dir.status()?.ok_or_else(|| none_runs(dir, "share"))?;
+            if let Some(why) = mismatch(&status, &node)? {
+                return Err(Error::new(Code::Usage, "share", why));
+            }
+            if dir.service.is_none() && !status.background {
+                let why = format!(
+                    "process {} uses the data directory and is not a daemon: stop it, or open \
+                     another directory",
+                    status.process
+                );
                 return Err(Error::new(Code::Usage, "share", why));
             }
             let plan = Plan::new(dir, &[&path], &node, options)?;
@@ -486,7 +493,7 @@ impl Files {
 
     /// Stops the handle's own node; an attached process keeps running. Later operations of all
     /// clones fail with [`ErrorKind::Closed`]. The data directory is unlocked once running
-    /// operations have ended.
+    /// operations and background verification have ended, which can be after this returns.
     ///
     /// # Errors
     ///

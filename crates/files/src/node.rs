@@ -48,6 +48,9 @@ pub trait Lease: Send + Sync {
     fn release(&self) -> Pending<'_, Result<(), Error>>;
 }
 
+/// How long a temporary node waits for its predecessor to release a fixed port.
+const PORT_WAIT: Duration = Duration::from_secs(5);
+
 /// A handle lends its own node, or starts a temporary one if it is attached.
 impl Launcher for crate::Options {
     fn launch<'a>(
@@ -58,9 +61,7 @@ impl Launcher for crate::Options {
         Box::pin(async move {
             let node = match &dir.service {
                 Some(service) => service.node.clone(),
-                None => {
-                    start_client(dir, timeout, Duration::ZERO, &|dir| self.for_node(dir)).await?
-                }
+                None => start_client(dir, timeout, PORT_WAIT, &|dir| self.for_node(dir)).await?,
             };
             let is_temporary = dir.service.is_none();
             Ok(Box::new(HandleLease { node, is_temporary }) as Box<dyn Lease>)

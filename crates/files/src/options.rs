@@ -117,7 +117,9 @@ impl Options {
     /// Restricts the node to the closed group of this invitation file.
     #[must_use]
     pub fn invitation(mut self, path: impl Into<PathBuf>) -> Self {
-        self.invitation = Some(path.into());
+        // The file is read again for each share, when the working directory may have changed.
+        let path = path.into();
+        self.invitation = Some(std::path::absolute(&path).unwrap_or(path));
         self
     }
 

@@ -180,6 +180,26 @@ async fn a_copy_is_stored_retrieved_and_discarded() {
 }
 
 #[tokio::test]
+async fn invalid_parity_is_refused_before_anything_is_stored() {
+    let world = World::new();
+    let a = world.open("a", loopback()).await;
+    let refused = a.store(world.path("x.bin"), Some("bad")).await.unwrap_err();
+    assert_eq!(refused.kind(), ErrorKind::InvalidInput);
+    assert!(a.list().await.unwrap().is_empty());
+}
+
+#[cfg(unix)]
+#[tokio::test]
+async fn a_process_that_is_no_daemon_takes_no_share_from_another_handle() {
+    let world = World::new();
+    let owner = world.open("a", loopback()).await;
+    let attached = world.open("a", loopback()).await;
+    let refused = attached.share(world.path("x.bin")).await.unwrap_err();
+    assert!(refused.to_string().contains("not a daemon"), "{refused}");
+    assert!(owner.list().await.unwrap().is_empty());
+}
+
+#[tokio::test]
 async fn a_code_is_redeemed_and_then_fetched() {
     let world = World::new();
     let a = world.open("a", loopback()).await;

@@ -85,8 +85,13 @@ impl Service {
         request: Request,
         reporter: &Reporter,
     ) -> Result<Vec<Value>, Error> {
-        self.runtime
-            .block_on(reporter.unless_cancelled(self.execute(request, reporter)))?
+        // These change what the node serves in several steps, and must not stop between them.
+        let must_finish = matches!(request, Request::Store(..) | Request::Unshare(_));
+        let execute = self.execute(request, reporter);
+        if must_finish {
+            return self.runtime.block_on(execute);
+        }
+        self.runtime.block_on(reporter.unless_cancelled(execute))?
     }
 
     /// Executes `request`, and returns the items of the reply.
@@ -149,13 +154,13 @@ impl Service {
             | Request::Quota(_)) => {
                 let is_copied = matches!(request, Request::Store(..));
                 let reporter = reporter.clone();
-                let reply = blocking(move || execute_on_store(&store, &request, &reporter)).await?;
+                let reply = blocking(move || execute_on_store(&store, &request, &reporter)).await;
                 if is_copied {
-                    // Copies are private.
+                    // Copies are private, also one that was stored before a later step failed.
                     let looked = node.look_at_audiences().await;
                     looked.while_doing(|| "keep copies back".to_owned())?;
                 }
-                Ok(vec![reply])
+                Ok(vec![reply?])
             }
             Request::Limit(limits) => {
                 limits.apply(node.rates());
