@@ -17,6 +17,7 @@ use peerglass_store::*;
 const GIB: u64 = 1 << 30;
 
 #[path = "../tests/support/mod.rs"]
+#[allow(dead_code, reason = "only the keystream is needed")]
 mod support;
 
 fn main() -> Result<(), Box<dyn Error>> {
