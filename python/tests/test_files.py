@@ -75,7 +75,8 @@ def test_a_download_reports_its_progress_and_its_sources() -> None:
     asyncio.run(transfer())
     assert Path("y.bin").read_bytes() == CONTENT
     assert {thread for _, thread in reports} == {threading.current_thread()}
-    assert reports[-1][0] == files.Progress(stage="fetching", done=len(CONTENT), total=len(CONTENT))
+    last, _ = reports[-1]
+    assert last.stage == "fetching" and last.done >= last.total == len(CONTENT)
 
 
 def test_a_cancelled_download_resumes() -> None:
@@ -85,7 +86,7 @@ def test_a_cancelled_download_resumes() -> None:
             await a.set_rate_limits(up=300_000, down=None)
 
             def cancel(progress: files.Progress) -> None:
-                if progress.stage == "fetching" and progress.done:
+                if progress.stage == "fetching" and progress.done > 2**20:
                     task.cancel()
 
             task = asyncio.create_task(b.get(share.ticket, "y.bin", progress=cancel))
@@ -201,13 +202,24 @@ def test_a_second_handle_attaches_to_a_daemon(b: files.BlockingFiles) -> None:
     assert Path("y.bin").read_bytes() == CONTENT
 
 
-def test_a_download_only_client_serves_nothing(a: files.BlockingFiles) -> None:
-    with local("client", download_only=True) as client:
-        client.get(a.share("x.bin").ticket, "y.bin")
+@pytest.mark.parametrize("download_only", [False, True])
+def test_a_download_is_served_unless_the_client_is_download_only(
+    a: files.BlockingFiles, download_only: bool
+) -> None:
+    share = a.share("x.bin")
+    with local("client", download_only=download_only) as client:
+        client.get(share.ticket, "y.bin")
         assert Path("y.bin").read_bytes() == CONTENT
-        assert [entry.served for entry in client.list()] == [False]
-        with pytest.raises(files.InvalidInputError, match="download"):
-            client.share("x.bin")
+        a.close()
+        with local("c", bootstrap=address(client), timeout=2 if download_only else 60) as c:
+            if download_only:
+                with pytest.raises(files.NotFoundError):
+                    c.get(share.cid, "z.bin")
+                with pytest.raises(files.InvalidInputError, match="download-only"):
+                    client.share("x.bin")
+            else:
+                c.get(share.cid, "z.bin")
+    assert Path("z.bin").exists() != download_only
 
 
 def test_errors_have_classes_and_name_their_object(a: files.BlockingFiles) -> None:

@@ -19,7 +19,7 @@ class Progress:
     stage: Literal["reading", "remote_reading", "comparing", "fetching", "protecting"]
     """`remote_reading`: the sender is still hashing. `protecting`: parity is being computed."""
     done: int
-    """Bytes processed."""
+    """Bytes processed. A download also counts metadata, so this can slightly exceed `total`."""
     total: int
     """Bytes to process, as far as known."""
 
