@@ -94,7 +94,14 @@ def test_a_cancelled_download_resumes() -> None:
                 await task
             assert not Path("y.bin").exists()
             await a.set_rate_limits(up=None, down=None)
-            [fetched] = await b.get(share.ticket, "y.bin")
+            # The cancelled download releases its target in the background.
+            async with asyncio.timeout(60):
+                while True:
+                    try:
+                        [fetched] = await b.get(share.ticket, "y.bin")
+                        break
+                    except PeerglassError as error:
+                        assert "being downloaded" in str(error)
             assert fetched.bytes_received < len(CONTENT)
 
     asyncio.run(transfer())
