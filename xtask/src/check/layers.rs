@@ -1,14 +1,15 @@
 //! Who may lean on whom. The table is the drawing of ARCHITECTURE.md as data.
 //!
 //! ```text
-//! 6  cli  py                          -> runs, node, net                 fuzz -> lab, node
+//! 6  cli  py                          -> runs, net, files, catalog       fuzz -> lab, node
 //! 5  runs                             -> lab, node, archive
+//!    files -> node, archive              catalog -> lab
 //!    net -> node, chat, mail, sim, store, and tokio
 //! 4  lab -> sim, stack, trace, wired, check     node -> stack, trace, store, wired, offers, and tokio, libp2p     archive -> trace
 //! 3  sim -> core, record                 stack -> every protocol crate
 //! 2  transfer -> core, store             chat -> core      trace, wired -> core, record
 //! 1  kad overlay gossip agree mesh mix mail offers -> core        store, record -> core
-//! 0  core
+//! 0  core                             -> derive, which only runs at compile time (rank -1)
 //! ```
 //!
 //! An arrow is allowed when the table, followed downwards, leads there: who may use `stack` may
@@ -28,16 +29,16 @@ use crate::tools::Failure;
 /// A crate's place: its name without the prefix, its rank, and the crates it may lean on.
 struct Place {
     name: &'static str,
-    rank: u8,
+    rank: i8,
     below: &'static [&'static str],
 }
 
-const fn place(name: &'static str, rank: u8, below: &'static [&'static str]) -> Place {
+const fn place(name: &'static str, rank: i8, below: &'static [&'static str]) -> Place {
     Place { name, rank, below }
 }
 
 const TABLE: [Place; 29] = [
-    place("derive", 0, &[]),
+    place("derive", -1, &[]),
     place("core", 0, &["derive"]),
     place("kad", 1, &["core"]),
     place("overlay", 1, &["core"]),
@@ -75,7 +76,7 @@ const TABLE: [Place; 29] = [
 ];
 
 /// The first rank that may know the real world.
-pub(crate) const WORLDLY: u8 = 4;
+pub(crate) const WORLDLY: i8 = 4;
 
 /// Crates that bring sockets, a clock or an executor, and so stay out of ranks 0 to 3. `libp2p`
 /// stands for every crate of that family.
@@ -91,7 +92,7 @@ const WORLDS: [&str; 8] = [
 ];
 
 /// The rank of the workspace's package called `package`, if it has a place.
-pub(crate) fn rank(package: &str) -> Option<u8> {
+pub(crate) fn rank(package: &str) -> Option<i8> {
     find(package).map(|place| place.rank)
 }
 
