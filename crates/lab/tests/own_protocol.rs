@@ -342,7 +342,7 @@ fn scenario(text: &str) -> Result<Scenario, String> {
 fn law_names_and_hints_come_from_the_given_protocols() {
     let laws = Laws::parse_about("once, panic", PROTOCOLS).unwrap();
     assert!(laws.wants("once") && !laws.wants("brevity"));
-    assert!("once".parse::<Laws>().is_err());
+    assert!("brevity".parse::<Laws>().is_err());
     let unknown = Laws::parse_about("twice", PROTOCOLS).unwrap_err();
     assert!(unknown.to_string().contains("brevity, once"), "{unknown}");
 
