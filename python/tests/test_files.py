@@ -7,6 +7,7 @@ import inspect
 import os
 import random
 import re
+import subprocess
 import sys
 import threading
 from collections.abc import Iterator
@@ -254,3 +255,25 @@ def test_an_opening_is_used_by_one_block_at_a_time() -> None:
             pass
     with opening as second:
         assert second.status().peer == peer
+
+
+def test_the_interpreter_exits_only_after_a_running_callback(tmp_path: Path) -> None:
+    # The callback that delivers the last result is held up after it has woken the event loop.
+    program = """
+import asyncio, time
+from peerglass import files
+
+async def main():
+    loop = asyncio.get_running_loop()
+    wake = loop.call_soon_threadsafe
+    def wake_slowly(*arguments):
+        wake(*arguments)
+        time.sleep(0.3)
+        print("returned", flush=True)
+    async with files.open("a", network="private", listen="/ip4/127.0.0.1/tcp/0"):
+        loop.call_soon_threadsafe = wake_slowly
+
+asyncio.run(main())
+"""
+    ended = subprocess.run([sys.executable, "-c", program], cwd=tmp_path, capture_output=True)
+    assert (ended.returncode, ended.stdout) == (0, b"returned\n"), ended.stderr

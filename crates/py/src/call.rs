@@ -3,6 +3,9 @@
 //! A call returns at once and passes its result to a callback, on another thread.
 //! `peerglass.net` and `peerglass.files` turn that into an awaitable.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
 use futures::future::{AbortHandle, BoxFuture, FutureExt, abortable};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
@@ -44,8 +47,7 @@ impl Executor {
     {
         let (call, handle) = abortable(async move {
             let result = work.await;
-            // No caller is left once the interpreter shuts down.
-            Python::try_attach(move |py| {
+            call_back(move |py| {
                 let (value, error) = match result.and_then(|value| value.into_py_any(py)) {
                     Ok(value) => (value, py.None()),
                     Err(error) => (py.None(), error.into_value(py).into_any()),
@@ -62,4 +64,35 @@ impl Executor {
         }
         Ok(Call(handle))
     }
+}
+
+/// The number of threads inside [`call_back`].
+static CALLING_BACK: AtomicUsize = AtomicUsize::new(0);
+
+/// Runs `callback` in the interpreter, unless that is shutting down and no caller is left.
+pub(crate) fn call_back(callback: impl for<'py> FnOnce(Python<'py>)) {
+    CALLING_BACK.fetch_add(1, Ordering::SeqCst);
+    Python::try_attach(callback);
+    CALLING_BACK.fetch_sub(1, Ordering::SeqCst);
+}
+
+/// Makes the interpreter wait for running callbacks when it exits.
+///
+/// A callback releases the GIL while it wakes the event loop. The program can then run to its end,
+/// and the process aborts if the callback resumes in a finalized interpreter.
+pub(crate) fn finish_callbacks_at_exit(py: Python<'_>) -> PyResult<()> {
+    let wait = wrap_pyfunction!(wait_for_callbacks, py)?;
+    py.import("atexit")?.call_method1("register", (wait,))?;
+    Ok(())
+}
+
+#[pyfunction]
+fn wait_for_callbacks(py: Python<'_>) {
+    // Bounded, because a forked child inherits the count but not the threads.
+    const POLLS: usize = 2000;
+    py.detach(|| {
+        for _ in (0..POLLS).take_while(|_| CALLING_BACK.load(Ordering::SeqCst) > 0) {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+    });
 }

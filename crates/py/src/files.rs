@@ -16,7 +16,7 @@ use pyo3::create_exception;
 use pyo3::prelude::*;
 use serde::Serialize;
 
-use crate::call::{Call, Done, Executor};
+use crate::call::{Call, Done, Executor, call_back};
 use crate::error::{PeerglassError, raise};
 
 /// The minimum interval between progress reports within a stage. Each takes the interpreter lock.
@@ -94,7 +94,7 @@ impl Files {
         Ok(Self::new(self.handle()?.with_progress(move |progress| {
             if throttle.admits(&progress) {
                 // This fails only if the caller's event loop is closed.
-                let _ = Python::try_attach(|py| report.call1(py, (json(&progress)?,)));
+                call_back(|py| drop(json(&progress).and_then(|text| report.call1(py, (text,)))));
             }
         })))
     }
@@ -260,7 +260,7 @@ fn log(logger: &Py<PyAny>, message: Message) {
         _ => return,
     };
     // `logging` reports the failures of its handlers itself.
-    let _ = Python::try_attach(|py| logger.call_method1(py, level, (text,)));
+    call_back(|py| drop(logger.call_method1(py, level, (text,))));
 }
 
 fn duration(timeout: f64) -> PyResult<Duration> {
