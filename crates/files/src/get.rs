@@ -130,7 +130,9 @@ impl Fetcher<'_> {
         let fetching = async {
             let mut senders = BTreeMap::new();
             let progress = |progress: peerglass_node::Progress| {
-                meter(progress.download.bytes, progress.download.total);
+                // The received bytes include inner blocks, which the total does not.
+                let total = progress.download.total;
+                meter(progress.download.bytes.min(total), total);
                 if let Some(peer) = progress.from {
                     *senders.entry(peer).or_default() += 1;
                 }
