@@ -293,7 +293,7 @@ mod tests {
         assert_eq!(
             judge(&graph),
             [
-                "peerglass-transfer -> peerglass-kad: the table lets transfer lean on core, store \
+                "peerglass-transfer -> peerglass-kad: the table lets transfer lean on core, derive, store \
                  only"
             ]
         );
