@@ -5,3 +5,4 @@ extern crate self as peerglass;
 use peerglass_core as protocol;
 
 mod derive;
+mod traits;
