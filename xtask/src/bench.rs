@@ -49,7 +49,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
             "run",
             "--quiet",
             "--profile",
-            "profiling",
+            "dist",
             "--package",
             package,
             "--example",
