@@ -81,6 +81,13 @@ impl Fields {
         }
     }
 
+    /// Adds all fields of `other`.
+    pub(crate) fn append(&mut self, other: &Self) {
+        for field in other.iter() {
+            self.add(field.name, field.value.to_value());
+        }
+    }
+
     /// The value of the field called `name`.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<Value> {

@@ -32,6 +32,7 @@
 //! | [`effect`] | [`Effect`] and [`Sink`] |
 //! | [`saved`] | [`Saved`], persistent state that survives a crash |
 //! | [`describe`] | structured descriptions of messages, commands, events and steps |
+//! | [`show`] | [`Show`]: the fields of a peer's state that replays draw |
 //! | [`value`] | the values of their fields |
 //! | [`key`] | 256-bit keys and the XOR metric |
 //! | [`time`] | [`Time`], nanoseconds on the peer's own clock |
@@ -58,6 +59,7 @@ pub mod protocol;
 pub mod quantity;
 pub mod rng;
 pub mod saved;
+pub mod show;
 pub mod text;
 pub mod time;
 pub mod value;
@@ -74,5 +76,6 @@ pub use prefetch::{prefetch, prefetch_lines};
 pub use protocol::{Ahead, Operation, Peer, Protocol};
 pub use rng::Rng;
 pub use saved::{Name, Save, Saved};
+pub use show::{Show, Shown};
 pub use time::Time;
 pub use value::{ToValue, Value, ValueRef};

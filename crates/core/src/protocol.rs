@@ -61,7 +61,7 @@
 use core::fmt;
 
 pub use crate::prefetch::Ahead;
-use crate::{Cx, Describe, Saved};
+use crate::{Cx, Describe, Saved, Show};
 
 /// What one peer does when something happens to it.
 ///
@@ -124,6 +124,10 @@ pub trait Protocol: Sized {
     /// handles used again, so a handle that is kept but not shown here would come to mean another
     /// peer.
     fn peers(&self, visit: &mut dyn FnMut(Peer));
+
+    /// Lists the fields of this state that replays draw. It is called only while contents are
+    /// recorded. See [`crate::show`].
+    fn show(&self, _config: &Self::Config, _show: &mut Show<'_>) {}
 
     /// A hint for very large simulations; most protocols leave it out. See [`Ahead`].
     fn prefetch(&self, _ahead: Ahead<'_, Self>) {}
