@@ -42,6 +42,8 @@ pub mod outline;
 pub mod pairs;
 pub mod quantiles;
 mod released;
+#[doc(hidden)]
+pub mod sentence;
 pub mod tally;
 #[cfg(test)]
 mod told;

@@ -1,0 +1,199 @@
+//! Records as sentences: "p2 becomes leader of term 3 with votes from p3 and p4".
+//!
+//! The steps of the built-in protocols have a template each (`sentence/templates.rs`). Any other
+//! step is given by its name and fields, and every step ends with its `why` field if it has one.
+//! A sentence is one line of bounded length without control characters.
+
+mod templates;
+
+use peerglass_core::Value;
+use peerglass_core::show::STATE;
+use peerglass_record::line::Shortened;
+
+use self::templates::Template;
+use crate::{Kind, Record, Row};
+
+/// The maximum number of list items that a sentence names.
+const LISTED: usize = 6;
+
+/// Returns the sentence for a step, event, command, fault, start or stop, and `None` for any other
+/// record, including a state record.
+#[must_use]
+pub fn of(record: &Record) -> Option<String> {
+    of_row(&Row::from(record))
+}
+
+/// Returns the same as [`of`] for a stored record.
+#[must_use]
+pub fn of_row(row: &Row) -> Option<String> {
+    let peer = row.peer;
+    match row.which()? {
+        Kind::Step if row.protocol.as_deref() == Some(STATE.protocol) => None,
+        Kind::Step => {
+            let text = templated(row).unwrap_or_else(|| format!("{peer}: {}", call(row, &["why"])));
+            Some(with_reason(text, row))
+        }
+        Kind::Event => Some(event(row)),
+        Kind::Command => Some(format!("{peer} is asked to {}", call(row, &["ask"]))),
+        Kind::Fault => Some(fault(row)),
+        Kind::Up => Some(format!("{peer} starts")),
+        Kind::Down => Some(match row.why.as_deref().unwrap_or_default() {
+            "" | "crash" => format!("{peer} crashes"),
+            "leave" => format!("{peer} leaves"),
+            why => format!("{peer} goes down: {}", Shortened(why)),
+        }),
+        _ => None,
+    }
+}
+
+/// Returns whether `row` is a step worth stopping at, as opposed to a routine one. A step without
+/// a template is a decision if it explains itself with `why`.
+#[must_use]
+pub fn is_decision(row: &Row) -> bool {
+    row.is(Kind::Step)
+        && Template::of(row).map_or_else(|| row.field("why").is_some(), |found| found.is_decision)
+}
+
+/// Fills the template of a step, if it has one and the fields that it needs.
+fn templated(row: &Row) -> Option<String> {
+    let mut text = row.peer.to_string() + " ";
+    // Splitting at brackets puts the optional parts at the odd positions.
+    for (position, part) in Template::of(row)?.text.split(['[', ']']).enumerate() {
+        match fill(part, row) {
+            Some(part) => text += &part,
+            None if position % 2 == 1 => {}
+            None => return None,
+        }
+    }
+    Some(text)
+}
+
+fn fill(template: &str, row: &Row) -> Option<String> {
+    let parts = template.split(['{', '}']).enumerate();
+    parts
+        .map(|(position, part)| match position % 2 {
+            0 => Some(part.to_owned()),
+            _ => placeholder(part, row),
+        })
+        .collect()
+}
+
+fn placeholder(name: &str, row: &Row) -> Option<String> {
+    if name == "#" {
+        let (_, number) = row.operation.as_deref()?.split_once('#')?;
+        return Some(Shortened(number).to_string());
+    }
+    let (name, noun) = name.split_once(' ').unwrap_or((name, ""));
+    match row.field(name)? {
+        Value::Number(1) if !noun.is_empty() => Some(format!("1 {noun}")),
+        Value::Number(count) if !noun.is_empty() => Some(format!("{count} {noun}s")),
+        Value::List(items) => {
+            let others = items.iter().filter(|item| **item != Value::Peer(row.peer));
+            let others: Vec<&Value> = others.collect();
+            (!others.is_empty()).then(|| enumeration(&others))
+        }
+        // The last digits tell CIDs apart; the first are the same in all.
+        Value::Text(cid) if matches!(name, "cid" | "root") => {
+            let tail = cid.get(cid.len().saturating_sub(6)..)?;
+            Some(format!("…{}", Shortened(tail)))
+        }
+        value => Some(short(value)),
+    }
+}
+
+fn with_reason(text: String, row: &Row) -> String {
+    match row.field("why") {
+        Some(why) => format!("{text}: {}", short(why)),
+        None => text,
+    }
+}
+
+fn event(row: &Row) -> String {
+    let peer = row.peer;
+    match (row.name.as_deref(), row.field("ask"), row.field("result")) {
+        (Some("done"), Some(ask), Some(result)) => {
+            format!("{peer} answers ask {} with {}", short(ask), short(result))
+        }
+        _ => format!("{peer} reports {}", call(row, &[])),
+    }
+}
+
+fn fault(row: &Row) -> String {
+    let (peer, name) = (row.peer, row.name.as_deref().unwrap_or_default());
+    let detail = row.why.as_deref().unwrap_or_default();
+    if let Some(sentence) = link_fault(detail) {
+        return sentence;
+    }
+    let text = match (name, detail.split_once(": ")) {
+        ("freeze", _) => detail.replace("it stands still", "is paused"),
+        ("byzantine", Some((behaviour, _))) => format!("turns Byzantine: {behaviour}"),
+        ("byzantine", None) => detail.replace("it is", "is"),
+        ("replaced", _) => format!("has a message replaced by {detail}"),
+        ("injected", _) => format!("is made to send {detail}"),
+        _ => return format!("{peer}, {} fault: {}", Shortened(name), Shortened(detail)),
+    };
+    format!("{peer} {}", Shortened(&text))
+}
+
+/// Rewrites the simulator's "cut from {p0} to {p1-p4}", which may end in " is over".
+fn link_fault(detail: &str) -> Option<String> {
+    let rule = detail.strip_suffix(" is over").unwrap_or(detail);
+    let (what, sides) = rule.split_once(" from ")?;
+    let (from, to) = sides.split_once(" to ")?;
+    let side = |side: &str| {
+        side.parse::<crate::Ranges>().ok()?;
+        Some(Shortened(&side.trim_matches(['{', '}']).replace(' ', ", ")).to_string())
+    };
+    let (from, to, what) = (side(from)?, side(to)?, Shortened(what));
+    Some(match (what.0, rule.len() < detail.len()) {
+        ("cut", false) => format!("the network cuts the links from {from} to {to}"),
+        ("cut", true) => format!("the links from {from} to {to} work again"),
+        (_, false) => format!("{what} begins on the links from {from} to {to}"),
+        (_, true) => format!("{what} ends on the links from {from} to {to}"),
+    })
+}
+
+/// The record's name, followed by its first fields in parentheses.
+fn call(row: &Row, except: &[&str]) -> String {
+    let name = Shortened(row.name.as_deref().unwrap_or_default());
+    let fields = row.fields.iter();
+    let fields: Vec<String> = fields
+        .filter(|(name, _)| !except.contains(&name.as_str()))
+        .take(LISTED)
+        .map(|(name, value)| format!("{}={}", Shortened(name), short(value)))
+        .collect();
+    if fields.is_empty() {
+        name.to_string()
+    } else {
+        format!("{name} ({})", fields.join(", "))
+    }
+}
+
+fn short(value: &Value) -> String {
+    match value {
+        Value::Key(_) | Value::Bytes(_) => {
+            let hex = value.to_string();
+            hex.get(..8)
+                .filter(|_| hex.len() > 16)
+                .map_or_else(|| hex.clone(), |head| format!("{head}…"))
+        }
+        Value::List(items) => {
+            let shown: Vec<String> = items.iter().take(LISTED).map(short).collect();
+            let more = if items.len() > LISTED { " …" } else { "" };
+            Shortened(&format!("[{}{more}]", shown.join(" "))).to_string()
+        }
+        _ => Shortened(&value.to_string()).to_string(),
+    }
+}
+
+/// "p1", "p1 and p2", "p1, p2 and p3", or the first few "and 14 more".
+fn enumeration(items: &[&Value]) -> String {
+    let mut words: Vec<String> = items.iter().take(LISTED).map(|item| short(item)).collect();
+    if items.len() > LISTED {
+        words.push(format!("{} more", items.len() - LISTED));
+    }
+    match words.split_last() {
+        Some((last, first)) if !first.is_empty() => format!("{} and {last}", first.join(", ")),
+        _ => words.concat(),
+    }
+}
