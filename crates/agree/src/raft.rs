@@ -58,12 +58,13 @@ pub mod laws;
 pub mod log;
 mod message;
 pub mod replication;
+mod show;
 mod wire;
 
 use core::time::Duration;
 use std::sync::Arc;
 
-use peerglass_core::{Cx, Operation, Peer, Protocol, Saved, Time};
+use peerglass_core::{Cx, Operation, Peer, Protocol, Saved, Show, Time};
 
 pub use election::Role;
 pub use log::{Entry, Log, Position};
@@ -231,6 +232,10 @@ impl Protocol for Raft {
         self.vote.into_iter().for_each(&mut *visit);
         self.leader.into_iter().for_each(&mut *visit);
         self.role.peers(visit);
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        self.show_fields(config, show);
     }
 }
 

@@ -12,6 +12,7 @@ use arrow_array::{BooleanArray, RecordBatch, StringArray, UInt32Array, UInt64Arr
 use parquet::arrow::arrow_reader::{ArrowPredicateFn, ParquetRecordBatchReaderBuilder, RowFilter};
 use parquet::arrow::{ArrowWriter, ProjectionMask};
 use peerglass_core::Peer;
+use peerglass_core::show::STATE;
 use peerglass_trace::{Row, RunHeader};
 
 use crate::chunk::{Chunk, Packed, STEP};
@@ -158,7 +159,8 @@ impl OperationAt {
 
     /// The operation of which `row` is a step, as far as that step tells.
     fn of_step(row: &Row) -> Option<Self> {
-        let (protocol, number) = row.operation.as_deref()?.split_once('#')?;
+        let operation = row.operation.as_deref().filter(|_| !row.is_state())?;
+        let (protocol, number) = operation.split_once('#')?;
         Some(Self {
             protocol: protocol.to_owned(),
             peer: row.peer,
@@ -216,9 +218,11 @@ impl Operations {
             ..
         } in chunk.rows.iter().filter(|row| row.kind == STEP)
         {
-            let protocol = self.places.of(shape, &mut self.protocols, || {
-                chunk.shapes[shape as usize].protocol
-            });
+            let protocol = chunk.shapes[shape as usize].protocol;
+            if (number, protocol) == (STATE.number, Some(STATE.protocol)) {
+                continue;
+            }
+            let protocol = self.places.of(shape, &mut self.protocols, || protocol);
             let peer = peer as usize;
             if peer >= self.by_peer.len() {
                 self.by_peer.resize_with(peer + 1, Vec::new);

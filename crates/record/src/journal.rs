@@ -150,6 +150,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
     }
 
     /// Whether the steps of operations are wanted.
+    #[inline]
     pub fn watches_steps(&self) -> bool {
         self.words.capture.contents()
     }

@@ -9,6 +9,7 @@ use core::time::Duration;
 use std::io::{self, BufRead, Read};
 
 use data_encoding::HEXLOWER_PERMISSIVE;
+use peerglass_core::show::STATE;
 use peerglass_core::{Fields, Key, Peer, Time, Value};
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 use thiserror::Error;
@@ -143,6 +144,13 @@ impl Row {
     #[must_use]
     pub fn is(&self, kind: Kind) -> bool {
         self.kind == kind.name()
+    }
+
+    /// Whether it records a field of its peer's state, which belongs to no real operation.
+    #[must_use]
+    pub fn is_state(&self) -> bool {
+        let operation = self.operation.as_deref();
+        operation.and_then(|name| name.strip_suffix("#0")) == Some(STATE.protocol)
     }
 
     /// The value of the field called `name`.

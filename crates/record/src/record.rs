@@ -20,6 +20,7 @@
 use std::borrow::Cow;
 
 use peerglass_core::describe::Step;
+use peerglass_core::show::STATE;
 use peerglass_core::{Describe, Fields, Operation, Peer, Time};
 
 /// One thing that happened to one peer.
@@ -317,6 +318,12 @@ pub struct View<'a> {
 }
 
 impl Record {
+    /// Whether it records a field of its peer's state, which belongs to no real operation.
+    #[must_use]
+    pub fn is_state(&self) -> bool {
+        matches!(self.what, What::Step { operation, .. } if operation == STATE)
+    }
+
     /// The record as columns.
     #[must_use]
     #[inline]

@@ -73,6 +73,9 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                     self.alter_effects(peer, cause);
                 }
                 self.apply(peer, cause);
+                if self.log.watches_steps() {
+                    self.show(peer, now, cause);
+                }
             }
             Err(panic) => {
                 self.shard.effects.list.clear();

@@ -65,6 +65,7 @@ impl<P: Protocol<Command: Clone> + Clone, H: Clone> Clone for Shard<P, H> {
             totals: self.totals.clone(),
             counts: self.counts,
             disks: self.disks.clone(),
+            shown: self.shown.clone(),
             panics: self.panics.clone(),
             effects: Effects::new(self.effects.is_watched()),
             commands: Vec::new(),

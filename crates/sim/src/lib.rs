@@ -76,6 +76,7 @@
 //! | `disk` | persistent state, restored after a crash |
 //! | `bulk` | large messages as flows that share access links |
 //! | `condition`, `clock`, `link_rules` | paused and slow peers; clock errors; per-link rules |
+//! | `show` | records of the fields that a protocol shows |
 //! | `adversary`, [`byzantine`] | [`Adversary`], Byzantine peers; protocol-independent behaviours |
 //! | `control` | the caller's API: run, join, command, inspect |
 //! | `parallel`, `fork` | deterministic multithreading; forking a simulation |
@@ -105,6 +106,7 @@ mod parallel;
 pub mod queue;
 mod released;
 mod shard;
+mod show;
 mod slot;
 pub mod statistics;
 mod world;

@@ -17,7 +17,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use peerglass_core::{
-    Acquaintances, Ahead, Effect, Peer, Protocol, Save, Sink, Time, Told, prefetch_lines,
+    Acquaintances, Ahead, Effect, Peer, Protocol, Save, Shown, Sink, Time, Told, prefetch_lines,
 };
 use peerglass_record::{Cause, Journal, Recorder, Totals};
 
@@ -206,6 +206,8 @@ pub(crate) struct Shard<P: Protocol, H> {
     pub(crate) counts: Counts,
     /// What protocols have saved: apart from the slots, because most protocols save nothing.
     pub(crate) disks: BTreeMap<Peer, PeerDisk>,
+    /// What each slot's protocol showed last. Empty unless contents are recorded.
+    pub(crate) shown: Vec<Shown>,
     /// The first handlers that panicked.
     pub(crate) panics: Vec<Panic>,
     /// Lent to handlers, and kept for its capacity.
@@ -227,6 +229,7 @@ impl<P: Protocol, H> Shard<P, H> {
             totals: Totals::new(),
             counts: Counts::default(),
             disks: BTreeMap::new(),
+            shown: Vec::new(),
             panics: Vec::new(),
             effects: Effects::new(watched),
             commands: Vec::new(),

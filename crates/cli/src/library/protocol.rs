@@ -51,8 +51,8 @@
 pub use peerglass_core::message::facade::{Describe, Message};
 pub use peerglass_core::{
     Acquaintances, Codec, Compose, Cx, Distance, Effect, Fields, Key, Operation, Outcome, Peer,
-    Protocol, Rng, Saved, Sink, Time, ToValue, Value, codec, layout, message, protocol as contract,
-    wire,
+    Protocol, Rng, Saved, Show, Sink, Time, ToValue, Value, codec, layout, message,
+    protocol as contract, show, wire,
 };
 
 /// The discrete-event simulator, driven from code instead of a scenario file.

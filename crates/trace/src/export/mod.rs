@@ -99,6 +99,9 @@ pub fn write<E>(
 where
     E: Into<Box<dyn std::error::Error + Send + Sync>>,
 {
+    // State is not something that happens: only tables list it.
+    let is_left_out = |row: &Row| format.looks_around() && row.is_state();
+    let rows = rows.filter(|row| !row.as_ref().is_ok_and(is_left_out));
     let mut rows = rows.map(|row| row.map_err(|why| ExportError::Read(why.into())));
     let about = About {
         header,

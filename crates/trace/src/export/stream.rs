@@ -26,7 +26,9 @@ impl OtlpStream {
 
     /// Takes the next record.
     pub fn add(&mut self, row: Row) {
-        self.0.see(Shown { row, kept: true });
+        if !row.is_state() {
+            self.0.see(Shown { row, kept: true });
+        }
     }
 
     /// How many spans are over and were not taken yet.

@@ -6,7 +6,7 @@
 
 use peerglass_agree::Raft;
 use peerglass_agree::raft::{self, Command, Event, Message, Timer};
-use peerglass_core::{Cx, Effect, Key, Peer, Protocol, Save, Saved, Sink};
+use peerglass_core::{Cx, Effect, Key, Peer, Protocol, Save, Saved, Show, Sink};
 
 /// Parameters of all servers.
 #[derive(Clone, Debug)]
@@ -138,5 +138,9 @@ impl Protocol for Server {
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.raft.peers(visit);
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        self.raft.show(&config.raft, show);
     }
 }
