@@ -28,6 +28,7 @@
 //! | [`diff`] | [`Diff`]: where two runs diverge, and what changed |
 //! | [`follow`] | [`Follow`]: the effects of a record; [`why`](follow::why): its causes |
 //! | [`merge`] | causal merge of the runs of several real nodes, with clock offsets corrected |
+//! | [`replay`] | [`Replay`](replay::Replay): a run as tables of intervals, for animations and pictures |
 //! | [`quantiles`] | [`Quantiles`]: quantiles of durations, in bounded memory |
 
 pub mod anomalies;
@@ -42,6 +43,7 @@ pub mod outline;
 pub mod pairs;
 pub mod quantiles;
 mod released;
+pub mod replay;
 #[doc(hidden)]
 pub mod sentence;
 pub mod tally;

@@ -1,0 +1,231 @@
+//! A replay as JSON: rows are arrays in the document, and objects in frames and live streams.
+
+use std::io::{self, Write};
+
+use serde::ser::{Serialize, SerializeMap, SerializeSeq, Serializer};
+
+use super::tables::{Fault, Link, Message, Note, Operation, Peer, Progress, Row, State, Timer};
+use super::{Frame, Replay};
+
+impl Replay {
+    /// Writes the document of `docs/replay.md` as one line of JSON.
+    ///
+    /// # Errors
+    ///
+    /// Those of `out`.
+    pub fn write_json(&self, out: &mut dyn Write) -> io::Result<()> {
+        out.write_all(self.to_json().as_bytes())?;
+        out.write_all(b"\n")
+    }
+
+    /// Returns the document of `docs/replay.md` as one line of JSON.
+    #[must_use]
+    pub fn to_json(&self) -> String {
+        text(&Document(self))
+    }
+}
+
+impl Frame<'_> {
+    /// Returns the frame as one line of JSON.
+    #[must_use]
+    pub fn to_json(&self) -> String {
+        text(&FrameObject(self))
+    }
+}
+
+fn text(value: &impl Serialize) -> String {
+    // Serializing to memory fails only for keys that are not strings.
+    serde_json::to_string(value).unwrap_or_default()
+}
+
+/// The columns of a table.
+pub(super) trait Columns {
+    const TABLE: &'static str;
+
+    fn names() -> Vec<&'static str>;
+
+    /// Gives `out` the row's values, in the order of the names.
+    fn cells<C: Cells>(&self, out: &mut C) -> Result<(), C::Error>;
+}
+
+/// Receives the values of a row.
+pub(super) trait Cells {
+    type Error;
+
+    fn put(&mut self, name: &'static str, value: &impl Serialize) -> Result<(), Self::Error>;
+}
+
+/// Implements [`Columns`], so that each name stands beside its value.
+macro_rules! columns {
+    ($type:ty, $table:literal, |$row:ident| $($name:literal: $value:expr),+) => {
+        impl Columns for $type {
+            const TABLE: &'static str = $table;
+
+            fn names() -> Vec<&'static str> {
+                vec![$($name),+]
+            }
+
+            fn cells<C: Cells>(&self, out: &mut C) -> Result<(), C::Error> {
+                let $row = self;
+                $(out.put($name, &$value)?;)+
+                Ok(())
+            }
+        }
+    };
+}
+
+columns!(Peer, "peers", |row| "id": row.id, "label": row.label, "group": row.group, "x": row.x,
+    "y": row.y, "key": row.key);
+columns!(Message, "messages", |row| "from": row.from, "to": row.to, "type": row.r#type,
+    "bytes": row.bytes, "fate": row.fate, "reason": row.reason, "duplicate": row.duplicate,
+    "fields": row.fields, "cause": row.cause, "operation": row.operation);
+columns!(State, "states", |row| "peer": row.peer, "field": row.field, "part": row.part,
+    "kind": row.value.kind(), "value": row.value);
+columns!(Link, "links", |row| "from": row.from, "to": row.to, "kind": row.kind, "rate": row.rate);
+columns!(Timer, "timers", |row| "peer": row.peer, "name": row.name);
+columns!(Fault, "faults", |row| "kind": row.kind, "peers": row.peers, "sides": row.sides,
+    "direction": row.direction, "text": row.text);
+columns!(Note, "notes", |row| "peer": row.peer, "kind": row.kind, "text": row.text,
+    "cause": row.cause, "operation": row.operation);
+columns!(Operation, "operations", |row| "peer": row.peer, "name": row.name, "call": row.call,
+    "result": row.result, "target": row.target, "impossible": row.impossible);
+columns!(Progress, "progress", |row| "operation": row.operation, "hop": row.hop,
+    "distance": row.distance, "shortlist": row.shortlist, "states": row.states);
+
+impl<T: Columns> Columns for Row<T> {
+    const TABLE: &'static str = T::TABLE;
+
+    fn names() -> Vec<&'static str> {
+        [
+            vec!["id", "start", "end", "record", "end_record"],
+            T::names(),
+        ]
+        .concat()
+    }
+
+    fn cells<C: Cells>(&self, out: &mut C) -> Result<(), C::Error> {
+        out.put("id", &self.id)?;
+        out.put("start", &self.start)?;
+        out.put("end", &self.end)?;
+        out.put("record", &self.record)?;
+        out.put("end_record", &self.end_record)?;
+        self.data.cells(out)
+    }
+}
+
+struct Document<'a>(&'a Replay);
+
+impl Serialize for Document<'_> {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        let (replay, mut map) = (self.0, out.serialize_map(None)?);
+        map.serialize_entry("format", "peerglass-replay")?;
+        map.serialize_entry("version", &1)?;
+        map.serialize_entry("title", &replay.title)?;
+        map.serialize_entry("protocol", &replay.protocol)?;
+        map.serialize_entry("source", &replay.source)?;
+        map.serialize_entry("layout", &replay.layout)?;
+        map.serialize_entry("start", &replay.start)?;
+        map.serialize_entry("end", &replay.end)?;
+        map.serialize_entry("warnings", &replay.warnings)?;
+        map.serialize_entry("tables", &Tables(replay))?;
+        map.end()
+    }
+}
+
+struct Tables<'a>(&'a Replay);
+
+impl Serialize for Tables<'_> {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        fn table<T: Columns, M: SerializeMap>(map: &mut M, rows: &[T]) -> Result<(), M::Error> {
+            map.serialize_entry(T::TABLE, &Table(rows))
+        }
+        let (replay, mut map) = (self.0, out.serialize_map(None)?);
+        table(&mut map, &replay.peers)?;
+        table(&mut map, &replay.messages)?;
+        table(&mut map, &replay.states)?;
+        table(&mut map, &replay.links)?;
+        table(&mut map, &replay.timers)?;
+        table(&mut map, &replay.faults)?;
+        table(&mut map, &replay.notes)?;
+        table(&mut map, &replay.operations)?;
+        table(&mut map, &replay.progress)?;
+        map.end()
+    }
+}
+
+struct Table<'a, T>(&'a [T]);
+
+impl<T: Columns> Serialize for Table<'_, T> {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        let mut map = out.serialize_map(None)?;
+        map.serialize_entry("columns", &T::names())?;
+        map.serialize_entry("rows", &self.0.iter().map(Array).collect::<Vec<_>>())?;
+        map.end()
+    }
+}
+
+struct FrameObject<'a>(&'a Frame<'a>);
+
+impl Serialize for FrameObject<'_> {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        fn table<T: Columns, M: SerializeMap>(map: &mut M, rows: &[&T]) -> Result<(), M::Error> {
+            let rows: Vec<_> = rows.iter().map(|row| Object(*row)).collect();
+            map.serialize_entry(T::TABLE, &rows)
+        }
+        let (frame, mut map) = (self.0, out.serialize_map(None)?);
+        let record = Some(frame.cursor.record).filter(|record| *record != u64::MAX);
+        map.serialize_entry("time", &frame.cursor.time)?;
+        map.serialize_entry("record", &record)?;
+        table(&mut map, &frame.messages)?;
+        table(&mut map, &frame.states)?;
+        table(&mut map, &frame.links)?;
+        table(&mut map, &frame.timers)?;
+        table(&mut map, &frame.faults)?;
+        table(&mut map, &frame.operations)?;
+        table(&mut map, &frame.progress)?;
+        table(&mut map, &frame.notes)?;
+        map.end()
+    }
+}
+
+/// A row as an array.
+struct Array<'a, T>(&'a T);
+
+impl<T: Columns> Serialize for Array<'_, T> {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        let mut elements = Elements(out.serialize_seq(None)?);
+        self.0.cells(&mut elements)?;
+        elements.0.end()
+    }
+}
+
+struct Elements<S>(S);
+
+impl<S: SerializeSeq> Cells for Elements<S> {
+    type Error = S::Error;
+
+    fn put(&mut self, _name: &'static str, value: &impl Serialize) -> Result<(), S::Error> {
+        self.0.serialize_element(value)
+    }
+}
+
+/// A row as an object.
+pub(super) struct Object<'a, T>(pub(super) &'a T);
+
+impl<T: Columns> Serialize for Object<'_, T> {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        let mut entries = Entries(out.serialize_map(None)?);
+        self.0.cells(&mut entries)?;
+        entries.0.end()
+    }
+}
+
+struct Entries<M>(M);
+
+impl<M: SerializeMap> Cells for Entries<M> {
+    type Error = M::Error;
+
+    fn put(&mut self, name: &'static str, value: &impl Serialize) -> Result<(), M::Error> {
+        self.0.serialize_entry(name, value)
+    }
+}

@@ -1,0 +1,125 @@
+//! [`Replay`]: a run as tables of intervals, from which any moment can be drawn.
+//!
+//! Each row lasts from one record to another: a message in flight, the value of a field, a
+//! partition. A moment is therefore a filter on the rows ([`Replay::at`]), and going back costs the
+//! same as going forward. Renderers read only these tables. `docs/replay.md` documents them.
+
+mod json;
+pub(crate) mod tables;
+
+use serde::Serialize;
+
+pub use tables::Cursor;
+use tables::{Fault, Link, Message, Note, NoteKind, Operation, Peer, Progress, Row, State, Timer};
+
+/// How many notes a frame holds.
+const LATEST_NOTES: usize = 5;
+
+/// A run, or a part of it, as tables. Rows are sorted by start, then by record; peers by id.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Replay {
+    pub(crate) title: String,
+    pub(crate) protocol: String,
+    pub(crate) source: Source,
+    pub(crate) layout: Layout,
+    /// In seconds since the start of the run, like `end`.
+    pub(crate) start: f64,
+    pub(crate) end: f64,
+    pub(crate) warnings: Vec<String>,
+    pub(crate) peers: Vec<Peer>,
+    pub(crate) messages: Vec<Row<Message>>,
+    pub(crate) states: Vec<Row<State>>,
+    pub(crate) links: Vec<Row<Link>>,
+    pub(crate) timers: Vec<Row<Timer>>,
+    pub(crate) faults: Vec<Row<Fault>>,
+    pub(crate) notes: Vec<Row<Note>>,
+    pub(crate) operations: Vec<Row<Operation>>,
+    pub(crate) progress: Vec<Row<Progress>>,
+}
+
+/// What made the records.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Source {
+    #[default]
+    Sim,
+    Node,
+    Merged,
+    Counterexample,
+}
+
+/// How the peers are placed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Layout {
+    #[default]
+    Circle,
+    /// By key, clockwise from the top.
+    Ring,
+    Grid,
+}
+
+/// The rows of a replay that are active at one moment.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Frame<'a> {
+    pub(crate) cursor: Cursor,
+    pub(crate) messages: Vec<&'a Row<Message>>,
+    pub(crate) states: Vec<&'a Row<State>>,
+    pub(crate) links: Vec<&'a Row<Link>>,
+    pub(crate) timers: Vec<&'a Row<Timer>>,
+    pub(crate) faults: Vec<&'a Row<Fault>>,
+    pub(crate) operations: Vec<&'a Row<Operation>>,
+    pub(crate) progress: Vec<&'a Row<Progress>>,
+    /// The latest notes that are not routine steps, oldest first.
+    pub(crate) notes: Vec<&'a Row<Note>>,
+}
+
+impl Replay {
+    /// Returns the frame at `cursor`.
+    #[must_use]
+    pub fn at(&self, cursor: Cursor) -> Frame<'_> {
+        let latest = begun(&self.notes, cursor).iter().rev();
+        let latest = latest.filter(|note| note.kind != NoteKind::Step);
+        let mut notes: Vec<_> = latest.take(LATEST_NOTES).collect();
+        notes.reverse();
+        Frame {
+            cursor,
+            messages: active(&self.messages, cursor),
+            states: active(&self.states, cursor),
+            links: active(&self.links, cursor),
+            timers: active(&self.timers, cursor),
+            faults: active(&self.faults, cursor),
+            operations: active(&self.operations, cursor),
+            progress: active(&self.progress, cursor),
+            notes,
+        }
+    }
+
+    /// Returns when the replay starts, in seconds since the start of the run.
+    #[must_use]
+    pub fn start(&self) -> f64 {
+        self.start
+    }
+
+    /// Returns when the replay ends, in seconds since the start of the run.
+    #[must_use]
+    pub fn end(&self) -> f64 {
+        self.end
+    }
+
+    /// Returns a sentence for each thing that the replay cannot show.
+    #[must_use]
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
+}
+
+/// The rows that begin at or before `cursor`.
+fn begun<T>(rows: &[Row<T>], cursor: Cursor) -> &[Row<T>] {
+    &rows[..rows.partition_point(|row| row.begins() <= cursor)]
+}
+
+fn active<T>(rows: &[Row<T>], cursor: Cursor) -> Vec<&Row<T>> {
+    let begun = begun(rows, cursor).iter();
+    begun.filter(|row| row.is_active(cursor)).collect()
+}

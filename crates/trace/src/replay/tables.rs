@@ -1,0 +1,251 @@
+//! The rows of a replay's tables. Fields are named as the columns in `docs/replay.md`.
+//!
+//! Every table but `peers` consists of [`Row`]s: an interval, followed by the table's own columns.
+//! Peers are given by their numbers, and times in seconds since the start of the run.
+
+use std::ops::{Deref, DerefMut};
+
+use serde::Serialize;
+
+/// A moment of a run. Many records share an instant, so the record number breaks ties.
+#[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
+pub struct Cursor {
+    pub(crate) time: f64,
+    /// `u64::MAX` stands for "after every record of this instant".
+    pub(crate) record: u64,
+}
+
+impl Cursor {
+    /// The moment at `seconds` since the start of the run, just after `record`, or after every
+    /// record of that instant if none is given.
+    #[must_use]
+    pub fn new(seconds: f64, record: Option<u64>) -> Self {
+        Self {
+            time: seconds,
+            record: record.unwrap_or(u64::MAX),
+        }
+    }
+}
+
+/// Something that lasts from one record to another. It dereferences to its own columns.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Row<T> {
+    /// Unique in its table.
+    pub(crate) id: u64,
+    pub(crate) start: f64,
+    /// `None` while the row is open, like `end_record`.
+    pub(crate) end: Option<f64>,
+    pub(crate) record: u64,
+    pub(crate) end_record: Option<u64>,
+    pub(crate) data: T,
+}
+
+impl<T> Row<T> {
+    /// The first moment at which the row is active.
+    pub(crate) fn begins(&self) -> Cursor {
+        Cursor::new(self.start, Some(self.record))
+    }
+
+    /// The first moment at which the row is no longer active.
+    pub(crate) fn ends(&self) -> Option<Cursor> {
+        Some(Cursor::new(self.end?, self.end_record))
+    }
+
+    pub(crate) fn is_active(&self, at: Cursor) -> bool {
+        self.begins() <= at && self.ends().is_none_or(|end| at < end)
+    }
+}
+
+impl<T> Deref for Row<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.data
+    }
+}
+
+impl<T> DerefMut for Row<T> {
+    fn deref_mut(&mut self) -> &mut T {
+        &mut self.data
+    }
+}
+
+/// A peer and its place in the picture.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Peer {
+    pub(crate) id: u32,
+    pub(crate) label: String,
+    pub(crate) group: Option<String>,
+    /// From 0 to 1, like `y`, which grows downwards.
+    pub(crate) x: f64,
+    pub(crate) y: f64,
+    /// Its position on the ring, from 0 to 1.
+    pub(crate) key: Option<f64>,
+}
+
+/// A message, from being sent until it is received or dropped.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Message {
+    pub(crate) from: u32,
+    pub(crate) to: u32,
+    pub(crate) r#type: &'static str,
+    pub(crate) bytes: u64,
+    pub(crate) fate: Fate,
+    /// Why it was dropped.
+    pub(crate) reason: Option<&'static str>,
+    /// Whether it is a copy that the network made.
+    pub(crate) duplicate: bool,
+    /// Its contents, as one line.
+    pub(crate) fields: String,
+    /// The record of the input whose handler sent it.
+    pub(crate) cause: Option<u64>,
+    pub(crate) operation: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Fate {
+    Received,
+    Dropped,
+    InFlight,
+}
+
+/// The value of a field of a peer, or of one part of it, while it does not change.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct State {
+    pub(crate) peer: u32,
+    pub(crate) field: String,
+    pub(crate) part: Option<String>,
+    /// Also gives the column `kind`.
+    pub(crate) value: StateValue,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(untagged)]
+pub(crate) enum StateValue {
+    Role(String),
+    Value(String),
+    Cells {
+        first: u64,
+        labels: Vec<String>,
+        solid: Vec<bool>,
+    },
+    Buckets {
+        peers: Vec<u32>,
+        capacity: Option<u64>,
+    },
+    Tree {
+        parent: Option<String>,
+        label: String,
+    },
+    Countdown {
+        set: f64,
+        due: f64,
+    },
+}
+
+impl StateValue {
+    pub(crate) fn kind(&self) -> &'static str {
+        match self {
+            Self::Role(_) => "role",
+            Self::Value(_) => "value",
+            Self::Cells { .. } => "cells",
+            Self::Buckets { .. } => "buckets",
+            Self::Tree { .. } => "tree",
+            Self::Countdown { .. } => "countdown",
+        }
+    }
+}
+
+/// A contact, a connection, or a stretch of a transfer with a constant rate.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Link {
+    pub(crate) from: u32,
+    pub(crate) to: u32,
+    pub(crate) kind: LinkKind,
+    /// Bytes a second, from `from` to `to`.
+    pub(crate) rate: Option<f64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum LinkKind {
+    Contact,
+    Connection,
+    Transfer,
+}
+
+/// A timer, from the input that set it until it fired.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Timer {
+    pub(crate) peer: u32,
+    pub(crate) name: &'static str,
+}
+
+/// A fault, while it is in effect.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Fault {
+    /// `down`, `paused`, `byzantine`, `partition`, or the fault's own name.
+    pub(crate) kind: &'static str,
+    pub(crate) peers: Vec<u32>,
+    pub(crate) sides: Option<Vec<Vec<u32>>>,
+    pub(crate) direction: Option<Direction>,
+    pub(crate) text: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Direction {
+    Both,
+    /// Messages from the first side to the second are lost.
+    OneWay,
+}
+
+/// A sentence about one record. Its row ends where it starts.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Note {
+    pub(crate) peer: Option<u32>,
+    pub(crate) kind: NoteKind,
+    pub(crate) text: String,
+    pub(crate) cause: Option<u64>,
+    pub(crate) operation: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NoteKind {
+    /// A step worth stopping at.
+    Decision,
+    /// A routine step.
+    Step,
+    Event,
+    Command,
+    Fault,
+    Violation,
+}
+
+/// An operation or a request of the application, from its call until its result.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Operation {
+    pub(crate) peer: u32,
+    /// `p7:kad#1` or `ask 3`.
+    pub(crate) name: String,
+    pub(crate) call: String,
+    pub(crate) result: Option<String>,
+    /// The position of its key on the ring, from 0 to 1.
+    pub(crate) target: Option<f64>,
+    /// Whether a history checker found its result impossible.
+    pub(crate) impossible: bool,
+}
+
+/// What a lookup knows, until its next step.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Progress {
+    pub(crate) operation: String,
+    pub(crate) hop: u64,
+    /// The binary logarithm of the distance from the closest known peer to the target.
+    pub(crate) distance: Option<f64>,
+    pub(crate) shortlist: Vec<u32>,
+    /// One letter for each peer of the shortlist: `h`, `w`, `s`, `a` or `f`.
+    pub(crate) states: String,
+}
