@@ -20,8 +20,10 @@ from peerglass._native import Context, Peer, PeerglassError, __version__
 from peerglass.experiment import Comparison, Experiment
 from peerglass.faults import copies, crash, delay, loss, partition
 from peerglass.found import Found, IncompleteSearchWarning
+from peerglass.frame import Frame
 from peerglass.node import Address, Node, identity
 from peerglass.protocol import Ask, Event, LawBroken, Protocol, SeenPeer, World, ask, message
+from peerglass.replay import Replay
 from peerglass.run import Run, open_run
 from peerglass.scenario import Scenario
 from peerglass.table import Table
@@ -37,12 +39,14 @@ __all__ = [
     "Event",
     "Experiment",
     "Found",
+    "Frame",
     "IncompleteSearchWarning",
     "LawBroken",
     "Node",
     "Peer",
     "PeerglassError",
     "Protocol",
+    "Replay",
     "Run",
     "Scenario",
     "SeenPeer",

@@ -7,6 +7,7 @@ from typing import Any
 
 from peerglass import pictures
 from peerglass._native import PeerglassError
+from peerglass.replay import Replay
 from peerglass.run import Run
 
 
@@ -87,6 +88,10 @@ class Found:
             raise PeerglassError("there is no counterexample: no violation was found")
         run: Run = self._answer["run"]
         return run
+
+    def replay(self) -> Replay:
+        """Returns the animated replay of the counterexample."""
+        return self.run.replay()
 
     def sequence(self) -> pictures.Picture:
         """Returns the counterexample as a sequence diagram."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import html
 import math
 from collections.abc import Iterable, Mapping
@@ -12,6 +13,7 @@ if TYPE_CHECKING:
     from peerglass.topology import Topology
 
 SIZE = 420
+PLAYER_HEIGHT = 760
 LINKS = 1500
 """Maximum number of links drawn. More would merge into a grey disc."""
 
@@ -28,7 +30,7 @@ class Picture:
     @property
     def html(self) -> str:
         """The image and its caption, as HTML."""
-        return f"<div>{self.svg}<p>{html.escape(self.note)}</p></div>"
+        return f"<div>{image(self.svg, self.note)}<p>{html.escape(self.note)}</p></div>"
 
     def save(self, file: str | Path) -> Path:
         """Writes the SVG to `file`, and returns the path."""
@@ -56,6 +58,25 @@ class Chart:
     ) -> dict[str, Any]:
         title = self.spec.get("title", "chart")
         return {"application/vnd.vegalite.v5+json": self.spec, "text/plain": f"<Chart: {title}>"}
+
+
+def image(svg: str, description: str) -> str:
+    """Returns an SVG as an `<img>`. Untrusted notebooks keep that, and remove inline SVG."""
+    source = "data:image/svg+xml;base64," + base64.b64encode(svg.encode()).decode()
+    return f'<img src="{source}" alt="{html.escape(description)}" style="max-width:100%">'
+
+
+def player(page: str, still: str, description: str) -> str:
+    """Returns the player's page in a sandboxed iframe, followed by the SVG `still` as a fallback.
+
+    An untrusted notebook removes the iframe and the style, which reveals the still image.
+    """
+    return (
+        "<div><style>iframe.peerglass + img { display: none }</style>"
+        f'<iframe class="peerglass" sandbox="allow-scripts" title="{html.escape(description)}" '
+        f'style="width:100%;height:{PLAYER_HEIGHT}px;border:0" srcdoc="{html.escape(page)}">'
+        f"</iframe>{image(still, description)}</div>"
+    )
 
 
 def ring(topology: Topology) -> Picture:
@@ -102,7 +123,8 @@ def path(
             for number, to in enumerate(asked, 1)
             if to in keys
         )
-        picture = _svg(SIZE, SIZE, others + ways + dots + _dot(start, MARK, 6, f"p{peer}"))
+        svg = _svg(SIZE, SIZE, others + ways + dots + _dot(start, MARK, 6, f"p{peer}"))
+        picture = image(svg, name)
     text = f"<pre style='max-height:24em;overflow:auto'>{html.escape(walk)}</pre>"
     return f"<div><b>{html.escape(name)}</b><br>{picture}{text}</div>"
 

@@ -15,9 +15,10 @@ from typing import Any, NoReturn
 
 from peerglass import _native, pictures
 from peerglass._native import PeerglassError
+from peerglass.replay import Replay
 from peerglass.table import Table
 from peerglass.topology import Topology
-from peerglass.units import nanoseconds
+from peerglass.units import nanoseconds, seconds
 
 Row = dict[str, Any]
 
@@ -122,6 +123,25 @@ class Run:
         return (json.loads(line) for line in lines[1:])
 
     # Views.
+
+    def replay(
+        self,
+        start: str | float | None = None,
+        end: str | float | None = None,
+        *,
+        filter: str | None = None,
+        operation: str | None = None,
+    ) -> Replay:
+        """Returns the animated replay of the run, or of the window from `start` to `end`.
+
+        `filter` keeps the matching messages (docs/filters.md), and `operation` those of one
+        operation, such as `"p7:kad#1"`. A replay of more than 200,000 messages is refused.
+        """
+        window = (None if time is None else seconds(time) for time in (start, end))
+        replay = Replay(self._native.replay(*window, filter=filter, operation=operation))
+        if filter:
+            self._warn_of_slips(filter, len(replay.messages))
+        return replay
 
     def topology(self, at: str | float | None = None) -> Topology:
         """Returns the overlay graph at a time (`"30 s"`, or seconds), by default at the end."""

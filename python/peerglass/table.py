@@ -14,6 +14,8 @@ if TYPE_CHECKING:
     import polars
     import pyarrow
 
+    from peerglass._rows import Rows
+
 SHOWN = 10
 
 
@@ -24,7 +26,7 @@ class Table:
     `polars.DataFrame(table)` and `duckdb.sql("from table")` also work.
     """
 
-    def __init__(self, native: _native.Table) -> None:
+    def __init__(self, native: _native.Table | Rows) -> None:
         self._native = native
 
     def __len__(self) -> int:

@@ -31,6 +31,11 @@ def nanoseconds(time: str | float) -> int:
     return round(float(found[1]) * UNITS[found[2]])
 
 
+def seconds(time: str | float) -> float:
+    """Converts `"250 ms"` to seconds. A number is kept as it is, so that it stays exact."""
+    return nanoseconds(time) / 10**9 if isinstance(time, str) else float(time)
+
+
 def as_text(time: str | float) -> str:
     """Returns a duration in the syntax of scenario files. A number means seconds."""
     return time if isinstance(time, str) else f"{nanoseconds(time)} ns"

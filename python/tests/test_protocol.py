@@ -6,6 +6,7 @@ from threading import Lock
 
 import peerglass as pg
 import pytest
+from displayed import drawn
 from pingpong import Ping, PingPong, Pong
 
 
@@ -70,7 +71,7 @@ def test_the_checker_finds_the_shortest_run_that_breaks_a_law() -> None:
     assert found and "answered_once" in str(found.broken)
     assert [event["surprise"] for event in found.path if event["surprise"]] == ["copied"]
     assert "p0 gets Pong(n=1) from p1" in str(found)
-    assert "<svg" in found._repr_html_()
+    assert "Pong" in drawn(found)
     kinds = ["sent", "received", "event"]
     assert [found.run.count(f"kind == {kind}") for kind in kinds] == [2, 3, 2]
     again = str(found).split("again")[-1].splitlines()[0].strip()

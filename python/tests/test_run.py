@@ -15,6 +15,7 @@ import networkx
 import peerglass as pg
 import polars
 import pytest
+from displayed import drawn
 
 LOOKUPS = [{"count": 20, "at": "20 s", "within": "5 s"}]
 
@@ -104,7 +105,7 @@ def test_a_lookup_is_shown_step_by_step(run: pg.Run) -> None:
     operation = run.operation("p7:kad#1")
     assert operation.steps[0]["name"] == "begin"
     assert "shortlist" in str(operation)
-    assert "<svg" in operation._repr_html_()
+    assert "<svg" in drawn(operation)
     with pytest.raises(pg.PeerglassError, match="no step of p7:kad#999"):
         run.operation("p7:kad#999")._repr_html_()
     with pytest.raises(pg.PeerglassError, match="write p7:kad#1"):
@@ -116,7 +117,7 @@ def test_a_topology_is_a_graph_of_networkx_and_a_picture(run: pg.Run) -> None:
     graph = late.to_networkx()
     assert isinstance(graph, networkx.MultiDiGraph)
     assert len(graph) == 50 and len(early.nodes) < 50
-    assert late._repr_html_().count("<circle") == 50
+    assert drawn(late).count("<circle") == 50
     assert all(0 <= place < 1 for place in late.keys.values())
     assert ": 50 peers up, " in repr(late)
 

@@ -1,0 +1,158 @@
+"""Frames: the rows of a replay that are active at one moment.
+
+Rows are dicts with the columns of docs/replay.md.
+"""
+
+from __future__ import annotations
+
+import json
+from functools import cached_property
+from pathlib import Path
+from typing import Any, SupportsIndex, TypedDict
+
+from peerglass import _native, pictures
+
+
+class Frame:
+    """One moment of a replay. A notebook displays it as a picture."""
+
+    def __init__(self, native: _native.Replay, time: float, record: int | None) -> None:
+        self._native = native
+        rows = json.loads(native.at(time, record))
+        self.time: float = rows["time"]
+        """Seconds since the start of the run."""
+        self.record: int | None = rows["record"]
+        """The last record included, or `None` for all records up to `time`."""
+        self.messages: list[MessageRow] = rows["messages"]
+        """The messages in flight."""
+        self.states: list[StateRow] = rows["states"]
+        """The fields of all peers. `state(peer)` returns those of one."""
+        self.links: list[LinkRow] = rows["links"]
+        """The contacts, connections and transfers."""
+        self.timers: list[TimerRow] = rows["timers"]
+        """The pending timers."""
+        self.faults: list[FaultRow] = rows["faults"]
+        """The faults in effect."""
+        self.operations: list[OperationRow] = rows["operations"]
+        """The pending operations."""
+        self.progress: list[ProgressRow] = rows["progress"]
+        """The latest step of each pending lookup."""
+        self.notes: list[NoteRow] = rows["notes"]
+        """The last five notes, without routine steps."""
+
+    def state(self, peer: SupportsIndex) -> dict[str, Any]:
+        """Returns a peer's fields by name. A field that has parts is a dict of them."""
+        fields: dict[str, Any] = {}
+        for row in self.states:
+            if row["peer"] != peer.__index__():
+                continue
+            if row["part"] is None:
+                fields[row["field"]] = row["value"]
+            else:
+                fields.setdefault(row["field"], {})[row["part"]] = row["value"]
+        return fields
+
+    @cached_property
+    def svg(self) -> str:
+        """The picture, as SVG."""
+        return self._native.frame_svg(self.time, self.record)
+
+    def save(self, file: str | Path) -> Path:
+        """Writes the SVG to `file`, and returns the path."""
+        return pictures.Picture(self.svg).save(file)
+
+    def __repr__(self) -> str:
+        return f"<Frame at {self.time:g} s: {len(self.messages):,} messages in flight>"
+
+    def _repr_html_(self) -> str:
+        return pictures.image(self.svg, repr(self)[1:-1])
+
+
+class _Interval(TypedDict):
+    id: int
+    start: float
+    end: float | None
+    record: int
+    end_record: int | None
+
+
+# `from` is a keyword, so the class syntax cannot declare it.
+_Ends = TypedDict("_Ends", {"from": int, "to": int})
+
+
+class MessageRow(_Interval, _Ends):
+    """A row of `Replay.messages`."""
+
+    type: str
+    bytes: int
+    fate: str
+    reason: str | None
+    duplicate: bool
+    fields: str
+    cause: int | None
+    operation: str | None
+
+
+class StateRow(_Interval):
+    """A row of `Replay.states`. `kind` determines the shape of `value`."""
+
+    peer: int
+    field: str
+    part: str | None
+    kind: str
+    value: Any
+
+
+class LinkRow(_Interval, _Ends):
+    """A row of `Replay.links`."""
+
+    kind: str
+    rate: float | None
+
+
+class TimerRow(_Interval):
+    """A row of `Replay.timers`."""
+
+    peer: int
+    name: str
+
+
+class FaultRow(_Interval):
+    """A row of `Replay.faults`."""
+
+    kind: str
+    peers: list[int]
+    sides: list[list[int]] | None
+    direction: str | None
+    text: str
+
+
+class NoteRow(_Interval):
+    """A row of `Replay.notes`."""
+
+    peer: int | None
+    kind: str
+    text: str
+    cause: int | None
+    operation: str | None
+
+
+class OperationRow(_Interval):
+    """A row of `Replay.operations`."""
+
+    peer: int
+    name: str
+    call: str
+    result: str | None
+    target: float | None
+    impossible: bool
+
+
+class ProgressRow(_Interval):
+    """A row of `Replay.progress`."""
+
+    operation: str
+    hop: int
+    distance: float | None
+    shortlist: list[int]
+    states: str

@@ -1,0 +1,174 @@
+"""Replays: a run as tables of intervals, which the player and the pictures draw.
+
+docs/replay.md defines the tables. Times are seconds since the start of the run.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from functools import cached_property
+from pathlib import Path
+from typing import Any, NoReturn
+
+from peerglass import _native, pictures
+from peerglass._native import PeerglassError
+from peerglass._rows import Rows
+from peerglass.frame import Frame
+from peerglass.table import Table
+from peerglass.units import seconds
+
+
+class Replay:
+    """A run, or a part of it, prepared for display. `Run.replay` and `Found.replay` return one.
+
+    A notebook displays the player. An untrusted notebook, which runs no script, displays `still()`.
+    """
+
+    def __init__(self, native: _native.Replay) -> None:
+        self._native = native
+
+    @cached_property
+    def _document(self) -> dict[str, Any]:
+        document: dict[str, Any] = json.loads(self._native.json())
+        return document
+
+    @property
+    def title(self) -> str:
+        """The scenario's title."""
+        return self._document["title"]
+
+    @property
+    def start(self) -> float:
+        """The start of the window, in seconds."""
+        return self._document["start"]
+
+    @property
+    def end(self) -> float:
+        """The end of the window, in seconds."""
+        return self._document["end"]
+
+    @property
+    def warnings(self) -> list[str]:
+        """What the replay lacks, such as the peers' state in a run of an older release."""
+        return list(self._document["warnings"])
+
+    # Tables.
+
+    @property
+    def peers(self) -> Table:
+        """One row per peer, with its position in the layout."""
+        return Table(self._rows("peers"))
+
+    @property
+    def messages(self) -> Table:
+        """One row per message or duplicate, from sending until it is received or dropped."""
+        return Table(self._rows("messages"))
+
+    @property
+    def states(self) -> Table:
+        """One row per value of a peer's field. A structured `value` is JSON text."""
+        return Table(self._rows("states"))
+
+    @property
+    def links(self) -> Table:
+        """One row per contact, connection, or interval of a transfer at a constant rate."""
+        return Table(self._rows("links"))
+
+    @property
+    def timers(self) -> Table:
+        """One row per timer, from when it is set until it fires."""
+        return Table(self._rows("timers"))
+
+    @property
+    def faults(self) -> Table:
+        """One row per fault, such as a partition or the downtime of a peer."""
+        return Table(self._rows("faults"))
+
+    @property
+    def notes(self) -> Table:
+        """One sentence per decision, step, event, command, fault and invariant violation."""
+        return Table(self._rows("notes"))
+
+    @property
+    def operations(self) -> Table:
+        """One row per operation, from its call to its result."""
+        return Table(self._rows("operations"))
+
+    @property
+    def progress(self) -> Table:
+        """One row per step of a lookup: its shortlist and its distance to the target."""
+        return Table(self._rows("progress"))
+
+    def _rows(self, name: str) -> Rows:
+        table = self._document["tables"][name]
+        return Rows(table["columns"], table["rows"])
+
+    # Pictures.
+
+    def at(self, time: str | float, record: int | None = None) -> Frame:
+        """Returns the frame at a time (`"21 s"`, or seconds), after all events of that instant.
+
+        `record` selects among the events of one instant: the frame is the one after that record.
+        """
+        return Frame(self._native, seconds(time), record)
+
+    def still(self) -> Frame:
+        """Returns the frame that best summarizes the replay.
+
+        That is the first of these that exists: the invariant violation, the last step of the only
+        lookup, the last decision during a fault, the last decision, the last message sent, the end.
+        """
+        notes, faults = self._rows("notes").dicts(), self._rows("faults").dicts()
+        progress = self._rows("progress").dicts()
+        decisions = [note for note in notes if note["kind"] == "decision"]
+        candidates = (
+            [note for note in notes if note["kind"] == "violation"],
+            progress if len({row["operation"] for row in progress}) == 1 else [],
+            [note for note in decisions if any(_covers(fault, note["start"]) for fault in faults)],
+            decisions,
+            self._rows("messages").dicts(),
+        )
+        for rows in candidates:
+            if times := [row["start"] for row in rows if self.start <= row["start"] <= self.end]:
+                return self.at(times[-1])
+        return self.at(self.end)
+
+    def sequence(self) -> pictures.Picture:
+        """Returns the space-time diagram: a line per peer, with its messages, timers and faults."""
+        return pictures.Picture(self._native.space_time_svg())
+
+    def save(self, file: str | Path) -> Path:
+        """Writes the replay in the format that the file's name ends in, and returns the path.
+
+        `.html` is the self-contained player, `.json` the tables, `.vg.json` a Vega specification,
+        and `.svg` the frame `still()`. Use `at(time).save(file)` for another frame.
+        """
+        file = Path(file)
+        writers: dict[str, Callable[[], str]] = {
+            ".html": self._native.html,
+            ".vg.json": self._native.vega,
+            ".json": self._native.json,
+            ".svg": lambda: self.still().svg,
+        }
+        for ending, write in writers.items():
+            if file.name.lower().endswith(ending):
+                file.write_bytes(write().encode())
+                return file
+        raise PeerglassError(
+            f"cannot save the replay as {file}: end the name in one of {', '.join(writers)}"
+        )
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError('cannot pickle a Replay: pass its run\'s folder, or save("replay.json")')
+
+    def __repr__(self) -> str:
+        counts = f"{len(self.peers):,} peers, {len(self.messages):,} messages"
+        return f"<Replay: {self.title}, {self.start:g} s to {self.end:g} s, {counts}>"
+
+    def _repr_html_(self) -> str:
+        return pictures.player(self._native.html(), self.still().svg, repr(self)[1:-1])
+
+
+def _covers(interval: dict[str, Any], time: float) -> bool:
+    return interval["start"] <= time and (interval["end"] is None or time < interval["end"])
