@@ -23,6 +23,7 @@
 //! | [`watch`] | optional metrics: load per peer, overlay topology |
 //! | [`live`] | running a scenario on real peers |
 //! | [`run`], [`runner`], [`summary`] | typed and type-erased execution, and its results |
+//! | `stepping` | a run that is advanced, inspected and changed event by event |
 //! | [`laws`], [`hunt`] | invariants, and the search for a run that violates one |
 //! | [`expect`], [`formula`] | a scenario's assertions; metrics derived from a summary |
 //! | [`to_come`] | the metrics that a run will produce, known before it starts |
@@ -49,6 +50,8 @@ pub mod run;
 pub mod runner;
 pub mod scenario;
 pub mod search;
+#[doc(hidden)]
+pub mod stepping;
 mod strike;
 mod study;
 pub mod subject;

@@ -20,7 +20,7 @@ use crate::scenario::{Located, Operation, Scenario, ScenarioError, Table};
 use crate::search::{Replay, Searcher};
 use crate::study::Study;
 use crate::subject::{
-    Ask, Asked, Command, Config, Ended, Feature, Heard, Message, Seen, SeenPeer, Subject,
+    self, Ask, Asked, Command, Config, Ended, Feature, Heard, Message, Seen, SeenPeer, Subject,
 };
 use crate::summary::{Findings, OperationReport, Quantiles, Report, Traffic, dropped, messages};
 
@@ -128,49 +128,18 @@ impl<S: Subject> Study for Plain<S> {
     /// Operations get their numbers kind by kind, so that one can be about another of an earlier
     /// kind, in whatever order the workloads stand in the file.
     fn plan(&self, planner: &mut Planner<'_, Command<S>>) -> Result<Vec<Asked>, PlanError> {
-        let (scenario, mut asked) = (planner.scenario, Vec::new());
-        let mut before: BTreeMap<&'static str, Vec<Asked>> = BTreeMap::new();
-        for operation in S::OPERATIONS {
-            let first = asked.len();
-            for (i, workload) in scenario.workload.iter().enumerate() {
-                if !matches!(&workload.what, Operation::Other(kind) if kind == operation.kind) {
-                    continue;
-                }
-                let Stream {
-                    times,
-                    who,
-                    mut rng,
-                } = planner.stream(i, workload)?;
-                for at in times {
-                    let Some(peer) = who.get(rng.index(who.len())) else {
-                        continue;
-                    };
-                    let (number, mut about) = (asked.len() as u64 + 1, None);
-                    let command = (operation.ask)(Ask {
-                        number,
-                        at,
-                        peer,
-                        peers: scenario.peers,
-                        rng: &mut rng,
-                        before: &before,
-                        about: &mut about,
-                    });
-                    planner.ask(at, peer, command);
-                    let kind = operation.kind;
-                    asked.push(Asked {
-                        number,
-                        kind,
-                        at,
-                        peer,
-                        about,
-                    });
-                }
-            }
-            let mut own = asked[first..].to_vec();
-            own.sort_by_key(|asked| asked.at);
-            before.insert(operation.kind, own);
-        }
+        let mut asked = Vec::new();
+        plan_workloads(S::OPERATIONS, 0, planner, &mut asked)?;
         Ok(asked)
+    }
+
+    fn plan_last_workload(
+        &self,
+        planner: &mut Planner<'_, Command<S>>,
+        asked: &mut Vec<Asked>,
+    ) -> Result<(), PlanError> {
+        let last = planner.scenario.workload.len().saturating_sub(1);
+        plan_workloads(S::OPERATIONS, last, planner, asked)
     }
 
     fn peer(&self, config: &Config<S>, me: Peer) -> S::Protocol {
@@ -235,6 +204,64 @@ impl<S: Subject> Study for Plain<S> {
     fn findings<R: Recorder>(run: &Run<R, Self>) -> Findings {
         Findings::Other(Box::new(report(run)))
     }
+}
+
+/// Plans the workloads from the one with the number `first` on, and appends their operations to
+/// `asked`.
+fn plan_workloads<C>(
+    operations: &[subject::Operation<C>],
+    first: usize,
+    planner: &mut Planner<'_, C>,
+    asked: &mut Vec<Asked>,
+) -> Result<(), PlanError> {
+    let scenario = planner.scenario;
+    let mut before: BTreeMap<&'static str, Vec<Asked>> = BTreeMap::new();
+    for operation in operations {
+        let kind = operation.kind;
+        for (i, workload) in scenario.workload.iter().enumerate().skip(first) {
+            if !matches!(&workload.what, Operation::Other(other) if other == kind) {
+                continue;
+            }
+            let Stream {
+                times,
+                who,
+                mut rng,
+            } = planner.stream(i, workload)?;
+            for at in times {
+                let Some(peer) = who.get(rng.index(who.len())) else {
+                    continue;
+                };
+                let (number, mut about) = (asked.len() as u64 + 1, None);
+                let command = (operation.ask)(Ask {
+                    number,
+                    at,
+                    peer,
+                    peers: scenario.peers,
+                    rng: &mut rng,
+                    before: &before,
+                    about: &mut about,
+                });
+                planner.ask(at, peer, command);
+                asked.push(Asked {
+                    number,
+                    kind,
+                    at,
+                    peer,
+                    about,
+                });
+            }
+        }
+        before.insert(kind, in_order(asked, kind));
+    }
+    Ok(())
+}
+
+/// Returns the operations of one kind, in the order of time.
+fn in_order(asked: &[Asked], kind: &str) -> Vec<Asked> {
+    let own = asked.iter().filter(|asked| asked.kind == kind);
+    let mut own: Vec<Asked> = own.copied().collect();
+    own.sort_by_key(|asked| asked.at);
+    own
 }
 
 /// A run that is over, wherever its peers were.

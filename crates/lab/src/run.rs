@@ -11,7 +11,7 @@ use thiserror::Error;
 use crate::content::ContentError;
 use crate::files::Files;
 use crate::network::{self, LatencyTableError, NetworkError};
-use crate::plan::{Course, PlanError};
+use crate::plan::{Course, PlanError, Planner};
 use crate::scenario::Scenario;
 use crate::strike::Striker;
 use crate::study::{CommandOf, Study};
@@ -73,6 +73,9 @@ impl From<NetworkError> for RunError {
 /// The simulation of a study.
 pub type SimulationOf<S, R> = Simulation<<S as Study>::Protocol, <S as Study>::Host, R>;
 
+/// A plan, and what its study remembers of it.
+type Planned<S> = (Course<CommandOf<S>>, <S as Study>::Orders);
+
 /// A scenario about to be run, running, or done.
 pub struct Run<R: Recorder, S: Study = Files> {
     scenario: Scenario,
@@ -97,12 +100,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
     /// Prepares a run of a protocol that is ready for this scenario.
     pub fn of(study: Arc<S>, scenario: Scenario, seed: u64, recorder: R) -> Result<Self, RunError> {
         let network = network::of(&scenario)?;
-        let (plan, orders) = Course::new(
-            &scenario,
-            seed,
-            |planner| study.plan(planner),
-            |name| study.place(&scenario, name),
-        )?;
+        let (plan, orders) = Self::course(&study, &scenario, seed)?;
         let simulation = Simulation::start(Start {
             seed,
             config: study.config(&scenario),
@@ -118,8 +116,52 @@ impl<R: Recorder, S: Study> Run<R, S> {
             simulation,
             unmeasured: None,
         };
-        run.populate()?;
+        run.populate(0)?;
         Ok(run)
+    }
+
+    pub(crate) fn course(
+        study: &S,
+        scenario: &Scenario,
+        seed: u64,
+    ) -> Result<Planned<S>, PlanError> {
+        Course::new(
+            scenario,
+            seed,
+            |planner| study.plan(planner),
+            |name| study.place(scenario, name),
+        )
+    }
+
+    /// Goes on with an amended scenario. `plan` has all its joins, and of the rest only what the
+    /// engine has not taken over yet.
+    pub(crate) fn follow(
+        &mut self,
+        scenario: Scenario,
+        plan: Course<CommandOf<S>>,
+    ) -> Result<(), ControlError> {
+        let known = self.plan.joins.len();
+        (self.scenario, self.plan) = (scenario, plan);
+        self.populate(known)
+    }
+
+    /// Goes on with a scenario that has these commands in addition.
+    pub(crate) fn follow_commands(
+        &mut self,
+        scenario: Scenario,
+        commands: Vec<(Time, Peer, CommandOf<S>)>,
+    ) {
+        self.scenario = scenario;
+        for (at, peer, command) in commands {
+            ask(&mut self.simulation, at, peer, command);
+        }
+    }
+
+    pub(crate) fn plan_last_workload(
+        &mut self,
+        planner: &mut Planner<'_, CommandOf<S>>,
+    ) -> Result<(), PlanError> {
+        self.study.plan_last_workload(planner, &mut self.orders)
     }
 
     /// Runs to the scenario's end, telling `progress` the virtual time now and then. Ends early if
@@ -153,19 +195,28 @@ impl<R: Recorder, S: Study> Run<R, S> {
     /// messages that are not measured.
     pub(crate) fn next_pause(&mut self, pace: &mut Pace, now: Time) -> Option<Time> {
         let next = pace.next(now, self.simulation.stats().events)?;
+        match self.initialising() {
+            Some(last) if now < last => return Some(next.min(last)),
+            Some(_) => self.begin_measuring(),
+            None => {}
+        }
+        Some(next)
+    }
+
+    /// Returns the last instant of the initialisation, until measuring has begun.
+    pub(crate) fn initialising(&self) -> Option<Time> {
         let length = self.scenario.phases.initialisation.0;
         let last = Time::ZERO + length.saturating_sub(Duration::from_nanos(1));
-        if now < last {
-            return Some(next.min(last));
-        }
-        self.unmeasured.get_or_insert_with(|| {
-            let peers = (0..self.plan.joins.len() as u32).map(Peer);
-            Traffic {
-                totals: self.simulation.totals().into_owned(),
-                received: peers.map(|peer| self.simulation.received(peer)).collect(),
-            }
+        self.unmeasured.is_none().then_some(last)
+    }
+
+    /// Counts the messages so far, which are not measured.
+    pub(crate) fn begin_measuring(&mut self) {
+        let peers = (0..self.plan.joins.len() as u32).map(Peer);
+        self.unmeasured = Some(Traffic {
+            totals: self.simulation.totals().into_owned(),
+            received: peers.map(|peer| self.simulation.received(peer)).collect(),
         });
-        Some(next)
     }
 
     pub(crate) fn unmeasured(&self) -> Option<&Traffic> {
@@ -223,8 +274,8 @@ impl<R: Recorder, S: Study> Run<R, S> {
     }
 
     /// Adds the peers and everything that they will be asked to do and that will befall them. What
-    /// the engine has taken over leaves the plan.
-    fn populate(&mut self) -> Result<(), RunError> {
+    /// the engine has taken over leaves the plan. It has the first `known` peers already.
+    fn populate(&mut self, known: usize) -> Result<(), ControlError> {
         let (strikes, commands) = (
             std::mem::take(&mut self.plan.strikes),
             std::mem::take(&mut self.plan.commands),
@@ -236,8 +287,8 @@ impl<R: Recorder, S: Study> Run<R, S> {
             simulation,
             ..
         } = self;
-        simulation.reserve(plan.joins.len());
-        for (join, me) in plan.joins.iter().zip(0..) {
+        simulation.reserve(plan.joins.len() - known);
+        for (join, me) in plan.joins.iter().zip(0..).skip(known) {
             let me = Peer(me);
             let protocol = study.peer(simulation.config(), me);
             let peer = simulation.join_at(join.at, protocol, study.host(orders, me));

@@ -34,6 +34,7 @@ use crate::live::{Live, LiveError};
 use crate::run::{Run, RunError};
 use crate::scenario::{Located, ProtocolSpec, Scenario, ScenarioError};
 use crate::search::Searcher;
+use crate::stepping::Controls;
 use crate::study::Study;
 use crate::subject::Feature;
 use crate::summary::Findings;
@@ -141,6 +142,13 @@ pub trait Runner {
     /// # Errors
     /// The first that the recorder met.
     fn finish(self: Box<Self>) -> io::Result<()>;
+
+    /// Returns the controls that advance the run event by event, instead of [`Runner::run`]. A run
+    /// with a fixed `[[order]]` has none.
+    #[doc(hidden)]
+    fn controls(&mut self) -> Option<&mut dyn Controls> {
+        None
+    }
 }
 
 impl Scenario {
@@ -265,7 +273,7 @@ impl<S: Study> Prepared for S {
     }
 }
 
-type WatchOf<S> = Watch<<S as Study>::Protocol, <S as Study>::Host, Box<dyn Recorder>>;
+pub(crate) type WatchOf<S> = Watch<<S as Study>::Protocol, <S as Study>::Host, Box<dyn Recorder>>;
 
 /// A run, and whether it is under laws.
 struct Running<S: Study> {
@@ -308,5 +316,9 @@ impl<S: Study> Runner for Running<S> {
 
     fn finish(self: Box<Self>) -> io::Result<()> {
         self.run.into_recorder().map(drop)
+    }
+
+    fn controls(&mut self) -> Option<&mut dyn Controls> {
+        Some(&mut self.run)
     }
 }

@@ -95,6 +95,11 @@ pub trait Study: Sized + Send + Sync + 'static {
     /// What messages are on the wire.
     fn frames(&self) -> Frames<MessageOf<Self>>;
 
+    /// Returns frames that can be decoded without the stream that they came on.
+    fn standalone_frames(&self) -> Frames<MessageOf<Self>> {
+        self.frames()
+    }
+
     /// The fields that messages have on the wire, by protocol: those of its codec.
     fn formats() -> &'static [(&'static str, &'static Format)] {
         &[]
@@ -128,6 +133,16 @@ pub trait Study: Sized + Send + Sync + 'static {
     /// # Errors
     /// When it is more than fits into memory.
     fn plan(&self, planner: &mut Planner<'_, CommandOf<Self>>) -> Result<Self::Orders, PlanError>;
+
+    /// Adds the scenario's last workload to `orders`, which hold all the others.
+    ///
+    /// # Errors
+    /// When it is more than fits into memory.
+    fn plan_last_workload(
+        &self,
+        planner: &mut Planner<'_, CommandOf<Self>>,
+        orders: &mut Self::Orders,
+    ) -> Result<(), PlanError>;
 
     /// Where in the key space the thing with this name is found.
     fn place(&self, _scenario: &Scenario, _name: &str) -> Option<Key> {

@@ -21,7 +21,7 @@ use peerglass_record::{Cause, DropCause};
 use crate::network::flow::{Flow, Flows};
 use crate::queue::Stamp;
 use crate::shard::{Input, Parcel, Pending, Stage, source};
-use crate::{Access, Host};
+use crate::{Access, Host, InFlight};
 
 /// All flows under way, and the messages they carry.
 pub(crate) struct Bulk<P: Protocol> {
@@ -80,6 +80,12 @@ impl<P: Protocol> Bulk<P> {
 
     pub(crate) fn len(&self) -> usize {
         self.carried.len()
+    }
+
+    pub(crate) fn visit(&self, visit: &mut dyn FnMut(InFlight<'_, P::Message>)) {
+        for flow in self.carried.values() {
+            visit(InFlight::of(flow.from, flow.to, &flow.parcel, None));
+        }
     }
 
     /// When the next flow completes.

@@ -65,6 +65,11 @@ impl<P: Protocol, H> Condition<P, H> {
         self.busy_until = self.busy_until.min(now);
     }
 
+    /// Returns the events that wait for the peer.
+    pub(crate) fn waiting(&self) -> &VecDeque<(Stamp, Pending<P, H>)> {
+        &self.waiting
+    }
+
     fn is_busy(&self, now: Time) -> bool {
         now < self.busy_until || !self.waiting.is_empty()
     }

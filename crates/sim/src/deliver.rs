@@ -37,6 +37,20 @@ struct Passage {
     corrupt: bool,
 }
 
+/// Returns the record of what taps did to the message `name`.
+fn intercepted(name: &str, to: Peer, faults: &LinkFaults) -> What {
+    let done = match faults {
+        LinkFaults { cut: true, .. } => "dropped".to_owned(),
+        LinkFaults { delay, .. } if !delay.is_zero() => format!("delayed by {delay:?}"),
+        LinkFaults { duplicate, .. } if *duplicate > 0.0 => "duplicated".to_owned(),
+        _ => "impaired".to_owned(),
+    };
+    What::Fault {
+        name: "intercepted",
+        detail: format!("{name} to {to} is {done}").into(),
+    }
+}
+
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     #[inline]
     pub(crate) fn send(&mut self, from: Peer, to: Peer, message: P::Message, cause: Cause) {
@@ -71,7 +85,12 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 Meddling::Inject { to, message } => others.push(("injected", to, message)),
             }
         }
+        let name = message.name();
         let cause = self.dispatch::<false>(from, to, message, cause, Some(&faults));
+        if self.world.records_taps && others.is_empty() && faults != LinkFaults::default() {
+            let what = |_: &mut _| intercepted(name, to, &faults);
+            self.log.note(self.shard.now, from, cause, what);
+        }
         for (name, to, message) in others {
             self.send_other(name, from, to, message, cause);
         }

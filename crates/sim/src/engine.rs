@@ -85,6 +85,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             network: start.network,
             link_rules: LinkRules::default(),
             taps: Vec::new(),
+            records_taps: false,
             placed: Arc::new(Placed::new(start.seed)),
         };
         Ok(Self {

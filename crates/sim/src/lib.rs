@@ -78,7 +78,7 @@
 //! | `condition`, `clock`, `link_rules` | paused and slow peers; clock errors; per-link rules |
 //! | `show` | records of the fields that a protocol shows |
 //! | `adversary`, [`byzantine`] | [`Adversary`], Byzantine peers; protocol-independent behaviours |
-//! | `control` | the caller's API: run, join, command, inspect |
+//! | `control`, `stepping` | the caller's API: run, join, command, inspect; changes between two events |
 //! | `parallel`, `fork` | deterministic multithreading; forking a simulation |
 //! | [`laws`] | invariants (*laws*), checked during the run |
 //! | [`statistics`] | confidence intervals over replicated runs, and comparisons with theory |
@@ -109,6 +109,7 @@ mod shard;
 mod show;
 mod slot;
 pub mod statistics;
+mod stepping;
 mod world;
 
 pub use adversary::{Adversary, Altered};
@@ -125,4 +126,6 @@ pub use network::{
 };
 #[allow(deprecated, reason = "released items stay")]
 pub use released::{Bend, Bent, Encode, Garble, Setup, Sight};
+#[doc(hidden)]
+pub use stepping::InFlight;
 pub use world::{Frames, Meddling, Tap};

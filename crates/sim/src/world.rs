@@ -101,6 +101,8 @@ pub(crate) struct World<P: Protocol> {
     pub(crate) accesses: Vec<Access>,
     pub(crate) link_rules: LinkRules,
     pub(crate) taps: Vec<Tap<P>>,
+    /// Whether the link faults that taps cause get records of their own.
+    pub(crate) records_taps: bool,
     pub(crate) placed: Arc<Placed>,
 }
 
@@ -187,6 +189,7 @@ impl<P: Protocol> Clone for World<P> {
             accesses: self.accesses.clone(),
             link_rules: self.link_rules.clone(),
             taps: self.taps.clone(),
+            records_taps: self.records_taps,
             placed: Arc::clone(&self.placed),
         }
     }

@@ -109,12 +109,25 @@ impl Study for Files {
         Frames::of(Wire)
     }
 
+    /// Only Kademlia's messages have such frames: the blocks in Bitswap's exist as sizes only.
+    fn standalone_frames(&self) -> Frames<Message> {
+        Frames::of(crate::subjects::kademlia::Wire)
+    }
+
     fn formats() -> &'static [(&'static str, &'static Format)] {
         Wire.formats()
     }
 
     fn plan(&self, planner: &mut Planner<'_, Command>) -> Result<Orders, PlanError> {
         Orders::plan(planner, &self.roots)
+    }
+
+    fn plan_last_workload(
+        &self,
+        planner: &mut Planner<'_, Command>,
+        orders: &mut Orders,
+    ) -> Result<(), PlanError> {
+        orders.plan_last_workload(planner, &self.roots)
     }
 
     fn place(&self, scenario: &Scenario, name: &str) -> Option<Key> {

@@ -194,7 +194,7 @@ impl Orders {
         };
         asking.plan_contents();
         asking.plan_lookups();
-        asking.plan_workloads()?;
+        asking.plan_workloads(0)?;
         let mut orders = asking.orders;
         let of = |publish: &Publish| (publish.peer, publish.content);
         orders.published = orders.publishes.iter().map(of).collect();
@@ -205,6 +205,26 @@ impl Orders {
         orders.reshare = resharing.map(|fetch| fetch.peer).collect();
         orders.reshare.sort_unstable();
         Ok(orders)
+    }
+
+    /// Adds the scenario's last workload. It must not publish, because hosts are filled already.
+    pub(super) fn plan_last_workload(
+        &mut self,
+        planner: &mut Planner<'_, Command>,
+        roots: &[Cid],
+    ) -> Result<(), PlanError> {
+        let publishers = self.publishes.iter().map(|it| (it.content, it.peer));
+        let fetchers = self.fetches.iter().map(|it| (it.content, it.peer));
+        let last = planner.scenario.workload.len().saturating_sub(1);
+        let mut asking = Asking {
+            planner,
+            roots,
+            involved: publishers.chain(fetchers).collect(),
+            orders: std::mem::take(self),
+        };
+        let planned = asking.plan_workloads(last);
+        *self = asking.orders;
+        planned
     }
 
     /// What `plan` has stored.
@@ -285,8 +305,10 @@ impl Asking<'_, '_> {
         }
     }
 
-    fn plan_workloads(&mut self) -> Result<(), PlanError> {
-        for (number, workload) in self.planner.scenario.workload.iter().enumerate() {
+    /// Plans the workloads from the one with the number `first` on.
+    fn plan_workloads(&mut self, first: usize) -> Result<(), PlanError> {
+        let workloads = self.planner.scenario.workload.iter().enumerate();
+        for (number, workload) in workloads.skip(first) {
             let Stream {
                 times,
                 who,

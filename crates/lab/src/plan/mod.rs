@@ -148,7 +148,7 @@ pub struct Planner<'a, C> {
 }
 
 impl<'a, C> Planner<'a, C> {
-    fn new(scenario: &'a Scenario, seed: u64) -> Self {
+    pub(crate) fn new(scenario: &'a Scenario, seed: u64) -> Self {
         Self {
             scenario,
             seed,
@@ -166,6 +166,11 @@ impl<'a, C> Planner<'a, C> {
     /// Has `peer` asked for something.
     pub(crate) fn ask(&mut self, at: Time, peer: Peer, command: C) {
         self.commands.push((at, peer, command));
+    }
+
+    /// Returns what peers are asked, where nothing else was planned.
+    pub(crate) fn into_commands(self) -> Vec<(Time, Peer, C)> {
+        self.commands
     }
 
     fn plan_joins(&mut self) {

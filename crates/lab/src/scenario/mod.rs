@@ -74,6 +74,7 @@ pub use network::{
 };
 pub use protocol::{Located, ProtocolSpec};
 pub(crate) use protocol::{Wrong, take};
+pub(crate) use workload::OtherWorkload;
 pub use workload::{Pace, WorkloadSpec};
 
 pub use crate::released::scenario::*;

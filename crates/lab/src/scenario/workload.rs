@@ -77,7 +77,7 @@ struct WorkloadKeys<K> {
 /// A workload of another protocol than file sharing.
 #[derive(Debug, Deserialize)]
 #[serde(try_from = "WorkloadKeys<String>")]
-pub(super) struct OtherWorkload(pub(super) WorkloadSpec);
+pub(crate) struct OtherWorkload(pub(crate) WorkloadSpec);
 
 impl TryFrom<WorkloadKeys<OperationKind>> for WorkloadSpec {
     type Error = &'static str;

@@ -35,6 +35,7 @@ use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::runner::Runner;
+use crate::stepping::Controls;
 use crate::summary::Findings;
 
 pub use breaking::Breaking;
@@ -245,5 +246,9 @@ impl Runner for WatchedRun {
 
     fn finish(self: Box<Self>) -> io::Result<()> {
         self.run.finish()
+    }
+
+    fn controls(&mut self) -> Option<&mut dyn Controls> {
+        self.run.controls()
     }
 }

@@ -13,7 +13,6 @@ use peerglass_record::{Journal, Off};
 use super::View;
 use crate::fault::PeerFault;
 use crate::link_rules::LinkRules;
-use crate::queue::Queue;
 use crate::shard::{RUN, Stage};
 use crate::{Host, Impairment, Loss, Simulation};
 
@@ -48,27 +47,13 @@ where
             asked: self.asked,
             rules: self.rules,
         };
-        calm.forget_plans();
+        calm.retain_pending(&|stamp, _| stamp.source != RUN);
         calm.mend();
         calm
     }
 }
 
 impl<P: Protocol, H: Host<P>> Simulation<P, H, Off> {
-    /// Takes out of the queues what callers have asked for and has not happened yet.
-    fn forget_plans(&mut self) {
-        let window = self.world.network.window();
-        for shard in &mut self.shards {
-            let mut queue = Queue::new(window);
-            while let Some((stamp, pending)) = shard.queue.pop(Time::MAX) {
-                if stamp.source != RUN {
-                    queue.push(stamp, pending);
-                }
-            }
-            shard.queue = queue;
-        }
-    }
-
     /// Ends what passes by itself: standing still, being slow, narrow links.
     fn mend(&mut self) {
         for peer in (0..self.peers).map(Peer) {

@@ -6,7 +6,7 @@ use peerglass_core::{Protocol, Time};
 use peerglass_record::{Capture, Record, Recorder};
 
 use super::{Breach, Law, View, Violation};
-use crate::{Host, Limits, Simulation};
+use crate::{Host, Simulation};
 
 /// A recorder around another, with laws. From the first violation on it passes no records on: the
 /// last one recorded is the one that broke the law.
@@ -162,26 +162,31 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, Watch<P, H, R>> {
     /// what led to it has happened, and nothing after the event that it is part of. Gives the
     /// violation; from then on nothing happens any more.
     pub fn run_watched(&mut self, time: Time) -> Option<&Violation> {
+        while self.step_watched(time) {}
+        self.log.recorder.violation()
+    }
+
+    /// Lets the next event happen, after the looks that are due before it. Returns false if a law
+    /// is broken, or if there is no event up to and including `limit`; the time is `limit` then.
+    #[doc(hidden)]
+    pub fn step_watched(&mut self, limit: Time) -> bool {
         self.log.recorder.seed = self.world.seed;
-        loop {
+        while self.log.recorder.violation.is_none() {
             let look = self.log.recorder.next;
-            let until = look.min(time);
-            self.run_while(Limits::until(until), |sim| {
-                sim.log.recorder.violation.is_none()
-            });
-            if self.log.recorder.violation.is_some() {
-                break;
+            let until = look.min(limit);
+            if self.step_until(until) {
+                return true;
             }
             self.set_now(self.now.max(until));
             if look <= until {
                 self.log.recorder.next = look + self.log.recorder.every.unwrap_or(Duration::MAX);
                 self.look(false);
             }
-            if until >= time {
+            if until >= limit {
                 break;
             }
         }
-        self.log.recorder.violation()
+        false
     }
 
     /// The run is over: a last look. Gives the first violation of the run, if there is one.

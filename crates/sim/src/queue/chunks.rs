@@ -80,6 +80,16 @@ impl<T> Chunks<T> {
             + self.free.capacity() * size_of::<u32>()
     }
 
+    pub(super) fn visit(&self, visit: &mut dyn FnMut(&Stamp, &T)) {
+        for block in &self.blocks {
+            for entry in block {
+                if let Some(item) = &entry.item {
+                    visit(&entry.stamp, item);
+                }
+            }
+        }
+    }
+
     /// Appends `entry` to `bucket`.
     #[inline(always)]
     pub(super) fn push(&mut self, bucket: &mut Bucket, entry: Entry<T>) {

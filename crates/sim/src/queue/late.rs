@@ -43,6 +43,14 @@ impl<T> Late<T> {
         self.heap.is_empty()
     }
 
+    pub(super) fn visit(&self, visit: &mut dyn FnMut(&Stamp, &T)) {
+        for Reverse((stamp, at)) in &self.heap {
+            if let Some(item) = &self.items[*at as usize] {
+                visit(stamp, item);
+            }
+        }
+    }
+
     pub(super) fn first(&self) -> Option<Stamp> {
         self.heap.peek().map(|Reverse((stamp, _))| *stamp)
     }

@@ -126,6 +126,12 @@ impl<T> Queue<T> {
             + self.ring.memory()
     }
 
+    /// Visits every pending event, in no particular order.
+    pub(crate) fn visit(&self, visit: &mut dyn FnMut(&Stamp, &T)) {
+        self.chunks.visit(visit);
+        self.late.visit(visit);
+    }
+
     /// Adds an event. It may lie in the past: then it comes next.
     #[inline(always)]
     pub fn push(&mut self, stamp: Stamp, item: T) {

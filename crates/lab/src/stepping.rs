@@ -1,0 +1,168 @@
+//! [`Controls`]: a run that its caller advances event by event, inspects and changes.
+//!
+//! ```text
+//!   Runner ──controls──▶ step, end               the same events as `Runner::run`
+//!                        peer, in_flight         what the engine holds
+//!                        inject, ask             more `[[fault]]` and `[[workload]]` tables
+//!                        intercept               a tap on every message
+//! ```
+//!
+//! An injected table is appended to the run's scenario and checked with it, so it means what it
+//! would mean in the file. This is the interface of the Python package, and not a stable one.
+
+mod amendment;
+mod running;
+
+use std::any::Any;
+use std::sync::Arc;
+
+use peerglass_core::codec::SimulatedPeers;
+use peerglass_core::layout::Format;
+use peerglass_core::wire::WireError;
+use peerglass_core::{Codec, Describe, Peer, Time};
+use peerglass_sim::{ControlError, LinkFault, Violation};
+use thiserror::Error;
+
+use crate::plan::PlanError;
+
+/// The controls of a run in progress.
+pub trait Controls {
+    /// Lets the next event happen. Returns false if a law is broken, or if there is no event up to
+    /// and including `limit`; the time is `limit` then.
+    fn step(&mut self, limit: Time) -> bool;
+
+    /// Checks the laws a last time, at the end of the run.
+    fn end(&mut self);
+
+    /// Returns the first violation of a law.
+    fn violation(&self) -> Option<&Violation>;
+
+    /// Returns the protocol and the host of `peer`.
+    fn peer(&self, peer: Peer) -> Option<(&dyn Any, &dyn Any)>;
+
+    /// Visits every message in flight, with the time at which it is due if that is known.
+    fn in_flight(&self, visit: &mut dyn FnMut(&Packet<'_>, Option<Time>));
+
+    /// Adds a `[[fault]]` table. What it does at this instant is done on return.
+    ///
+    /// # Errors
+    /// If the scenario could not have this fault, or it would begin in the past.
+    fn inject(&mut self, fault: toml::Table) -> Result<(), InjectError>;
+
+    /// Adds a `[[workload]]` table. What it does at this instant is done on return.
+    ///
+    /// # Errors
+    /// If the scenario could not have this workload, or it would begin in the past.
+    fn ask(&mut self, workload: toml::Table) -> Result<(), InjectError>;
+
+    /// Shows `interceptor` every message that a peer sends to another from now on.
+    fn intercept(&mut self, interceptor: Interceptor);
+
+    /// Returns the codec with which messages are rewritten, if they have bytes.
+    fn codec(&self) -> Option<Arc<dyn AnyCodec>>;
+}
+
+/// Decides what happens to a message that is sent at the given time.
+pub type Interceptor = Box<dyn Fn(&Packet<'_>, Time) -> Verdict + Send + Sync>;
+
+/// A message between two peers.
+#[non_exhaustive]
+pub struct Packet<'a> {
+    /// The sender.
+    pub from: Peer,
+    /// The receiver.
+    pub to: Peer,
+    /// Its size on the wire.
+    pub bytes: u64,
+    /// Its name and fields.
+    pub described: &'a dyn Describe,
+    /// The protocol's message.
+    pub message: &'a dyn Any,
+}
+
+/// What an [`Interceptor`] does to a message.
+pub enum Verdict {
+    /// Nothing.
+    Pass,
+    /// It is dropped, delayed or duplicated.
+    Fault(LinkFault),
+    /// It is dropped, and this message of the protocol is sent instead.
+    Replace(Box<dyn Any>),
+}
+
+/// A [`Codec`] without its message type.
+pub trait AnyCodec: Send + Sync {
+    /// Returns the bytes of a packet's message, and their format if that is known.
+    fn bytes(&self, packet: &Packet<'_>) -> (Vec<u8>, Option<&'static Format>);
+
+    /// Returns the message that `to` reads in `body`, and its bytes when it is encoded again.
+    ///
+    /// # Errors
+    /// Why the receiver would reject the bytes.
+    fn read(&self, body: &[u8], from: Peer, to: Peer)
+    -> Result<(Box<dyn Any>, Vec<u8>), WireError>;
+}
+
+impl<M: 'static> AnyCodec for Arc<dyn Codec<Message = M>> {
+    fn bytes(&self, packet: &Packet<'_>) -> (Vec<u8>, Option<&'static Format>) {
+        let mut body = Vec::new();
+        if let Some(message) = packet.message.downcast_ref() {
+            let peers = SimulatedPeers::between(packet.from, packet.to);
+            self.encode(message, &peers, &mut body);
+        }
+        (body, format_of(self.formats(), packet.described.protocol()))
+    }
+
+    fn read(
+        &self,
+        body: &[u8],
+        from: Peer,
+        to: Peer,
+    ) -> Result<(Box<dyn Any>, Vec<u8>), WireError> {
+        let (mut peers, mut again) = (SimulatedPeers::between(from, to), Vec::new());
+        let message = self.decode(body, &mut peers)?;
+        self.encode(&message, &peers, &mut again);
+        Ok((Box::new(message), again))
+    }
+}
+
+/// A codec with one format uses it for all messages.
+fn format_of(formats: &[(&str, &'static Format)], protocol: &str) -> Option<&'static Format> {
+    let is_it = |(name, _): &&(&str, _)| formats.len() == 1 || *name == protocol;
+    formats.iter().find(is_it).map(|(_, format)| *format)
+}
+
+/// Why a fault or a workload cannot be added to a run. The run is unchanged.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum InjectError {
+    /// A scenario file could not have this table.
+    #[error("{0}")]
+    Invalid(String),
+    /// It would begin before the run's time.
+    #[error("it would begin at {at} s, but the time is {now} s already: choose a later time")]
+    Past {
+        /// Its beginning.
+        at: Time,
+        /// The run's time.
+        now: Time,
+    },
+    /// The plan with it contradicts what has happened.
+    #[error(
+        "another fault of {peer} began or ended at this instant: advance the simulation first, or \
+         choose a later time"
+    )]
+    Simultaneous {
+        /// The peer of both faults.
+        peer: Peer,
+    },
+    /// The plan is the same with it.
+    #[error("it would have no effect: choose other peers or another time")]
+    NoEffect,
+    /// It cannot be planned.
+    #[error(transparent)]
+    Plan(#[from] PlanError),
+    /// The engine refuses it.
+    #[error(transparent)]
+    Control(#[from] ControlError),
+}

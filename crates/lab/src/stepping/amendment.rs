@@ -1,0 +1,116 @@
+//! Tables that are added to the scenario of a run in progress, and how they change its plan.
+//!
+//! Faults depend on each other: a peer that two of them hold down restarts when the later one ends.
+//! So the scenario is planned with and without the new fault, and the engine gets the difference.
+
+use std::collections::BTreeMap;
+
+use peerglass_core::{Peer, Time};
+use serde::Deserialize;
+
+use super::InjectError;
+use crate::plan::Strike;
+use crate::scenario::{FaultSpec, Operation, OtherWorkload, Scenario, WorkloadSpec};
+use crate::units::Span;
+
+/// Returns `scenario` with one more fault, which must not begin before `now`.
+pub(super) fn with_fault(
+    scenario: &Scenario,
+    fault: toml::Table,
+    now: Time,
+) -> Result<Scenario, InjectError> {
+    let fault = FaultSpec::deserialize(fault).map_err(invalid)?;
+    let (at, mut amended) = (fault.at, scenario.clone());
+    amended.fault.push(fault);
+    checked(amended, at, now)
+}
+
+/// Returns `scenario` with one more workload, which must not begin before `now`.
+pub(super) fn with_workload(
+    scenario: &Scenario,
+    workload: toml::Table,
+    now: Time,
+) -> Result<Scenario, InjectError> {
+    let workload = match scenario.protocol {
+        Some(_) => OtherWorkload::deserialize(workload).map(|other| other.0),
+        None => WorkloadSpec::deserialize(workload),
+    };
+    let workload = workload.map_err(invalid)?;
+    if matches!(workload.what, Operation::Publish(_)) {
+        let why = "a publisher has its content from the start: put `publish` into the scenario";
+        return Err(InjectError::Invalid(why.to_owned()));
+    }
+    let (at, mut amended) = (workload.from.unwrap_or_default(), scenario.clone());
+    amended.workload.push(workload);
+    checked(amended, at, now)
+}
+
+fn checked(scenario: Scenario, at: Span, now: Time) -> Result<Scenario, InjectError> {
+    let at = Time::ZERO + at.0;
+    if at < now {
+        return Err(InjectError::Past { at, now });
+    }
+    let checked = scenario.check();
+    checked.map_err(|why| InjectError::Invalid(why.message()))?;
+    Ok(scenario)
+}
+
+fn invalid(why: toml::de::Error) -> InjectError {
+    InjectError::Invalid(why.message().trim().to_owned())
+}
+
+/// What an engine that follows one plan must do to follow another from now on.
+pub(super) struct Difference {
+    /// The times and peers whose scheduled faults are cancelled. Sorted.
+    pub(super) cancelled: Vec<(Time, Peer)>,
+    /// The strikes to schedule after that, in the order of the plan.
+    pub(super) added: Vec<(Time, Strike)>,
+}
+
+impl Difference {
+    pub(super) fn between(
+        old: &[(Time, Strike)],
+        new: &[(Time, Strike)],
+        now: Time,
+    ) -> Result<Self, InjectError> {
+        let mut unmatched: BTreeMap<_, Vec<&Strike>> = BTreeMap::new();
+        for (at, strike) in old {
+            unmatched.entry(key(*at, strike)).or_default().push(strike);
+        }
+        let mut is_kept = |(at, strike): &(Time, Strike)| {
+            let others = unmatched.entry(key(*at, strike)).or_default();
+            let twin = others.iter().position(|other| *other == strike);
+            twin.map(|twin| others.swap_remove(twin)).is_some()
+        };
+        let kept: Vec<bool> = new.iter().map(&mut is_kept).collect();
+        let gone = unmatched.iter().filter(|(_, strikes)| !strikes.is_empty());
+        let cancelled: Vec<_> = gone
+            .filter_map(|((at, peer, _), _)| Some((*at, (*peer)?)))
+            .collect();
+        if let Some((_, peer)) = cancelled.first().filter(|(at, _)| *at <= now) {
+            return Err(InjectError::Simultaneous { peer: *peer });
+        }
+        // Cancelling takes all of a peer's faults at an instant, also those that are kept.
+        let is_cancelled = |(at, peer, _): Key| {
+            peer.is_some_and(|peer| cancelled.binary_search(&(at, peer)).is_ok())
+        };
+        let added = new.iter().zip(kept);
+        let added = added.filter(|((at, strike), kept)| !kept || is_cancelled(key(*at, strike)));
+        let added = added.map(|(strike, _)| strike.clone()).collect();
+        Ok(Self { cancelled, added })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.cancelled.is_empty() && self.added.is_empty()
+    }
+}
+
+/// The time of a strike, and its peer or the number of its rule.
+type Key = (Time, Option<Peer>, u32);
+
+fn key(at: Time, strike: &Strike) -> Key {
+    match strike {
+        Strike::Peer { peer, .. } => (at, Some(*peer), 0),
+        Strike::Rule { number, .. } | Strike::Lift { number } => (at, None, *number),
+    }
+}

@@ -1,0 +1,116 @@
+//! The [`Controls`] of a [`Run`]. This is compiled for every protocol, so it only forwards.
+
+use std::any::Any;
+use std::sync::Arc;
+
+use peerglass_core::codec::PacketView;
+use peerglass_core::{Describe, Peer, Time};
+use peerglass_sim::{Frames, Meddling, Violation};
+
+use super::amendment::{self, Difference};
+use super::{AnyCodec, Controls, InjectError, Interceptor, Packet, Verdict};
+use crate::plan::Planner;
+use crate::run::Run;
+use crate::runner::WatchOf;
+use crate::study::{MessageOf, Study};
+
+impl<S: Study> Controls for Run<WatchOf<S>, S> {
+    fn step(&mut self, limit: Time) -> bool {
+        if let Some(last) = self.initialising().filter(|last| *last <= limit) {
+            if last > Time::ZERO && self.simulation_mut().step_watched(last) {
+                return true;
+            }
+            if self.violation().is_none() {
+                self.begin_measuring();
+            }
+        }
+        self.simulation_mut().step_watched(limit)
+    }
+
+    fn end(&mut self) {
+        self.simulation_mut().end_watched();
+    }
+
+    fn violation(&self) -> Option<&Violation> {
+        self.simulation().recorder().violation()
+    }
+
+    fn peer(&self, peer: Peer) -> Option<(&dyn Any, &dyn Any)> {
+        Some((self.simulation().peer(peer)?, self.simulation().host(peer)?))
+    }
+
+    fn in_flight(&self, visit: &mut dyn FnMut(&Packet<'_>, Option<Time>)) {
+        self.simulation().in_flight(&mut |flying| {
+            let packet = packet(flying.from, flying.to, flying.message, flying.bytes);
+            visit(&packet, flying.due);
+        });
+    }
+
+    fn inject(&mut self, fault: toml::Table) -> Result<(), InjectError> {
+        let (now, seed) = (self.simulation().now(), self.simulation().seed());
+        let amended = amendment::with_fault(self.scenario(), fault, now)?;
+        let (old, _) = Self::course(self.study(), self.scenario(), seed)?;
+        let (mut new, _) = Self::course(self.study(), &amended, seed)?;
+        let difference = Difference::between(&old.strikes, &new.strikes, now)?;
+        if difference.is_empty() && new.joins.len() == old.joins.len() {
+            return Err(InjectError::NoEffect);
+        }
+        if !difference.cancelled.is_empty() {
+            self.simulation_mut().cancel_faults(&difference.cancelled);
+        }
+        (new.strikes, new.commands, new.nats) = (difference.added, Vec::new(), Vec::new());
+        self.follow(amended, new)?;
+        self.simulation_mut().carry_out_requests();
+        Ok(())
+    }
+
+    fn ask(&mut self, workload: toml::Table) -> Result<(), InjectError> {
+        let (now, seed) = (self.simulation().now(), self.simulation().seed());
+        let amended = amendment::with_workload(self.scenario(), workload, now)?;
+        let mut planner = Planner::new(&amended, seed);
+        self.plan_last_workload(&mut planner)?;
+        let commands = planner.into_commands();
+        if commands.is_empty() {
+            return Err(InjectError::NoEffect);
+        }
+        self.follow_commands(amended, commands);
+        self.simulation_mut().carry_out_requests();
+        Ok(())
+    }
+
+    fn intercept(&mut self, interceptor: Interceptor) {
+        let tap = move |view: &PacketView<'_, MessageOf<S>>| {
+            // A message to oneself crosses no link, so it can be neither dropped nor delayed.
+            if view.from == view.to {
+                return Vec::new();
+            }
+            let packet = packet(view.from, view.to, view.message, view.bytes);
+            match interceptor(&packet, view.time) {
+                Verdict::Pass => Vec::new(),
+                Verdict::Fault(fault) => vec![Meddling::Fault(fault)],
+                Verdict::Replace(message) => match message.downcast() {
+                    Ok(message) => vec![Meddling::Replace(*message)],
+                    Err(_) => unreachable!("a replacement is a message of the run's protocol"),
+                },
+            }
+        };
+        self.simulation_mut().tap_on_record(Arc::new(tap));
+    }
+
+    fn codec(&self) -> Option<Arc<dyn AnyCodec>> {
+        match self.study().standalone_frames() {
+            Frames::Codec(codec) => Some(Arc::new(codec)),
+            Frames::Sizes(_) => None,
+        }
+    }
+}
+
+fn packet<M: Describe + 'static>(from: Peer, to: Peer, message: &M, bytes: u64) -> Packet<'_> {
+    Packet {
+        from,
+        to,
+        bytes,
+        described: message,
+        message,
+    }
+}

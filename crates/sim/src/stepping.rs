@@ -1,0 +1,118 @@
+//! What a caller needs who pauses a simulation between two events: the messages in flight, and
+//! changes to what was scheduled.
+
+use peerglass_core::{Peer, Protocol, Time};
+use peerglass_record::Recorder;
+
+use crate::queue::{Queue, Stamp};
+use crate::shard::{Input, Parcel, Pending, RUN, Stage};
+use crate::{Host, Simulation};
+
+/// A message that was sent, and neither delivered nor dropped.
+#[doc(hidden)]
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct InFlight<'a, M> {
+    /// The sender.
+    pub from: Peer,
+    /// The receiver.
+    pub to: Peer,
+    /// The message.
+    pub message: &'a M,
+    /// Its size on the wire.
+    pub bytes: u64,
+    /// When it reaches the receiver or its downlink. `None` while that depends on other traffic,
+    /// or on a paused receiver.
+    pub due: Option<Time>,
+}
+
+impl<'a, M> InFlight<'a, M> {
+    pub(crate) fn of<P>(from: Peer, to: Peer, parcel: &'a Parcel<P>, due: Option<Time>) -> Self
+    where
+        P: Protocol<Message = M>,
+    {
+        Self {
+            from,
+            to,
+            message: &parcel.message,
+            bytes: u64::from(parcel.bytes),
+            due,
+        }
+    }
+}
+
+impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
+    /// Visits every message in flight, including duplicates, in no particular order.
+    #[doc(hidden)]
+    pub fn in_flight(&self, visit: &mut dyn FnMut(InFlight<'_, P::Message>)) {
+        for shard in &self.shards {
+            let mut packet = |stamp: &Stamp, pending: &Pending<P, H>, due| {
+                if let Input::Packet(parcel) = &pending.input {
+                    let from = Peer(stamp.source.wrapping_sub(1));
+                    visit(InFlight::of(from, Peer(stamp.dest), parcel, due));
+                }
+            };
+            shard
+                .queue
+                .visit(&mut |stamp, pending| packet(stamp, pending, Some(stamp.time)));
+            for slot in &shard.slots {
+                if let Some(condition) = &slot.condition {
+                    for (stamp, pending) in condition.waiting() {
+                        packet(stamp, pending, None);
+                    }
+                }
+            }
+            if let Some(bulk) = &shard.bulk {
+                bulk.visit(visit);
+            }
+        }
+    }
+
+    /// Carries out the rules, joins, faults and commands that are scheduled for this instant, ahead
+    /// of its messages and timers.
+    #[doc(hidden)]
+    pub fn carry_out_requests(&mut self) {
+        while self.is_due(self.now) {
+            self.act();
+        }
+        for shard in &mut self.shards {
+            let mut due = Vec::new();
+            while let Some(event) = shard.queue.pop(self.now) {
+                due.push(event);
+            }
+            for (stamp, pending) in due {
+                if stamp.source == RUN {
+                    Stage::new(&self.world, shard, &mut self.log).play(stamp, pending);
+                } else {
+                    shard.queue.push(stamp, pending);
+                }
+            }
+        }
+        self.exchange();
+    }
+
+    /// Cancels the faults that are scheduled for these times and peers, which must be sorted. It
+    /// takes time in proportion to all pending events.
+    #[doc(hidden)]
+    pub fn cancel_faults(&mut self, faults: &[(Time, Peer)]) {
+        self.retain_pending(&|stamp, pending| {
+            !matches!(pending.input, Input::Fault(_))
+                || faults
+                    .binary_search(&(stamp.time, Peer(stamp.dest)))
+                    .is_err()
+        });
+    }
+
+    pub(crate) fn retain_pending(&mut self, keep: &impl Fn(&Stamp, &Pending<P, H>) -> bool) {
+        let window = self.world.network.window();
+        for shard in &mut self.shards {
+            let mut queue = Queue::new(window);
+            while let Some((stamp, pending)) = shard.queue.pop(Time::MAX) {
+                if keep(&stamp, &pending) {
+                    queue.push(stamp, pending);
+                }
+            }
+            shard.queue = queue;
+        }
+    }
+}
