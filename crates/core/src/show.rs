@@ -29,6 +29,9 @@
 //! assert_eq!([changes(1), changes(1), changes(2)], [2, 0, 1]);
 //! ```
 
+mod fingerprint;
+
+use core::hash::Hash;
 use core::time::Duration;
 
 use crate::describe::Step;
@@ -46,6 +49,7 @@ pub struct Show<'a> {
     me: Peer,
     acquaintances: Acquaintances<'a>,
     entries: &'a mut Vec<Entry>,
+    groups: &'a mut Vec<Group>,
     /// How many entries this call has given. They are kept in front, in the order given.
     given: usize,
     scratch: Fields,
@@ -124,6 +128,26 @@ impl Show<'_> {
         }
     }
 
+    /// Calls `fields` only if `source`, the state that they are computed from, differs from the last
+    /// call's; otherwise they stay as they were. This keeps a large table that rarely changes from
+    /// being listed after every handler. `name` is unique among the calls of this method.
+    pub fn when_changed(
+        &mut self,
+        name: &'static str,
+        source: impl Hash,
+        fields: impl FnOnce(&mut Show<'_>),
+    ) {
+        let source = Some(fingerprint::fingerprint(source));
+        let group = Group::named(self.groups, name);
+        if group.source != source {
+            let mut show = group.shown.begin(self.now, self.me, self.acquaintances);
+            fields(&mut show);
+            group.listed = Some(show.given);
+            group.source = source;
+        }
+        group.is_given = true;
+    }
+
     /// Notes one entry, and returns it if it changed.
     fn put(
         &mut self,
@@ -155,6 +179,7 @@ impl Show<'_> {
 #[derive(Clone, Debug, Default)]
 pub struct Shown {
     entries: Vec<Entry>,
+    groups: Vec<Group>,
 }
 
 impl Shown {
@@ -168,22 +193,69 @@ impl Shown {
         show: impl FnOnce(&mut Show<'_>),
         mut record: impl FnMut(Told),
     ) {
-        let mut fields = Show {
+        let mut fields = self.begin(now, me, acquaintances);
+        show(&mut fields);
+        let given = fields.given;
+        self.record_changes(given, &mut record);
+    }
+
+    fn begin<'a>(&'a mut self, now: Time, me: Peer, acquaintances: Acquaintances<'a>) -> Show<'a> {
+        Show {
             now,
             me,
             acquaintances,
             entries: &mut self.entries,
+            groups: &mut self.groups,
             given: 0,
             scratch: Fields::new(),
-        };
-        show(&mut fields);
-        let given = fields.given;
+        }
+    }
+
+    /// Ends a call that has given the first `given` entries.
+    fn record_changes(&mut self, given: usize, record: &mut dyn FnMut(Told)) {
         for gone in self.entries.drain(given..) {
             record(Entry::new(&gone.name, &gone.part).step());
         }
         for entry in self.entries.iter().filter(|entry| entry.is_changed) {
             record(entry.step());
         }
+        self.groups.retain_mut(|group| {
+            let is_given = core::mem::take(&mut group.is_given);
+            match group.listed.take() {
+                Some(given) => group.shown.record_changes(given, record),
+                None if is_given => {}
+                None => group.shown.record_changes(0, record),
+            }
+            is_given
+        });
+    }
+}
+
+/// The fields of one [`Show::when_changed`].
+#[derive(Clone, Debug, Default)]
+struct Group {
+    name: &'static str,
+    /// The fingerprint of the state that `shown` was computed from.
+    source: Option<u64>,
+    shown: Shown,
+    /// Whether the current call has named it.
+    is_given: bool,
+    /// How many entries the current call has given, if it listed them again.
+    listed: Option<usize>,
+}
+
+impl Group {
+    /// Finds or adds a group.
+    fn named<'a>(groups: &'a mut Vec<Self>, name: &'static str) -> &'a mut Self {
+        let known = groups.iter().position(|group| group.name == name);
+        let at = known.unwrap_or_else(|| {
+            groups.push(Self {
+                name,
+                ..Self::default()
+            });
+            groups.len() - 1
+        });
+        &mut groups[at]
     }
 }
 
@@ -261,6 +333,31 @@ mod tests {
                 "buckets table b [p5]"
             ]
         );
+    }
+
+    #[test]
+    fn a_group_is_listed_only_when_its_source_changes_and_is_gone_when_left_out() {
+        let (mut shown, mut listings) = (Shown::default(), 0);
+        let mut table = |rows: Option<&[u32]>| {
+            update(&mut shown, 0, |show| {
+                let Some(rows) = rows else { return };
+                show.when_changed("table", rows, |show| {
+                    listings += 1;
+                    for (part, peer) in rows.iter().enumerate() {
+                        show.bucket("table", &part.to_string(), &[Peer(*peer)], None);
+                    }
+                });
+            })
+        };
+        assert_eq!(table(Some(&[1, 2, 3])).len(), 3);
+        assert_eq!(table(Some(&[1, 2, 3])), [""; 0]);
+        assert_eq!(
+            table(Some(&[1, 4])),
+            ["gone table 2", "buckets table 1 [p4]"]
+        );
+        assert_eq!(table(None), ["gone table 0", "gone table 1"]);
+        assert_eq!(table(Some(&[1, 4])).len(), 2);
+        assert_eq!(listings, 3);
     }
 
     #[test]

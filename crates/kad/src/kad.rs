@@ -15,7 +15,7 @@
 
 use std::collections::VecDeque;
 
-use peerglass_core::{Ahead, Cx, Operation, Peer, Protocol, Time, prefetch};
+use peerglass_core::{Ahead, Cx, Operation, Peer, Protocol, Show, Time, prefetch};
 use smallvec::SmallVec;
 
 use crate::config::{Config, Mode};
@@ -315,6 +315,10 @@ impl Protocol for Kad {
         if let Some(providers) = &self.providers {
             providers.peers(visit);
         }
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        self.show_fields(config, show);
     }
 }
 

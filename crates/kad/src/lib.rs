@@ -86,6 +86,7 @@ mod republish;
 mod requests;
 mod search;
 mod server;
+mod show;
 mod upkeep;
 mod values;
 

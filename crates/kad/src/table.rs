@@ -42,6 +42,7 @@
 //! takes only a part, the sketch determines which contacts are closer; keys are computed only for
 //! the one or two that it cannot decide.
 
+use core::hash::Hash;
 use core::ops::Range;
 
 use peerglass_core::{Acquaintances, Group, Key, Peer, Time};
@@ -189,6 +190,11 @@ impl Table {
         &self,
     ) -> impl ExactSizeIterator<Item = Contact> + DoubleEndedIterator + use<'_> {
         (0..self.len()).map(|at| self.contacts.get(at))
+    }
+
+    /// Returns a value that changes whenever the members of a bucket do.
+    pub(crate) fn membership(&self) -> impl Hash {
+        (self.contacts.handles(), &self.ends[..])
     }
 
     /// Whom the replacement caches hold.

@@ -61,7 +61,7 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use peerglass_core::{Cx, Describe, Key, Peer, Protocol};
+use peerglass_core::{Cx, Describe, Key, Peer, Protocol, Show};
 
 use crate::contacts::{Contacts, change, resume};
 use crate::discovery::{Command, Discovery, Event, Finds, Parameter, operation};
@@ -324,6 +324,10 @@ impl Protocol for Chord {
             .values()
             .for_each(|lookup| lookup.peers(&mut *visit));
         self.index.peers(visit);
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        self.table.show(config.successors as usize, show);
     }
 }
 

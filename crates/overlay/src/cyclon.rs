@@ -48,11 +48,12 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
-use peerglass_core::{Cx, Describe, Key, Peer, Protocol};
+use peerglass_core::{Cx, Describe, Key, Peer, Protocol, Show};
 
 use crate::contacts::{Contacts, change, resume};
 use crate::discovery::{Command, Discovery, Event, Finds, Parameter, operation};
 use crate::index::{Index, Own};
+use crate::show::show_set;
 use view::View;
 use wire::MOST_NAMED;
 
@@ -312,6 +313,10 @@ impl Protocol for Cyclon {
             given.iter().for_each(|entry| visit(entry.peer));
         }
         self.index.peers(visit);
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        show_set(show, ("view", ""), self.view.peers(), Some(config.view));
     }
 }
 

@@ -36,7 +36,7 @@ use std::collections::BTreeSet;
 use peerglass_core::codec::{Codec, PEER, put_peer, take_peer};
 use peerglass_core::layout::{Format, Holds, Kind, Known};
 use peerglass_core::wire::{Directory, FieldReader, WireError, put_bytes_field, put_varint_field};
-use peerglass_core::{Compose, Cx, Describe, Fields, Key, Peer, Protocol};
+use peerglass_core::{Compose, Cx, Describe, Fields, Key, Peer, Protocol, Show};
 
 use crate::discovery::{Command, Discovery, Event, Finds, Parameter, operation};
 use crate::neighbours::{self, Neighbours, Period};
@@ -238,6 +238,10 @@ impl Protocol for Flood {
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.neighbours.peers(visit);
         self.seen.iter().copied().for_each(visit);
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        self.neighbours.show(&config.neighbours, show);
     }
 }
 

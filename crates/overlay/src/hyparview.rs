@@ -32,9 +32,10 @@ use core::time::Duration;
 use peerglass_core::codec::{PEER, put_peer, take_peer};
 use peerglass_core::layout::{Format, Holds, Known};
 use peerglass_core::wire::{Directory, FieldReader, WireError, put_varint_field};
-use peerglass_core::{Cx, Describe, Fields, Operation, Peer, Protocol};
+use peerglass_core::{Cx, Describe, Fields, Operation, Peer, Protocol, Show};
 
 use crate::discovery::Parameter;
+use crate::show::show_set;
 use crate::wire::{add_peer, put_peers};
 
 /// Parameters of all peers.
@@ -260,6 +261,12 @@ impl Protocol for HyParView {
         let others = self.passive.iter().chain(&self.given);
         let others = others.chain(&self.contacts).copied();
         self.iter().chain(others).for_each(visit);
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        show_set(show, ("view", "active"), self.iter(), Some(config.active));
+        let passive = self.passive.iter().copied();
+        show_set(show, ("view", "passive"), passive, Some(config.passive));
     }
 }
 

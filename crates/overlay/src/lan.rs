@@ -32,7 +32,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use peerglass_core::codec::Codec;
 use peerglass_core::layout::{Format, Holds, Kind, Known};
 use peerglass_core::wire::{Directory, FieldReader, WireError, put_varint_field};
-use peerglass_core::{Cx, Describe, Fields, Key, Peer, Protocol, Time, Value};
+use peerglass_core::{Cx, Describe, Fields, Key, Peer, Protocol, Show, Time, Value};
 
 use crate::discovery::{Command, Discovery, Event, Finds, Parameter};
 use crate::wire::{put_key, take_key};
@@ -238,6 +238,11 @@ impl Protocol for Lan {
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.others.keys().for_each(|(_, holder)| visit(*holder));
+    }
+
+    fn show(&self, _: &Config, show: &mut Show<'_>) {
+        show.value("items", self.own.len());
+        show.value("indexed", self.others.len());
     }
 }
 

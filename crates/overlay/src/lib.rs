@@ -34,6 +34,7 @@ mod contacts;
 mod index;
 mod place;
 mod recent;
+mod show;
 mod wire;
 
 pub use chord::Chord;

@@ -27,9 +27,10 @@ use core::time::Duration;
 use peerglass_core::codec::PEER;
 use peerglass_core::layout::{Format, Holds, Known};
 use peerglass_core::wire::{Directory, FieldReader, WireError, put_varint_field};
-use peerglass_core::{Cx, Describe, Fields, Operation, Peer, Protocol};
+use peerglass_core::{Cx, Describe, Fields, Operation, Peer, Protocol, Show};
 
 use crate::discovery::Parameter;
+use crate::show::show_set;
 use crate::wire::{add_peer, put_peers};
 
 /// Parameters of all peers.
@@ -198,6 +199,10 @@ impl Protocol for Neighbours {
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.iter().for_each(&mut *visit);
         self.candidates.iter().copied().for_each(visit);
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        show_set(show, ("neighbours", ""), self.iter(), Some(config.most));
     }
 }
 

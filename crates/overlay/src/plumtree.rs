@@ -43,12 +43,13 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use peerglass_core::{Compose, Cx, Describe, Key, Peer, Protocol};
+use peerglass_core::{Compose, Cx, Describe, Key, Peer, Protocol, Show};
 
 use crate::discovery::{Command, Discovery, Event, Finds, Parameter, operation};
 use crate::hyparview::{self, HyParView};
 use crate::index::{Index, Own};
 use crate::recent::Recent;
+use crate::show::show_set;
 use wire::MOST_NAMED;
 
 mod wire;
@@ -279,6 +280,12 @@ impl Protocol for Plumtree {
         let news = self.news.iter().map(|news| news.holder);
         hints.chain(news).for_each(&mut *visit);
         self.index.peers(visit);
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        self.view.show(&config.hyparview, show);
+        let eager = self.view.iter().filter(|peer| !self.lazy.contains(peer));
+        show_set(show, ("eager", ""), eager, None);
     }
 }
 

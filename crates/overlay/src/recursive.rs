@@ -49,7 +49,7 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use peerglass_core::{Cx, Describe, Peer, Protocol};
+use peerglass_core::{Cx, Describe, Peer, Protocol, Show};
 
 use crate::contacts::{Contacts, change, resume};
 use crate::discovery::{Command, Discovery, Event, Finds, Parameter, operation};
@@ -315,6 +315,10 @@ impl Protocol for Recursive {
         known.chain(contacts).for_each(&mut *visit);
         self.sent.values().for_each(|sent| sent.peers(&mut *visit));
         self.index.peers(visit);
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        self.table.show(config.k, show);
     }
 }
 

@@ -31,7 +31,7 @@
 //!
 //! In all other respects this is a flooding peer: it wraps a [`Flood`] and sets its time to live.
 
-use peerglass_core::{Compose, Cx, Peer, Protocol};
+use peerglass_core::{Compose, Cx, Peer, Protocol, Show};
 
 use crate::discovery::{Command, Discovery, Event, Finds, Parameter, operation};
 use crate::flood::{self, Flood, Message, Timer, Wire};
@@ -132,6 +132,10 @@ impl Protocol for Ring {
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.flood.peers(visit);
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        self.flood.show(&config.flood, show);
     }
 }
 

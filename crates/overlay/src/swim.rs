@@ -67,14 +67,16 @@
 //!
 //! SWIM trusts its members: one malicious member can declare any other dead.
 
+mod absent;
 mod message;
 mod wire;
 
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use peerglass_core::{Cx, Operation, Peer, Protocol, Saved};
+use peerglass_core::{Cx, Operation, Peer, Protocol, Saved, Show};
 
+use absent::Absent;
 pub use message::{Belief, Body, Command, Event, MOST_NEWS, Message, News, Status, Timer};
 pub use wire::Wire;
 
@@ -121,6 +123,7 @@ pub struct Swim {
     incarnation: u64,
     /// All others that were ever heard of.
     members: BTreeMap<Peer, Belief>,
+    absent: Absent,
     /// Who is still to be pinged in this round, the next one last.
     round: Vec<Peer>,
     /// The probe of this period, until it is answered.
@@ -268,6 +271,11 @@ impl Protocol for Swim {
         let probed = self.probe.iter().map(|probe| probe.target);
         probed.chain(self.contact).for_each(visit);
     }
+
+    fn show(&self, _: &Config, show: &mut Show<'_>) {
+        show.value("incarnation", self.incarnation);
+        self.absent.show(show);
+    }
 }
 
 /// Noticing: a probe in each period.
@@ -377,6 +385,7 @@ impl Swim {
             return false;
         }
         self.members.insert(peer, belief);
+        self.absent.set(peer, belief.status);
         let before = before.map_or(Status::Dead, |before| before.status);
         if before == Status::Dead && belief.status != Status::Dead {
             let at = cx.rng().index(self.round.len() + 1);
@@ -427,8 +436,7 @@ impl Swim {
         if self.members.len() < most {
             return true;
         }
-        let dead = self.members.iter().find(|(_, b)| b.status == Status::Dead);
-        let dead = dead.map(|(peer, _)| *peer);
+        let dead = self.absent.pop_dead();
         dead.is_some_and(|peer| self.members.remove(&peer).is_some())
     }
 

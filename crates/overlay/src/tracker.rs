@@ -35,7 +35,7 @@ use std::collections::BTreeMap;
 use peerglass_core::codec::{Codec, PEER};
 use peerglass_core::layout::{Format, Holds, Kind, Known};
 use peerglass_core::wire::{Directory, FieldReader, WireError, put_varint_field};
-use peerglass_core::{Cx, Describe, Fields, Key, Peer, Protocol, Time};
+use peerglass_core::{Cx, Describe, Fields, Key, Peer, Protocol, Show, Time};
 
 use crate::discovery::{Command, Discovery, Event, Finds, Parameter};
 use crate::wire::{add_peer, put_key, put_peers, take_key};
@@ -253,6 +253,15 @@ impl Protocol for Tracker {
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         let holders = self.index.values().flat_map(BTreeMap::keys);
         holders.copied().for_each(visit);
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        let is_tracker = show.me() == config.tracker;
+        show.role("role", if is_tracker { "tracker" } else { "peer" });
+        show.value("items", self.own.len());
+        if is_tracker {
+            show.value("indexed", self.index.len());
+        }
     }
 }
 

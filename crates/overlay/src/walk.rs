@@ -32,7 +32,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use peerglass_core::codec::{Codec, PEER, put_peer, take_peer};
 use peerglass_core::layout::{Format, Holds, Kind, Known};
 use peerglass_core::wire::{Directory, FieldReader, WireError, put_bytes_field, put_varint_field};
-use peerglass_core::{Compose, Cx, Describe, Fields, Key, Peer, Protocol, Time};
+use peerglass_core::{Compose, Cx, Describe, Fields, Key, Peer, Protocol, Show, Time};
 
 use crate::discovery::{Command, Discovery, Event, Finds, Parameter, operation};
 use crate::neighbours::{self, Neighbours, Period};
@@ -255,6 +255,10 @@ impl Protocol for Walk {
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.neighbours.peers(visit);
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        self.neighbours.show(&config.neighbours, show);
     }
 }
 

@@ -12,7 +12,7 @@
 
 use core::time::Duration;
 
-use peerglass_core::{Acquaintances, Key, Peer, Protocol, Rng, Time};
+use peerglass_core::{Acquaintances, Key, Peer, Protocol, Rng, Show, Time};
 
 use crate::Disk;
 
@@ -37,6 +37,10 @@ pub trait Host<P: Protocol> {
 
     /// The peer's disk is like this from now on.
     fn on_disk(&mut self, _disk: Disk, _world: &mut HostCx<'_, P>) {}
+
+    /// Lists the fields that replays draw after those of [`Protocol::show`], such as the blocks in
+    /// the application's store.
+    fn show(&self, _show: &mut Show<'_>) {}
 
     /// The protocol told something.
     fn on_event(&mut self, event: P::Event, world: &mut HostCx<'_, P>);

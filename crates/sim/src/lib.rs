@@ -127,5 +127,7 @@ pub use network::{
 #[allow(deprecated, reason = "released items stay")]
 pub use released::{Bend, Bent, Encode, Garble, Setup, Sight};
 #[doc(hidden)]
+pub use show::record_state;
+#[doc(hidden)]
 pub use stepping::InFlight;
 pub use world::{Frames, Meddling, Tap};

@@ -1,4 +1,5 @@
-//! Records the fields that a protocol [shows](Protocol::show), whenever a handler changes them.
+//! Records the fields that a protocol and its host [show](Protocol::show), whenever a handler
+//! changes them.
 //!
 //! What a peer showed last outlives its crashes, so a restart records only the differences.
 
@@ -22,17 +23,19 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             return;
         }
         let at = peer.index() >> self.shard.bits;
-        let protocol = &self.shard.slots[at].protocol;
-        let update = Update {
-            now: self.shard.now,
+        let (slot, config) = (&self.shard.slots[at], &*self.world.config);
+        let outcome = record_state(
+            self.log,
+            (self.shard.now, peer, cause),
+            shown_at(&mut self.shard.shown, at),
             clock,
-            peer,
-            cause,
-            acquaintances: self.world.acquaintances(),
-        };
-        let config = &*self.world.config;
-        let shown = shown_at(&mut self.shard.shown, at);
-        if let Err(panic) = update.record(shown, self.log, &|show| protocol.show(config, show)) {
+            self.world.acquaintances(),
+            &|show| {
+                slot.protocol.show(config, show);
+                slot.host.show(show);
+            },
+        );
+        if let Err(panic) = outcome {
             self.panicked(peer, cause, &*panic);
         }
     }
@@ -45,31 +48,25 @@ fn shown_at(all: &mut Vec<Shown>, at: usize) -> &mut Shown {
     &mut all[at]
 }
 
-/// The part of [`Stage::show`] that is compiled once for all protocols.
-struct Update<'a> {
-    now: Time,
+/// Records how `fields` differ from `shown`, with the given time, peer and cause. `clock` is the
+/// time on the peer's clock. Returns the panic of `fields`, if any.
+#[doc(hidden)]
+pub fn record_state(
+    log: &mut Journal<dyn Recorder + '_>,
+    (now, peer, cause): (Time, Peer, Cause),
+    shown: &mut Shown,
     clock: Time,
-    peer: Peer,
-    cause: Cause,
-    acquaintances: Acquaintances<'a>,
-}
-
-impl Update<'_> {
-    fn record(
-        self,
-        shown: &mut Shown,
-        log: &mut Journal<dyn Recorder + '_>,
-        fields: &dyn Fn(&mut Show<'_>),
-    ) -> thread::Result<()> {
-        let mut outcome = Ok(());
-        shown.update(
-            self.clock,
-            self.peer,
-            self.acquaintances,
-            // Caught inside the update, so that `shown` still agrees with the records afterwards.
-            |show| outcome = catch_unwind(AssertUnwindSafe(|| fields(show))),
-            |mut told| log.note_step(self.now, self.peer, self.cause, &mut told),
-        );
-        outcome
-    }
+    acquaintances: Acquaintances<'_>,
+    fields: &dyn Fn(&mut Show<'_>),
+) -> thread::Result<()> {
+    let mut outcome = Ok(());
+    shown.update(
+        clock,
+        peer,
+        acquaintances,
+        // Caught inside the update, so that `shown` still agrees with the records afterwards.
+        |show| outcome = catch_unwind(AssertUnwindSafe(|| fields(show))),
+        |mut told| log.note_step(now, peer, cause, &mut told),
+    );
+    outcome
 }

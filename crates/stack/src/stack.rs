@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use peerglass_core::{Ahead, Compose, Cx, Operation, Peer, Protocol};
+use peerglass_core::{Ahead, Compose, Cx, Operation, Peer, Protocol, Show};
 use peerglass_kad::{self as kad, Kad, Name};
 use peerglass_store::Cid;
 use peerglass_transfer::{self as transfer, Transfer};
@@ -514,6 +514,13 @@ impl Protocol for Stack {
         self.kad.peers(visit);
         if let Some(transfer) = &self.transfer {
             transfer.peers(visit);
+        }
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        self.kad.show(&config.kad, show);
+        if let Some(transfer) = &self.transfer {
+            transfer.show(&config.transfer, show);
         }
     }
 }

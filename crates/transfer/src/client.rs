@@ -6,6 +6,7 @@
 
 mod answers;
 mod asking;
+mod show;
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -130,6 +130,11 @@ impl Link {
         self.asks.iter()
     }
 
+    /// Bytes per second, once it is measured.
+    pub(crate) fn rate(&self) -> Option<u64> {
+        self.pace.rate()
+    }
+
     pub(crate) fn window(&self) -> u32 {
         self.window
     }

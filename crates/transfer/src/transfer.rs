@@ -4,7 +4,7 @@
 //! Every handler ends in the same way: it does the work that has become possible (`settle`), and
 //! batches the output for each peer into as few messages as possible (`outbox`).
 
-use peerglass_core::{Cx, Operation, Peer, Protocol};
+use peerglass_core::{Cx, Operation, Peer, Protocol, Show};
 use peerglass_store::Cid;
 
 use crate::client::{Client, Env};
@@ -279,5 +279,9 @@ impl Protocol for Transfer {
         self.client.peers(visit);
         self.server.peers(visit);
         self.ledger.peers(visit);
+    }
+
+    fn show(&self, _: &Config, show: &mut Show<'_>) {
+        self.client.show(show);
     }
 }

@@ -14,7 +14,9 @@
 
 use std::collections::VecDeque;
 
-use peerglass_core::{Acquaintances, Cx, Effect, Peer, Protocol, Rng, Save, Sink, Time, Told};
+use peerglass_core::{
+    Acquaintances, Cx, Effect, Peer, Protocol, Rng, Save, Shown, Sink, Time, Told,
+};
 use peerglass_record::Cause;
 
 use crate::timers::Timers;
@@ -23,6 +25,8 @@ use crate::timers::Timers;
 pub struct Runtime<P: Protocol> {
     protocol: P,
     timers: Timers<P::Timer>,
+    /// What the protocol showed last, while steps are wanted.
+    shown: Option<Shown>,
 }
 
 /// What the driver supplies for one call of a handler.
@@ -65,10 +69,12 @@ impl<P: Protocol> Runtime<P> {
         Self {
             protocol,
             timers: Timers::new(),
+            shown: None,
         }
     }
 
-    /// Calls `handler`, and appends its saves and effects to `batch`.
+    /// Calls `handler`, and appends its saves and effects to `batch`. If steps are wanted, those
+    /// for the fields that it changed ([`Protocol::show`]) follow.
     pub fn call<R>(
         &mut self,
         batch: &mut Batch<P>,
@@ -89,7 +95,30 @@ impl<P: Protocol> Runtime<P> {
             env.rng,
             &mut sink,
         );
-        handler(&mut self.protocol, &mut cx)
+        let result = handler(&mut self.protocol, &mut cx);
+        if env.watches_steps {
+            self.show(env.me, env.config, env.acquaintances, &mut sink);
+        } else {
+            // The next watcher needs all fields, not the changes since the last one left.
+            self.shown = None;
+        }
+        result
+    }
+
+    fn show(
+        &mut self,
+        me: Peer,
+        config: &P::Config,
+        acquaintances: Acquaintances<'_>,
+        sink: &mut BatchSink<'_, P>,
+    ) {
+        self.shown.get_or_insert_default().update(
+            sink.now,
+            me,
+            acquaintances,
+            |show| self.protocol.show(config, show),
+            |told| sink.push(Effect::Step(Box::new(told))),
+        );
     }
 
     /// Returns the next output of `batch` with its cause, and sets the timers that precede it.

@@ -67,6 +67,11 @@ impl Contacts {
             .map(|word| Peer(*word))
     }
 
+    /// The handles of all contacts.
+    pub(super) fn handles(&self) -> &[u32] {
+        &self.words[self.start()..][..self.len()]
+    }
+
     pub(super) fn get(&self, at: usize) -> Contact {
         Contact {
             peer: self.peer(at),

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use peerglass_core::{Peer, Time};
+use peerglass_core::{Peer, Show, Time};
 use peerglass_sim::{Disk, Host, HostCx};
 use peerglass_stack::{Command, Event, Stack, Tag};
 use peerglass_store::{Cid, Dag, Local};
@@ -16,6 +16,7 @@ use peerglass_transfer::{FetchError, FetchSummary};
 
 use crate::files::content::ContentError;
 use crate::files::plan::Asked;
+use crate::files::show::show_blocks;
 use crate::scenario::Scenario;
 
 /// Everything that is shared in a run. The peers of the run share it too.
@@ -328,6 +329,10 @@ impl Host<Stack> for LabHost {
 
     fn on_disk(&mut self, disk: Disk, _: &mut HostCx<'_, Stack>) {
         self.disk = disk;
+    }
+
+    fn show(&self, show: &mut Show<'_>) {
+        show_blocks(&self.have, &self.catalogue, show);
     }
 
     fn on_event(&mut self, event: Event, world: &mut HostCx<'_, Stack>) {

@@ -19,6 +19,7 @@ pub mod host;
 pub mod laws;
 pub mod plan;
 pub mod scenario;
+mod show;
 pub mod suite;
 pub mod suite_sim;
 pub mod summary;

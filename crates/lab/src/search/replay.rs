@@ -102,9 +102,9 @@ impl<S: Subject> Replay<S> {
 impl<S: Subject> Runner for Replay<S> {
     fn run(&mut self, _: usize, progress: &mut dyn FnMut(Time) -> bool) -> Option<Violation> {
         while let Some(turn) = self.turns.next() {
-            // It went well when it was tried.
+            // It went well in the trial, which recorded nothing and so never called `show`.
             let taken = self.stage.take(&turn);
-            debug_assert_eq!(taken, Ok(()));
+            debug_assert!(taken.is_ok() || self.stage.panicked().is_some());
             let broken = self.judge();
             if broken.is_some() || !self.is_recorded() || !progress(self.stage.now()) {
                 return broken;

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_check::native::{Input, Life, Place};
-use peerglass_core::{Describe, Effect, Peer, Protocol, Time};
-use peerglass_sim::Frames;
+use peerglass_core::{Acquaintances, Describe, Effect, Peer, Protocol, Time};
 use peerglass_sim::laws::Shown;
+use peerglass_sim::{Frames, record_state, said};
 use peerglass_trace::{Cause, DropCause, Journal, Recorder, Totals, What};
 
 use super::order::{Happens, Turn};
@@ -55,6 +55,8 @@ struct Actor<S: Subject> {
     asks: VecDeque<(Option<usize>, Command<S>)>,
     host: Heard<S::Protocol>,
     received: u32,
+    /// The fields that it showed last.
+    fields: peerglass_core::Shown,
 }
 
 type Timer<S> = <<S as Subject>::Protocol as Protocol>::Timer;
@@ -113,6 +115,7 @@ impl<S: Subject> Stage<S> {
             asks,
             host: Heard::default(),
             received: 0,
+            fields: peerglass_core::Shown::default(),
         });
         Ok(Self {
             actors: actors.collect(),
@@ -385,6 +388,28 @@ impl<S: Subject> Stage<S> {
                     self.journal.note_step(self.now, Peer(me), cause, &mut told);
                 }
             }
+        }
+        if self.journal.watches_steps() {
+            self.show(me, cause);
+        }
+    }
+
+    /// Records the fields that a handler changed. A panic in `show` counts as the handler's.
+    fn show(&mut self, me: u32, cause: Cause) {
+        let actor = &mut self.actors[me as usize];
+        let outcome = record_state(
+            &mut self.journal,
+            (self.now, Peer(me), cause),
+            &mut actor.fields,
+            Time::ZERO + actor.clock,
+            // The keys that the model checker gives to handlers.
+            Acquaintances::derived(0),
+            &|show| actor.life.protocol.show(&self.config, show),
+        );
+        if let Err(panic) = outcome {
+            let why = said(&*panic).unwrap_or("no message");
+            actor.life.panic = Some(why.to_owned());
+            self.fall(me, why, cause);
         }
     }
 

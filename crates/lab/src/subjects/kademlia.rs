@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use peerglass_core::codec::{Codec, PacketView};
 use peerglass_core::layout::Format;
 use peerglass_core::wire::{Directory, WireError};
-use peerglass_core::{Compose, Cx, Operation, Peer, Protocol, Rng};
+use peerglass_core::{Compose, Cx, Operation, Peer, Protocol, Rng, Show};
 use peerglass_kad::wire::Alone;
 use peerglass_kad::{self as kad, Kad, Name};
 use peerglass_overlay::discovery::{Command, Discovery, Event, Finds, Parameter};
@@ -151,6 +151,10 @@ impl Protocol for Kademlia {
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.kad.peers(visit);
+    }
+
+    fn show(&self, config: &Config, show: &mut Show<'_>) {
+        self.kad.show(&config.kad, show);
     }
 }
 

@@ -58,10 +58,10 @@ use futures::StreamExt;
 use libp2p::swarm::SwarmEvent;
 use libp2p::{Multiaddr, Swarm};
 use peerglass_core::{
-    Acquaintances, Cx, Describe, Effect, Fields, Peer, Protocol, Rng, Sink, Time,
+    Acquaintances, Cx, Describe, Effect, Fields, Peer, Protocol, Rng, Shown, Sink, Time,
 };
 use peerglass_stack::{Command, Privacy, Stack};
-use peerglass_trace::{Cause, What};
+use peerglass_trace::{Capture, Cause, What};
 use peerglass_wired::Timers;
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::task::JoinSet;
@@ -136,6 +136,8 @@ pub(crate) struct Driver {
     swarm: Swarm<Driven>,
     early: Vec<SwarmEvent<BaseEvent>>,
     stack: Stack,
+    /// What the stack showed last.
+    shown: Shown,
     config: peerglass_stack::Config,
     network: Network,
     limits: Limits,
@@ -217,6 +219,7 @@ impl Driver {
             swarm,
             early,
             stack: Stack::new(&config),
+            shown: Shown::default(),
             config,
             network,
             limits,
@@ -370,6 +373,31 @@ impl Driver {
         for effect in effects.list {
             self.apply(effect, now, cause);
         }
+        if self.log.watches_steps() {
+            self.record_state(cause);
+        }
+    }
+
+    /// Records the fields of the stack that have changed.
+    fn record_state(&mut self, cause: Cause) {
+        let now = self.clock.now();
+        self.shown.update(
+            now,
+            self.book.me(),
+            Acquaintances::Known(&self.book),
+            |show| self.stack.show(&self.config, show),
+            |mut told| self.log.step(now, cause, &mut told),
+        );
+    }
+
+    /// Adds a watcher. It has missed the earlier changes, so all fields are recorded again.
+    fn watch(&mut self, wants: Capture) -> Option<mpsc::Receiver<watchers::Watched>> {
+        let records = self.log.watch(wants)?;
+        if wants.contents() {
+            self.shown = Shown::default();
+            self.record_state(Cause::NONE);
+        }
+        Some(records)
     }
 
     fn link(&self, peer: Peer) -> Link {

@@ -340,7 +340,7 @@ impl Driver {
                 let _ = reply.send(self.contacts());
             }
             Request::Watch { wants, reply } => {
-                let _ = reply.send(self.log.watch(wants));
+                let _ = reply.send(self.watch(wants));
             }
             Request::Totals { reply } => {
                 let _ = reply.send(self.log.totals().clone());

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use peerglass_core::{Key, Peer, Time};
+use peerglass_core::{Key, Peer, Show, Time};
 
 use super::wire::MOST_NAMED;
 use crate::contacts::Contacts;
@@ -116,6 +116,19 @@ impl Table {
         let next = place.to_peer(*self.successors.first()?);
         let number = last.min(FINGERS).checked_sub(1)?;
         ((1 << number) > next).then_some(number)
+    }
+
+    /// Shows the neighbours on the ring, and each finger under its distance.
+    pub(super) fn show(&self, successors: usize, show: &mut Show<'_>) {
+        let predecessor = self.predecessor.map(|(peer, _)| peer);
+        let source = (predecessor, &self.successors, &self.fingers);
+        show.when_changed("ring", source, |show| {
+            show.bucket("predecessor", "", predecessor.as_slice(), Some(1));
+            show.bucket("successors", "", &self.successors, Some(successors));
+            for (number, peer) in &self.fingers {
+                show.bucket("fingers", &format!("2^{number}"), &[*peer], Some(1));
+            }
+        });
     }
 
     /// Everybody after this peer that it knows, some of them twice.

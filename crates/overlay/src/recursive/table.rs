@@ -6,10 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use peerglass_core::{Key, Peer, Rng, Time};
+use peerglass_core::{Key, Peer, Rng, Show, Time};
 
 use crate::contacts::Contacts;
 use crate::place::{Place, key_at};
+use crate::show::show_set;
 
 /// Contacts by the bits that they share with this peer.
 #[derive(Clone, Debug, Default)]
@@ -139,6 +140,18 @@ impl Table {
     pub(super) fn answering(&self) -> impl Iterator<Item = Peer> {
         let answering = self.all().filter(|contact| !contact.is_late);
         answering.map(|contact| contact.peer)
+    }
+
+    /// Shows each bucket, which holds at most `k` contacts.
+    pub(super) fn show(&self, k: u32, show: &mut Show<'_>) {
+        // A peer's bucket follows from its key, so the peers determine the table.
+        let peers: Vec<Peer> = self.all().map(|contact| contact.peer).collect();
+        show.when_changed("table", peers, |show| {
+            for (bits, bucket) in self.0.iter().filter(|(_, bucket)| !bucket.is_empty()) {
+                let peers = bucket.iter().map(|contact| contact.peer);
+                show_set(show, ("table", &bits.to_string()), peers, Some(k));
+            }
+        });
     }
 
     fn all(&self) -> impl Iterator<Item = &Contact> {

@@ -1,0 +1,32 @@
+//! The fields of a peer that replays draw: its buckets, and the shortlists of its lookups.
+
+use peerglass_core::{Peer, Show};
+
+use crate::operation::{Job, Running};
+use crate::{Config, Kad};
+
+impl Kad {
+    pub(crate) fn show_fields(&self, config: &Config, show: &mut Show<'_>) {
+        show.when_changed("table", self.table.membership(), |show| {
+            let mut peers = Vec::new();
+            for index in 0..self.table.buckets() {
+                peers.clear();
+                peers.extend(self.table.bucket(index).map(|contact| contact.peer));
+                show.bucket("table", &index.to_string(), &peers, Some(config.k));
+            }
+        });
+        for (_, running) in &self.running {
+            // Most lookups only maintain the table, and their steps hold the shortlist too.
+            if !running.job.is_internal() && !matches!(running.job, Job::Join { .. }) {
+                show_shortlist(running, config.k, show);
+            }
+        }
+    }
+}
+
+/// Shows the `k` closest candidates of each path.
+fn show_shortlist(running: &Running, k: usize, show: &mut Show<'_>) {
+    let paths = running.search.paths().iter();
+    let peers: Vec<Peer> = paths.flat_map(|path| path.nearest(k)).collect();
+    show.bucket("shortlist", &running.operation().to_string(), &peers, None);
+}

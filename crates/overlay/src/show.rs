@@ -1,0 +1,16 @@
+//! What the protocols of this crate share to show their views in replays.
+
+use peerglass_core::{Peer, Show};
+
+/// Shows a set of peers as the row `part` of the table `name`. It is sorted, so that only a change
+/// of its members is recorded.
+pub(crate) fn show_set(
+    show: &mut Show<'_>,
+    (name, part): (&str, &str),
+    peers: impl Iterator<Item = Peer>,
+    capacity: Option<u32>,
+) {
+    let mut peers: Vec<Peer> = peers.collect();
+    peers.sort_unstable();
+    show.bucket(name, part, &peers, capacity.map(|most| most as usize));
+}
