@@ -22,10 +22,22 @@ from peerglass.faults import copies, crash, delay, loss, partition
 from peerglass.found import Found, IncompleteSearchWarning
 from peerglass.frame import Frame
 from peerglass.node import Address, Node, identity
-from peerglass.protocol import Ask, Event, LawBroken, Protocol, SeenPeer, World, ask, message
+from peerglass.outcome import Call
+from peerglass.protocol import (
+    Ask,
+    Emission,
+    Event,
+    LawBroken,
+    Protocol,
+    SeenPeer,
+    World,
+    ask,
+    message,
+)
 from peerglass.replay import Replay
 from peerglass.run import Run, open_run
 from peerglass.scenario import Scenario
+from peerglass.show import Show, shows
 from peerglass.table import Table
 from peerglass.topology import Topology
 
@@ -34,8 +46,10 @@ open = open_run
 __all__ = [
     "Address",
     "Ask",
+    "Call",
     "Comparison",
     "Context",
+    "Emission",
     "Event",
     "Experiment",
     "Found",
@@ -50,6 +64,7 @@ __all__ = [
     "Run",
     "Scenario",
     "SeenPeer",
+    "Show",
     "Table",
     "Topology",
     "World",
@@ -66,4 +81,5 @@ __all__ = [
     "open",
     "open_run",
     "partition",
+    "shows",
 ]

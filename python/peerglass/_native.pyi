@@ -4,8 +4,10 @@ from os import PathLike
 from pathlib import Path
 from typing import Any, TypeVar
 
+from peerglass.outcome import Setup
+
 T = TypeVar("T")
-NativeProtocol = tuple[type, list[Any], list[str], list[Callable[..., None]]]
+NativeProtocol = Setup
 _Path = str | PathLike[str]
 _Done = Callable[..., object]
 
@@ -96,7 +98,7 @@ class Node:
     def address(self) -> str: ...
     def meet(self, address: str) -> Peer: ...
     def who(self, peer: Peer) -> str | None: ...
-    def ask(self, command: Any) -> None: ...
+    def ask(self, command: Any) -> int: ...
     def stop(self) -> None: ...
 
 def identity_in(folder: str | Path) -> str: ...
@@ -122,6 +124,12 @@ class Context:
     def me(self) -> Peer:
         """The local peer."""
     @property
+    def peers(self) -> tuple[Peer, ...]:
+        """All peers in the order of their numbers, with the local one and those that are down."""
+    @property
+    def ask(self) -> int:
+        """In `on_command`, the number of the ask, from 1. Keep it for `done`."""
+    @property
     def now(self) -> float:
         """The peer's clock, in seconds."""
     def send(self, to: Peer | int, message: Any) -> None:
@@ -130,6 +138,10 @@ class Context:
         """Schedules `on_timer(timer)` after a delay: `"250 ms"`, or a number of seconds."""
     def emit(self, name: str, /, **fields: Any) -> None:
         """Emits an event to the application, invariants and records: `emit("answered", n=3)`."""
+    def done(self, ask: int, result: Any = None) -> None:
+        """Ends an ask with a result. `ask` is the value that `cx.ask` had in `on_command`."""
+    def step(self, name: str, /, **fields: Any) -> None:
+        """Records a decision for traces and replays: `step("defer", why="my request is older")`."""
     def choose(self, options: Iterable[T]) -> T:
         """Picks an option with the run's RNG. The model checker tries each."""
     def random(self) -> float:
@@ -141,17 +153,20 @@ class Message:
     def join(self, parts: tuple[Any, ...]) -> Any: ...
 
 def search(
-    protocol: type,
+    protocol: NativeProtocol,
     peers: int,
-    asks: list[tuple[int, Any]],
-    survives: list[str],
-    laws: list[Callable[..., None]],
-    at_rest: list[Callable[..., None]],
+    asks: list[tuple[int, int]],
     surprises: int,
     kinds: list[str],
     states: int,
     folder: Path,
 ) -> dict[str, Any]: ...
+def as_text(value: object) -> str: ...
+def as_field(value: object) -> Any: ...
+def attributes_of(object: object) -> list[tuple[str, Any]]: ...
+def members_of(
+    text: str, file: str | Path, protocol: NativeProtocol, name: str, seed: int | None
+) -> list[int] | None: ...
 def decode(bytes: bytes) -> str | None: ...
 def scenario_to_toml(json: str) -> str: ...
 def check_scenario(text: str, file: str | Path, protocol: NativeProtocol | None) -> None: ...

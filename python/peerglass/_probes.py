@@ -11,7 +11,7 @@ import importlib
 import random
 import sys
 from collections import deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
@@ -93,17 +93,17 @@ def known_refusal(peer: Protocol, attribute: Any) -> str | None:
     return None
 
 
-def shared_state(protocol: type[Protocol]) -> dict[str, str]:
-    """Returns a snapshot of the variables outside `self` that the handlers of `protocol` name.
+def shared_state(protocols: Sequence[type[Protocol]]) -> dict[str, str]:
+    """Returns a snapshot of the variables outside `self` that the handlers of `protocols` name.
 
     These are class attributes, globals, closures and default arguments, also of the functions and
     classes that the handlers use in the protocol's own modules, and the global RNGs of `random` and
     NumPy.
     """
-    own = [of for of in protocol.__mro__ if of not in Protocol.__mro__]
-    if any(vars(of).get("__slots__") for of in own):
+    own = [of for protocol in protocols for of in protocol.__mro__ if of not in Protocol.__mro__]
+    if slotted := next((of for of in own if vars(of).get("__slots__")), None):
         raise PeerglassError(
-            f"cannot check {protocol.__name__}: the state of a peer is its `__dict__`, so remove "
+            f"cannot check {slotted.__name__}: the state of a peer is its `__dict__`, so remove "
             "`__slots__`"
         )
     modules = {of.__module__ for of in own}
@@ -145,9 +145,9 @@ def _numpy_state(owners: list[Any]) -> dict[str, str]:
     return {}
 
 
-def changed_since(snapshot: Mapping[str, str], protocol: type[Protocol]) -> list[str]:
+def changed_since(snapshot: Mapping[str, str], protocols: Sequence[type[Protocol]]) -> list[str]:
     """Returns the names of the variables that differ from an earlier `shared_state`."""
-    current = shared_state(protocol)
+    current = shared_state(protocols)
     if _NUMPY_RNG not in snapshot:
         # A law may have loaded NumPy.
         current.pop(_NUMPY_RNG, None)

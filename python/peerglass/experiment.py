@@ -289,6 +289,11 @@ def _number(name: str, value: float | None) -> float:
 
 
 def _text(value: Any) -> str:
+    if isinstance(value, type):
+        return value.__name__
+    if isinstance(value, Mapping) and any(isinstance(item, type) for item in value.values()):
+        # `classes`, whose keys JSON may not have.
+        value = {str(key): _text(item) for key, item in value.items()}
     return value if isinstance(value, str) else json.dumps(value, default=str)
 
 

@@ -9,11 +9,11 @@ import operator
 import re
 import tempfile
 import weakref
-from collections.abc import AsyncIterator, Callable, Iterable
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Self, TypeVar
 
-from peerglass import _native, slips, values
+from peerglass import _native, classes, slips, values
 from peerglass._native import Peer, PeerglassError
 from peerglass.protocol import Event, Protocol, survivors
 
@@ -58,6 +58,9 @@ class Node:
     `folder` stores its identity and persistent state; without one, each start has a new identity.
     Nodes with the same `group` of addresses number its members `Peer(0)`, `Peer(1)` and so on, as
     in a simulation. `record` is a folder for its records, which `peerglass.open` reads.
+
+    `parameters` overrides class attributes, as in a `Scenario`. `name` is the protocol's name on
+    the wire, by default that of the class: nodes connect only if their names are equal.
     """
 
     def __init__(
@@ -69,10 +72,13 @@ class Node:
         listen: str | Iterable[str] = (),
         group: Iterable[str] = (),
         record: str | Path | None = None,
+        parameters: Mapping[str, Any] | None = None,
+        name: str | None = None,
     ) -> None:
         addresses = [listen] if isinstance(listen, str) else list(listen)
         slips.refuse(protocol)
-        self._protocol = protocol
+        protocol = classes.configured([protocol], parameters or {})[protocol]
+        self._protocol = protocol if name is None else classes.renamed(protocol, name)
         self._folder, self._record = folder, record
         self._listen = addresses or ([] if lan else list(HERE))
         self._lan, self._group = lan, [group] if isinstance(group, str) else list(group)
@@ -150,10 +156,13 @@ class Node:
         found = await asyncio.to_thread(self._running.who, peer)
         return None if found is None else Address(found)
 
-    async def ask(self, command: Any) -> None:
-        """Passes a command to `on_command`. Each `Address` in it is converted to a `Peer`."""
+    async def ask(self, command: Any) -> int:
+        """Passes a command to `on_command`, and returns the number of the ask (`cx.ask`).
+
+        Each `Address` in the command is converted to a `Peer`.
+        """
         self._check()
-        await asyncio.to_thread(self._running.ask, await self._named(command))
+        return await asyncio.to_thread(self._running.ask, await self._named(command))
 
     async def _named(self, value: Any) -> Any:
         """Returns `value` with peers in the place of addresses; without any, `value` itself."""

@@ -56,6 +56,9 @@ class Protocol:
 
     A peer's state is the attributes of `self`. A crash loses all except those named in `survives`.
     On recovery, `start` is called, these attributes are restored, and `restart` is called.
+
+    Class attributes are parameters, which a scenario can override. Replays show the attributes of
+    `self`, or what a method marked with `@shows` lists.
     """
 
     survives: tuple[str, ...] = ()
@@ -127,10 +130,44 @@ class SeenPeer:
         return repr(self.peer)
 
 
-class World(NamedTuple):
-    """The global state that an invariant inspects."""
+class Emission(NamedTuple):
+    """An event on a simulation's timeline: when it was emitted, in seconds, and by which peer."""
 
+    time: float
+    peer: Peer
+    event: Event
+
+
+class _Peers(NamedTuple):
     peers: tuple[SeenPeer, ...]
+
+
+class World(_Peers):
+    """The global state that an invariant inspects.
+
+    Only simulations have `now` and `timeline`. The model checker skips a law that reads them, and
+    reports its search as incomplete.
+    """
+
+    # Both are for the engine, which sets the first and reads the second.
+    _timed: tuple[float, tuple[Emission, ...]] | None = None
+    _has_lacked_times = False
+
+    @property
+    def now(self) -> float:
+        """The simulation's time, in seconds. Faults of peers' clocks do not affect it."""
+        return self._times()[0]
+
+    @property
+    def timeline(self) -> tuple[Emission, ...]:
+        """The events of all peers so far, in the order in which they were emitted."""
+        return self._times()[1]
+
+    def _times(self) -> tuple[float, tuple[Emission, ...]]:
+        if self._timed is None:
+            self._has_lacked_times = True
+            raise PeerglassError("`now` and `timeline` exist only in simulations")
+        return self._timed
 
 
 Law = Callable[[World], None]

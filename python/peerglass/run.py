@@ -15,6 +15,7 @@ from typing import Any, NoReturn
 
 from peerglass import _native, pictures
 from peerglass._native import PeerglassError
+from peerglass.outcome import Call, Outcome
 from peerglass.replay import Replay
 from peerglass.table import Table
 from peerglass.topology import Topology
@@ -35,11 +36,15 @@ class Run:
     """
 
     def __init__(
-        self, folder: Path, _holder: tempfile.TemporaryDirectory[str] | None = None
+        self,
+        folder: Path,
+        _holder: tempfile.TemporaryDirectory[str] | None = None,
+        _outcome: Outcome | None = None,
     ) -> None:
         self.folder = folder
         # Temporary records are deleted when the run is garbage-collected.
         self._holder = _holder
+        self._outcome = _outcome or Outcome()
         self._native = _native.Recorded(folder)
 
     @cached_property
@@ -58,6 +63,21 @@ class Run:
     def unmet(self) -> list[dict[str, Any]]:
         """The scenario's unmet expectations, each with the keys `that`, `found` and `hint`."""
         return list(self.summary.get("unmet", []))
+
+    @property
+    def states(self) -> dict[int, Any]:
+        """Each peer's protocol object at the end, by number. A crashed peer has its last one."""
+        return self._outcome.states()
+
+    @property
+    def rested(self) -> bool | None:
+        """Whether the simulation ended at rest; `None` if it had no `at_rest` laws to evaluate."""
+        return self._outcome.rested
+
+    @property
+    def history(self) -> list[Call]:
+        """The asks of a Python protocol in the order of their start, with `cx.done`'s results."""
+        return self._outcome.history(self.rows("kind == command || kind == event"))
 
     def __len__(self) -> int:
         """Returns the number of records."""

@@ -11,10 +11,11 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Self
 
-from peerglass import _native, arguments, slips
+from peerglass import _native, arguments, classes, slips
 from peerglass._native import PeerglassError
 from peerglass.faults import Fault, as_table
 from peerglass.found import Found, in_lines
+from peerglass.outcome import Outcome, Setup
 from peerglass.progress import Progress, shown
 from peerglass.protocol import Ask, Law, LawBroken, Protocol, survivors
 from peerglass.run import Run
@@ -23,14 +24,21 @@ from peerglass.units import as_text, nanoseconds
 KINDS = ("lost", "copied", "crash", "early")
 """The faults that the model checker can inject."""
 
+PYTHON_KEYS = ("parameters", "classes", "every_event")
+"""The keys that only a scenario about a `Protocol` class has, and no scenario file."""
+
 
 class Scenario:
     """A simulation setup: peers, network, workload and faults.
 
     Keyword arguments are the keys of a scenario file (docs/scenarios.md), with dicts for tables.
     `about` is a title, or a `Protocol` subclass for the peers to run. With a class, `asks`
-    schedules commands and `laws` lists invariants. `at_rest` lists conditions that `check` alone
-    evaluates, in quiescent states.
+    schedules commands and `laws` lists invariants. `at_rest` lists conditions that must hold once
+    the run is quiescent. These keys also need a class:
+
+    - `parameters` overrides its class attributes: `{"rounds": 2}`.
+    - `classes` makes a peer, several peers or a group run another class: `{3: Traitor}`.
+    - `every_event=True` makes simulations check `laws` after every event, not 21 times a run.
 
     >>> base = Scenario(peers=20, duration="20 s", network={"loss": 0.0})
     >>> lossy = base.but({"network.loss": 0.2})
@@ -144,8 +152,11 @@ class Scenario:
                 for ask in self._asks
             ]
             last = max((nanoseconds(ask.at) for ask in self._asks), default=0)
-            keys = keys | {"protocol": "python", "workload": asked}
+            keys = {key: value for key, value in keys.items() if key not in PYTHON_KEYS}
+            keys |= {"protocol": "python", "workload": asked}
             keys.setdefault("duration", f"{last // 10**9 + 30} s")
+        elif key := next((key for key in PYTHON_KEYS if key in keys), None):
+            raise PeerglassError(f"`{key}` needs a user-defined Protocol: pass its class")
         return _native.scenario_to_toml(_json(keys))
 
     def simulate(
@@ -170,7 +181,7 @@ class Scenario:
 
         An exception in a handler ends the run and propagates with its traceback. An invariant
         violation raises `LawBroken`. An unmet expectation (`expect`) issues a warning, and is
-        listed in `Run.unmet`.
+        listed in `Run.unmet`. A run with `at_rest` laws that does not end at rest also warns.
         """
         scenario = self
         if faults := _several(faults, dict):
@@ -184,7 +195,8 @@ class Scenario:
         holder = None if folder else tempfile.TemporaryDirectory(prefix="peerglass-")
         where = Path(folder) if folder else Path(holder.name if holder else ".")
         with shown("simulating", progress) as tell:
-            text, file, protocol = scenario.told()
+            text, file, protocol = scenario.told(seed)
+            outcome = protocol.outcome if protocol else Outcome()
             try:
                 broken = _native.simulate(
                     text,
@@ -197,12 +209,13 @@ class Scenario:
                     progress=tell,
                 )
             except KeyboardInterrupt as stopped:
-                vars(stopped)["run"] = Run(where, _holder=holder)
+                vars(stopped)["run"] = Run(where, _holder=holder, _outcome=outcome)
                 stopped.add_note("sys.last_value.run holds the partial run")
                 raise
             if tell is not None and broken is None:
                 tell(1.0)
-        run = Run(where, _holder=holder)
+        run = Run(where, _holder=holder, _outcome=outcome)
+        outcome.warn_of_unrest()
         if broken is not None:
             error = LawBroken(broken)
             error.run = run
@@ -231,18 +244,17 @@ class Scenario:
             near = difflib.get_close_matches(unknown, KINDS, 1)
             hint = f"did you mean `{near[0]}`?" if near else f"choose from {', '.join(KINDS)}"
             raise PeerglassError(f"unknown fault kind `{unknown}`: {hint}")
-        _native.check_scenario(*self.told())
+        text, file, protocol = self.told()
+        assert protocol is not None
+        _native.check_scenario(text, file, protocol)
         why = "`check` chooses its own faults and measures nothing; `simulate` uses this key"
         arguments.warn_of_unused(self._keys, arguments.NOT_CHECKED, why)
-        order = sorted(self._asks, key=lambda ask: nanoseconds(ask.at))
+        order = sorted(enumerate(self._asks), key=lambda ask: nanoseconds(ask[1].at))
         holder = tempfile.TemporaryDirectory(prefix="peerglass-")
         answer = _native.search(
-            self._protocol,
+            protocol,
             self["peers"],
-            [(ask.peer, ask.command) for ask in order],
-            survivors(self._protocol),
-            list(self._laws),
-            list(self._at_rest),
+            [(ask.peer, index) for index, ask in order],
             surprises,
             list(kinds),
             states,
@@ -267,14 +279,35 @@ class Scenario:
         """The user-defined protocol class, or `None` for a built-in protocol."""
         return self._protocol
 
-    def told(self) -> tuple[str, Path, _native.NativeProtocol | None]:
-        """Returns the engine's input: the scenario's text, its file path, and the protocol."""
-        if self._protocol is None:
-            return self.to_toml(), self._file, None
-        # A handler may mutate a command, which must not affect other runs.
-        commands = [copy.deepcopy(ask.command) for ask in self._asks]
-        own = self._protocol, commands, survivors(self._protocol), list(self._laws)
-        return self.to_toml(), self._file, own
+    def told(self, seed: int | None = None) -> tuple[str, Path, Setup | None]:
+        """Returns the engine's input for one run: the scenario's text, its file, and the protocol.
+
+        `seed` decides who is in a random group; the default is the scenario's own.
+        """
+        text = self.to_toml()
+        return text, self._file, self._protocol and self._setup(self._protocol, text, seed)
+
+    def _setup(self, protocol: type[Protocol], text: str, seed: int | None) -> Setup:
+        chosen, parameters = self._keys.get("classes") or {}, self._keys.get("parameters") or {}
+        classes.refuse(chosen, parameters)
+        runs = classes.configured([protocol, *chosen.values()], parameters)
+        kinds = {given: (made, survivors(given)) for given, made in runs.items()}
+        originals = [ask.command for ask in self._asks]
+        setup = Setup(
+            main=kinds[protocol],
+            others={},
+            # A handler may mutate a command, which must not affect other runs.
+            commands=[copy.deepcopy(command) for command in originals],
+            laws=list(self._laws),
+            at_rest=list(self._at_rest),
+            every_event=bool(self._keys.get("every_event")),
+            outcome=Outcome(originals),
+        )
+        peers = classes.by_peer(
+            chosen, lambda group: _native.members_of(text, self._file, setup, group, seed)
+        )
+        others = {peer: kinds[given] for peer, given in peers.items() if given is not protocol}
+        return setup._replace(others=others)
 
     def __repr__(self) -> str:
         return f"<Scenario: {self.title}>"

@@ -20,7 +20,7 @@ use crate::scenario::{Located, Operation, Scenario, ScenarioError, Table};
 use crate::search::{Replay, Searcher};
 use crate::study::Study;
 use crate::subject::{
-    self, Ask, Asked, Command, Config, Ended, Feature, Heard, Message, Seen, SeenPeer, Subject,
+    Ask, Asked, Command, Config, Ended, Feature, Heard, Message, Seen, SeenPeer, Subject,
 };
 use crate::summary::{Findings, OperationReport, Quantiles, Report, Traffic, dropped, messages};
 
@@ -129,7 +129,7 @@ impl<S: Subject> Study for Plain<S> {
     /// kind, in whatever order the workloads stand in the file.
     fn plan(&self, planner: &mut Planner<'_, Command<S>>) -> Result<Vec<Asked>, PlanError> {
         let mut asked = Vec::new();
-        plan_workloads(S::OPERATIONS, 0, planner, &mut asked)?;
+        plan_workloads(&self.0, 0, planner, &mut asked)?;
         Ok(asked)
     }
 
@@ -139,7 +139,7 @@ impl<S: Subject> Study for Plain<S> {
         asked: &mut Vec<Asked>,
     ) -> Result<(), PlanError> {
         let last = planner.scenario.workload.len().saturating_sub(1);
-        plan_workloads(S::OPERATIONS, last, planner, asked)
+        plan_workloads(&self.0, last, planner, asked)
     }
 
     fn peer(&self, config: &Config<S>, me: Peer) -> S::Protocol {
@@ -208,15 +208,15 @@ impl<S: Subject> Study for Plain<S> {
 
 /// Plans the workloads from the one with the number `first` on, and appends their operations to
 /// `asked`.
-fn plan_workloads<C>(
-    operations: &[subject::Operation<C>],
+fn plan_workloads<S: Subject>(
+    subject: &S,
     first: usize,
-    planner: &mut Planner<'_, C>,
+    planner: &mut Planner<'_, Command<S>>,
     asked: &mut Vec<Asked>,
 ) -> Result<(), PlanError> {
     let scenario = planner.scenario;
     let mut before: BTreeMap<&'static str, Vec<Asked>> = BTreeMap::new();
-    for operation in operations {
+    for operation in S::OPERATIONS {
         let kind = operation.kind;
         for (i, workload) in scenario.workload.iter().enumerate().skip(first) {
             if !matches!(&workload.what, Operation::Other(other) if other == kind) {
@@ -232,7 +232,7 @@ fn plan_workloads<C>(
                     continue;
                 };
                 let (number, mut about) = (asked.len() as u64 + 1, None);
-                let command = (operation.ask)(Ask {
+                let ask = Ask {
                     number,
                     at,
                     peer,
@@ -240,8 +240,8 @@ fn plan_workloads<C>(
                     rng: &mut rng,
                     before: &before,
                     about: &mut about,
-                });
-                planner.ask(at, peer, command);
+                };
+                planner.ask(at, peer, subject.command(operation, ask));
                 asked.push(Asked {
                     number,
                     kind,

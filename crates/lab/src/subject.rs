@@ -102,6 +102,12 @@ pub trait Subject: Default + DeserializeOwned + Send + Sync + 'static {
         feature == Feature::Contacts && self.join(vec![Peer(0)]).is_none()
     }
 
+    /// Returns the command for one operation, for subjects whose commands depend on their fields.
+    #[doc(hidden)]
+    fn command(&self, operation: &Operation<Command<Self>>, ask: Ask<'_>) -> Command<Self> {
+        (operation.ask)(ask)
+    }
+
     /// Whether an event tells the end of an operation.
     fn ended(_event: &Event<Self>) -> Option<Ended> {
         None

@@ -14,10 +14,10 @@ use peerglass_check::{Gap, Limits, Moment, Surprise, View, explore};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
-use crate::class::Class;
+use crate::class::{Class, Setup};
 use crate::data::Data;
 use crate::error::PeerglassError;
-use crate::laws::{judge, seen};
+use crate::laws::{judge, seen, world};
 use crate::protocol::Told;
 
 /// Peers of a class, each with the numbers of what it is asked for.
@@ -40,44 +40,47 @@ type Shown = BTreeMap<(u32, usize, usize), (Py<PyAny>, Option<u64>)>;
 
 /// Searches every order of events. Gives what was found as a dict, or the exception that ended the
 /// search as `raised`, with the path that led to it. A run that breaks a law is recorded in `folder`.
+/// `asks` holds the peer and the index of each command, in the order of time.
 #[pyfunction]
-#[pyo3(signature = (class, peers, asks, survives, laws, at_rest, surprises, kinds, states, folder))]
+#[pyo3(signature = (protocol, peers, asks, surprises, kinds, states, folder))]
 #[allow(
     clippy::too_many_arguments,
     reason = "the package gives them all, once"
 )]
 pub(crate) fn search<'py>(
     py: Python<'py>,
-    class: Py<PyAny>,
+    protocol: Setup,
     peers: usize,
-    asks: Vec<(usize, Py<PyAny>)>,
-    survives: Vec<String>,
-    laws: Vec<Py<PyAny>>,
-    at_rest: Vec<Py<PyAny>>,
+    asks: Vec<(usize, usize)>,
     surprises: u32,
     kinds: Vec<String>,
     states: usize,
     folder: PathBuf,
 ) -> PyResult<Bound<'py, PyDict>> {
     let mut of = vec![Vec::new(); peers];
-    for (number, (peer, _)) in asks.iter().enumerate() {
-        let Some(own) = of.get_mut(*peer) else {
+    for (peer, number) in asks {
+        let Some(own) = of.get_mut(peer) else {
             return Err(PeerglassError::new_err(format!(
                 "p{peer} gets a command, but there are only {peers} peers"
             )));
         };
         own.push(number);
     }
-    let asks = asks.into_iter().map(|(_, command)| command).collect();
-    let snapshot = probes::module(py)?.call_method1("shared_state", (&class,))?;
+    let class = Class::new(protocol)?;
+    class.ledger.set_peers(peers as u32);
+    let snapshot = probes::module(py)?.call_method1("shared_state", (class.classes(py),))?;
     let base = py.import("peerglass.protocol")?.getattr("Protocol")?;
-    let handler = class.bind(py).getattr("on_unreachable")?;
+    let inherited = base.getattr("on_unreachable")?;
+    let overrides = |of: &Bound<'_, PyAny>| {
+        let handler = of.getattr("on_unreachable");
+        handler.is_ok_and(|handler| !handler.is(&inherited))
+    };
     let mut system = Students {
-        class: Class::new(class, asks, survives, Vec::new())?,
+        class: Arc::clone(&class),
         asks: of,
         shown: RefCell::new(Some(Shown::new())),
         reads_clock: false,
-        handles_unreachable: !handler.is(base.getattr("on_unreachable")?),
+        handles_unreachable: class.classes(py).iter().any(overrides),
         gaps: RefCell::default(),
     };
     let mut limits = Limits {
@@ -88,7 +91,7 @@ pub(crate) fn search<'py>(
     limits
         .kinds
         .retain(|kind| kinds.iter().any(|name| name == kind.name()));
-    match system.search(py, &limits, &laws, &at_rest) {
+    match system.search(py, &limits, &class.laws, &class.at_rest) {
         Ok(explored) => {
             system.check_shared(&snapshot)?;
             system.answer(py, explored, &limits, &folder)
@@ -118,7 +121,8 @@ impl Students {
                 if laws.is_empty() {
                     return Ok(None);
                 }
-                let broken = judge(py, laws, self.views(py, views)?)?;
+                let world = world(py, self.views(py, views)?)?;
+                let broken = judge(laws, &world, &mut |law| self.note_untimed(law))?;
                 Ok(broken.map(|(law, says)| format!("the law `{law}` is broken: {says}")))
             };
             let resting: Law<'_, Self> = &mut |views| hold(at_rest, views);
@@ -192,7 +196,7 @@ impl Students {
             }
             let state = view
                 .state
-                .map(|state| self.class.object(py, Some(state)))
+                .map(|state| self.class.object(py, peer, Some(state)))
                 .transpose()?;
             let told = view
                 .told

@@ -4,22 +4,45 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError, RwLock};
 
+use peerglass_core::Operation;
 use pyo3::exceptions::PyException;
 use pyo3::prelude::*;
 
 use crate::data::{Data, lasting};
 use crate::error::PeerglassError;
+use crate::ledger::Ledger;
 use crate::message::Known;
 
-/// A protocol of somebody's, and what goes with it in one scenario or on one node.
+/// A `peerglass.outcome.Setup`: what Python passes for one run of a protocol.
+#[derive(FromPyObject)]
+pub(crate) struct Setup {
+    main: Kind,
+    others: BTreeMap<u32, Kind>,
+    commands: Vec<Py<PyAny>>,
+    laws: Vec<Py<PyAny>>,
+    at_rest: Vec<Py<PyAny>>,
+    every_event: bool,
+    outcome: Option<Py<PyAny>>,
+}
+
+/// A class that peers run, and its attributes that survive a crash.
+#[derive(FromPyObject)]
+struct Kind(Py<PyAny>, Vec<String>);
+
+/// A user's protocol, and what goes with it in one run or on one node.
 pub(crate) struct Class {
-    pub(crate) class: Py<PyAny>,
+    main: Kind,
+    /// The peers that run another class.
+    others: BTreeMap<u32, Kind>,
     /// What applications ask for, by the number of the command.
     pub(crate) asks: Vec<Py<PyAny>>,
-    /// Attributes that survive a crash.
-    pub(crate) survives: Vec<String>,
     /// Functions that hold for ever.
     pub(crate) laws: Vec<Py<PyAny>>,
+    /// Functions that hold once the run is at rest.
+    pub(crate) at_rest: Vec<Py<PyAny>>,
+    /// Whether a simulation checks `laws` after every event.
+    pub(crate) every_event: bool,
+    pub(crate) ledger: Ledger,
     /// What names of messages mean in it.
     pub(crate) messages: Known,
     /// The first exception that a handler or law raised: everything ends with it.
@@ -63,17 +86,17 @@ impl Raised {
 }
 
 impl Class {
-    pub(crate) fn new(
-        class: Py<PyAny>,
-        asks: Vec<Py<PyAny>>,
-        survives: Vec<String>,
-        laws: Vec<Py<PyAny>>,
-    ) -> PyResult<Arc<Self>> {
-        let messages = Python::attach(|py| Known::to(class.bind(py)))?;
+    pub(crate) fn new(setup: Setup) -> PyResult<Arc<Self>> {
+        let kinds = setup.others.values().chain([&setup.main]);
+        let messages = Python::attach(|py| Known::to(&distinct(py, kinds)))?;
         Ok(Arc::new(Self {
-            asks,
-            laws,
-            ..Self::bare(class, survives, messages)
+            ledger: Ledger::new(setup.commands.len(), setup.outcome),
+            others: setup.others,
+            asks: setup.commands,
+            laws: setup.laws,
+            at_rest: setup.at_rest,
+            every_event: setup.every_event,
+            ..Self::bare(setup.main, messages)
         }))
     }
 
@@ -83,29 +106,73 @@ impl Class {
         survives: Vec<String>,
         real: Real,
     ) -> PyResult<Arc<Self>> {
-        let messages = Python::attach(|py| Known::to(class.bind(py)))?;
+        let messages = Python::attach(|py| Known::to(&[class.bind(py).clone()]))?;
+        let bare = Self::bare(Kind(class, survives), messages);
+        bare.ledger.set_peers(real.group);
         Ok(Arc::new(Self {
             real: Some(real),
-            ..Self::bare(class, survives, messages)
+            ..bare
         }))
     }
 
     /// For scenarios that have ended: nobody asks it for anything.
     pub(crate) fn none() -> Arc<Self> {
         let none = Python::attach(|py| py.None());
-        Arc::new(Self::bare(none, Vec::new(), Known::default()))
+        Arc::new(Self::bare(Kind(none, Vec::new()), Known::default()))
     }
 
-    fn bare(class: Py<PyAny>, survives: Vec<String>, messages: Known) -> Self {
+    fn bare(main: Kind, messages: Known) -> Self {
         Self {
-            class,
+            main,
+            others: BTreeMap::new(),
             asks: Vec::new(),
-            survives,
             laws: Vec::new(),
+            at_rest: Vec::new(),
+            every_event: false,
+            ledger: Ledger::default(),
             messages,
             raised: Mutex::new(None),
             real: None,
         }
+    }
+
+    /// Returns whether there are laws of either kind.
+    pub(crate) fn has_laws(&self) -> bool {
+        !self.laws.is_empty() || !self.at_rest.is_empty()
+    }
+
+    /// Returns whether `peer` runs another class than the scenario's own.
+    pub(crate) fn runs_another(&self, peer: u32) -> bool {
+        self.others.contains_key(&peer)
+    }
+
+    /// Returns the names of the attributes of `peer` that survive a crash.
+    pub(crate) fn survives(&self, peer: u32) -> &[String] {
+        &self.kind(peer).1
+    }
+
+    /// Returns whether any peer has attributes that survive a crash.
+    pub(crate) fn saves(&self) -> bool {
+        self.kinds().any(|Kind(_, survives)| !survives.is_empty())
+    }
+
+    /// Returns each class that peers run, once.
+    pub(crate) fn classes<'py>(&self, py: Python<'py>) -> Vec<Bound<'py, PyAny>> {
+        distinct(py, self.kinds())
+    }
+
+    fn kinds(&self) -> impl Iterator<Item = &Kind> {
+        [&self.main].into_iter().chain(self.others.values())
+    }
+
+    fn kind(&self, peer: u32) -> &Kind {
+        self.others.get(&peer).unwrap_or(&self.main)
+    }
+
+    /// Returns whether a handler may end the ask with this number. A node cannot know: the ask may
+    /// have been made on another node, or before a restart.
+    pub(crate) fn is_ask(&self, number: u32) -> bool {
+        self.real.is_some() || self.ledger.is_ask(number)
     }
 
     /// The class with this number, if its scenario still runs.
@@ -117,19 +184,28 @@ impl Class {
     /// What it is called.
     pub(crate) fn name(&self) -> &'static str {
         Python::attach(|py| {
-            let name = self.class.bind(py).getattr("__name__");
+            let name = self.main.0.bind(py).getattr("__name__");
             let name = name.and_then(|name| name.extract::<String>());
             name.map_or("python", |name| lasting(&name))
         })
+    }
+
+    /// The operation that a peer's `cx.step` calls belong to.
+    pub(crate) fn steps(&self) -> Operation {
+        Operation {
+            protocol: self.name(),
+            number: 1,
+        }
     }
 
     /// A peer's object in a state: one that shares nothing with any other.
     pub(crate) fn object<'py>(
         &self,
         py: Python<'py>,
+        peer: u32,
         state: Option<&Data>,
     ) -> PyResult<Bound<'py, PyAny>> {
-        let class = self.class.bind(py);
+        let class = self.kind(peer).0.bind(py);
         let Some(state) = state else {
             return class.call0();
         };
@@ -203,6 +279,20 @@ impl Class {
             (real.alarm)();
         }
     }
+}
+
+/// Returns the classes of `kinds`, each once.
+fn distinct<'a, 'py>(
+    py: Python<'py>,
+    kinds: impl Iterator<Item = &'a Kind>,
+) -> Vec<Bound<'py, PyAny>> {
+    let mut classes: Vec<Bound<'py, PyAny>> = Vec::new();
+    for Kind(class, _) in kinds {
+        if !classes.iter().any(|known| known.is(class)) {
+            classes.push(class.bind(py).clone());
+        }
+    }
+    classes
 }
 
 /// Classes of scenarios that run now, by the number that stands in the scenario's text.

@@ -1,15 +1,19 @@
 //! [`Context`]: what a handler written in Python sees of the world, and what it wants done.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_core::Rng;
+use peerglass_core::describe::Step;
 use pyo3::exceptions::PyTypeError;
 use pyo3::prelude::*;
-use pyo3::types::{PyDict, PyFloat, PyFrozenSet, PyInt, PySet, PyString};
+use pyo3::types::{PyDict, PyFloat, PyFrozenSet, PyInt, PySet, PyString, PyTuple};
 
-use crate::data::Data;
+use crate::class::Class;
+use crate::data::{Data, lasting};
 use crate::error::PeerglassError;
 use crate::peer::Peer;
+use crate::text::as_value;
 
 /// Something a handler wants done.
 pub(crate) enum Deed {
@@ -17,6 +21,9 @@ pub(crate) enum Deed {
     Send(u32, Data, Py<PyAny>),
     Wake(Duration, Py<PyAny>),
     Tell(String, Vec<(String, Data)>),
+    /// The number of an ask, and its result.
+    Done(u32, Data),
+    Step(Step),
 }
 
 /// Where a choice comes from.
@@ -39,8 +46,13 @@ const TRIED: usize = 8;
 /// A handler's access to time, randomness and effects. It is valid until the handler returns.
 #[pyclass(module = "peerglass")]
 pub(crate) struct Context {
+    class: Arc<Class>,
     me: u32,
     now: Duration,
+    /// The number of the ask that the handler was called for.
+    pub(crate) ask: Option<u32>,
+    /// Whether steps are recorded.
+    pub(crate) is_watched: bool,
     pub(crate) has_read_clock: bool,
     /// The handler has returned: what it wants done now comes too late.
     pub(crate) is_over: bool,
@@ -49,10 +61,13 @@ pub(crate) struct Context {
 }
 
 impl Context {
-    pub(crate) fn new(me: u32, now: Duration, dice: Dice) -> Self {
+    pub(crate) fn new(class: &Arc<Class>, me: u32, now: Duration, dice: Dice) -> Self {
         Self {
+            class: Arc::clone(class),
             me,
             now,
+            ask: None,
+            is_watched: false,
             has_read_clock: false,
             is_over: false,
             deeds: Vec::new(),
@@ -84,12 +99,17 @@ impl Context {
 impl Context {
     /// Takes down something that a handler wants done.
     fn note(&mut self, deed: Deed) -> PyResult<()> {
+        self.check_current()?;
+        self.deeds.push(deed);
+        Ok(())
+    }
+
+    fn check_current(&self) -> PyResult<()> {
         if self.is_over {
             return Err(PeerglassError::new_err(
                 "this `cx` has expired: use the current handler's, and do not store it",
             ));
         }
-        self.deeds.push(deed);
         Ok(())
     }
 }
@@ -100,6 +120,28 @@ impl Context {
     #[getter]
     fn me(&self) -> Peer {
         Peer(self.me)
+    }
+
+    /// All peers in the order of their numbers, including the local one and those that are down.
+    #[getter]
+    fn peers<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyTuple>> {
+        let peers = self.class.ledger.peers(py)?;
+        if peers.is_empty() {
+            return Err(PeerglassError::new_err(
+                "`cx.peers` is unknown on a node without a group: pass group=[…] to pg.Node",
+            ));
+        }
+        Ok(peers)
+    }
+
+    /// In `on_command`, the number of the ask, from 1. Keep it for `done`.
+    #[getter(ask)]
+    fn ask_number(&self) -> PyResult<u32> {
+        self.ask.ok_or_else(|| {
+            PeerglassError::new_err(
+                "`cx.ask` exists only in on_command: store it there, as in self.ask = cx.ask",
+            )
+        })
     }
 
     /// The peer's clock, in seconds.
@@ -136,6 +178,35 @@ impl Context {
             told.push((key.extract()?, Data::of(&value, "the emitted event")?));
         }
         self.note(Deed::Tell(name, told))
+    }
+
+    /// Ends an ask with a result. `ask` is the value that `cx.ask` had in `on_command`.
+    #[pyo3(signature = (ask, result = None))]
+    fn done(&mut self, ask: &Bound<'_, PyAny>, result: Option<Bound<'_, PyAny>>) -> PyResult<()> {
+        let number = ask.extract::<u32>().ok();
+        let is_ask =
+            |number: &u32| ask.is_exact_instance_of::<PyInt>() && self.class.is_ask(*number);
+        let Some(number) = number.filter(is_ask) else {
+            return Err(PeerglassError::new_err(format!(
+                "{ask:?} is not the number of an ask: pass what `cx.ask` was in on_command"
+            )));
+        };
+        let result = result.map_or(Ok(Data::None), |result| Data::of(&result, "the result"))?;
+        self.note(Deed::Done(number, result))
+    }
+
+    /// Records a decision for traces and replays: `step("defer", why="my request is older")`.
+    #[pyo3(signature = (name, /, **fields))]
+    fn step(&mut self, name: &str, fields: Option<&Bound<'_, PyDict>>) -> PyResult<()> {
+        if !self.is_watched {
+            return self.check_current();
+        }
+        let mut step = Step::new(lasting(name));
+        for (key, value) in fields.into_iter().flatten() {
+            let key = lasting(&key.extract::<String>()?);
+            step.fields.add(key, as_value(&value));
+        }
+        self.note(Deed::Step(step))
     }
 
     /// Picks an option with the run's RNG. The model checker tries each.

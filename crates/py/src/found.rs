@@ -8,11 +8,12 @@ use peerglass_archive::Recording;
 use peerglass_check::path::Detail;
 use peerglass_check::{Moment, Surprise, path};
 use peerglass_core::codec::Codec;
-use peerglass_core::{Peer, Time};
+use peerglass_core::{Acquaintances, Peer, Show, Shown, Time};
 use peerglass_trace::{Capture, Cause, DropCause, Journal, RunHeader, What};
 use pyo3::prelude::*;
 
 use crate::check::Students;
+use crate::class::Class;
 use crate::data::Data;
 use crate::error::raise;
 use crate::protocol::{Asked, Said, Told};
@@ -37,11 +38,19 @@ pub(crate) fn record(
         now: Time::ZERO,
         is_up: vec![false; system.asks.len()],
         under_way: Vec::new(),
+        shown: vec![Shown::default(); system.asks.len()],
     };
     for (moment, detail) in path.iter().zip(details) {
         run.now += STEP;
         let cause = run.event(system, moment, detail);
+        let is_handled = run.is_up[moment.peer] && moment.surprise != Some(Surprise::Lost);
+        if is_handled {
+            run.steps(system, moment, detail, cause);
+        }
         run.effects(moment, cause);
+        if is_handled {
+            run.state(&system.class, moment, cause)?;
+        }
     }
     run.journal.finish().map_err(|why| raise(&doing(), &why))
 }
@@ -53,6 +62,7 @@ struct Run {
     is_up: Vec<bool>,
     /// Sender, receiver and message, with the record that it was sent.
     under_way: Vec<((usize, usize, Data), Cause)>,
+    shown: Vec<Shown>,
 }
 
 impl Run {
@@ -80,7 +90,7 @@ impl Run {
                 }
             }
             path::What::Ask(nth) => {
-                let asked = Asked::Planned(system.asks[moment.peer][*nth] as u32);
+                let asked = Asked::planned(&system.class, system.asks[moment.peer][*nth]);
                 self.journal
                     .note(now, me, none, |words| What::Command(words.describe(&asked)))
             }
@@ -130,6 +140,34 @@ impl Run {
                 },
             }
         })
+    }
+
+    fn steps(
+        &mut self,
+        system: &Students,
+        moment: &Moment<Students>,
+        detail: &Detail,
+        cause: Cause,
+    ) {
+        let (me, operation) = (Peer(moment.peer as u32), system.class.steps());
+        for step in system.steps(moment, detail) {
+            let mut told = peerglass_core::Told { operation, step };
+            self.journal.note_step(self.now, me, cause, &mut told);
+        }
+    }
+
+    /// Records the fields that the event changed.
+    fn state(&mut self, class: &Class, moment: &Moment<Students>, cause: Cause) -> PyResult<()> {
+        let (now, me, mut listed) = (self.now, Peer(moment.peer as u32), Ok(()));
+        let fields = |show: &mut Show<'_>| {
+            listed = Python::attach(|py| {
+                let object = class.object(py, me.0, moment.after.as_ref())?;
+                crate::show::list(class, &object, show)
+            });
+        };
+        let record = |mut told| self.journal.note_step(now, me, cause, &mut told);
+        self.shown[moment.peer].update(now, me, Acquaintances::derived(0), fields, record);
+        listed
     }
 
     fn effects(&mut self, moment: &Moment<Students>, cause: Cause) {

@@ -15,6 +15,7 @@ mod experiment;
 mod files;
 mod found;
 mod laws;
+mod ledger;
 mod message;
 mod net;
 mod node;
@@ -24,9 +25,11 @@ mod protocol;
 mod recorded;
 mod runtime;
 mod scenario_file;
+mod show;
 mod simulate;
 mod subject;
 mod table;
+mod text;
 mod world;
 
 use pyo3::prelude::*;
@@ -67,7 +70,11 @@ mod _native {
     #[pymodule_export]
     use super::simulate::{check_expected, check_scenario, decode, scenario_to_toml, simulate};
     #[pymodule_export]
+    use super::subject::members_of;
+    #[pymodule_export]
     use super::table::Table;
+    #[pymodule_export]
+    use super::text::{as_field, as_text, attributes_of};
     #[pymodule_export]
     use super::world::NetWorld;
 

@@ -145,14 +145,16 @@ pub(crate) struct Known {
 }
 
 impl Known {
-    /// Collects the classes that `protocol` can see.
-    pub(crate) fn to(protocol: &Bound<'_, PyAny>) -> PyResult<Self> {
-        let package = protocol.py().import("peerglass.protocol")?;
-        let shapes = package.call_method1("messages_of", (protocol,))?;
+    /// Collects the classes that `protocols` can see. Where names collide, the last one's count.
+    pub(crate) fn to(protocols: &[Bound<'_, PyAny>]) -> PyResult<Self> {
         let mut known = Self::default();
-        for message in shapes.try_iter()? {
-            let shape = Arc::clone(&message?.cast::<Message>()?.get().0);
-            known.visible.insert(shape.name, shape);
+        for protocol in protocols {
+            let package = protocol.py().import("peerglass.protocol")?;
+            let shapes = package.call_method1("messages_of", (protocol,))?;
+            for message in shapes.try_iter()? {
+                let shape = Arc::clone(&message?.cast::<Message>()?.get().0);
+                known.visible.insert(shape.name, shape);
+            }
         }
         Ok(known)
     }

@@ -122,14 +122,15 @@ impl Node {
         Ok(found.as_ref().map(address_of))
     }
 
-    /// Has the protocol's `on_command` called.
-    fn ask(&self, py: Python<'_>, command: Py<PyAny>) -> PyResult<()> {
+    /// Has the protocol's `on_command` called, and returns the number of the ask.
+    fn ask(&self, py: Python<'_>, command: Py<PyAny>) -> PyResult<u32> {
         // What has no form is asked all the same, and only missing in the records.
         let shown = Data::of(command.bind(py), "").map_or_else(
             |_| peerglass_core::Value::Text(command.to_string()),
             |data| data.to_value(),
         );
-        let command = Box::new(Asked::Now(command, shown));
+        let number = self.class.ledger.next_ask();
+        let command = Box::new(Asked::Now(number, command, shown));
         py.detach(|| {
             runtime()?.block_on(async {
                 match &*self.guest.lock().await {
@@ -137,7 +138,8 @@ impl Node {
                     None => Err(stopped(peerglass_node::Stopped)),
                 }
             })
-        })
+        })?;
+        Ok(number)
     }
 
     /// Ends the protocol and its node, and writes its records out.

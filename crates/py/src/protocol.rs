@@ -8,7 +8,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use peerglass_core::{Cx, Describe, Fields, Peer as Handle, Protocol, Rng, Saved, Value};
+use peerglass_core::{Cx, Describe, Fields, Peer as Handle, Protocol, Rng, Saved, Show, Value};
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
@@ -20,6 +20,7 @@ use crate::data::{Data, lasting};
 use crate::error::raise;
 use crate::message::Style;
 use crate::peer::Peer;
+use crate::text::as_value;
 
 /// One peer of such a protocol.
 pub(crate) struct Student {
@@ -45,10 +46,10 @@ pub(crate) struct Timer(u32);
 
 /// Something that an application asks for.
 pub(crate) enum Asked {
-    /// By the number in the plan of the scenario.
-    Planned(u32),
-    /// Just now, by the user of a node; and as records show it.
-    Now(Py<PyAny>, Value),
+    /// By its index among the scenario's asks; and as records show it.
+    Planned(u32, Value),
+    /// Just now: its number, the command, and the command as records show it.
+    Now(u32, Py<PyAny>, Value),
 }
 
 /// What a peer told its application.
@@ -56,6 +57,10 @@ pub(crate) enum Asked {
 pub(crate) struct Told {
     pub(crate) name: &'static str,
     pub(crate) fields: Vec<(&'static str, Data)>,
+    /// The ask that it ends, if it comes from `cx.done`.
+    pub(crate) ends: Option<u32>,
+    /// Its place among the events of all peers.
+    pub(crate) order: u64,
 }
 
 /// A handler, and what it is given besides the context.
@@ -64,7 +69,8 @@ enum Input<'a> {
     Restart,
     Message(Handle, Said),
     Timer(Py<PyAny>),
-    Command(&'a Py<PyAny>),
+    /// The number of the ask, and its command.
+    Command(u32, &'a Py<PyAny>),
     Unreachable(Handle),
 }
 
@@ -75,7 +81,7 @@ impl Input<'_> {
             Input::Restart => "restart",
             Input::Message(..) => "on_message",
             Input::Timer(_) => "on_timer",
-            Input::Command(_) => "on_command",
+            Input::Command(..) => "on_command",
             Input::Unreachable(_) => "on_unreachable",
         }
     }
@@ -95,6 +101,11 @@ impl Student {
         self.object.as_ref()
     }
 
+    /// Returns whether a timer that it set is still to fire.
+    pub(crate) fn has_timers(&self) -> bool {
+        self.timers.len() > self.free.len()
+    }
+
     /// Calls a handler and hands on what it wants done.
     fn call(&mut self, input: Input<'_>, cx: &mut Cx<'_, Self>) {
         let class = Arc::clone(cx.config());
@@ -107,12 +118,17 @@ impl Student {
             let object = match &self.object {
                 Some(object) => object.bind(py).clone(),
                 None => {
-                    let object = class.class.bind(py).call0()?;
+                    let object = class.object(py, me, None)?;
+                    class.ledger.note_object(me, &object)?;
                     self.object = Some(object.clone().unbind());
                     object
                 }
             };
-            let context = Context::new(me, Duration::from_nanos(now.as_nanos()), dice);
+            let mut context = Context::new(&class, me, Duration::from_nanos(now.as_nanos()), dice);
+            context.is_watched = cx.watched();
+            if let Input::Command(number, _) = input {
+                context.ask = Some(number);
+            }
             let context = Bound::new(py, context)?;
             invoke(&object, &input, &context)?;
             let deeds = {
@@ -123,8 +139,10 @@ impl Student {
             // Here, where Python can let go of what it holds.
             drop(input);
             for deed in &deeds {
-                if let Deed::Send(_, message, _) = deed {
-                    class.check_sent(message)?;
+                match deed {
+                    Deed::Send(_, message, _) => class.check_sent(message)?,
+                    Deed::Done(ask, result) => class.ledger.note_result(py, *ask, result)?,
+                    _ => {}
                 }
             }
             self.save(&class, &object, cx)?;
@@ -143,8 +161,9 @@ impl Student {
         object: &Bound<'_, PyAny>,
         cx: &mut Cx<'_, Self>,
     ) -> PyResult<()> {
-        self.saved.resize(class.survives.len(), Vec::new());
-        for (name, before) in class.survives.iter().zip(&mut self.saved) {
+        let survives = class.survives(cx.me().0);
+        self.saved.resize(survives.len(), Vec::new());
+        for (name, before) in survives.iter().zip(&mut self.saved) {
             let Ok(value) = object.getattr(name.as_str()) else {
                 // An attribute that was deleted must not come back.
                 if !std::mem::take(before).is_empty() {
@@ -175,9 +194,16 @@ impl Student {
                 self.timers[number as usize] = Some(timer);
                 cx.wake_in(delay, Timer(number));
             }
-            Deed::Tell(name, fields) => cx.emit(Told::of(&name, fields)),
+            Deed::Tell(name, fields) => emit(Told::of(&name, fields), cx),
+            Deed::Done(ask, result) => emit(Told::done(ask, result), cx),
+            Deed::Step(step) => cx.step(cx.config().steps(), |_| step),
         }
     }
+}
+
+fn emit(told: Told, cx: &mut Cx<'_, Student>) {
+    let order = cx.config().ledger.next_event();
+    cx.emit(Told { order, ..told });
 }
 
 /// Calls the handler: that of `Protocol`, which does nothing, if the student wrote none.
@@ -198,7 +224,7 @@ fn invoke(
             object.call_method1(intern!(py, "on_message"), (Peer(from.0), message, context))
         }
         Input::Timer(timer) => object.call_method1(intern!(py, "on_timer"), (timer, context)),
-        Input::Command(command) => {
+        Input::Command(_, command) => {
             object.call_method1(intern!(py, "on_command"), (*command, context))
         }
         Input::Unreachable(peer) => {
@@ -224,7 +250,7 @@ impl Protocol for Student {
         peer.start(cx);
         let class = Arc::clone(cx.config());
         let restored = Python::attach(|py| {
-            for (name, before) in class.survives.iter().zip(&mut peer.saved) {
+            for (name, before) in class.survives(cx.me().0).iter().zip(&mut peer.saved) {
                 let Some(bytes) = saved.get(lasting(name)) else {
                     continue;
                 };
@@ -267,16 +293,28 @@ impl Protocol for Student {
     fn on_command(&mut self, asked: Asked, cx: &mut Cx<'_, Self>) {
         let class = Arc::clone(cx.config());
         let command = match &asked {
-            Asked::Planned(number) => class.asks.get(*number as usize),
-            Asked::Now(command, _) => Some(command),
+            Asked::Planned(index, _) => {
+                class.ledger.note_handled();
+                class.asks.get(*index as usize)
+            }
+            Asked::Now(_, command, _) => Some(command),
         };
         if let Some(command) = command {
-            self.call(Input::Command(command), cx);
+            self.call(Input::Command(asked.number(), command), cx);
         }
     }
 
     fn on_unreachable(&mut self, peer: Handle, cx: &mut Cx<'_, Self>) {
         self.call(Input::Unreachable(peer), cx);
+    }
+
+    fn show(&self, class: &Arc<Class>, show: &mut Show<'_>) {
+        let Some(object) = self.object.as_ref().filter(|_| !class.has_raised()) else {
+            return;
+        };
+        if let Err(error) = Python::attach(|py| crate::show::list(class, object.bind(py), show)) {
+            class.raise(error, || format!("while {} showed its state", show.me()));
+        }
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Handle)) {
@@ -369,16 +407,37 @@ impl Describe for Timer {
     }
 }
 
+impl Asked {
+    /// The scenario's ask with this index.
+    pub(crate) fn planned(class: &Class, index: usize) -> Self {
+        let shown = Python::attach(|py| match class.asks.get(index) {
+            Some(command) => as_value(command.bind(py)),
+            None => Value::Text(String::new()),
+        });
+        Self::Planned(index as u32, shown)
+    }
+
+    /// Returns its number in the run, from 1.
+    pub(crate) fn number(&self) -> u32 {
+        match self {
+            Asked::Planned(index, _) => index + 1,
+            Asked::Now(number, ..) => *number,
+        }
+    }
+}
+
 impl Describe for Asked {
     fn name(&self) -> &'static str {
         "ask"
     }
 
     fn fields(&self, fields: &mut Fields) {
-        match self {
-            Asked::Planned(number) => fields.add("number", *number),
-            Asked::Now(_, shown) => fields.add("command", shown.clone()),
+        if let Asked::Planned(index, _) = self {
+            fields.add("number", *index);
         }
+        let (Asked::Planned(_, shown) | Asked::Now(_, _, shown)) = self;
+        fields.add("command", shown.clone());
+        fields.add("ask", self.number());
     }
 }
 
@@ -390,6 +449,17 @@ impl Told {
                 .into_iter()
                 .map(|(name, value)| (lasting(&name), value))
                 .collect(),
+            ends: None,
+            order: 0,
+        }
+    }
+
+    /// The event of `cx.done`.
+    pub(crate) fn done(ask: u32, result: Data) -> Self {
+        let (name, fields) = done_event(ask, result);
+        Self {
+            ends: Some(ask),
+            ..Self::of(&name, fields)
         }
     }
 
@@ -404,6 +474,13 @@ impl Told {
             .import(py, "peerglass.protocol", "Event")?
             .call1((self.name, fields))
     }
+}
+
+/// Returns the name and fields of the event of `cx.done`.
+pub(crate) fn done_event(ask: u32, result: Data) -> (String, Vec<(String, Data)>) {
+    let fields = [("ask", Data::Int(ask.into())), ("result", result)];
+    let fields = fields.map(|(name, value)| (name.to_owned(), value));
+    ("done".to_owned(), fields.into())
 }
 
 impl Describe for Told {

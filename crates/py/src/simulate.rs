@@ -13,7 +13,7 @@ use peerglass_trace::{Capture, RunHeader};
 use pyo3::exceptions::PyUserWarning;
 use pyo3::prelude::*;
 
-use crate::class::{Class, Registered};
+use crate::class::{Class, Registered, Setup};
 use crate::error::{PeerglassError, raise};
 use crate::scenario_file::ScenarioFile;
 use crate::subject::Students;
@@ -35,11 +35,11 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<String> {
     peerglass_core::text::decode(bytes)
 }
 
-/// A class, what its peers are asked for, what survives a crash, and laws.
-pub(crate) type PythonProtocol = (Py<PyAny>, Vec<Py<PyAny>>, Vec<String>, Vec<Py<PyAny>>);
+/// A protocol written in Python, as the package passes it.
+pub(crate) type PythonProtocol = Setup;
 
-pub(crate) fn class_of((class, asks, survives, laws): PythonProtocol) -> PyResult<Arc<Class>> {
-    Class::new(class, asks, survives, laws)
+pub(crate) fn class_of(protocol: PythonProtocol) -> PyResult<Arc<Class>> {
+    Class::new(protocol)
 }
 
 /// The scenario that a text says. If it is about a class, this can be run as long as what comes
@@ -174,9 +174,7 @@ fn run(
     }
     let recording =
         Recording::create(folder, header, capture).map_err(|why| raise(&doing(), &why))?;
-    let laws: Option<Laws> = class
-        .filter(|class| !class.laws.is_empty())
-        .map(|_| Laws::all());
+    let laws: Option<Laws> = class.filter(|class| class.has_laws()).map(|_| Laws::all());
     let writable = file.as_ref().filter(|_| class.is_none());
     let text = writable.and_then(|file| file.text(&scenario, seed));
     let expected = scenario.expect.clone();

@@ -1,12 +1,13 @@
 //! Protocols written in Python as a subject of the lab, and what their messages are on the wire.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use peerglass_core::Peer as Handle;
 use peerglass_core::codec::Codec;
 use peerglass_core::wire::{Directory, WireError, varint_len};
+use peerglass_core::{Peer as Handle, Value};
 use peerglass_lab::Scenario;
-use peerglass_lab::subject::{Feature, Heard, Operation, Subject};
+use peerglass_lab::subject::{Ask, Ended, Feature, Heard, Operation, Subject};
 use peerglass_sim::Frames;
 use peerglass_sim::laws::Law;
 use pyo3::prelude::*;
@@ -14,7 +15,8 @@ use pyo3::prelude::*;
 use crate::class::Class;
 use crate::data::Data;
 use crate::laws::Functions;
-use crate::protocol::{Asked, Said, Student};
+use crate::protocol::{Asked, Said, Student, Told};
+use crate::simulate::{PythonProtocol, read};
 
 /// Messages as bytes: the form that [`Data`] has.
 pub(crate) struct Wire {
@@ -68,7 +70,8 @@ impl Subject for Students {
     const NAME: &'static str = "python";
     const OPERATIONS: &'static [Operation<Asked>] = &[Operation {
         kind: "ask",
-        ask: |ask| Asked::Planned(ask.number as u32 - 1),
+        // `command` adds the text, for which it needs the class.
+        ask: |ask| Asked::Planned(ask.number as u32 - 1, Value::Text(String::new())),
     }];
     const LAWS: &'static [&'static str] = &["python"];
 
@@ -79,8 +82,22 @@ impl Subject for Students {
         })
     }
 
-    fn config(&self, _: &Scenario) -> Arc<Class> {
-        Class::numbered(self.class).unwrap_or_else(Class::none)
+    fn config(&self, scenario: &Scenario) -> Arc<Class> {
+        let class = Class::numbered(self.class).unwrap_or_else(Class::none);
+        class.ledger.set_peers(scenario.peers);
+        class
+    }
+
+    fn command(&self, operation: &Operation<Asked>, ask: Ask<'_>) -> Asked {
+        match Class::numbered(self.class) {
+            Some(class) => Asked::planned(&class, ask.number as usize - 1),
+            None => (operation.ask)(ask),
+        }
+    }
+
+    fn ended(event: &Told) -> Option<Ended> {
+        let number = event.ends?.into();
+        Some(Ended { number, well: true })
     }
 
     fn frames(&self) -> Frames<Said> {
@@ -95,12 +112,28 @@ impl Subject for Students {
 
     fn ignores(&self, feature: Feature) -> bool {
         match feature {
-            Feature::Disk => Class::numbered(self.class).is_some_and(|of| of.survives.is_empty()),
+            Feature::Disk => Class::numbered(self.class).is_some_and(|of| !of.saves()),
             other => other == Feature::Contacts,
         }
     }
 
     fn law(&self, _: &str) -> Option<Box<dyn Law<Student, Heard<Student>>>> {
-        Some(Box::new(Functions))
+        let class = Class::numbered(self.class)?;
+        Some(Box::new(Functions::of(&class)))
     }
+}
+
+/// Returns the members of the scenario's group `name` under `seed`, or `None` if it has no such
+/// group.
+#[pyfunction]
+pub(crate) fn members_of(
+    text: String,
+    file: PathBuf,
+    protocol: PythonProtocol,
+    name: &str,
+    seed: Option<u64>,
+) -> PyResult<Option<Vec<u32>>> {
+    let (scenario, _registered) = read(text, &file, Some(&Class::new(protocol)?))?;
+    let members = scenario.members(name, seed.unwrap_or(scenario.seed));
+    Ok(members.map(|members| members.iter().map(|peer| peer.0).collect()))
 }

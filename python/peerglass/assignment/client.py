@@ -57,7 +57,8 @@ class Client(Channel):
     def perform(self, operation: str, arguments: tuple[Any, ...]) -> Any:
         match operation, arguments:
             case "cx", (Context() as cx, str(name), values, keywords) if name[0] != "_":
-                return cx.now if name == "now" else getattr(cx, name)(*values, **keywords)
+                member = getattr(cx, name)
+                return member if name in ("now", "peers", "ask") else member(*values, **keywords)
             case "call", (function, values, keywords) if self._is_offered(function):
                 return function(*values, **keywords)
             case "get", (target, str(name)) if self._is_offered(target):

@@ -18,8 +18,8 @@ from pathlib import Path
 from types import FrameType, ModuleType
 from typing import IO, Any, NoReturn
 
-from peerglass import slips
-from peerglass._native import Peer
+from peerglass import show, slips
+from peerglass._native import Peer, as_field
 from peerglass.assignment import failure, limits, proxies, sandbox
 from peerglass.assignment.channel import Channel
 from peerglass.assignment.proxies import Handle
@@ -69,6 +69,9 @@ class Host(Channel):
 
     def _do_attributes(self, target: Any) -> Copied:
         return Copied(vars(target) if isinstance(target, Protocol) else attributes(target))
+
+    def _do_show(self, target: Any) -> list[show.Field]:
+        return show.fields_of(target)
 
     def _do_attach(self, copy: Any) -> int:
         return self.export(copy)
@@ -142,6 +145,22 @@ class Context:
     def now(self) -> Any:
         """Asks each time, because the checker must know whether a handler reads the clock."""
         return self._ask("now")
+
+    @property
+    def peers(self) -> Any:
+        return self._ask("peers")
+
+    @property
+    def ask(self) -> Any:
+        return self._ask("ask")
+
+    def done(self, ask: Any, result: Any = None) -> None:
+        self._ask("done", ask, Copied(result))
+
+    def step(self, name: str, /, **fields: Any) -> None:
+        # Objects become text here, where their attributes are.
+        plain = {key: as_field(value) for key, value in fields.items()}
+        self._host.request("cx", self, "step", (name,), plain)
 
     def send(self, to: Any, message: Any) -> None:
         self._ask("send", to, Copied(message))

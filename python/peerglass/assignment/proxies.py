@@ -177,6 +177,7 @@ def _proxy_class(name: str, about: dict[str, Any]) -> type:
     if "survives" in about:
         bases.append(Protocol)
         body["survives"] = tuple(map(str, about["survives"]))
+        body["__peerglass_show__"] = _fields
     kind = _ProxyType(name, tuple(bases), body)
     if "fields" in about:
         # Borrowed, because `dataclass` would ask the solution for a default of each field.
@@ -184,6 +185,13 @@ def _proxy_class(name: str, about: dict[str, Any]) -> type:
         for part in ("__dataclass_fields__", "__dataclass_params__", "__match_args__"):
             setattr(kind, part, getattr(plain, part))
     return kind
+
+
+def _fields(peer: Proxy) -> Any:
+    """Returns the fields that the original shows. The engine accepts only plain values in them."""
+    channel = peer.__peerglass_channel__
+    channel.attributes.attach(peer)
+    return channel.request("show", peer)
 
 
 def _dataclass(name: str, about: dict[str, Any]) -> type:

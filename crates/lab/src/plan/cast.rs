@@ -109,6 +109,16 @@ impl Members {
     }
 }
 
+impl Scenario {
+    /// Returns the members of the `[[group]]` with this name under `seed`, if there is one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn members(&self, group: &str, seed: u64) -> Option<Vec<Peer>> {
+        let members = Casts::new(self, seed).groups.remove(group)?;
+        Some(members.iter().collect())
+    }
+}
+
 /// All groups of a scenario, resolved.
 #[derive(Clone, Debug)]
 pub(crate) struct Casts {

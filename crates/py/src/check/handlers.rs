@@ -4,8 +4,10 @@ use std::cell::RefCell;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use peerglass_check::{Event, Gap, Gaps, Outcome, System};
+use peerglass_check::path::{Detail, What};
+use peerglass_check::{Event, Gap, Gaps, Moment, Outcome, System};
 use peerglass_core::Rng;
+use peerglass_core::describe::Step;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
@@ -14,6 +16,7 @@ use crate::context::{Context, Deed, Dice};
 use crate::data::Data;
 use crate::error::PeerglassError;
 use crate::peer::Peer;
+use crate::protocol::done_event;
 
 /// The arguments of a handler call.
 pub(super) struct Call<'a> {
@@ -23,6 +26,8 @@ pub(super) struct Call<'a> {
     input: Input<'a>,
     /// The gaps that the call causes.
     gaps: RefCell<&'a mut Gaps>,
+    /// Collects the steps of each outcome, if they are wanted. They are no part of a state.
+    steps: Option<RefCell<Vec<Vec<Step>>>>,
 }
 
 enum Input<'a> {
@@ -39,6 +44,36 @@ impl Students {
         let outcomes = self.outcomes(call, false)?;
         self.repeat(call, &outcomes)?;
         Ok(outcomes)
+    }
+
+    /// Returns the steps of an event of a counterexample, by calling its handler again. Returns
+    /// none if the call cannot be repeated, because it depends on a clock that the path lacks.
+    pub(crate) fn steps(&self, moment: &Moment<Self>, detail: &Detail) -> Vec<Step> {
+        let input = match &moment.what {
+            What::Crash => return Vec::new(),
+            What::Start => Input::Event(Event::Start),
+            What::Message { from, .. } if detail.is_unreachable => Input::Unreachable(*from),
+            What::Message { from, message } => Input::Event(Event::Message {
+                from: *from,
+                message,
+            }),
+            What::Timer(timer) => Input::Event(Event::Timer(timer)),
+            What::Ask(number) => Input::Event(Event::Ask(*number)),
+        };
+        let mut gaps = Gaps::new();
+        let call = Call {
+            peer: moment.peer,
+            state: moment.before.as_ref(),
+            now: Duration::ZERO,
+            input,
+            gaps: RefCell::new(&mut gaps),
+            steps: Some(RefCell::default()),
+        };
+        let is_repeated =
+            self.outcomes(&call, false).is_ok() && !call.gaps.borrow().contains(&Gap::Clock);
+        let steps = call.steps.filter(|_| is_repeated).map(RefCell::into_inner);
+        let steps = steps.and_then(|steps| steps.into_iter().nth(detail.outcome));
+        steps.unwrap_or_default()
     }
 
     /// Runs a handler once for each sequence of choices that it can make.
@@ -73,14 +108,20 @@ impl Students {
     ) -> PyResult<(Outcome<Self>, Vec<usize>)> {
         // As in the simulator, a peer restarts as a new object.
         let starts = matches!(call.input, Input::Event(Event::Start));
-        let object = self.class.object(py, call.state.filter(|_| !starts))?;
+        let (me, state) = (call.peer as u32, call.state.filter(|_| !starts));
+        let object = self.class.object(py, me, state)?;
         let dice = Dice::Tried {
             plan,
             among: Vec::new(),
             rest: Rng::new(throw(call)),
             has_thrown: false,
         };
-        let context = Bound::new(py, Context::new(call.peer as u32, call.now, dice))?;
+        let mut context = Context::new(&self.class, me, call.now, dice);
+        context.is_watched = call.steps.is_some();
+        if let Input::Event(Event::Ask(nth)) = call.input {
+            context.ask = Some(self.asks[call.peer][nth] as u32 + 1);
+        }
+        let context = Bound::new(py, context)?;
         if reverses_sets {
             probes::module(py)?.call_method1("reverse_sets", (&object,))?;
         }
@@ -165,6 +206,7 @@ impl Students {
             timers: Vec::new(),
             told: Vec::new(),
         };
+        let mut steps = Vec::new();
         for deed in deeds {
             match deed {
                 Deed::Send(to, data, _) if (to as usize) < self.asks.len() => {
@@ -184,7 +226,12 @@ impl Students {
                     outcome.timers.push((delay, data));
                 }
                 Deed::Tell(name, fields) => outcome.told.push((name, fields)),
+                Deed::Done(ask, result) => outcome.told.push(done_event(ask, result)),
+                Deed::Step(step) => steps.push(step),
             }
+        }
+        if let Some(all) = &call.steps {
+            all.borrow_mut().push(steps);
         }
         Ok(outcome)
     }
@@ -289,6 +336,7 @@ impl System for Students {
             now,
             input: Input::Event(event),
             gaps: RefCell::new(gaps),
+            steps: None,
         })
     }
 
@@ -310,15 +358,16 @@ impl System for Students {
             now,
             input: Input::Unreachable(other),
             gaps: RefCell::new(gaps),
+            steps: None,
         })
     }
 
-    fn survivor(&self, _: usize, state: &Data) -> PyResult<Option<Data>> {
+    fn survivor(&self, peer: usize, state: &Data) -> PyResult<Option<Data>> {
         let Data::Map(attributes) = state else {
             return Ok(None);
         };
         let survives = |(name, _): &&(Data, Data)| match name {
-            Data::Text(name) => self.class.survives.contains(name),
+            Data::Text(name) => self.class.survives(peer as u32).contains(name),
             _ => false,
         };
         // A value comes back in the form in which the simulator saves it, if it has such a form.

@@ -61,7 +61,7 @@ impl Students {
 
     /// Notes a gap if variables outside the peers differ from the `snapshot` of `shared_state`.
     pub(super) fn check_shared(&self, snapshot: &Bound<'_, PyAny>) -> PyResult<()> {
-        let arguments = (snapshot, &self.class.class);
+        let arguments = (snapshot, self.class.classes(snapshot.py()));
         let changed = module(snapshot.py())?.call_method1("changed_since", arguments)?;
         for name in changed.extract::<Vec<String>>()? {
             self.note(&format!(
@@ -77,6 +77,14 @@ impl Students {
         let shown = self.shown.borrow();
         let mut views = shown.iter().flatten();
         views.any(|(_, (view, before))| digest(view.bind(py)) != *before)
+    }
+
+    /// Notes that a law was skipped because it needs what states do not hold.
+    pub(super) fn note_untimed(&self, law: &str) {
+        self.note(&format!(
+            "the law `{law}` reads `world.now` or `world.timeline`, which only simulations have: \
+             state it with `peer.state` and `peer.events`"
+        ));
     }
 
     fn note(&self, gap: &str) {

@@ -107,6 +107,12 @@ pub trait Law<P: Protocol, H> {
         Ok(())
     }
 
+    /// Returns whether there must be a look after every event, which is slow.
+    #[doc(hidden)]
+    fn looks_after_every_event(&self) -> bool {
+        false
+    }
+
     /// The run stands still for a look at the state of everything: at intervals of virtual time
     /// ([`Watch::every`]), and at the end ([`View::is_end`]).
     fn on_look(&mut self, view: &View<'_, P, H>) -> Verdict {

@@ -18,6 +18,8 @@ pub struct Watch<P: Protocol, H, R> {
     passes: bool,
     laws: Vec<Box<dyn Law<P, H>>>,
     every: Option<Duration>,
+    /// Whether a law wants a look after every event.
+    is_eager: bool,
     /// When the next look is due.
     next: Time,
     seed: u64,
@@ -39,6 +41,7 @@ impl<P: Protocol, H, R: Recorder> Watch<P, H, R> {
             passes,
             laws: Vec::new(),
             every: None,
+            is_eager: false,
             next: Time::MAX,
             seed: 0,
             last: None,
@@ -65,6 +68,7 @@ impl<P: Protocol, H, R: Recorder> Watch<P, H, R> {
 
     /// One more law, before the run begins: it has to see everything.
     pub fn add(&mut self, law: Box<dyn Law<P, H>>) {
+        self.is_eager |= law.looks_after_every_event();
         self.laws.push(law);
     }
 
@@ -175,6 +179,9 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, Watch<P, H, R>> {
             let look = self.log.recorder.next;
             let until = look.min(limit);
             if self.step_until(until) {
+                if self.log.recorder.is_eager {
+                    self.look(false);
+                }
                 return true;
             }
             self.set_now(self.now.max(until));

@@ -1,0 +1,102 @@
+//! [`Ledger`]: what one run of a Python protocol keeps across peers and their crashes.
+
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::{Mutex, PoisonError};
+
+use pyo3::intern;
+use pyo3::prelude::*;
+use pyo3::types::PyTuple;
+
+use crate::data::Data;
+use crate::peer::Peer;
+
+/// The counters of a run, and the `Outcome` through which its results reach `Run`.
+#[derive(Default)]
+pub(crate) struct Ledger {
+    /// A `peerglass.outcome.Outcome`. Nodes and searches have none.
+    outcome: Option<Py<PyAny>>,
+    peers: AtomicU32,
+    /// `cx.peers`, which all handlers share.
+    listed: Mutex<Option<Py<PyTuple>>>,
+    /// The highest number that an ask has.
+    asks: AtomicU32,
+    /// How many of the scenario's asks reached a handler.
+    handled: AtomicU32,
+    events: AtomicU64,
+}
+
+impl Ledger {
+    /// A ledger for a scenario that schedules so many asks.
+    pub(crate) fn new(asks: usize, outcome: Option<Py<PyAny>>) -> Self {
+        Self {
+            outcome,
+            asks: AtomicU32::new(asks as u32),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn set_peers(&self, count: u32) {
+        self.peers.store(count, Relaxed);
+    }
+
+    /// Returns all peers of the run.
+    pub(crate) fn peers<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyTuple>> {
+        let count = self.peers.load(Relaxed);
+        let lock = || self.listed.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = lock().as_ref().map(|listed| listed.bind(py).clone());
+        if let Some(known) = known.filter(|known| known.len() == count as usize) {
+            return Ok(known);
+        }
+        let peers = PyTuple::new(py, (0..count).map(Peer))?;
+        *lock() = Some(peers.clone().unbind());
+        Ok(peers)
+    }
+
+    /// Returns the number of an ask that the scenario does not schedule.
+    pub(crate) fn next_ask(&self) -> u32 {
+        self.asks.fetch_add(1, Relaxed) + 1
+    }
+
+    pub(crate) fn is_ask(&self, number: u32) -> bool {
+        (1..=self.asks.load(Relaxed)).contains(&number)
+    }
+
+    pub(crate) fn note_handled(&self) {
+        self.handled.fetch_add(1, Relaxed);
+    }
+
+    pub(crate) fn handled(&self) -> usize {
+        self.handled.load(Relaxed) as usize
+    }
+
+    /// Returns the place of a new event in the order of all peers' events.
+    pub(crate) fn next_event(&self) -> u64 {
+        self.events.fetch_add(1, Relaxed)
+    }
+
+    /// Notes the object that `peer` runs from now on.
+    pub(crate) fn note_object(&self, peer: u32, object: &Bound<'_, PyAny>) -> PyResult<()> {
+        let py = object.py();
+        self.outcome.iter().try_for_each(|outcome| {
+            let objects = outcome.bind(py).getattr(intern!(py, "objects"))?;
+            objects.set_item(peer, object)
+        })
+    }
+
+    /// Notes the result of an ask. The first one counts.
+    pub(crate) fn note_result(&self, py: Python<'_>, ask: u32, result: &Data) -> PyResult<()> {
+        self.outcome.iter().try_for_each(|outcome| {
+            let results = outcome.bind(py).getattr(intern!(py, "results"))?;
+            let arguments = (ask, result.to_python(py)?);
+            results.call_method1("setdefault", arguments).map(drop)
+        })
+    }
+
+    /// Notes why the run did not end at rest, or `None` if it did.
+    pub(crate) fn note_unrest(&self, py: Python<'_>, why: Option<&str>) -> PyResult<()> {
+        self.outcome.iter().try_for_each(|outcome| {
+            outcome.setattr(py, "rested", why.is_none())?;
+            outcome.setattr(py, "unrest", why)
+        })
+    }
+}

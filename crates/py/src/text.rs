@@ -1,0 +1,242 @@
+//! Any Python value as one short line of text, for records.
+//!
+//! `repr` will not do: it may hold a memory address, lists sets in an order that differs between
+//! processes, takes time in proportion to the value, and runs the user's code. Here each value has
+//! a *budget* of parts that it may visit, which it shares equally among its own parts. The result
+//! is therefore independent of the order of the visit, and cycles end.
+
+use peerglass_core::Value;
+use pyo3::intern;
+use pyo3::prelude::*;
+use pyo3::sync::PyOnceLock;
+use pyo3::types::{
+    PyBool, PyBytes, PyDict, PyFloat, PyFrozenSet, PyInt, PyList, PySet, PyString, PyTuple, PyType,
+};
+
+use crate::data::Data;
+use crate::peer::Peer;
+
+/// Maximum characters of a text.
+const LONGEST: usize = 200;
+/// Maximum items that are shown of a container.
+const ITEMS: usize = 16;
+/// Maximum parts that are visited for one text.
+const BUDGET: usize = 512;
+/// Classes of the standard library whose `repr` depends only on their value.
+const NUMERIC: [&str; 4] = ["complex", "range", "Fraction", "Decimal"];
+
+type Object<'py> = Bound<'py, PyAny>;
+
+/// Returns `value` as bounded text that is the same in every process.
+#[pyfunction]
+pub(crate) fn as_text(value: &Bound<'_, PyAny>) -> String {
+    let text = match value.cast::<PyString>() {
+        Ok(text) => start_of(text),
+        Err(_) => within(value, BUDGET),
+    };
+    match text.char_indices().nth(LONGEST) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text,
+    }
+}
+
+/// Returns the public attributes of an object, in the order of their first assignment.
+#[pyfunction]
+pub(crate) fn attributes_of<'py>(object: &Bound<'py, PyAny>) -> Vec<(String, Bound<'py, PyAny>)> {
+    let py = object.py();
+    // Bypasses a `__getattr__` of the user's.
+    let get = |name: &Object<'py>| {
+        let base = py.get_type::<PyAny>();
+        base.call_method1(intern!(py, "__getattribute__"), (object, name))
+    };
+    let own = get(intern!(py, "__dict__").as_any()).ok();
+    let own = own.and_then(|own| own.cast_into::<PyDict>().ok());
+    let mut all: Vec<_> = own.into_iter().flatten().collect();
+    for class in object.get_type().mro().iter().rev() {
+        let slots = class
+            .getattr(intern!(py, "__slots__"))
+            .and_then(|slots| slots.try_iter());
+        for name in slots.into_iter().flatten().flatten() {
+            if !all.iter().any(|(known, _)| known.is(&name)) {
+                all.extend(get(&name).map(|value| (name, value)));
+            }
+        }
+    }
+    let named = all
+        .into_iter()
+        .filter_map(|(name, value)| Some((name.extract::<String>().ok()?, value)));
+    named.filter(|(name, _)| !name.starts_with('_')).collect()
+}
+
+/// Returns `value` as a field of a record: numbers, peers, text and flat collections of them keep
+/// their type, and anything else becomes text.
+pub(crate) fn as_value(value: &Bound<'_, PyAny>) -> Value {
+    flat(value).map_or_else(|| Value::Text(as_text(value)), |data| data.to_value())
+}
+
+/// Returns a plain Python value with the same [`as_value`], which can cross to another process.
+#[pyfunction]
+pub(crate) fn as_field<'py>(value: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
+    let data = flat(value).unwrap_or_else(|| Data::Text(as_text(value)));
+    data.to_python(value.py())
+}
+
+fn flat(value: &Object<'_>) -> Option<Data> {
+    let is_plain = |data: &Data| {
+        matches!(
+            data,
+            Data::Bool(_) | Data::Int(_) | Data::Real(_) | Data::Text(_) | Data::Peer(_)
+        )
+    };
+    let is_flat = |data: &Data| match data {
+        Data::List(items) | Data::Tuple(items) | Data::Set(items) | Data::FrozenSet(items) => {
+            items.iter().all(is_plain)
+        }
+        other => is_plain(other),
+    };
+    Data::of(value, "").ok().filter(is_flat)
+}
+
+fn within(value: &Object<'_>, budget: usize) -> String {
+    let text = match scalar(value) {
+        Some(text) => Ok(text),
+        None => compound(value, budget),
+    };
+    text.unwrap_or_else(|_| "…".to_owned())
+}
+
+fn scalar(value: &Object<'_>) -> Option<String> {
+    let repr = |value: &Object<'_>| value.repr().ok().map(|text| start_of(&text));
+    let is_builtin = value.is_none()
+        || value.is_instance_of::<PyBool>()
+        || value.is_exact_instance_of::<PyInt>()
+        || value.is_instance_of::<Peer>();
+    if is_builtin {
+        repr(value)
+    } else if let Ok(text) = value.cast::<PyString>() {
+        Some(format!("'{}'", start_of(text)))
+    } else if let Ok(real) = value.cast::<PyFloat>() {
+        Some(format!("{:?}", real.value()))
+    } else if let Ok(bytes) = value.cast::<PyBytes>() {
+        let bytes = bytes.as_bytes();
+        repr(PyBytes::new(value.py(), &bytes[..bytes.len().min(LONGEST)]).as_any())
+    } else {
+        None
+    }
+}
+
+/// Returns one character more than is shown, so that [`as_text`] marks the cut.
+fn start_of(text: &Bound<'_, PyString>) -> String {
+    text.to_string_lossy().chars().take(LONGEST + 1).collect()
+}
+
+fn compound(value: &Object<'_>, budget: usize) -> PyResult<String> {
+    static DEQUE: PyOnceLock<Py<PyType>> = PyOnceLock::new();
+    let deque = DEQUE.import(value.py(), "collections", "deque")?;
+    Ok(if let Ok(list) = value.cast::<PyList>() {
+        format!("[{}]", sequence(list.len(), |i| list.get_item(i), budget)?)
+    } else if let Ok(tuple) = value.cast::<PyTuple>() {
+        let items = sequence(tuple.len(), |i| tuple.get_item(i), budget)?;
+        match value.is_exact_instance_of::<PyTuple>() {
+            true => format!("({items})"),
+            false => format!("{}({items})", value.get_type().name()?),
+        }
+    } else if let Ok(dict) = value.cast::<PyDict>() {
+        // Sorted too, because a dict is often filled from a set.
+        let entries = dict.iter().map(|(key, value)| (key, Some(value)));
+        sorted(dict.len(), entries, budget)
+    } else if let Ok(set) = value.cast::<PySet>() {
+        sorted(set.len(), set.iter().map(|item| (item, None)), budget)
+    } else if let Ok(set) = value.cast::<PyFrozenSet>() {
+        sorted(set.len(), set.iter().map(|item| (item, None)), budget)
+    } else if value.get_type().is(deque) {
+        let items = sequence(value.len()?, |i| value.get_item(i), budget)?;
+        format!("[{items}]")
+    } else {
+        instance(value, budget)?
+    })
+}
+
+/// Returns the budget of each of `count` parts, if that is any.
+fn share(budget: usize, count: usize) -> Option<usize> {
+    Some(budget / count.max(2)).filter(|each| *each > 0)
+}
+
+/// Shows the end of a sequence, which is where a log changes.
+fn sequence<'py>(
+    len: usize,
+    item: impl Fn(usize) -> PyResult<Object<'py>>,
+    budget: usize,
+) -> PyResult<String> {
+    let each = share(budget, len.min(ITEMS));
+    let first = each.map_or(len, |_| len.saturating_sub(ITEMS));
+    let mut parts = Vec::from_iter((first > 0).then(|| format!("… {first} more")));
+    for index in first..len {
+        parts.push(within(&item(index)?, each.unwrap_or_default()));
+    }
+    Ok(parts.join(", "))
+}
+
+/// Shows the members of a set, or the entries of a dict.
+fn sorted<'py>(
+    len: usize,
+    entries: impl Iterator<Item = (Object<'py>, Option<Object<'py>>)>,
+    budget: usize,
+) -> String {
+    let Some(each) = share(budget, len).filter(|_| len <= 4 * ITEMS) else {
+        return match len {
+            0 => "{}".to_owned(),
+            _ => format!("{{… {len} more}}"),
+        };
+    };
+    let entry = |(key, value): (Object<'py>, Option<Object<'py>>)| {
+        let key = within(&key, each);
+        // Shorter first, so that p2 comes before p10; words are in alphabetical order.
+        let rank = if key.starts_with('\'') { 0 } else { key.len() };
+        match value {
+            Some(value) => (rank, format!("{key}: {}", within(&value, each))),
+            None => (rank, key),
+        }
+    };
+    let mut ranked: Vec<_> = entries.map(entry).collect();
+    ranked.sort_unstable();
+    let shown = ranked.into_iter().take(ITEMS).map(|(_, text)| text);
+    let more = (len > ITEMS).then(|| format!("… {} more", len - ITEMS));
+    format!("{{{}}}", shown.chain(more).collect::<Vec<_>>().join(", "))
+}
+
+/// Shows an object by its class and attributes. Those of the standard library (locks, loggers,
+/// threads) hold identifiers of the process, so only their class is shown.
+fn instance(value: &Object<'_>, budget: usize) -> PyResult<String> {
+    static ENUM: PyOnceLock<Py<PyType>> = PyOnceLock::new();
+    static STANDARD: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+    let (py, class) = (value.py(), value.get_type());
+    if let Ok(class) = value.cast::<PyType>() {
+        return Ok(class.name()?.to_string());
+    }
+    if class.is_subclass(ENUM.import(py, "enum", "Enum")?.as_any())? {
+        return Ok(as_text(&value.getattr(intern!(py, "_name_"))?));
+    }
+    let (name, module) = (class.name()?.to_string(), class.module()?.to_string());
+    let package = module.split('.').next().unwrap_or_default();
+    if STANDARD
+        .import(py, "sys", "stdlib_module_names")?
+        .contains(package)?
+    {
+        return Ok(match NUMERIC.contains(&name.as_str()) {
+            true => start_of(&value.repr()?),
+            false => format!("<{name}>"),
+        });
+    }
+    if let Ok(number) = value.extract::<i64>() {
+        // NumPy's integers.
+        return Ok(number.to_string());
+    }
+    let attributes = attributes_of(value);
+    let Some(each) = share(budget, attributes.len()) else {
+        return Ok(format!("{name}(…)"));
+    };
+    let shown = attributes.iter().take(ITEMS);
+    let parts = shown.map(|(name, value)| format!("{name}={}", within(value, each)));
+    Ok(format!("{name}({})", parts.collect::<Vec<_>>().join(", ")))
+}

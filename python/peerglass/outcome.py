@@ -1,0 +1,88 @@
+"""What the engine is given for a run of a Python protocol, and what it leaves besides records."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterable, Sequence
+from typing import Any, NamedTuple
+
+from peerglass._native import Peer, PeerglassError
+from peerglass.protocol import Law, Protocol
+
+
+class Call(NamedTuple):
+    """An ask in a run's history. `result` and `end` are `None` until `cx.done` ends it."""
+
+    ask: int
+    peer: Peer
+    call: Any
+    result: Any
+    start: float
+    end: float | None
+
+
+class Outcome:
+    """The Python objects of one simulation. The engine fills it in while it runs."""
+
+    def __init__(self, commands: Sequence[Any] = ()) -> None:
+        self.commands = dict(enumerate(commands, 1))
+        self.results: dict[int, Any] = {}
+        self.objects: dict[int, Protocol] = {}
+        self.rested: bool | None = None
+        self.unrest: str | None = None
+
+    def warn_of_unrest(self) -> None:
+        """Warns the caller's caller if `at_rest` laws could not be evaluated."""
+        if self.unrest is not None:
+            text = "the `at_rest` laws were not evaluated, because the run did not end at rest"
+            warnings.warn(f"{text}; {self.unrest}", stacklevel=3)
+
+    def states(self) -> dict[int, Any]:
+        """Returns the object of each peer that has started."""
+        if not self.objects:
+            raise PeerglassError(
+                "this run has no protocol objects: only the `Run` of a simulated Protocol class "
+                "has them; `run.replay().at(…)` gives the recorded state of any run"
+            )
+        return dict(sorted(self.objects.items()))
+
+    def history(self, rows: Iterable[dict[str, Any]]) -> list[Call]:
+        """Pairs the records of commands with those of `cx.done`.
+
+        Records hold simplified values, so the original objects take their place where known.
+        """
+        calls: list[Call] = []
+        waiting: dict[int, int] = {}
+        for row in rows:
+            fields, seconds = row.get("fields", {}), int(row["t_ns"]) / 1e9
+            if row["name"] == "ask" and row["kind"] == "command" and "ask" not in fields:
+                raise PeerglassError(
+                    "this run has no history, because its records lack contents: simulate it with "
+                    'capture="full"'
+                )
+            if not isinstance(ask := fields.get("ask"), int):
+                continue
+            if row["kind"] == "command":
+                waiting[ask] = len(calls)
+                command = self.commands.get(ask, fields.get("command"))
+                calls.append(Call(ask, Peer(row["peer"]), command, None, seconds, None))
+            elif "result" in fields and (index := waiting.pop(ask, None)) is not None:
+                result = self.results.get(ask, fields["result"])
+                calls[index] = calls[index]._replace(result=result, end=seconds)
+        return calls
+
+
+Kind = tuple[type[Protocol], list[str]]
+"""A class that peers run, and its attributes that survive a crash."""
+
+
+class Setup(NamedTuple):
+    """A Python protocol as the engine takes it, for one run or one search."""
+
+    main: Kind
+    others: dict[int, Kind]
+    commands: list[Any]
+    laws: list[Law]
+    at_rest: list[Law]
+    every_event: bool
+    outcome: Outcome
