@@ -5,8 +5,11 @@
 //! A sentence is one line of bounded length without control characters.
 
 mod templates;
+#[cfg(test)]
+mod tests;
 
 use peerglass_core::Value;
+use peerglass_core::plain::one_line;
 use peerglass_core::show::STATE;
 use peerglass_record::line::Shortened;
 
@@ -15,6 +18,9 @@ use crate::{Kind, Record, Row};
 
 /// The maximum number of list items that a sentence names.
 const LISTED: usize = 6;
+
+/// The maximum number of characters of a step's `why`.
+const MAX_REASON: usize = 200;
 
 /// Returns the sentence for a step, event, command, fault, start or stop, and `None` for any other
 /// record, including a state record.
@@ -29,10 +35,7 @@ pub fn of_row(row: &Row) -> Option<String> {
     let peer = row.peer;
     match row.which()? {
         Kind::Step if row.protocol.as_deref() == Some(STATE.protocol) => None,
-        Kind::Step => {
-            let text = templated(row).unwrap_or_else(|| format!("{peer}: {}", call(row, &["why"])));
-            Some(with_reason(text, row))
-        }
+        Kind::Step => Some(explained(row).unwrap_or_else(|| format!("{peer}: {}", call(row, &[])))),
         Kind::Event => Some(event(row)),
         Kind::Command => Some(format!("{peer} is asked to {}", call(row, &["ask"]))),
         Kind::Fault => Some(fault(row)),
@@ -52,6 +55,24 @@ pub fn of_row(row: &Row) -> Option<String> {
 pub fn is_decision(row: &Row) -> bool {
     row.is(Kind::Step)
         && Template::of(row).map_or_else(|| row.field("why").is_some(), |found| found.is_decision)
+}
+
+/// Returns the sentence for a step that has a template or gives a reason.
+pub(crate) fn explained(step: &Row) -> Option<String> {
+    let Some(why) = step.field("why") else {
+        return templated(step);
+    };
+    let what = templated(step).unwrap_or_else(|| format!("{} {}", step.peer, call(step, &["why"])));
+    Some(format!("{what}: {}", clipped(&why.to_string(), MAX_REASON)))
+}
+
+/// Returns at most `max` characters of `text` with control characters escaped, and "…" for the
+/// rest.
+pub(crate) fn clipped(text: &str, max: usize) -> String {
+    match text.char_indices().nth(max) {
+        Some((end, _)) => format!("{}…", one_line(&text[..end])),
+        None => one_line(text).to_string(),
+    }
 }
 
 /// Fills the template of a step, if it has one and the fields that it needs.
@@ -98,13 +119,6 @@ fn placeholder(name: &str, row: &Row) -> Option<String> {
             Some(format!("…{}", Shortened(tail)))
         }
         value => Some(short(value)),
-    }
-}
-
-fn with_reason(text: String, row: &Row) -> String {
-    match row.field("why") {
-        Some(why) => format!("{text}: {}", short(why)),
-        None => text,
     }
 }
 

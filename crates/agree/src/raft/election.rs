@@ -73,7 +73,7 @@ impl Raft {
         cx.step(of_term(term), |step| {
             step.named("campaign")
                 .with("aim", "lead")
-                .with("why", "no leader was heard of")
+                .with("why", "its election timeout expired")
                 .with("log_ends_with", last.to_string())
         });
         for server in cx.config().servers.iter().filter(|server| **server != me) {
@@ -103,7 +103,7 @@ impl Raft {
         let granted = refusal.is_none();
         cx.step(of_term(term), |step| {
             let why = refusal.unwrap_or_else(|| {
-                format!("the first to ask, and its log is no older: it ends with {last}")
+                format!("{from} asked first, and its log is at least as up to date")
             });
             step.named(if granted {
                 "vote_for"

@@ -44,6 +44,9 @@ impl Raft {
         }
         let (term, command) = (self.term, Some(command));
         self.push(Entry { term, command }, cx);
+        cx.step(of_term(term), |step| {
+            step.named("append").with("index", self.log.last().index)
+        });
         self.replicate_to_all(cx);
         self.commit_what_a_majority_has(cx);
         Ok(())
@@ -202,6 +205,11 @@ impl Raft {
             let is_there = index < self.commit || self.log.term(index + 1) == Some(entry.term);
             if !is_there {
                 if self.log.last().index > index {
+                    cx.step(of_term(self.term), |step| {
+                        step.named("truncate")
+                            .with("peer", leader)
+                            .with("index", index + 1)
+                    });
                     self.cut(index + 1, cx);
                 }
                 self.push(entry, cx);

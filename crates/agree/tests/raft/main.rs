@@ -188,7 +188,7 @@ fn the_steps_of_an_election_say_who_voted_for_whom_and_why() {
     run(&mut sim, 1_000);
     let leader = leader(&sim).unwrap();
     let votes: Vec<_> = steps(&sim, "vote_for").collect();
-    let why = "the first to ask, and its log is no older: it ends with nothing";
+    let why = format!("{leader} asked first, and its log is at least as up to date");
     assert!(
         votes
             .iter()

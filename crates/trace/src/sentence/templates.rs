@@ -73,7 +73,7 @@ const RAFT: &[Template] = &[
         "commit",
         "commits entry {index}[, which is also stored on {also_had_by}]",
     ),
-    decision(
+    routine(
         "disagree",
         "lacks {at}, so it asks {peer} for the entries after {go_on_after}",
     ),

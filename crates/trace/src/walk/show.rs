@@ -16,7 +16,7 @@
 //! ```
 //!
 //! A shortlist is shown whole once, and then what changes in it, as far as the step does not say so
-//! itself.
+//! itself. The steps of Raft and most other protocols are sentences.
 
 use core::fmt;
 
@@ -24,7 +24,7 @@ use peerglass_core::{Peer, Value};
 use peerglass_record::line::Shortened;
 
 use super::{Cost, Moment, Walk};
-use crate::Row;
+use crate::{Row, sentence};
 
 /// What the text of an operation with a shortlist takes for known, for who has only the paper.
 const WORDS: &str = "\nwords: a shortlist holds the nearest peers that are known, the nearest first. \
@@ -44,8 +44,7 @@ impl fmt::Display for Walk {
             match moment {
                 Moment::Step(row) => {
                     let after = moment.time().since(began).as_secs_f64();
-                    let words = row.words(&["shortlist", "states"]);
-                    writeln!(f, "  +{after:.3} s  {words}")?;
+                    writeln!(f, "  +{after:.3} s  {}", step_text(row))?;
                     shown.put_changes(f, row)?;
                     shown.put_result(f, row)?;
                 }
@@ -82,6 +81,14 @@ impl fmt::Display for Walk {
             self.peer
         )
     }
+}
+
+/// A step as a sentence. Kademlia and transfers keep their fields, which hold more than a sentence
+/// does: distances, CIDs, estimates.
+fn step_text(row: &Row) -> String {
+    let keeps_fields = matches!(row.protocol.as_deref(), Some("kad" | "transfer"));
+    let sentence = sentence::explained(row).filter(|_| !keeps_fields);
+    sentence.unwrap_or_else(|| row.words(&["shortlist", "states"]).to_string())
 }
 
 /// The candidates of a lookup as far as they have been shown.
