@@ -33,6 +33,7 @@
 
 pub mod anomalies;
 mod causes;
+mod colours;
 pub mod diff;
 pub mod export;
 pub mod filter;

@@ -9,7 +9,8 @@
 //! | node-link JSON | networkx (`edges`), D3 |
 //!
 //! Nodes are called `p7`. They carry whether they are up and since when, how many they know, and
-//! where they sit in the key space if that is known; links carry their kind, since when they are
+//! where they sit in the key space, their role, their side of a partition and whether they are
+//! Byzantine, as far as that is known; links carry their kind, since when they are
 //! there, and what went over them if it was counted. Every file says which run it is of and of what
 //! time. A pair may have a link of each kind, so graphs are multigraphs.
 
@@ -35,14 +36,14 @@ pub struct Drawing<'a> {
 }
 
 /// A link, as all formats tell it.
-struct Edge {
-    kind: Link,
-    from: Peer,
-    to: Peer,
+pub(super) struct Edge {
+    pub(super) kind: Link,
+    pub(super) from: Peer,
+    pub(super) to: Peer,
     since: Time,
     traffic: Traffic,
     /// Of a transfer.
-    blocks: u64,
+    pub(super) blocks: u64,
 }
 
 impl Link {
@@ -58,7 +59,7 @@ impl Link {
 }
 
 impl Drawing<'_> {
-    fn edges(&self) -> impl Iterator<Item = Edge> {
+    pub(super) fn edges(&self) -> impl Iterator<Item = Edge> {
         let edge = |kind, from, to, since| Edge {
             kind,
             from,
@@ -91,7 +92,7 @@ impl Drawing<'_> {
     }
 
     /// Peers that a record or a link tells of.
-    fn nodes(&self) -> Vec<Peer> {
+    pub(super) fn nodes(&self) -> Vec<Peer> {
         let peers = self.topology.peers();
         let mut nodes: Vec<Peer> = (0..peers.len() as u32)
             .map(Peer)
@@ -116,6 +117,24 @@ impl Drawing<'_> {
         )
     }
 
+    /// Returns the side of a partition that each peer is on, numbered from 1.
+    fn sides(&self) -> BTreeMap<Peer, usize> {
+        let sides = self.topology.partitions().sides(&self.nodes());
+        let sides = sides.into_iter().zip(1..);
+        sides
+            .flat_map(|(side, number)| side.into_iter().map(move |peer| (peer, number)))
+            .collect()
+    }
+
+    /// Returns the attributes that only nodes under a fault have, with their values.
+    fn faults(&self, peer: Peer, sides: &BTreeMap<Peer, usize>) -> Vec<(&'static str, String)> {
+        let node = self.topology.peers().get(peer.index());
+        let byzantine = node.filter(|node| node.is_byzantine);
+        let byzantine = byzantine.map(|_| ("byzantine", true.to_string()));
+        let side = sides.get(&peer).map(|side| ("side", side.to_string()));
+        byzantine.into_iter().chain(side).collect()
+    }
+
     /// Whether a node is up, since when, and how many it knows.
     fn state(&self, peer: Peer) -> (bool, Time, usize) {
         self.topology
@@ -126,7 +145,7 @@ impl Drawing<'_> {
             })
     }
 
-    fn title(&self) -> String {
+    pub(super) fn title(&self) -> String {
         format!(
             "{} at {} s",
             self.header.to_json(),
@@ -155,6 +174,8 @@ impl Drawing<'_> {
             ("contacts", "node", "int"),
             ("key", "node", "string"),
             ("role", "node", "string"),
+            ("byzantine", "node", "boolean"),
+            ("side", "node", "int"),
             ("betweenness", "node", "double"),
             ("kind", "edge", "string"),
             ("begun_ns", "edge", "long"),
@@ -168,6 +189,7 @@ impl Drawing<'_> {
             )?;
         }
         writeln!(out, "  <graph id=\"topology\" edgedefault=\"directed\">")?;
+        let sides = self.sides();
         for peer in self.nodes() {
             let (up, since, contacts) = self.state(peer);
             write!(
@@ -176,6 +198,9 @@ impl Drawing<'_> {
                  key=\"since_ns\">{}</data>",
                 since.as_nanos()
             )?;
+            for (name, value) in self.faults(peer, &sides) {
+                write!(out, "<data key=\"{name}\">{value}</data>")?;
+            }
             let key = self.key.map_or_else(String::new, |key| {
                 format!("<data key=\"key\">{}</data>", key(peer))
             });
@@ -222,37 +247,6 @@ impl Drawing<'_> {
         writeln!(out, "  </graph>\n</graphml>")
     }
 
-    /// Graphviz.
-    ///
-    /// # Errors
-    ///
-    /// When `out` does not take it.
-    pub fn dot(&self, out: &mut impl Write) -> io::Result<()> {
-        let nodes = self.nodes();
-        writeln!(out, "// {}", self.title())?;
-        writeln!(out, "digraph topology {{")?;
-        if nodes.len() > 200 {
-            writeln!(out, "  layout=sfdp; overlap=prism;")?;
-        }
-        for peer in &nodes {
-            let style = if self.state(*peer).0 {
-                ""
-            } else {
-                " [style=dashed]"
-            };
-            writeln!(out, "  \"{peer}\"{style};")?;
-        }
-        for Edge { kind, from, to, .. } in self.edges() {
-            let style = match kind {
-                Link::Contact => "",
-                Link::Connection => " [dir=none, style=bold]",
-                Link::Transfer => " [color=blue]",
-            };
-            writeln!(out, "  \"{from}\" -> \"{to}\"{style};")?;
-        }
-        writeln!(out, "}}")
-    }
-
     /// Node-link JSON, as networkx reads and writes it.
     ///
     /// # Errors
@@ -269,6 +263,7 @@ impl Drawing<'_> {
             "\"t_ns\":\"{}\"}},\"nodes\":[",
             self.topology.now().as_nanos()
         )?;
+        let sides = self.sides();
         for (i, peer) in self.nodes().into_iter().enumerate() {
             let (up, since, contacts) = self.state(peer);
             let key = self.key.map_or_else(String::new, |key| {
@@ -281,9 +276,13 @@ impl Drawing<'_> {
                 betweenness.map_or_else(String::new, |count| format!(",\"betweenness\":{count}"));
             write!(
                 out,
-                "{between}\n{{\"id\":\"{peer}\",\"up\":{up},\"since_ns\":\"{}\",\"contacts\":{contacts}{key}{role}{betweenness}}}",
+                "{between}\n{{\"id\":\"{peer}\",\"up\":{up},\"since_ns\":\"{}\",\"contacts\":{contacts}{key}{role}{betweenness}",
                 since.as_nanos()
             )?;
+            for (name, value) in self.faults(peer, &sides) {
+                write!(out, ",\"{name}\":{value}")?;
+            }
+            write!(out, "}}")?;
         }
         write!(out, "],\"edges\":[")?;
         for (i, edge) in self.edges().enumerate() {
@@ -561,9 +560,63 @@ mod tests {
         let dot = written(|drawing, out| drawing.dot(out).unwrap());
         assert!(
             dot.lines().skip(1).all(|line| !line.contains("evil"))
-                && dot.contains("\"p1\" [style=dashed];"),
+                && dot.contains("\"p1\" [style=dashed, label=\"p1\\ndown\"];"),
             "{dot}"
         );
+    }
+
+    #[test]
+    fn roles_byzantine_peers_sides_and_messages_are_marked() {
+        let mut run = crate::told::Told::new();
+        (0..3).for_each(|peer| _ = run.note("up", 0, None, (peer, None), None));
+        for (field, role) in [
+            ("role", "follower"),
+            ("role", "a \"boss\""),
+            ("mood", "calm"),
+        ] {
+            run.note("step", 1, None, (0, None), Some("role"));
+            run.with("field", field).with("value", role);
+            run.rows.last_mut().unwrap().protocol = Some("state".to_owned());
+        }
+        for (peer, name, why) in [
+            (1, "byzantine", "lie: its effects are changed from now on"),
+            (2, "byzantine", "lie: its effects are changed from now on"),
+            (1, "byzantine", "it is honest again"),
+            (0, "cut", "cut from {p0} to {p1 p2}"),
+        ] {
+            run.note("fault", 2, None, (peer, None), Some(name));
+            run.rows.last_mut().unwrap().why = Some(why.to_owned());
+        }
+        run.sent(3, None, (0, 1), "APPEND");
+        let mut topology = Topology::with_traffic();
+        run.rows.iter().for_each(|row| _ = topology.add(row));
+        let drawing = Drawing {
+            topology: &topology,
+            header: &RunHeader::sim("x", 1),
+            key: None,
+            betweenness: None,
+        };
+        let (mut json, mut dot) = (Vec::new(), Vec::new());
+        drawing.node_link(&mut json).unwrap();
+        let json: serde_json::Value = serde_json::from_slice(&json).unwrap();
+        let column = |name: &str| {
+            (0..3)
+                .map(|i| json["nodes"][i][name].to_string())
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(column("role"), [r#""a \"boss\"""#, "null", "null"]);
+        assert_eq!(column("byzantine"), ["null", "null", "true"]);
+        assert_eq!(column("side"), ["1", "2", "2"]);
+        drawing.dot(&mut dot).unwrap();
+        let dot = String::from_utf8(dot).unwrap();
+        for part in [
+            r#"label="p0\na \"boss\""]"#,
+            r#"label="p2\nByzantine"]"#,
+            r#""p1"; "p2"; }"#,
+            r#""p0" -> "p1" [color=gray, fontsize=9, label=1, color=red, style=dashed]"#,
+        ] {
+            assert!(dot.contains(part), "{part} in {dot}");
+        }
     }
 
     #[test]

@@ -13,6 +13,8 @@
 //!   link_up, link_down          a link of kind connection (real nodes)
 //!   step `block` from a peer    a link of kind transfer: content came from there
 //!   event `mode`                the peer's role: server or client
+//!   state of kind `role`        the peer's role: the first such field that it shows
+//!   fault `byzantine`           the peer turns Byzantine, or honest again
 //!   sent                        one more message between the two peers
 //!   fault `cut`                 a partition begins or ends: links lead across it
 //! ```
@@ -38,6 +40,7 @@
 //! | [`partition`] | [`Partitions`]: which peers cannot reach each other |
 //! | [`draw`] | GraphML, GEXF, DOT and node-link JSON |
 
+mod dot;
 pub mod draw;
 pub mod graph;
 pub mod measures;
@@ -45,6 +48,7 @@ pub mod partition;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use peerglass_core::show::STATE;
 use peerglass_core::{Peer, Time, Value};
 
 use crate::Kind;
@@ -81,7 +85,7 @@ pub struct Node {
     pub known: bool,
     /// Whether it is up.
     pub up: bool,
-    /// What it says that it is, if it has said so: `server` or `client`.
+    /// What it says that it is, if it has said so: `server`, `leader`.
     pub role: Option<String>,
     /// Since when it is up or down.
     pub since: Time,
@@ -89,6 +93,9 @@ pub struct Node {
     pub contacts: Vec<Contact>,
     /// Whom it knew when it went down, until it is up again and forgets or resumes.
     asleep: Vec<Contact>,
+    /// The state field that gives its role.
+    role_field: Option<String>,
+    is_byzantine: bool,
 }
 
 /// An entry of a routing table.
@@ -145,6 +152,11 @@ pub enum Change {
 }
 
 impl Topology {
+    /// A filter for the records that give roles, the only ones whose contents are needed.
+    #[doc(hidden)]
+    pub const ROLES: &'static str =
+        "((kind == event && type == mode) || (kind == step && protocol == state && type == role))";
+
     /// Nobody is there yet.
     #[must_use]
     pub fn new() -> Self {
@@ -242,6 +254,13 @@ impl Topology {
         self.contacts
     }
 
+    /// Returns whether there is any contact, connection or transfer.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_links(&self) -> bool {
+        self.contacts + self.connections.len() + self.transfers.len() > 0
+    }
+
     /// The partitions that are in force.
     #[must_use]
     pub fn partitions(&self) -> &Partitions {
@@ -274,6 +293,12 @@ impl Topology {
             return None;
         }
         match row.which() {
+            Some(Kind::Step) if row.protocol() == Some(STATE.protocol) => {
+                if row.name() == Some("role") {
+                    self.see_role(peer, row.field("field")?.to_string(), &*row.field("value")?);
+                }
+                None
+            }
             Some(Kind::Step) => {
                 let name = row.name()?;
                 let is_elsewhere = matches!(name, "admit" | "replace" | "evict" | "resume")
@@ -302,6 +327,10 @@ impl Topology {
                 self.partitions.see(row.why()?);
                 None
             }
+            Some(Kind::Fault) if row.name() == Some("byzantine") => {
+                self.node(peer).is_byzantine = !row.why()?.ends_with("honest again");
+                None
+            }
             Some(Kind::LinkUp) => {
                 let pair = pair(peer, row.other()?);
                 self.connections
@@ -316,6 +345,13 @@ impl Topology {
                     .map(|_| Change::Unlinked(Link::Connection, pair.0, pair.1))
             }
             _ => None,
+        }
+    }
+
+    fn see_role(&mut self, peer: Peer, field: String, role: &Value) {
+        let node = self.node(peer);
+        if *node.role_field.get_or_insert_with(|| field.clone()) == field {
+            node.role = Some(role.to_string());
         }
     }
 

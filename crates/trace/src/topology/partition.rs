@@ -10,6 +10,8 @@
 //!   fault cut   … is over                         none
 //! ```
 
+use std::collections::BTreeMap;
+
 use peerglass_core::Peer;
 use peerglass_record::Ranges;
 
@@ -53,6 +55,20 @@ impl Partitions {
             cuts.any(|(senders, receivers)| senders.contains(from) && receivers.contains(to))
         };
         cuts(one, other) || cuts(other, one)
+    }
+
+    /// Groups `peers` by the cuts that name them. A peer that no cut names is on no side.
+    pub(super) fn sides(&self, peers: &[Peer]) -> Vec<Vec<Peer>> {
+        let mut sides: BTreeMap<Vec<[bool; 2]>, Vec<Peer>> = BTreeMap::new();
+        for peer in peers {
+            let cuts = self.0.iter();
+            let named = cuts.map(|(from, to)| [from.contains(*peer), to.contains(*peer)]);
+            sides.entry(named.collect()).or_default().push(*peer);
+        }
+        sides.retain(|named, _| named.as_flattened().contains(&true));
+        let mut sides: Vec<Vec<Peer>> = sides.into_values().collect();
+        sides.sort_unstable();
+        sides
     }
 }
 
