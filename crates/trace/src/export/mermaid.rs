@@ -10,15 +10,18 @@
 //! p2-xp1: 13 NODES 900 B at 1.6 s, dropped (loss)
 //! ```
 //!
-//! An arrow stands where its message was *sent*: whatever a message brings about is sent later, so
-//! all effects stand below their causes. The label begins with the number of the `sent` record.
-//! `-x` is a lost message, `--)` one whose fate the records do not tell.
+//! Mermaid's arrows cannot slant, so an arrow stands where its message *arrived* or was lost: the
+//! arrows into a peer are in the order in which it handled them, and effects stand below their
+//! causes. The label begins with the number of the `sent` record, names a later message that
+//! arrived first, and ends with the contents. `-x` is a lost message, and `--)` one without a
+//! recorded outcome, which stands where it was sent. Crashes, restarts, faults and timers that had
+//! an effect are notes.
 //!
 //! **Length.** Mermaid draws no chart of more than 50,000 characters: it succeeds and draws the
 //! words "Maximum text size in diagram exceeded" in its place. A reader in a browser cannot raise
-//! the limit. So a longer chart is refused ([`ExportError::LongChart`]); `mermaid:parts` makes
-//! several, as blocks of a Markdown page, each with "part 2 of 5" in its title. JavaScript counts
-//! UTF-16 units, and so do we.
+//! the limit. A longer chart omits contents and timers, and if that is not enough it is refused
+//! ([`ExportError::LongChart`]); `mermaid:parts` makes several, as blocks of a Markdown page, each
+//! with "part 2 of 5" in its title. JavaScript counts UTF-16 units, and so do we.
 //!
 //! **Texts.** `;` ends a statement, `#` begins an entity, `%%{` a directive that changes the
 //! settings of the page. Everything but letters, digits and some harmless signs is written as the
@@ -48,8 +51,8 @@ const MAX_LABEL: usize = 300;
 /// The longest text of one line about where the chart comes from.
 const MAX_COMMENT: usize = 2_000;
 
-/// Records for which a note stands even where steps are not wanted: they change who is there.
-const ALWAYS: [Kind; 2] = [Kind::Down, Kind::Fault];
+/// The first line of a chart in the brief form.
+const BRIEF: &str = "%% contents and timers are left out to fit Mermaid's limit\n";
 
 /// A line of a chart, and who takes part in it.
 #[derive(Debug)]
@@ -61,8 +64,14 @@ struct Entry {
 /// What the charts are made of, as far as it fits.
 #[derive(Debug, Default)]
 struct Entries {
+    /// Whether contents and timers are left out.
+    is_brief: bool,
+    /// The number of characters beyond which lines are only counted.
+    most: usize,
     /// By the number of the record where they stand.
     lines: BTreeMap<u64, Entry>,
+    /// The highest `sent` record that has arrived, by sender and receiver.
+    arrived: BTreeMap<(Peer, Peer), u64>,
     messages: u64,
     notes: u64,
     characters: u64,
@@ -76,90 +85,129 @@ pub(crate) fn write(
     rows: Rows<'_>,
     out: &mut dyn Write,
 ) -> Result<(), ExportError> {
-    let most = if parts {
-        MAX_PARTS * MAX_CHARACTERS
-    } else {
-        MAX_CHARACTERS
-    };
-    let entries = Entries::gather(steps, most, rows)?;
-    if entries.characters > most as u64 {
-        return Err(entries.refuse(entries.characters, parts));
-    }
-    let charts = split(about, &entries, parts);
-    if charts.len() > MAX_PARTS {
-        return Err(entries.refuse((charts.len() * MAX_CHARACTERS) as u64, parts));
-    }
-    let text = if parts {
-        page(about, &charts)
-    } else {
-        charts.iter().map(|chart| chart.text(about, None)).collect()
-    };
-    let characters = length(&text);
-    if !parts && characters > MAX_CHARACTERS {
-        return Err(entries.refuse(characters as u64, parts));
-    }
+    let most = MAX_CHARACTERS * if parts { MAX_PARTS } else { 1 };
+    let [detailed, brief] = gather(steps, most, rows)?;
+    let text = detailed
+        .text(about, parts)
+        .or_else(|_| brief.text(about, parts))?;
     out.write_all(text.as_bytes()).map_err(ExportError::Write)
 }
 
-impl Entries {
-    fn gather(steps: bool, most: usize, rows: Rows<'_>) -> Result<Self, ExportError> {
-        let (mut entries, mut messages) = (Self::default(), Messages::default());
-        for shown in rows {
-            let (gone, seen) = messages.see(shown?);
-            gone.iter()
-                .for_each(|message| entries.message(message, most));
-            match seen {
-                Seen::Message(message) => entries.message(&message, most),
-                Seen::Other(shown)
-                    if shown.kept
-                        && (steps
-                            || shown.row.which().is_some_and(|kind| ALWAYS.contains(&kind))) =>
-                {
-                    entries.note(&shown.row, most)
-                }
-                _ => {}
-            }
+/// Collects the detailed and the brief form, since the records can be read only once.
+fn gather(steps: bool, most: usize, rows: Rows<'_>) -> Result<[Entries; 2], ExportError> {
+    let mut forms = [false, true].map(|is_brief| Entries {
+        is_brief,
+        most,
+        ..Entries::default()
+    });
+    let (mut messages, mut down, mut timer) = (Messages::default(), BTreeSet::new(), None::<Row>);
+    for shown in rows {
+        let shown = shown?;
+        // The effects of a handler follow its input directly.
+        if let Some(timer) = timer
+            .take()
+            .filter(|timer| shown.row.cause == Some(timer.seq))
+        {
+            forms[0].note(&timer);
         }
-        messages
-            .rest()
-            .for_each(|message| entries.message(&message, most));
-        Ok(entries)
+        let (gone, seen) = messages.see(shown);
+        let whole = match &seen {
+            Seen::Message(message) => Some(&**message),
+            _ => None,
+        };
+        for message in gone.iter().chain(whole) {
+            forms.iter_mut().for_each(|form| form.message(message));
+        }
+        let Seen::Other(shown) = seen else {
+            continue;
+        };
+        let is_noted = match shown.row.which() {
+            Some(Kind::Down) => {
+                down.insert(shown.row.peer);
+                true
+            }
+            Some(Kind::Up) => down.remove(&shown.row.peer),
+            kind => kind == Some(Kind::Fault),
+        };
+        if shown.kept && (steps || is_noted) {
+            forms.iter_mut().for_each(|form| form.note(&shown.row));
+        } else if shown.kept && shown.row.is(Kind::Timer) {
+            timer = Some(shown.row);
+        }
+    }
+    for message in messages.rest() {
+        forms.iter_mut().for_each(|form| form.message(&message));
+    }
+    Ok(forms)
+}
+
+impl Entries {
+    fn text(&self, about: &About<'_>, parts: bool) -> Result<String, ExportError> {
+        if self.is_full() {
+            return Err(self.refuse(self.characters, parts));
+        }
+        let charts = split(about, self, parts);
+        if charts.len() > MAX_PARTS {
+            return Err(self.refuse((charts.len() * MAX_CHARACTERS) as u64, parts));
+        }
+        if parts {
+            return Ok(page(about, &charts));
+        }
+        let mut text = if self.is_brief { BRIEF } else { "" }.to_owned();
+        text.extend(charts.iter().map(|chart| chart.text(about, None)));
+        match length(&text) {
+            ..=MAX_CHARACTERS => Ok(text),
+            characters => Err(self.refuse(characters as u64, parts)),
+        }
     }
 
-    fn message(&mut self, message: &Message, most: usize) {
+    fn is_full(&self) -> bool {
+        self.characters > self.most as u64
+    }
+
+    fn message(&mut self, message: &Message) {
         let (Some(row), Some((from, to))) = (message.row(), message.ends()) else {
             return;
         };
-        if message.kept {
-            self.messages += 1;
-            let arrow = match message.end.as_ref().map(Row::which) {
-                Some(Some(Kind::Received)) => "->>",
-                Some(_) => "-x",
-                None => "--)",
-            };
-            self.add(
-                row.seq,
-                [from, to],
-                format!("p{}{arrow}p{}: {}\n", from.0, to.0, label(message, row)),
-                most,
-            );
+        // Only the brief form is counted to the end, for the error.
+        if !message.kept || (self.is_full() && !self.is_brief) {
+            return;
         }
+        self.messages += 1;
+        let mut label = label(message, row);
+        let arrow = match message.end.as_ref().map(Row::which) {
+            Some(Some(Kind::Received)) => "->>",
+            Some(_) => "-x",
+            None => "--)",
+        };
+        if arrow == "->>" && message.sent.is_some() && !self.is_full() {
+            let latest = self.arrived.entry((from, to)).or_default();
+            if *latest > row.seq {
+                label += &format!(", overtaken by {latest}");
+            }
+            *latest = row.seq.max(*latest);
+        }
+        if !self.is_brief && !row.fields.is_empty() {
+            let contents = Row {
+                name: Some(String::new()),
+                ..row.clone()
+            };
+            label += &format!(":{}", contents.words(&[]));
+        }
+        let line = format!("{from}{arrow}{to}: {}\n", escape(&label, MAX_LABEL));
+        self.add(message.end.as_ref().unwrap_or(row).seq, [from, to], line);
     }
 
-    fn note(&mut self, row: &Row, most: usize) {
+    fn note(&mut self, row: &Row) {
         self.notes += 1;
-        self.add(
-            row.seq,
-            [row.peer; 2],
-            format!("Note over p{}: {}\n", row.peer.0, words(row)),
-            most,
-        );
+        let line = format!("Note over {}: {}\n", row.peer, words(row));
+        self.add(row.seq, [row.peer; 2], line);
     }
 
     /// Keeps the line, unless there is too much anyway and only the counts are of interest.
-    fn add(&mut self, seq: u64, peers: [Peer; 2], line: String, most: usize) {
+    fn add(&mut self, seq: u64, peers: [Peer; 2], line: String) {
         self.characters += length(&line) as u64;
-        if self.characters <= most as u64 {
+        if !self.is_full() {
             self.lines.insert(seq, Entry { peers, line });
         }
     }
@@ -198,15 +246,9 @@ fn label(message: &Message, row: &Row) -> String {
         Some(latency) => format!("+{}", in_words(latency)),
         None => message.fate_in_words(),
     };
-    escape(
-        &format!(
-            "{} {}{copy}{size} at {} s, {fate}",
-            row.seq,
-            row.name.as_deref().unwrap_or("message"),
-            seconds(row.time)
-        ),
-        MAX_LABEL,
-    )
+    let name = row.name.as_deref().unwrap_or("message");
+    let time = seconds(row.time);
+    format!("{} {name}{copy}{size} at {time} s, {fate}", row.seq)
 }
 
 /// A record that is no message, in words.

@@ -106,7 +106,7 @@ fn message(seq: u64, ns: u64, [peer, other]: [u32; 2], cause: Option<u64>, kind:
 }
 
 #[test]
-fn a_message_is_one_arrow_with_its_fate_where_it_was_sent() {
+fn a_message_is_one_arrow_with_its_fate_where_it_ended() {
     let lost = Row {
         why: Some("loss".to_owned()),
         ..message(3, 9, [1, 2], Some(1), "dropped")
@@ -170,7 +170,10 @@ fn every_message_stands_once_and_notes_only_where_they_are_wanted() {
     );
     assert_eq!(
         chart.notes.len(),
-        rows.iter().filter(|row| row.kind == "fault").count()
+        // Every timer of this run has an effect.
+        rows.iter()
+            .filter(|row| ["fault", "timer"].contains(&&*row.kind))
+            .count()
     );
     let with_steps = parse(
         &exported(
@@ -190,6 +193,42 @@ fn every_message_stands_once_and_notes_only_where_they_are_wanted() {
             .filter(|row| !["sent", "received", "dropped"].contains(&&*row.kind))
             .count()
     );
+}
+
+#[test]
+fn arrival_order_contents_timers_and_restarts_show() {
+    let sent = |seq, value: u64| Row {
+        fields: vec![("n".to_owned(), value.into())],
+        ..message(seq, 0, [0, 1], Some(1), "sent")
+    };
+    let rows = [
+        row(0, 0, 0, None, "timer"),
+        row(1, 0, 0, None, "timer"),
+        sent(2, 1),
+        sent(3, 2),
+        message(4, 1, [1, 0], Some(3), "received"),
+        row(5, 1, 1, None, "down"),
+        row(6, 1, 1, None, "up"),
+        message(7, 2, [1, 0], Some(2), "received"),
+    ];
+    let chart = exported("mermaid", &rows, None, &Options::default()).unwrap();
+    let expected = "participant p1\nNote over p0: 1 timer\n\
+                    p0->>p1: 3 PING 71 B at 0 s, +1 ns: n=2\n\
+                    Note over p1: 5 down\nNote over p1: 6 up\n\
+                    p0->>p1: 2 PING 71 B at 0 s, +2 ns, overtaken by 3: n=1\n";
+    assert!(chart.ends_with(expected), "{chart}");
+}
+
+#[test]
+fn contents_give_way_before_a_chart_is_refused() {
+    let sent = |seq| Row {
+        fields: vec![("text".to_owned(), "x".repeat(80).as_str().into())],
+        ..message(seq, 0, [0, 1], None, "sent")
+    };
+    let rows: Vec<Row> = (0..800).map(sent).collect();
+    let chart = exported("mermaid", &rows, None, &Options::default()).unwrap();
+    assert!(chart.starts_with("%% contents and timers are left out") && !chart.contains("xx"));
+    assert_eq!(parse(&chart).arrows.len(), 800);
 }
 
 #[test]
@@ -372,7 +411,14 @@ fn told(rows: &[Row]) -> Vec<[String; 4]> {
             ],
         })
     };
-    rows.iter().filter_map(line).collect()
+    // An arrow stands at its message's first fate.
+    let mut ordered: Vec<&Row> = rows.iter().collect();
+    ordered.sort_by_cached_key(|row| {
+        let mut later = rows.iter().filter(|_| row.kind == "sent");
+        let fate = later.find(|fate| fate.cause == Some(row.seq));
+        fate.unwrap_or(row).seq
+    });
+    ordered.into_iter().filter_map(line).collect()
 }
 
 /// What Mermaid makes of a chart, or of all those of a page; `None` where there is no Mermaid.
