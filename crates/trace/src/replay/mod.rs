@@ -5,6 +5,7 @@
 //! same as going forward. Renderers read only these tables. `docs/replay.md` documents them.
 
 mod json;
+mod picture;
 pub(crate) mod tables;
 
 use serde::Serialize;

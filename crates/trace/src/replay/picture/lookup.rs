@@ -1,0 +1,229 @@
+//! A lookup in a frame: its target and requests on the ring, its shortlist, and the distance to the
+//! target after each hop.
+
+use std::collections::BTreeMap;
+
+use super::panel::{LEFT, Panel, TEXT, WIDTH};
+use super::scene::{CENTRE, REACH, Scene};
+use super::svg::{Font, Pen, Point, Svg, on_circle, towards};
+use crate::colours::{BAD, DATA, FAINT, INK, MUTED, NEUTRAL};
+use crate::replay::tables::{Operation, Progress, Row};
+use crate::replay::{Frame, Layout, Replay, begun};
+
+const MAX_SHORTLIST: usize = 30;
+const MAX_HOPS: usize = 16;
+const MAX_REQUESTS: usize = 100;
+
+/// The letter of each state of a candidate, its meaning and its colour.
+const STATES: [(char, &str, &str); 5] = [
+    ('h', "heard of", NEUTRAL),
+    ('w', "waiting", "#f3bd6a"),
+    ('s', "slow", "#e3a9cb"),
+    ('a', "answered", "#7fd1a8"),
+    ('f', "failed", "#f2a49e"),
+];
+
+pub(super) struct Lookup<'a> {
+    operation: &'a Row<Operation>,
+    now: &'a Progress,
+    /// Its steps up to the cursor.
+    steps: Vec<&'a Progress>,
+}
+
+impl<'a> Lookup<'a> {
+    /// Returns the running lookup that has come farthest, or the replay's only one.
+    pub(super) fn at(replay: &'a Replay, frame: &Frame<'a>) -> Option<Self> {
+        let past = begun(&replay.progress, frame.cursor);
+        let is_only = |last: &&Row<Progress>| {
+            replay
+                .progress
+                .iter()
+                .all(|row| row.operation == last.operation)
+        };
+        let farthest = frame.progress.iter().copied().max_by_key(|row| row.hop);
+        let now = farthest.or_else(|| past.last().filter(is_only))?;
+        // A restarted peer numbers its operations from 1 again.
+        let mut operations = begun(&replay.operations, now.begins()).iter();
+        let operation = operations.rfind(|row| row.name == now.operation)?;
+        let is_own =
+            |row: &&Row<Progress>| row.operation == now.operation && row.record >= operation.record;
+        let steps = past.iter().filter(is_own).map(|row| &row.data).collect();
+        Some(Self {
+            operation,
+            now,
+            steps,
+        })
+    }
+
+    pub(super) fn owns(&self, operation: Option<&str>) -> bool {
+        operation == Some(&self.operation.name)
+    }
+
+    /// Draws a line to each peer that was asked so far.
+    pub(super) fn draw_requests(&self, scene: &Scene<'_>, svg: &mut Svg) {
+        let sent = begun(&scene.replay.messages, scene.frame.cursor).iter();
+        let sent = sent
+            .filter(|row| row.from == self.operation.peer && self.owns(row.operation.as_deref()));
+        for request in sent.take(MAX_REQUESTS) {
+            if let Some((from, to)) = scene.place(request.from).zip(scene.place(request.to)) {
+                svg.line(&[from, to], Pen::new(FAINT, 0.8));
+            }
+        }
+    }
+
+    /// Marks the shortlist, the closest peer of each hop, the peer that asks, and the target.
+    pub(super) fn draw_marks(&self, scene: &Scene<'_>, svg: &mut Svg) {
+        let radius = scene.radius.max(4.0);
+        for (peer, colour) in self.shortlist().filter(|_| scene.radius < 12.0) {
+            if let Some(at) = scene.place(peer) {
+                svg.circle(at, radius, colour, Pen::new(INK, 0.6));
+            }
+        }
+        let Some(origin) = scene.place(self.operation.peer) else {
+            return;
+        };
+        // Later hops land next to each other, so each is marked a step further inside the ring.
+        let (mut last, mut inset) = (origin, radius);
+        for (hop, (_, closest)) in self.hops() {
+            let Some(peer) = closest.and_then(|peer| scene.place(peer)) else {
+                continue;
+            };
+            inset = (inset + 30.0).min(REACH);
+            let at = towards(peer, CENTRE, inset);
+            svg.line(&[peer, at], Pen::new(DATA, 0.8).dashed(true));
+            svg.arrow(
+                towards(last, at, 9.0),
+                towards(at, last, 9.0),
+                Pen::new(DATA, 1.8),
+            );
+            svg.circle(at, 9.0, DATA, Pen::NONE);
+            svg.text(
+                (at.0, at.1 + 4.0),
+                &hop.to_string(),
+                Font::new(11.0).colour("white").bold().middle(),
+            );
+            last = at;
+        }
+        svg.circle(origin, radius + 3.0, "none", Pen::new(INK, 2.5));
+        let font = TEXT.bold().middle().halo();
+        let asker = format!("p{} asks", self.operation.peer);
+        svg.text(towards(origin, CENTRE, -radius - 36.0), &asker, font);
+        if let Some(target) = self
+            .operation
+            .target
+            .filter(|_| scene.replay.layout == Layout::Ring)
+        {
+            let at = |gap: f64| on_circle(CENTRE, REACH + radius + gap, target);
+            svg.arrow(at(26.0), at(2.0), Pen::new(BAD, 3.0));
+            svg.text((at(44.0).0, at(38.0).1 + 4.0), "target", font.colour(BAD));
+        }
+    }
+
+    pub(super) fn draw_progress(&self, panel: &mut Panel<'_>) {
+        panel.heading(&format!("{}: {}", self.operation.name, self.operation.call));
+        if self.steps.iter().any(|step| step.distance.is_some()) {
+            panel.heading("log₂ of the distance from the closest known peer to the target");
+            self.draw_distances(panel);
+        }
+        if !self.now.shortlist.is_empty() {
+            panel.heading("shortlist, closest first");
+            self.draw_shortlist(panel);
+        }
+    }
+
+    /// The distance and the closest peer at the end of each hop.
+    fn hops(&self) -> Vec<(u64, (f64, Option<u32>))> {
+        let mut hops = BTreeMap::new();
+        for step in &self.steps {
+            hops.extend(
+                step.distance
+                    .map(|distance| (step.hop, (distance, step.shortlist.first().copied()))),
+            );
+        }
+        hops.into_iter().take(MAX_HOPS).collect()
+    }
+
+    fn shortlist(&self) -> impl Iterator<Item = (u32, &'static str)> {
+        let colour = |letter| {
+            STATES
+                .iter()
+                .find(|state| state.0 == letter)
+                .map_or(NEUTRAL, |state| state.2)
+        };
+        let peers = self.now.shortlist.iter().copied();
+        peers
+            .zip(self.now.states.chars().map(colour))
+            .take(MAX_SHORTLIST)
+    }
+
+    fn draw_distances(&self, panel: &mut Panel<'_>) {
+        let hops = self.hops();
+        let distances = || hops.iter().map(|(_, (distance, _))| *distance);
+        let (low, high) = (
+            distances().fold(f64::MAX, f64::min),
+            distances().fold(0.0, f64::max),
+        );
+        let (top, bottom) = (panel.y + 26.0, panel.y + 140.0);
+        let pitch = (WIDTH / hops.len() as f64).min(110.0);
+        let place = |(column, distance): (usize, f64)| {
+            let fall = (high - distance) / (high - low).max(1.0);
+            (
+                LEFT + pitch * (column as f64 + 0.5),
+                top + (bottom - top - 14.0) * fall,
+            )
+        };
+        let points: Vec<Point> = distances().enumerate().map(place).collect();
+        let (svg, font) = (&mut *panel.svg, Font::new(11.0).middle().halo());
+        svg.line(
+            &[(LEFT, top - 14.0), (LEFT, bottom), (LEFT + WIDTH, bottom)],
+            Pen::new(FAINT, 1.0),
+        );
+        svg.line(&points, Pen::new(DATA, 2.0));
+        for ((hop, (distance, closest)), (x, y)) in hops.iter().zip(points) {
+            svg.circle((x, y), 4.0, DATA, Pen::NONE);
+            svg.text((x, y - 9.0), &format!("{distance:.1}"), font.bold());
+            svg.text((x, bottom + 14.0), &format!("hop {hop}"), font);
+            if let Some(peer) = closest {
+                svg.text((x, bottom + 28.0), &format!("p{peer}"), font.colour(MUTED));
+            }
+        }
+        panel.y = bottom + 28.0;
+    }
+
+    fn draw_shortlist(&self, panel: &mut Panel<'_>) {
+        let (top, font) = (panel.y + 6.0, Font::new(10.0).middle());
+        let mut chip = |place: usize, width: f64, top: f64, text: &str, colour| {
+            let x = LEFT + width * place as f64;
+            panel
+                .svg
+                .rect((x, top), (width - 3.0, 19.0), colour, Pen::NONE);
+            panel
+                .svg
+                .text((x + width / 2.0 - 1.5, top + 13.0), text, font);
+            top + 22.0
+        };
+        let mut bottom = top;
+        for (place, ((peer, colour), letter)) in
+            self.shortlist().zip(self.now.states.chars()).enumerate()
+        {
+            let top = top + 22.0 * (place / 10) as f64;
+            bottom = chip(
+                place % 10,
+                WIDTH / 10.0,
+                top,
+                &format!("p{peer} {letter}"),
+                colour,
+            );
+        }
+        for (place, (letter, meaning, colour)) in STATES.into_iter().enumerate() {
+            chip(
+                place,
+                81.0,
+                bottom + 6.0,
+                &format!("{letter}: {meaning}"),
+                colour,
+            );
+        }
+        panel.y = bottom + 25.0;
+    }
+}

@@ -1,0 +1,130 @@
+//! Still pictures of a [`Replay`], and an animation for Vega. They read only its tables.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `scene` | a frame, arranged by peer |
+//! | `network`, `panel`, `cells`, `lookup` | the parts of a frame's picture |
+//! | `space_time`, `timeline` | the space-time diagram and its rows |
+//! | `vega` | the Vega specification |
+//! | `svg` | shapes and escaped text |
+//!
+//! An SVG has no script, style sheet or link, so it also works inside an `<img>`.
+
+mod cells;
+mod lookup;
+mod network;
+mod panel;
+mod scene;
+mod space_time;
+mod svg;
+#[cfg(test)]
+mod tests;
+mod timeline;
+mod vega;
+
+use std::collections::BTreeSet;
+
+use self::scene::Scene;
+use self::svg::{Font, Svg};
+use super::tables::{Message, StateValue};
+use super::{Cursor, Replay};
+use crate::colours;
+
+const FRAME_WIDTH: f64 = 1140.0;
+
+impl Replay {
+    /// Draws the frame at `cursor` as SVG: the peers and their messages, and beside them their
+    /// state, the latest decisions and the progress of a lookup.
+    #[must_use]
+    pub fn frame_svg(&self, cursor: Cursor) -> String {
+        let (scene, mut svg) = (Scene::new(self, cursor), Svg::default());
+        let time = format!("{:.3} s", cursor.time.min(self.end));
+        svg.text(
+            (20.0, 32.0),
+            &self.title,
+            Font::new(18.0).bold().within(960.0),
+        );
+        svg.text(
+            (FRAME_WIDTH - 20.0, 32.0),
+            &time,
+            Font::new(18.0).bold().end(),
+        );
+        let height = network::draw(&scene, &mut svg).max(panel::draw(&scene, &mut svg));
+        svg.finish(FRAME_WIDTH, height + 10.0, &self.title)
+    }
+
+    /// Draws a space-time diagram as SVG: a line for each peer, time running down, and a slanted
+    /// arrow for each message. It ends after 200 messages, 30 peers or 600 rows, and then says so.
+    #[must_use]
+    pub fn space_time_svg(&self) -> String {
+        space_time::draw(self)
+    }
+
+    /// Returns a Vega 5 specification that animates the peers, their roles and the first 20,000
+    /// messages, with a slider for the time.
+    #[must_use]
+    pub fn vega(&self) -> String {
+        vega::specification(self)
+    }
+
+    /// The median time that the first messages took, in seconds.
+    fn typical_latency(&self) -> f64 {
+        let latencies = self
+            .messages
+            .iter()
+            .filter_map(|row| Some(row.end? - row.start));
+        let mut latencies: Vec<f64> = latencies.filter(|time| *time > 0.0).take(1000).collect();
+        latencies.sort_by(f64::total_cmp);
+        latencies.get(latencies.len() / 2).copied().unwrap_or(0.001)
+    }
+}
+
+/// The colours of message types and roles, which are the same at every moment of a replay.
+struct Palette<'a> {
+    types: Vec<&'a str>,
+    roles: Vec<&'a str>,
+}
+
+impl<'a> Palette<'a> {
+    fn of(replay: &'a Replay) -> Self {
+        let roles = replay.states.iter().filter_map(|row| match &row.value {
+            StateValue::Role(role) => Some(role.as_str()),
+            _ => None,
+        });
+        Self {
+            types: distinct(replay.messages.iter().map(|row| row.r#type)),
+            roles: distinct(roles),
+        }
+    }
+
+    fn message(&self, r#type: &str) -> &'static str {
+        let index = self.types.iter().position(|known| *known == r#type);
+        colours::strong(index.unwrap_or_default())
+    }
+
+    fn role(&self, role: &str) -> &'static str {
+        colours::role(role, &self.roles)
+    }
+}
+
+/// Each word once, in the order of first appearance.
+fn distinct<'a>(words: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+    let mut seen = BTreeSet::new();
+    words.filter(|word| seen.insert(*word)).collect()
+}
+
+impl Message {
+    /// "p0 → p1 APPEND".
+    fn heading(&self) -> String {
+        format!("p{} → p{} {}", self.from, self.to, self.r#type)
+    }
+
+    /// Why it was dropped, in words.
+    fn loss(&self) -> String {
+        match self.reason.unwrap_or("loss") {
+            "loss" => "lost".to_owned(),
+            "fault" => "lost to a fault".to_owned(),
+            reason => format!("lost: {}", reason.replace('_', " ")),
+        }
+    }
+}

@@ -1,0 +1,334 @@
+//! The left half of a frame: peers, partitions, links and messages, and a legend below them.
+
+use std::collections::BTreeMap;
+
+use super::distinct;
+use super::scene::{CENTRE, Figure, REACH, Scene};
+use super::svg::{Font, Pen, Point, Svg, beside, between, towards};
+use crate::colours::{self, BAD, BYZANTINE, DATA, FAINT, INK, MUTED, NEUTRAL};
+use crate::replay::tables::{LinkKind, Message, Row, StateValue};
+
+/// The maximum number of links or messages drawn. More would merge into a disc.
+const MAX_LINES: usize = 600;
+
+/// The smallest radius of a disc that holds a role and a value.
+const ROOMY: f64 = 30.0;
+
+/// Draws the network, and returns its lower edge.
+pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
+    let mut legend = Vec::new();
+    sides(scene, svg, &mut legend);
+    if let Some(lookup) = &scene.lookup {
+        lookup.draw_requests(scene, svg);
+    } else {
+        links(scene, svg, &mut legend);
+    }
+    for figure in scene.peers.values() {
+        disc(scene, figure, svg);
+    }
+    for message in sample(&scene.messages) {
+        flight(scene, message, svg);
+    }
+    captions(scene, svg, &mut legend);
+    if let Some(lookup) = &scene.lookup {
+        lookup.draw_marks(scene, svg);
+    }
+    let types = distinct(scene.messages.iter().map(|message| message.r#type));
+    let types = types.into_iter().take(8);
+    legend.extend(types.map(|name| (Some(scene.palette.message(name)), name.to_owned())));
+    draw_legend(&legend, svg)
+}
+
+/// An entry of the legend: a colour, if it has one, and its meaning.
+type Key = (Option<&'static str>, String);
+
+fn sample<T>(all: &[T]) -> impl Iterator<Item = &T> {
+    all.iter().step_by(all.len().div_ceil(MAX_LINES).max(1))
+}
+
+fn sides(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
+    let partitions = scene
+        .frame
+        .faults
+        .iter()
+        .filter_map(|fault| fault.sides.as_ref());
+    for (index, side) in partitions.flatten().take(8).enumerate() {
+        let (fill, name) = (colours::side(index), format!("side {}", index + 1));
+        let mut places: Vec<Point> = side.iter().filter_map(|peer| scene.place(*peer)).collect();
+        if scene.radius < ROOMY {
+            for place in &places {
+                svg.circle(*place, scene.radius + 6.0, fill, Pen::NONE);
+            }
+            legend.push((
+                Some(fill),
+                format!("{name} of the partition: {}", side.len()),
+            ));
+            continue;
+        }
+        let count = places.len() as f64;
+        let sum = places
+            .iter()
+            .fold((0.0, 0.0), |sum, at| (sum.0 + at.0, sum.1 + at.1));
+        let mut middle = (sum.0 / count, sum.1 / count);
+        if let [only] = places[..] {
+            middle = towards(only, CENTRE, scene.radius + 28.0);
+            places.push(middle);
+        }
+        let angle = |at: &Point| (at.1 - middle.1).atan2(at.0 - middle.0);
+        places.sort_by(|a, b| angle(a).total_cmp(&angle(b)));
+        svg.polygon(
+            &places,
+            fill,
+            Pen::new(fill, 2.0 * scene.radius + 26.0).faded(0.8),
+        );
+        svg.text(middle, &name, Font::new(13.0).bold().colour(BAD).middle());
+    }
+}
+
+/// Draws the transfers or, if there are none, the contacts and connections.
+fn links(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
+    let (transfers, others): (Vec<&Row<_>>, Vec<_>) = scene
+        .frame
+        .links
+        .iter()
+        .partition(|link| link.kind == LinkKind::Transfer);
+    if let Some(fastest) = transfers
+        .iter()
+        .filter_map(|link| link.rate)
+        .reduce(f64::max)
+    {
+        for link in sample(&transfers) {
+            let width = 0.6 + 7.0 * link.rate.unwrap_or(0.0) / fastest.max(1.0);
+            if let Some((from, to)) = route(scene, link.from, link.to) {
+                svg.arrow(from, to, Pen::new(DATA, width).faded(0.55));
+            }
+        }
+        let text = format!(
+            "arrows: {} transfers, the widest {:.0} kB/s",
+            transfers.len(),
+            fastest / 1e3
+        );
+        return legend.push((None, text));
+    }
+    let mut pairs: Vec<(u32, u32)> = others.iter().map(|link| (link.from, link.to)).collect();
+    for (id, figure) in &scene.peers {
+        pairs.extend(
+            figure
+                .contacts()
+                .filter(|_| !figure.is("down"))
+                .map(|to| (*id, to)),
+        );
+    }
+    for (from, to) in sample(&pairs) {
+        if let Some((from, to)) = scene.place(*from).zip(scene.place(*to)) {
+            svg.line(&[from, to], Pen::new(FAINT, 0.6).faded(0.6));
+        }
+    }
+    if !pairs.is_empty() {
+        let drawn = sample(&pairs).count();
+        legend.push((
+            None,
+            format!("grey lines: {drawn} of {} links", pairs.len()),
+        ));
+    }
+}
+
+/// The line from one disc's edge to another's, shifted so that the two directions do not overlap.
+fn route(scene: &Scene<'_>, from: u32, to: u32) -> Option<(Point, Point)> {
+    let (from, to) = (scene.place(from)?, scene.place(to)?);
+    let (gap, shift) = (scene.radius + 4.0, scene.radius / 6.0);
+    let (start, end) = (towards(from, to, gap), towards(to, from, gap));
+    Some((beside(start, to, shift), beside(end, from, -shift)))
+}
+
+fn flight(scene: &Scene<'_>, message: &Row<Message>, svg: &mut Svg) {
+    let Some((from, to)) = route(scene, message.from, message.to) else {
+        return;
+    };
+    let (colour, is_busy) = (
+        scene.palette.message(message.r#type),
+        scene.messages.len() > 40,
+    );
+    let trail = Pen::new(colour, if is_busy { 0.6 } else { 1.8 }).faded(0.6);
+    if scene.is_lost(message) {
+        let end = between(from, to, 0.45);
+        svg.line(&[from, end], trail.dashed(true));
+        svg.cross(end, if is_busy { 3.0 } else { 5.0 }, Pen::new(BAD, 2.0));
+        if scene.messages.len() <= 12 {
+            svg.text(
+                (end.0, end.1 + 18.0),
+                &message.loss(),
+                Font::new(10.0).colour(BAD).middle().halo(),
+            );
+        }
+        return;
+    }
+    let duration = message
+        .end
+        .map(|end| end - message.start)
+        .filter(|time| *time > 0.0);
+    let fraction = duration.map_or(0.5, |time| (scene.frame.cursor.time - message.start) / time);
+    let at = between(from, to, fraction.clamp(0.12, 0.95));
+    svg.line(&[from, at], trail);
+    svg.circle(at, if is_busy { 2.5 } else { 6.0 }, colour, Pen::NONE);
+}
+
+/// A peer that is down is hollow, a paused one is in a square, and a Byzantine one in a diamond.
+fn disc(scene: &Scene<'_>, figure: &Figure<'_>, svg: &mut Svg) {
+    let ((x, y), radius) = (figure.at, scene.radius);
+    if figure.is("byzantine") {
+        let reach = 1.45 * radius + 3.0;
+        let corners = [
+            (x, y - reach),
+            (x + reach, y),
+            (x, y + reach),
+            (x - reach, y),
+        ];
+        svg.polygon(
+            &corners,
+            "#ecdcf3",
+            Pen::new(BYZANTINE, (radius / 4.0).clamp(1.0, 2.0)),
+        );
+    }
+    if figure.is("paused") {
+        let half = radius + 2.0;
+        svg.rect(
+            (x - half, y - half),
+            (2.0 * half, 2.0 * half),
+            "none",
+            Pen::new(INK, 1.5),
+        );
+    }
+    if figure.is("down") {
+        svg.circle(
+            figure.at,
+            radius,
+            "white",
+            Pen::new(FAINT, 1.2).dashed(true),
+        );
+        let pen = Pen::new(BAD, 1.4).faded(if radius < 12.0 { 1.0 } else { 0.3 });
+        return svg.cross(figure.at, 0.7 * radius + 0.5, pen);
+    }
+    let fill = figure
+        .role()
+        .map_or(NEUTRAL, |role| scene.palette.role(role));
+    svg.circle(figure.at, radius, fill, Pen::new(MUTED, 0.5));
+    if let Some(left) = time_left(figure, scene.frame.cursor.time).filter(|_| radius >= 12.0) {
+        svg.arc(figure.at, radius + 2.0, left, Pen::new(MUTED, 3.5));
+    }
+}
+
+/// The fraction of a peer's first countdown that is left.
+fn time_left(figure: &Figure<'_>, now: f64) -> Option<f64> {
+    figure.states.iter().find_map(|state| match state.value {
+        StateValue::Countdown { set, due } if due > now && due > set => {
+            Some((due - now) / (due - set))
+        }
+        _ => None,
+    })
+}
+
+/// Writes names, roles and conditions: inside large discs, and beside the few small ones that
+/// differ from the rest.
+fn captions(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for figure in scene.peers.values() {
+        status(figure).for_each(|word| *counts.entry(word).or_default() += 1);
+    }
+    for figure in scene.peers.values() {
+        if scene.radius >= ROOMY {
+            inscribe(figure, scene.radius, svg);
+            continue;
+        }
+        let is_rare = |word: &&str| counts[word] <= 8 && 2 * counts[word] < scene.peers.len();
+        let mut words: Vec<&str> = status(figure).filter(is_rare).collect();
+        if scene.radius >= 12.0 {
+            svg.text(
+                (figure.at.0, figure.at.1 + 3.5),
+                figure.label,
+                Font::new(10.0).middle(),
+            );
+        } else if !words.is_empty() || scene.peers.len() <= 40 {
+            words.insert(0, figure.label);
+        }
+        if !words.is_empty() {
+            let (x, y) = towards(figure.at, CENTRE, -scene.radius - 17.0);
+            svg.text(
+                (x, y + 4.0),
+                &words.join(" "),
+                Font::new(10.0).middle().halo().within(110.0),
+            );
+        }
+    }
+    if scene.radius < ROOMY {
+        legend.push((None, format!("{} peers", scene.peers.len())));
+        legend.extend(counts.into_iter().take(10).map(|(word, count)| match word {
+            "down" => (None, format!("× down: {count}")),
+            "paused" => (None, format!("□ paused: {count}")),
+            "Byzantine" => (None, format!("◇ Byzantine: {count}")),
+            role => (Some(scene.palette.role(role)), format!("{role}: {count}")),
+        }));
+    }
+    let mut states = scene.frame.states.iter().filter(|_| scene.radius >= 12.0);
+    if let Some(timer) = states.find(|state| matches!(state.value, StateValue::Countdown { .. })) {
+        legend.push((None, format!("arc: time left of {}", timer.field)));
+    }
+}
+
+/// The role of a peer that is up, and its conditions.
+fn status<'a>(figure: &Figure<'a>) -> impl Iterator<Item = &'a str> {
+    let role = figure.role().filter(|_| !figure.is("down"));
+    role.into_iter()
+        .chain(figure.conditions().map(|word| -> &'a str { word }))
+}
+
+fn inscribe(figure: &Figure<'_>, radius: f64, svg: &mut Svg) {
+    let (x, y) = figure.at;
+    let colour = if figure.is("down") { MUTED } else { INK };
+    let font = Font::new(11.0)
+        .colour(colour)
+        .middle()
+        .within(2.0 * radius - 4.0);
+    let lines = figure
+        .role()
+        .map(str::to_owned)
+        .into_iter()
+        .chain(figure.values());
+    let lines: Vec<String> = lines.take(2).collect();
+    let top = y + 5.0 - 7.0 * lines.len() as f64;
+    svg.text(
+        (x, top),
+        figure.label,
+        Font::new(14.0).colour(colour).bold().middle(),
+    );
+    for (line, row) in lines.iter().zip(1..) {
+        svg.text((x, top + 13.0 * f64::from(row)), line, font);
+    }
+    let conditions: Vec<&str> = figure.conditions().collect();
+    if !conditions.is_empty() {
+        let colour = if figure.is("byzantine") {
+            BYZANTINE
+        } else {
+            BAD
+        };
+        let font = Font::new(12.0).colour(colour).bold().middle().halo();
+        svg.text((x, y + radius + 14.0), &conditions.join(", "), font);
+    }
+}
+
+fn draw_legend(legend: &[Key], svg: &mut Svg) -> f64 {
+    let font = Font::new(12.0).within(480.0);
+    let (mut x, mut y) = (20.0, CENTRE.1 + REACH + 72.0);
+    for (colour, text) in legend {
+        if x > 20.0 && x + font.width(text) > 540.0 {
+            (x, y) = (20.0, y + 20.0);
+        }
+        if let Some(colour) = colour {
+            svg.circle((x + 6.0, y - 4.0), 6.0, colour, Pen::new(MUTED, 0.5));
+            x += 17.0;
+        }
+        svg.text((x, y), text, font);
+        x += font.width(text) + 22.0;
+    }
+    y + 6.0
+}

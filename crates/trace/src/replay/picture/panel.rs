@@ -1,0 +1,180 @@
+//! The right half of a frame: state, faults, the latest decisions and the messages in flight.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::cells;
+use super::scene::{Figure, Scene};
+use super::svg::{Font, Svg};
+use crate::colours::{BAD, INK, MUTED};
+use crate::replay::tables::{Fate, Note, NoteKind, Row, StateValue};
+
+pub(super) const LEFT: f64 = 580.0;
+pub(super) const WIDTH: f64 = 540.0;
+pub(super) const TEXT: Font = Font::new(12.0);
+
+/// The maximum number of peers whose state is written out side by side.
+pub(super) const MAX_SIDE_BY_SIDE: usize = 12;
+
+/// The maximum number of entries in a list.
+const MAX_LISTED: usize = 6;
+
+/// A column that is filled from the top.
+pub(super) struct Panel<'s> {
+    pub(super) svg: &'s mut Svg,
+    /// The lower edge of what is written.
+    pub(super) y: f64,
+}
+
+impl Panel<'_> {
+    pub(super) fn heading(&mut self, text: &str) {
+        self.y += 28.0;
+        self.svg.text(
+            (LEFT, self.y),
+            text,
+            TEXT.bold().colour(MUTED).within(WIDTH),
+        );
+        self.y += 3.0;
+    }
+
+    /// Writes `text` in up to three lines, after a label in a column `indent` pixels wide.
+    fn entry(&mut self, label: &str, indent: f64, text: &str, font: Font) {
+        self.svg.text(
+            (LEFT, self.y + 17.0),
+            label,
+            TEXT.colour(MUTED).within(indent),
+        );
+        let font = font.within(WIDTH - indent);
+        for line in font.wrap(text, 3) {
+            self.y += 17.0;
+            self.svg.text((LEFT + indent, self.y), line, font);
+        }
+    }
+}
+
+/// Draws the panel, and returns its lower edge.
+pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
+    let mut panel = Panel { svg, y: 44.0 };
+    if let Some(lookup) = &scene.lookup {
+        lookup.draw_progress(&mut panel);
+    } else {
+        cells::draw(scene, &mut panel);
+        states(scene, &mut panel);
+    }
+    faults(scene, &mut panel);
+    decisions(scene, &mut panel);
+    messages(scene, &mut panel);
+    panel.y + 6.0
+}
+
+fn states(scene: &Scene<'_>, panel: &mut Panel<'_>) {
+    if scene.peers.len() > MAX_SIDE_BY_SIDE || scene.frame.states.is_empty() {
+        return;
+    }
+    panel.heading("state");
+    for figure in scene.peers.values() {
+        let font = TEXT.colour(if figure.is("down") { MUTED } else { INK });
+        panel.entry(figure.label, 44.0, &summary(figure), font);
+    }
+}
+
+/// A peer's fields in one line, except those that are drawn.
+fn summary(figure: &Figure<'_>) -> String {
+    let mut parts: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    let mut words: Vec<String> = figure.conditions().map(str::to_owned).collect();
+    for state in &figure.states {
+        let items = parts.entry(&state.field).or_default();
+        match &state.value {
+            StateValue::Role(role) => words.push(role.clone()),
+            StateValue::Buckets { peers, .. } => {
+                items.extend(peers.iter().map(|id| format!("p{id}")))
+            }
+            StateValue::Tree { label, .. } => items.push(label.clone()),
+            _ => {}
+        }
+    }
+    words.extend(figure.values());
+    parts.retain(|_, items| !items.is_empty());
+    words.extend(
+        parts
+            .iter()
+            .map(|(field, items)| format!("{field} [{}]", items.join(" "))),
+    );
+    words.join(", ")
+}
+
+fn faults(scene: &Scene<'_>, panel: &mut Panel<'_>) {
+    let faults = &scene.frame.faults;
+    if !faults.is_empty() {
+        panel.heading(&format!("faults in effect: {}", faults.len()));
+    }
+    for fault in &faults[faults.len().saturating_sub(MAX_LISTED)..] {
+        panel.entry(
+            &format!("{:.3}", fault.start),
+            66.0,
+            &fault.text,
+            TEXT.colour(BAD),
+        );
+    }
+}
+
+fn decisions(scene: &Scene<'_>, panel: &mut Panel<'_>) {
+    let notes = latest_notes(scene);
+    if !notes.is_empty() {
+        panel.heading("latest decisions and events");
+    }
+    for (age, note) in notes.iter().enumerate().rev() {
+        let font = match note.kind {
+            NoteKind::Violation => TEXT.bold().colour(BAD),
+            _ if age == 0 => TEXT.bold(),
+            _ => TEXT,
+        };
+        panel.entry(&format!("{:.3}", note.start), 66.0, &note.text, font);
+    }
+}
+
+/// The notes worth listing, newest first. Of those that differ only in numbers, such as a leader's
+/// commits, only the newest is kept, so that they do not push out its election.
+fn latest_notes<'a>(scene: &Scene<'a>) -> Vec<&'a Row<Note>> {
+    let all = &scene.replay.notes;
+    let begun = crate::replay::begun(all, scene.frame.cursor).iter().rev();
+    if let Some(lookup) = &scene.lookup {
+        let own = begun.filter(|note| lookup.owns(note.operation.as_deref()));
+        return own.take(MAX_LISTED).collect();
+    }
+    let has_decisions = all.iter().any(|note| note.kind == NoteKind::Decision);
+    let mut seen = BTreeSet::new();
+    let notes = begun.filter(|note| match note.kind {
+        NoteKind::Step => false,
+        NoteKind::Event | NoteKind::Command => !has_decisions,
+        NoteKind::Decision => seen.insert((note.peer, note.text.replace(char::is_numeric, ""))),
+        NoteKind::Fault | NoteKind::Violation => true,
+    });
+    notes.take(MAX_LISTED).collect()
+}
+
+fn messages(scene: &Scene<'_>, panel: &mut Panel<'_>) {
+    let lost = scene
+        .messages
+        .iter()
+        .filter(|row| scene.is_lost(row))
+        .count();
+    match (scene.messages.len() - lost, lost) {
+        (0, 0) => {}
+        (flying, 0) => panel.heading(&format!("messages: {flying} in flight")),
+        (flying, _) => panel.heading(&format!("messages: {flying} in flight, {lost} just lost")),
+    }
+    for message in scene.messages.iter().take(MAX_LISTED) {
+        let fate = match message.fate {
+            Fate::Dropped if scene.is_lost(message) => format!(" ({})", message.loss()),
+            Fate::Dropped => " (will be lost)".to_owned(),
+            _ if message.duplicate => " (duplicate)".to_owned(),
+            _ => String::new(),
+        };
+        let text = format!("{}{fate} {}", message.heading(), message.fields);
+        let font = TEXT
+            .colour(scene.palette.message(message.r#type))
+            .within(WIDTH);
+        panel.y += 17.0;
+        panel.svg.text((LEFT, panel.y), &text, font);
+    }
+}

@@ -1,0 +1,183 @@
+//! [`Scene`]: a frame arranged by peer, with everything placed.
+
+use std::collections::BTreeMap;
+
+use super::Palette;
+use super::lookup::Lookup;
+use super::svg::{Point, distance};
+use crate::replay::tables::{Fate, LinkKind, Message, Peer, Row, State, StateValue};
+use crate::replay::{Cursor, Frame, Layout, Replay};
+
+/// The centre of the square in which peers are drawn.
+pub(super) const CENTRE: Point = (285.0, 310.0);
+
+/// The distance from [`CENTRE`] to the outermost peers.
+pub(super) const REACH: f64 = 205.0;
+
+pub(super) struct Scene<'a> {
+    pub(super) replay: &'a Replay,
+    pub(super) frame: Frame<'a>,
+    pub(super) palette: Palette<'a>,
+    pub(super) peers: BTreeMap<u32, Figure<'a>>,
+    /// The radius of a peer's disc.
+    pub(super) radius: f64,
+    /// The messages in flight and those just lost; during a lookup, only its own.
+    pub(super) messages: Vec<&'a Row<Message>>,
+    pub(super) lookup: Option<Lookup<'a>>,
+}
+
+/// One peer at the cursor.
+pub(super) struct Figure<'a> {
+    pub(super) label: &'a str,
+    pub(super) at: Point,
+    /// In the order in which the peer first showed them.
+    pub(super) states: Vec<&'a State>,
+    /// The kinds of its faults that show on the peer: `down`, `paused`, `byzantine`.
+    faults: Vec<&'a str>,
+}
+
+impl<'a> Scene<'a> {
+    pub(super) fn new(replay: &'a Replay, cursor: Cursor) -> Self {
+        let frame = replay.at(cursor);
+        let is_transferring = frame
+            .links
+            .iter()
+            .any(|link| link.kind == LinkKind::Transfer);
+        let lookup = Lookup::at(replay, &frame).filter(|_| !is_transferring);
+        let mut messages = frame.messages.clone();
+        messages.extend(just_lost(replay, cursor));
+        if let Some(lookup) = &lookup {
+            messages.retain(|message| lookup.owns(message.operation.as_deref()));
+        }
+        let peers = figures(replay, &frame);
+        Self {
+            replay,
+            palette: Palette::of(replay),
+            radius: radius(replay.layout, &peers),
+            frame,
+            peers,
+            messages,
+            lookup,
+        }
+    }
+
+    pub(super) fn place(&self, peer: u32) -> Option<Point> {
+        Some(self.peers.get(&peer)?.at)
+    }
+
+    /// Whether `message` was dropped at or before the cursor.
+    pub(super) fn is_lost(&self, message: &Row<Message>) -> bool {
+        !message.is_active(self.frame.cursor)
+    }
+}
+
+impl<'a> Figure<'a> {
+    pub(super) fn role(&self) -> Option<&'a str> {
+        self.states.iter().find_map(|state| match &state.value {
+            StateValue::Role(role) => Some(role.as_str()),
+            _ => None,
+        })
+    }
+
+    pub(super) fn is(&self, fault: &str) -> bool {
+        self.faults.contains(&fault)
+    }
+
+    /// Its faults as words.
+    pub(super) fn conditions(&self) -> impl Iterator<Item = &'static str> {
+        let all = [
+            ("down", "down"),
+            ("paused", "paused"),
+            ("byzantine", "Byzantine"),
+        ];
+        all.into_iter()
+            .filter(|(kind, _)| self.is(kind))
+            .map(|(_, word)| word)
+    }
+
+    /// Its values, such as "term 2".
+    pub(super) fn values(&self) -> impl Iterator<Item = String> {
+        self.states.iter().filter_map(|state| match &state.value {
+            StateValue::Value(value) => Some(format!("{} {value}", state.field)),
+            _ => None,
+        })
+    }
+
+    /// The peers in its tables.
+    pub(super) fn contacts(&self) -> impl Iterator<Item = u32> {
+        let tables = self.states.iter().filter_map(|state| match &state.value {
+            StateValue::Buckets { peers, .. } => Some(peers),
+            _ => None,
+        });
+        tables.flatten().copied()
+    }
+}
+
+/// A loss is often recorded at the instant of sending, so it stays visible for a typical latency.
+fn just_lost(replay: &Replay, cursor: Cursor) -> impl Iterator<Item = &Row<Message>> {
+    let since = cursor.time - replay.typical_latency();
+    replay.messages.iter().filter(move |row| {
+        row.fate == Fate::Dropped
+            && row
+                .ends()
+                .is_some_and(|end| end <= cursor && end.time >= since)
+    })
+}
+
+fn figures<'a>(replay: &'a Replay, frame: &Frame<'a>) -> BTreeMap<u32, Figure<'a>> {
+    let offset = |peer: &Peer| (peer.x - 0.5).abs().max((peer.y - 0.5).abs());
+    let extent = match replay.peers.first() {
+        Some(peer) if matches!(replay.layout, Layout::Ring | Layout::Circle) => {
+            distance((peer.x, peer.y), (0.5, 0.5))
+        }
+        _ => replay.peers.iter().map(offset).fold(0.0, f64::max),
+    };
+    let scale = REACH / extent.max(0.1);
+    let figure = |peer: &'a Peer| Figure {
+        label: &peer.label,
+        at: (
+            CENTRE.0 + (peer.x - 0.5) * scale,
+            CENTRE.1 + (peer.y - 0.5) * scale,
+        ),
+        states: Vec::new(),
+        faults: Vec::new(),
+    };
+    let mut figures: BTreeMap<_, _> = replay
+        .peers
+        .iter()
+        .map(|peer| (peer.id, figure(peer)))
+        .collect();
+    let mut order = BTreeMap::new();
+    for (position, state) in replay.states.iter().enumerate() {
+        order.entry(state.field.as_str()).or_insert(position);
+    }
+    let mut states = frame.states.clone();
+    states.sort_by_cached_key(|state| order.get(state.field.as_str()));
+    for state in states {
+        if let Some(figure) = figures.get_mut(&state.peer) {
+            figure.states.push(&state.data);
+        }
+    }
+    for fault in &frame.faults {
+        for peer in &fault.peers {
+            if let Some(figure) = figures.get_mut(peer) {
+                figure.faults.push(fault.kind);
+            }
+        }
+    }
+    figures
+}
+
+/// The largest radius at which few peers do not overlap; many become dots.
+fn radius(layout: Layout, peers: &BTreeMap<u32, Figure<'_>>) -> f64 {
+    if peers.len() > 64 {
+        let spread = if layout == Layout::Grid { 120.0 } else { 50.0 };
+        return (spread / (peers.len() as f64).sqrt()).clamp(1.5, 8.0);
+    }
+    let places: Vec<Point> = peers.values().map(|peer| peer.at).collect();
+    let gaps = places
+        .iter()
+        .enumerate()
+        .flat_map(|(index, one)| places[..index].iter().map(|other| distance(*one, *other)));
+    (gaps.fold(f64::INFINITY, f64::min) * 0.4).clamp(6.0, 38.0)
+}

@@ -1,0 +1,274 @@
+//! Writes SVG. All text passes through [`Svg::text`] or [`Svg::finish`], which escape it.
+
+use crate::colours::INK;
+use crate::sentence::clipped;
+
+pub(super) type Point = (f64, f64);
+
+/// The mean width of a character relative to the font size, in a wide sans-serif font.
+const CHARACTER_WIDTH: f64 = 0.58;
+
+/// How a line or an outline is drawn.
+#[derive(Clone, Copy)]
+pub(super) struct Pen {
+    colour: &'static str,
+    width: f64,
+    is_dashed: bool,
+    opacity: f64,
+}
+
+impl Pen {
+    pub(super) const NONE: Self = Self::new("none", 0.0);
+
+    pub(super) const fn new(colour: &'static str, width: f64) -> Self {
+        Self {
+            colour,
+            width,
+            is_dashed: false,
+            opacity: 1.0,
+        }
+    }
+
+    pub(super) fn dashed(self, is_dashed: bool) -> Self {
+        Self { is_dashed, ..self }
+    }
+
+    /// Sets the opacity of the whole shape, including its fill.
+    pub(super) fn faded(self, opacity: f64) -> Self {
+        Self { opacity, ..self }
+    }
+}
+
+/// How text is drawn.
+#[derive(Clone, Copy)]
+pub(super) struct Font {
+    size: f64,
+    colour: &'static str,
+    anchor: &'static str,
+    is_bold: bool,
+    has_halo: bool,
+    max_width: f64,
+}
+
+impl Font {
+    pub(super) const fn new(size: f64) -> Self {
+        Self {
+            size,
+            colour: INK,
+            anchor: "start",
+            is_bold: false,
+            has_halo: false,
+            max_width: 240.0,
+        }
+    }
+
+    pub(super) fn colour(self, colour: &'static str) -> Self {
+        Self { colour, ..self }
+    }
+
+    pub(super) fn bold(self) -> Self {
+        Self {
+            is_bold: true,
+            ..self
+        }
+    }
+
+    pub(super) fn middle(self) -> Self {
+        Self {
+            anchor: "middle",
+            ..self
+        }
+    }
+
+    pub(super) fn end(self) -> Self {
+        Self {
+            anchor: "end",
+            ..self
+        }
+    }
+
+    /// Adds a white outline, which keeps text readable on top of lines.
+    pub(super) fn halo(self) -> Self {
+        Self {
+            has_halo: true,
+            ..self
+        }
+    }
+
+    /// Cuts off text that would be wider than `max_width` pixels.
+    pub(super) fn within(self, max_width: f64) -> Self {
+        Self { max_width, ..self }
+    }
+
+    /// Estimates the width of `text` as drawn.
+    pub(super) fn width(self, text: &str) -> f64 {
+        text.chars().take(self.capacity() + 1).count() as f64 * self.advance()
+    }
+
+    /// Breaks `text` at spaces into at most `max` lines. The last holds all that is left.
+    pub(super) fn wrap(self, mut text: &str, max: usize) -> Vec<&str> {
+        let mut lines = Vec::new();
+        while lines.len() + 1 < max
+            && let Some((end, _)) = text.char_indices().nth(self.capacity())
+        {
+            let (line, rest) = text.split_at(text[..end].rfind(' ').unwrap_or(end));
+            lines.push(line);
+            text = rest.trim_start();
+        }
+        lines.push(text);
+        lines
+    }
+
+    fn capacity(self) -> usize {
+        (self.max_width / self.advance()) as usize
+    }
+
+    fn advance(self) -> f64 {
+        self.size * CHARACTER_WIDTH * if self.is_bold { 1.1 } else { 1.0 }
+    }
+}
+
+/// The elements of a picture, back to front.
+#[derive(Default)]
+pub(super) struct Svg(String);
+
+impl Svg {
+    pub(super) fn finish(self, width: f64, height: f64, title: &str) -> String {
+        format!(
+            "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width:.0}\" height=\"{height:.0}\" \
+             viewBox=\"0 0 {width:.0} {height:.0}\" font-family=\"sans-serif\" \
+             stroke-linejoin=\"round\" role=\"img\">\n<title>{}</title>\n\
+             <rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n{}</svg>\n",
+            escaped(title, 200),
+            self.0
+        )
+    }
+
+    /// Writes one line of text with its baseline at `y`.
+    pub(super) fn text(&mut self, (x, y): Point, text: &str, font: Font) {
+        let Font {
+            size,
+            colour,
+            anchor,
+            ..
+        } = font;
+        let weight = if font.is_bold {
+            " font-weight=\"bold\""
+        } else {
+            ""
+        };
+        let halo = " stroke=\"white\" stroke-width=\"3\" paint-order=\"stroke\"";
+        let halo = if font.has_halo { halo } else { "" };
+        self.0 += &format!(
+            "<text x=\"{x:.1}\" y=\"{y:.1}\" font-size=\"{size}\" fill=\"{colour}\" \
+             text-anchor=\"{anchor}\"{weight}{halo}>{}</text>\n",
+            escaped(text, font.capacity())
+        );
+    }
+
+    pub(super) fn circle(&mut self, (x, y): Point, radius: f64, fill: &'static str, pen: Pen) {
+        let shape = format!("circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"{radius:.1}\"");
+        self.shape(&shape, fill, pen);
+    }
+
+    pub(super) fn rect(&mut self, (x, y): Point, size: Point, fill: &'static str, pen: Pen) {
+        let (width, height) = (size.0.max(0.0), size.1.max(0.0));
+        let shape =
+            format!("rect x=\"{x:.1}\" y=\"{y:.1}\" width=\"{width:.1}\" height=\"{height:.1}\"");
+        self.shape(&shape, fill, pen);
+    }
+
+    pub(super) fn polygon(&mut self, points: &[Point], fill: &'static str, pen: Pen) {
+        self.shape(&format!("polygon points=\"{}\"", listed(points)), fill, pen);
+    }
+
+    pub(super) fn line(&mut self, points: &[Point], pen: Pen) {
+        self.shape(
+            &format!("polyline points=\"{}\"", listed(points)),
+            "none",
+            pen,
+        );
+    }
+
+    pub(super) fn arrow(&mut self, from: Point, to: Point, pen: Pen) {
+        let length = (6.0 + 1.5 * pen.width).min(distance(from, to));
+        let base = towards(to, from, length);
+        self.line(&[from, base], pen);
+        let wings = [0.45, -0.45].map(|side| beside(base, to, side * length));
+        self.polygon(
+            &[to, wings[0], wings[1]],
+            pen.colour,
+            Pen::NONE.faded(pen.opacity),
+        );
+    }
+
+    pub(super) fn cross(&mut self, (x, y): Point, size: f64, pen: Pen) {
+        self.line(&[(x - size, y - size), (x + size, y + size)], pen);
+        self.line(&[(x - size, y + size), (x + size, y - size)], pen);
+    }
+
+    /// Draws `fraction` of a circle, clockwise from the top.
+    pub(super) fn arc(&mut self, centre: Point, radius: f64, fraction: f64, pen: Pen) {
+        let steps =
+            (0..=48).map(|step| on_circle(centre, radius, fraction * f64::from(step) / 48.0));
+        self.line(&steps.collect::<Vec<_>>(), pen);
+    }
+
+    fn shape(&mut self, shape: &str, fill: &str, pen: Pen) {
+        self.0 += &format!("<{shape} fill=\"{fill}\"");
+        if pen.width > 0.0 {
+            self.0 += &format!(
+                " stroke=\"{}\" stroke-width=\"{:.1}\"",
+                pen.colour, pen.width
+            );
+        }
+        if pen.is_dashed {
+            self.0 += " stroke-dasharray=\"4 3\"";
+        }
+        if pen.opacity < 1.0 {
+            self.0 += &format!(" opacity=\"{:.2}\"", pen.opacity);
+        }
+        self.0 += "/>\n";
+    }
+}
+
+fn listed(points: &[Point]) -> String {
+    let points: Vec<String> = points
+        .iter()
+        .map(|(x, y)| format!("{x:.1},{y:.1}"))
+        .collect();
+    points.join(" ")
+}
+
+fn escaped(text: &str, max: usize) -> String {
+    let text = clipped(text, max).replace('&', "&amp;");
+    let text = text.replace('<', "&lt;").replace('>', "&gt;");
+    // XML has no way to write these two.
+    text.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
+}
+
+pub(super) fn distance(a: Point, b: Point) -> f64 {
+    (b.0 - a.0).hypot(b.1 - a.1)
+}
+
+/// The point at `fraction` of the way from `a` to `b`.
+pub(super) fn between(a: Point, b: Point, fraction: f64) -> Point {
+    (a.0 + (b.0 - a.0) * fraction, a.1 + (b.1 - a.1) * fraction)
+}
+
+/// The point `length` pixels from `a` in the direction of `b`.
+pub(super) fn towards(a: Point, b: Point, length: f64) -> Point {
+    between(a, b, length / distance(a, b).max(0.01))
+}
+
+/// The point `offset` pixels to the right of `a`, looking towards `b`.
+pub(super) fn beside(a: Point, b: Point, offset: f64) -> Point {
+    let ahead = towards(a, b, offset);
+    (a.0 - (ahead.1 - a.1), a.1 + (ahead.0 - a.0))
+}
+
+/// The point at `turn` (0 to 1) of a circle, clockwise from the top.
+pub(super) fn on_circle(centre: Point, radius: f64, turn: f64) -> Point {
+    let (sin, cos) = (turn * std::f64::consts::TAU).sin_cos();
+    (centre.0 + radius * sin, centre.1 - radius * cos)
+}

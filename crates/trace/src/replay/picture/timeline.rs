@@ -1,0 +1,230 @@
+//! [`Timeline`]: the rows of a space-time diagram, one for each record that is shown.
+//!
+//! Rows are in record order, so events of the same instant stay apart and arrival order is always
+//! visible.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Palette;
+use crate::colours::{BAD, INK, MUTED};
+use crate::replay::tables::{Fate, Message, NoteKind, Row, StateValue};
+use crate::replay::{Replay, Source};
+
+const MAX_MESSAGES: usize = 200;
+const MAX_PEERS: usize = 30;
+const MAX_ROWS: usize = 600;
+
+pub(super) struct Timeline<'a> {
+    pub(super) peers: BTreeSet<u32>,
+    pub(super) messages: Vec<&'a Row<Message>>,
+    /// By record number.
+    pub(super) rows: BTreeMap<u64, Entry>,
+    /// The first record that did not fit, if any.
+    pub(super) cut: Option<u64>,
+}
+
+pub(super) struct Entry {
+    pub(super) time: f64,
+    pub(super) peer: Option<u32>,
+    pub(super) mark: Mark,
+    pub(super) text: String,
+    pub(super) colour: &'static str,
+}
+
+/// What a row puts on its peer's line.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mark {
+    /// Nothing: the end of an arrow is there.
+    Message,
+    State,
+    Note,
+    Decision,
+    Timer,
+    Fault,
+}
+
+impl<'a> Timeline<'a> {
+    pub(super) fn of(replay: &'a Replay, palette: &Palette<'_>) -> Self {
+        let mut timeline = Self::with_first_messages(replay);
+        timeline.add_notes(replay);
+        timeline.add_timers(replay);
+        timeline.add_states(replay);
+        let cut = timeline.cut;
+        timeline
+            .rows
+            .retain(|record, _| cut.is_none_or(|cut| *record < cut));
+        timeline.add_messages(palette);
+        if let Some(cut) = timeline.rows.keys().nth(MAX_ROWS).copied() {
+            timeline.rows.split_off(&cut);
+            timeline.messages.retain(|message| message.record < cut);
+            timeline.cut = Some(cut);
+        }
+        timeline
+    }
+
+    fn with_first_messages(replay: &'a Replay) -> Self {
+        // Of many peers, only those that communicate get a line.
+        let is_small = replay.peers.len() <= 12 || replay.messages.is_empty();
+        let all =
+            replay
+                .peers
+                .iter()
+                .map(|peer| peer.id)
+                .take(if is_small { MAX_PEERS } else { 0 });
+        let (mut peers, mut messages, mut cut) = (BTreeSet::from_iter(all), Vec::new(), None);
+        for message in &replay.messages {
+            let ends = BTreeSet::from([message.from, message.to]);
+            if messages.len() == MAX_MESSAGES || peers.union(&ends).count() > MAX_PEERS {
+                cut = Some(message.record);
+                break;
+            }
+            peers.extend(ends);
+            messages.push(message);
+        }
+        Self {
+            peers,
+            messages,
+            rows: BTreeMap::new(),
+            cut,
+        }
+    }
+
+    /// Adds a row, unless its peer has no line or its record has a row.
+    fn add(
+        &mut self,
+        (time, record): (f64, u64),
+        peer: Option<u32>,
+        mark: Mark,
+        text: &str,
+    ) -> Option<&mut Entry> {
+        if peer.is_some_and(|peer| !self.peers.contains(&peer)) {
+            return None;
+        }
+        let colour = match mark {
+            Mark::Fault => BAD,
+            Mark::State | Mark::Timer => MUTED,
+            _ => INK,
+        };
+        let entry = || Entry {
+            time,
+            peer,
+            mark,
+            text: text.to_owned(),
+            colour,
+        };
+        Some(self.rows.entry(record).or_insert_with(entry))
+    }
+
+    fn add_notes(&mut self, replay: &Replay) {
+        for note in &replay.notes {
+            let mark = match note.kind {
+                NoteKind::Step if replay.source != Source::Counterexample => continue,
+                // It is drawn last, also when the diagram is cut short.
+                NoteKind::Violation => continue,
+                NoteKind::Decision => Mark::Decision,
+                NoteKind::Fault => Mark::Fault,
+                _ => Mark::Note,
+            };
+            self.add((note.start, note.record), note.peer, mark, &note.text);
+        }
+    }
+
+    /// Adds the timers that had an effect; in a counterexample, all.
+    fn add_timers(&mut self, replay: &Replay) {
+        let sent = self.messages.iter().filter_map(|message| message.cause);
+        let causes: BTreeSet<u64> = sent
+            .chain(replay.notes.iter().filter_map(|note| note.cause))
+            .collect();
+        for timer in &replay.timers {
+            if let Some(fired) = timer.end.zip(timer.end_record)
+                && (replay.source == Source::Counterexample || causes.contains(&fired.1))
+            {
+                let text = format!("p{}'s timer {} fires", timer.peer, timer.name);
+                self.add(fired, Some(timer.peer), Mark::Timer, &text);
+            }
+        }
+    }
+
+    /// Adds changes of roles and values, those of one handler in one row.
+    fn add_states(&mut self, replay: &Replay) {
+        for state in replay
+            .states
+            .iter()
+            .filter(|state| state.start >= replay.start)
+        {
+            let (StateValue::Role(value) | StateValue::Value(value)) = &state.value else {
+                continue;
+            };
+            let text = format!("{} = {value}", state.field);
+            let is_same = |row: &&mut Entry| {
+                (row.mark, row.peer, row.time) == (Mark::State, Some(state.peer), state.start)
+            };
+            match self
+                .rows
+                .range_mut(..state.record)
+                .next_back()
+                .map(|(_, row)| row)
+                .filter(is_same)
+            {
+                Some(row) => row.text += &format!(", {text}"),
+                None => {
+                    let text = format!("p{}: {text}", state.peer);
+                    self.add(
+                        (state.start, state.record),
+                        Some(state.peer),
+                        Mark::State,
+                        &text,
+                    );
+                }
+            }
+        }
+    }
+
+    fn add_messages(&mut self, palette: &Palette<'_>) {
+        for message in self.messages.clone() {
+            let colour = palette.message(message.r#type);
+            let sent = format!("{} {}", message.heading(), message.fields);
+            if let Some(row) = self.add(
+                (message.start, message.record),
+                Some(message.from),
+                Mark::Message,
+                &sent,
+            ) {
+                row.colour = colour;
+            }
+            let (peer, text, colour) = match message.fate {
+                Fate::Dropped => (
+                    None,
+                    format!("{} is {}", message.heading(), message.loss()),
+                    BAD,
+                ),
+                _ => (Some(message.to), self.arrival(message), colour),
+            };
+            if let Some(end) = message.end.zip(message.end_record)
+                && let Some(row) = self.add(end, peer, Mark::Message, &text)
+            {
+                row.colour = colour;
+            }
+        }
+    }
+
+    fn arrival(&self, message: &Row<Message>) -> String {
+        let overtakes = self.messages.iter().find(|earlier| {
+            (earlier.from, earlier.to) == (message.from, message.to)
+                && (earlier.record < message.record && !earlier.duplicate)
+                && earlier.fate != Fate::Dropped
+                && earlier
+                    .end_record
+                    .is_none_or(|end| Some(end) > message.end_record)
+        });
+        let remark = match overtakes {
+            _ if message.duplicate => " again (duplicate)".to_owned(),
+            Some(earlier) => format!(", before the earlier {}", earlier.r#type),
+            None => String::new(),
+        };
+        format!(
+            "p{} receives {} from p{}{remark}",
+            message.to, message.r#type, message.from
+        )
+    }
+}
