@@ -36,6 +36,7 @@ pub mod distribution;
 pub mod expect;
 pub mod experiment;
 pub mod files;
+mod forgery;
 pub mod formula;
 pub mod hunt;
 pub mod laws;

@@ -7,16 +7,17 @@ use std::time::Duration;
 
 use peerglass_core::layout::Format;
 use peerglass_core::{Peer, Time};
-use peerglass_sim::{Frames, Law};
+use peerglass_sim::{Adversary, Frames, Law};
 use peerglass_trace::{Recorder, Totals};
 
 use crate::content::ContentError;
+use crate::forgery::Forger;
 use crate::laws::Laws;
 use crate::live::{Carried, Live, LiveError};
 use crate::plan::{Course, Join, PlanError, Planner, Stream};
 use crate::run::{Run, RunError};
 use crate::runner::Runner;
-use crate::scenario::{Located, Operation, Scenario, ScenarioError, Table};
+use crate::scenario::{Behaviour, Located, Operation, Scenario, ScenarioError, Table};
 use crate::search::{Replay, Searcher};
 use crate::study::Study;
 use crate::subject::{
@@ -89,6 +90,10 @@ impl<S: Subject> Study for Plain<S> {
         Self::of(scenario).0.ignores(feature)
     }
 
+    fn defines(scenario: &Scenario, behaviour: Behaviour) -> bool {
+        Self::of(scenario).0.forgery(behaviour).is_some()
+    }
+
     fn prepare(scenario: &Scenario) -> Result<Self, ContentError> {
         Ok(Self::of(scenario))
     }
@@ -152,6 +157,20 @@ impl<S: Subject> Study for Plain<S> {
 
     fn join(&self, contacts: Vec<Peer>) -> Option<Command<S>> {
         self.0.join(contacts)
+    }
+
+    fn lie(
+        &self,
+        behaviour: Behaviour,
+        me: Peer,
+        _: &Arc<[Peer]>,
+    ) -> Option<Box<dyn Adversary<S::Protocol>>> {
+        let forgery = self.0.forgery(behaviour)?;
+        Some(Box::new(Forger {
+            behaviour,
+            me,
+            forgery,
+        }))
     }
 
     fn law_names() -> &'static [&'static str] {

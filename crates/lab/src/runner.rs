@@ -32,7 +32,7 @@ use crate::files::Files;
 use crate::laws::{GENERAL, Laws};
 use crate::live::{Live, LiveError};
 use crate::run::{Run, RunError};
-use crate::scenario::{Located, ProtocolSpec, Scenario, ScenarioError};
+use crate::scenario::{Behaviour, Located, ProtocolSpec, Scenario, ScenarioError};
 use crate::search::Searcher;
 use crate::stepping::Controls;
 use crate::study::Study;
@@ -65,6 +65,12 @@ pub trait AnyProtocol: Sync + RefUnwindSafe {
     /// Returns whether the protocol makes no use of `feature` in `scenario`.
     fn ignores(&self, _scenario: &Scenario, _feature: Feature) -> bool {
         false
+    }
+
+    /// Returns whether the protocol defines `behaviour`, one of the Byzantine behaviours that
+    /// depend on the protocol ([`Subject::forgery`](crate::subject::Subject::forgery)).
+    fn defines(&self, _scenario: &Scenario, _behaviour: Behaviour) -> bool {
+        self.shares_files()
     }
 
     /// The fields that its messages have on the wire, by protocol.
@@ -209,6 +215,10 @@ impl<S: Study> AnyProtocol for Row<S> {
 
     fn ignores(&self, scenario: &Scenario, feature: Feature) -> bool {
         S::ignores(scenario, feature)
+    }
+
+    fn defines(&self, scenario: &Scenario, behaviour: Behaviour) -> bool {
+        S::defines(scenario, behaviour)
     }
 
     fn formats(&self) -> &'static [(&'static str, &'static Format)] {

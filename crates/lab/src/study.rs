@@ -78,6 +78,11 @@ pub trait Study: Sized + Send + Sync + 'static {
         false
     }
 
+    /// Returns whether [`Study::lie`] has `behaviour` in `scenario`.
+    fn defines(_scenario: &Scenario, _behaviour: Behaviour) -> bool {
+        Self::SHARES_FILES
+    }
+
     /// Gets ready for runs of `scenario`: reads what it shares.
     ///
     /// # Errors

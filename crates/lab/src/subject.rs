@@ -31,10 +31,11 @@ use peerglass_overlay::Discovery;
 use peerglass_sim::{Frames, Host, HostCx, Law};
 use serde::de::DeserializeOwned;
 
+pub use crate::forgery::Forgery;
 use crate::plain::Plain;
 use crate::plan::Join;
 use crate::runner::{AnyProtocol, Row};
-use crate::scenario::Scenario;
+use crate::scenario::{Behaviour, Scenario};
 use crate::search::Searcher;
 use crate::subjects::discovery::Way;
 use crate::summary::{Measure, MessageSummary};
@@ -106,6 +107,13 @@ pub trait Subject: Default + DeserializeOwned + Send + Sync + 'static {
     #[doc(hidden)]
     fn command(&self, operation: &Operation<Command<Self>>, ask: Ask<'_>) -> Command<Self> {
         (operation.ask)(ask)
+    }
+
+    /// Returns how a Byzantine peer alters its messages, for the behaviours that depend on the
+    /// protocol: `equivocate`, `lie`, `corrupt` and `free-ride`. A scenario that asks for one
+    /// without a forgery is rejected.
+    fn forgery(&self, _behaviour: Behaviour) -> Option<Forgery<Message<Self>>> {
+        None
     }
 
     /// Whether an event tells the end of an operation.

@@ -140,6 +140,11 @@ fn leader() {
 }
 
 #[test]
+fn byzantine_leader() {
+    shows_what_it_says("byzantine-leader");
+}
+
+#[test]
 fn real_peers() {
     shows_what_it_says("real-peers");
 }

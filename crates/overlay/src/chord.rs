@@ -170,6 +170,17 @@ const CONTACTS: usize = 8;
 impl Discovery for Chord {
     const NAME: &'static str = "chord";
     const FINDING: &'static [&'static str] = &["ASK", "ANSWER"];
+    const FALSE_HOLDER: Option<fn(&mut Message, Peer) -> bool> = Some(|message, liar| {
+        let Message::Answer {
+            finds: true,
+            holders,
+            ..
+        } = message
+        else {
+            return false;
+        };
+        core::mem::replace(holders, vec![liar]) != [liar]
+    });
     type Wire = Wire;
 
     fn parameters(config: &mut Config) -> Vec<(&'static str, Parameter<'_>)> {

@@ -49,6 +49,14 @@ pub trait Discovery:
     /// Whether a newcomer needs the contacts of [`Command::Join`].
     const USES_CONTACTS: bool = true;
 
+    /// How a Byzantine peer lies about providers: if the message answers a search, makes it name
+    /// the given peer as the only holder and returns true. `None`: the protocol has no such lie.
+    #[allow(
+        clippy::type_complexity,
+        reason = "a name would only hide the signature"
+    )]
+    const FALSE_HOLDER: Option<fn(&mut Self::Message, Peer) -> bool> = None;
+
     /// What its messages are on the wire.
     type Wire: Codec<Message = Self::Message> + Default + 'static;
 

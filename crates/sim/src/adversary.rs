@@ -12,8 +12,8 @@
 use core::mem::take;
 use core::time::Duration;
 
-use peerglass_core::{Effect, Peer, Protocol, Rng, Time};
-use peerglass_record::{Cause, Recorder};
+use peerglass_core::{Describe, Effect, Peer, Protocol, Rng, Time};
+use peerglass_record::{Cause, Recorder, What};
 
 use crate::fault::PeerFault;
 use crate::shard::Stage;
@@ -41,7 +41,8 @@ pub trait Adversary<P: Protocol>: Send {
 pub struct Altered<P: Protocol> {
     /// When the handler ran.
     pub(crate) at: Time,
-    now: Vec<Effect<P>>,
+    /// Each with a description of the change, if it is an altered message.
+    now: Vec<(Effect<P>, Option<&'static str>)>,
     later: Vec<(Duration, Peer, P::Message)>,
 }
 
@@ -56,7 +57,13 @@ impl<P: Protocol> Altered<P> {
 
     /// This takes hold now.
     pub fn push(&mut self, effect: Effect<P>) {
-        self.now.push(effect);
+        self.now.push((effect, None));
+    }
+
+    /// Sends `message` now, in place of an honest one. A `fault` record named `altered` follows
+    /// its `sent` record and quotes `how`, such as "the vote is granted".
+    pub fn send_altered(&mut self, to: Peer, message: P::Message, how: &'static str) {
+        self.now.push((Effect::Send { to, message }, Some(how)));
     }
 
     /// This is sent after `delay`, unless the peer has gone down by then.
@@ -86,7 +93,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
 }
 
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
-    /// Changes the effects that the handler of `peer` has just pushed, if the peer is Byzantine.
+    /// If `peer` is Byzantine, changes the effects that its handler has just pushed, and executes
+    /// them.
     pub(crate) fn alter_effects(&mut self, peer: Peer, cause: Cause) {
         let (seed, now) = (self.world.seed, self.shard.now);
         let effects = take(&mut self.shard.effects.list);
@@ -109,6 +117,21 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         for (delay, to, message) in bent.later {
             self.hold(peer, delay, to, message, cause);
         }
-        self.shard.effects.list = bent.now;
+        for altered in bent.now {
+            match altered {
+                (Effect::Send { to, message }, Some(how)) => {
+                    let kind = message.name();
+                    let sent = self.send(peer, to, message, cause);
+                    self.log.note(now, peer, sent, |_| What::Fault {
+                        name: "altered",
+                        detail: format!("{kind} to {to}: {how}").into(),
+                    });
+                }
+                (effect, _) => self.take_hold(peer, effect, cause),
+            }
+            if !self.is_up(peer) {
+                break; // The host panicked: the rest dies with the peer.
+            }
+        }
     }
 }

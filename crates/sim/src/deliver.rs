@@ -52,21 +52,28 @@ fn intercepted(name: &str, to: Peer, faults: &LinkFaults) -> What {
 }
 
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
+    /// Sends a message, and returns its `sent` record.
     #[inline]
-    pub(crate) fn send(&mut self, from: Peer, to: Peer, message: P::Message, cause: Cause) {
+    pub(crate) fn send(
+        &mut self,
+        from: Peer,
+        to: Peer,
+        message: P::Message,
+        cause: Cause,
+    ) -> Cause {
         if self.is_plain(from, to) {
-            self.dispatch::<true>(from, to, message, cause, None);
+            self.dispatch::<true>(from, to, message, cause, None)
         } else if self.world.taps.is_empty() {
-            self.dispatch::<false>(from, to, message, cause, None);
+            self.dispatch::<false>(from, to, message, cause, None)
         } else {
-            self.send_tapped(from, to, message, cause);
+            self.send_tapped(from, to, message, cause)
         }
     }
 
     /// Sends what taps let pass, late, doubled or damaged as they want it, and then what they send
     /// themselves.
     #[cold]
-    fn send_tapped(&mut self, from: Peer, to: Peer, message: P::Message, cause: Cause) {
+    fn send_tapped(&mut self, from: Peer, to: Peer, message: P::Message, cause: Cause) -> Cause {
         let view = PacketView {
             time: self.shard.now,
             from,
@@ -94,6 +101,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         for (name, to, message) in others {
             self.send_other(name, from, to, message, cause);
         }
+        cause
     }
 
     /// Sends what no protocol has sent.

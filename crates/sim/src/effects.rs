@@ -106,9 +106,9 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     }
 
     #[inline]
-    fn take_hold(&mut self, peer: Peer, effect: Effect<P>, cause: Cause) {
+    pub(crate) fn take_hold(&mut self, peer: Peer, effect: Effect<P>, cause: Cause) {
         match effect {
-            Effect::Send { to, message } => self.send(peer, to, message, cause),
+            Effect::Send { to, message } => _ = self.send(peer, to, message, cause),
             Effect::Wake { delay, timer } => self.wake(peer, delay, timer, cause),
             Effect::Event(event) => self.emit(peer, *event, cause),
             Effect::Step(mut told) => {

@@ -142,6 +142,7 @@ fn fault(row: &Row) -> String {
         ("freeze", _) => detail.replace("it stands still", "is paused"),
         ("byzantine", Some((behaviour, _))) => format!("turns Byzantine: {behaviour}"),
         ("byzantine", None) => detail.replace("it is", "is"),
+        ("altered", Some((message, how))) => format!("lies: its {message} {how}"),
         ("replaced", _) => format!("has a message replaced by {detail}"),
         ("injected", _) => format!("is made to send {detail}"),
         _ => return format!("{peer}, {} fault: {}", Shortened(name), Shortened(detail)),

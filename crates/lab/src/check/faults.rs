@@ -3,14 +3,31 @@
 use super::Rules;
 use super::lives::Contradictions;
 use crate::scenario::{
-    Behaviour, Fault, FaultSpec, LinkTrouble, MAX_PEERS, Near, PeerRange, PeerTrouble,
+    Behaviour, Fault, FaultSpec, Lie, LinkTrouble, MAX_PEERS, Near, PeerRange, PeerTrouble,
     ScenarioError, Scope, Table, exact,
 };
+use crate::units::Share;
 
 /// The most repetitions of one fault.
 const MOST_TIMES: usize = 100_000;
 /// The most sides of a partition: each pair of them is a rule.
 const MOST_SIDES: usize = 16;
+
+/// The behaviours that a protocol has to define, as scenario files write them.
+const SPECIFIC: [(Behaviour, &str); 6] = [
+    (Behaviour::Equivocate, r#""equivocate""#),
+    (Behaviour::Corrupt(Share::ALL), r#""corrupt""#),
+    (Behaviour::FreeRide, r#""free-ride""#),
+    (
+        Behaviour::Lie(Lie::Contacts),
+        r#""lie" with lie = "contacts""#,
+    ),
+    (Behaviour::Lie(Lie::Values), r#""lie" with lie = "values""#),
+    (
+        Behaviour::Lie(Lie::Providers),
+        r#""lie" with lie = "providers""#,
+    ),
+];
 
 impl Rules<'_> {
     pub(super) fn faults(&self) -> Result<(), ScenarioError> {
@@ -148,12 +165,17 @@ impl Rules<'_> {
             Behaviour::Corrupt(_) | Behaviour::Equivocate | Behaviour::FreeRide | Behaviour::Lie(_)
         );
         let protocol = self.scenario.about();
-        let fine = !needs_words || protocol.shares_files();
+        let is_defined = |behaviour| protocol.defines(self.scenario, behaviour);
+        let fine = !needs_words || is_defined(behaviour);
         self.require(fine, table, "behaviour", || {
+            let mut allowed = vec![r#""silent", "replay", "delay", "drop""#];
+            let defined = SPECIFIC.iter().filter(|(other, _)| is_defined(*other));
+            allowed.extend(defined.map(|(_, words)| *words));
             format!(
-                "a peer of `{}` cannot do this: allowed are \"silent\", \"replay\", \"delay\" and \
-                 \"drop\"",
-                protocol.name()
+                "`{}` does not define the Byzantine behaviour `{}`: allowed are {}",
+                protocol.name(),
+                crate::forgery::name(behaviour),
+                allowed.join(", ")
             )
         })
     }

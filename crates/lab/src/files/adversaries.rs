@@ -8,13 +8,14 @@ use std::sync::Arc;
 
 use peerglass_core::{Effect, Peer, Rng};
 use peerglass_kad as kad;
-use peerglass_sim::byzantine::{Drop, Equivocate, Silent};
 use peerglass_sim::{Adversary, Altered};
 use peerglass_stack::{Message, Stack};
 use peerglass_store::{HashKind, cid_of};
 use peerglass_transfer::Presence;
 
+use crate::forgery::{self, Forger, Forgery};
 use crate::scenario::{Behaviour, Lie};
+use crate::units::Share;
 
 /// The behaviour that a scenario asks for, of `me`, if it has to know the protocol; `friends` are
 /// whom it names when it lies.
@@ -23,16 +24,19 @@ pub(crate) fn behaviour(
     me: Peer,
     friends: &Arc<[Peer]>,
 ) -> Option<Box<dyn Adversary<Stack>>> {
+    let forger = |forgery| {
+        Box::new(Forger {
+            behaviour,
+            me,
+            forgery,
+        })
+    };
     Some(match behaviour {
         Behaviour::Silent | Behaviour::Delay(_) | Behaviour::Replay | Behaviour::Drop(_) => {
             return None;
         }
-        Behaviour::Corrupt(share) => Box::new(Corrupt { share: share.0 }),
-        Behaviour::FreeRide => Box::new(FreeRider),
-        Behaviour::Equivocate => Box::new(Equivocate {
-            alter: alter_contents,
-            seed: u64::from(me.0),
-        }),
+        Behaviour::Corrupt(_) | Behaviour::Equivocate => forger(falsify as Forgery<Message>),
+        Behaviour::FreeRide => forger(withhold),
         Behaviour::Lie(about) => Box::new(Liar {
             about,
             me,
@@ -44,12 +48,12 @@ pub(crate) fn behaviour(
 /// Whether a peer that is Byzantine in the way of this name still names those it knows: late, or
 /// some of them.
 pub(crate) fn leads_on(name: &str) -> bool {
-    let silent = Adversary::<Stack>::name(&Silent);
-    let drop = Adversary::<Stack>::name(&Drop {
-        share: 1.0,
-        only: Vec::new(),
-    });
-    ![silent, drop, Lie::Contacts.bend()].contains(&name)
+    let useless = [
+        Behaviour::Silent,
+        Behaviour::Drop(Share::ALL),
+        Behaviour::Lie(Lie::Contacts),
+    ];
+    !useless.map(forgery::name).contains(&name)
 }
 
 /// Sends blocks with other bytes than they are called by: who receives one finds that its hash is
@@ -79,59 +83,19 @@ impl Adversary<Stack> for CorruptBlocks {
 }
 
 /// Takes blocks and gives none: it says that it does not have them.
-#[derive(Clone, Copy, Debug)]
-struct FreeRider;
-
-impl Adversary<Stack> for FreeRider {
-    fn bend(&mut self, mut effect: Effect<Stack>, _: &mut Rng, out: &mut Altered<Stack>) {
-        if let Effect::Send {
-            message: Message::Transfer(message),
-            ..
-        } = &mut effect
-        {
-            let kept = message.blocks.drain(..).map(|block| Presence {
-                cid: block.cid,
-                have: false,
-            });
-            message.presences.extend(kept);
-            let presences = message.presences.iter_mut();
-            presences.for_each(|presence| presence.have = false);
-        }
-        out.push(effect);
-    }
-
-    fn name(&self) -> &'static str {
-        "free ride"
-    }
-
-    fn fork(&self) -> Box<dyn Adversary<Stack>> {
-        Box::new(*self)
-    }
-}
-
-/// Sends some of its messages with wrong contents.
-#[derive(Clone, Copy, Debug)]
-struct Corrupt {
-    share: f64,
-}
-
-impl Adversary<Stack> for Corrupt {
-    fn bend(&mut self, mut effect: Effect<Stack>, rng: &mut Rng, out: &mut Altered<Stack>) {
-        if let Effect::Send { message, .. } = &mut effect
-            && rng.chance(self.share)
-        {
-            alter_contents(message, rng);
-        }
-        out.push(effect);
-    }
-
-    fn name(&self) -> &'static str {
-        "corrupt"
-    }
-
-    fn fork(&self) -> Box<dyn Adversary<Stack>> {
-        Box::new(*self)
-    }
+fn withhold(message: &mut Message, _: Peer, _: Peer, _: &mut Rng) -> Option<&'static str> {
+    let Message::Transfer(message) = message else {
+        return None;
+    };
+    let has_any = !message.blocks.is_empty() || message.presences.iter().any(|known| known.have);
+    let kept = message.blocks.drain(..).map(|block| Presence {
+        cid: block.cid,
+        have: false,
+    });
+    message.presences.extend(kept);
+    let presences = message.presences.iter_mut();
+    presences.for_each(|presence| presence.have = false);
+    has_any.then_some("denies having blocks")
 }
 
 /// Lies in its answers.
@@ -143,34 +107,18 @@ struct Liar {
 }
 
 impl Adversary<Stack> for Liar {
-    fn bend(&mut self, mut effect: Effect<Stack>, rng: &mut Rng, out: &mut Altered<Stack>) {
-        if let Effect::Send {
-            message: Message::Kad(kad::Message::Response { response, .. }),
-            ..
-        } = &mut effect
-        {
-            self.lie(response, rng);
-        }
-        out.push(effect);
+    fn bend(&mut self, effect: Effect<Stack>, rng: &mut Rng, out: &mut Altered<Stack>) {
+        forgery::alter(effect, out, |message, _| {
+            change_response(message, |response| self.lie(response, rng))
+        });
     }
 
     fn name(&self) -> &'static str {
-        self.about.bend()
+        forgery::name(Behaviour::Lie(self.about))
     }
 
     fn fork(&self) -> Box<dyn Adversary<Stack>> {
         Box::new(self.clone())
-    }
-}
-
-impl Lie {
-    /// What a behaviour is called that tells this lie.
-    const fn bend(self) -> &'static str {
-        match self {
-            Lie::Contacts => "lie about contacts",
-            Lie::Values => "lie about values",
-            Lie::Providers => "lie about providers",
-        }
     }
 }
 
@@ -211,26 +159,39 @@ impl Liar {
     }
 }
 
+/// Applies `change` to a Kademlia response, and says so if it makes a difference.
+fn change_response(
+    message: &mut Message,
+    change: impl FnOnce(&mut kad::Response),
+) -> Option<&'static str> {
+    let Message::Kad(kad::Message::Response { response, .. }) = message else {
+        return None;
+    };
+    let honest = response.clone();
+    change(response);
+    (*response != honest).then_some("differs from the honest response")
+}
+
 /// Turns what a message says into something else of the same form.
-fn alter_contents(message: &mut Message, rng: &mut Rng) {
-    match message {
-        Message::Transfer(message) => corrupt_blocks(message, rng),
-        Message::Kad(kad::Message::Response { response, .. }) => match response {
-            kad::Response::Nodes { closer } => forget_some(closer, rng),
-            kad::Response::Value { record, closer } => {
-                forget_some(closer, rng);
-                if let Some(record) = record {
-                    record.value = altered(&record.value, rng);
-                }
-            }
-            kad::Response::Providers { providers, closer } => {
-                forget_some(closer, rng);
-                forget_some(providers, rng);
-            }
-            kad::Response::Stored { .. } | kad::Response::Rejected => {}
-        },
-        Message::Kad(kad::Message::Request { .. }) => {}
+fn falsify(message: &mut Message, _: Peer, _: Peer, rng: &mut Rng) -> Option<&'static str> {
+    if let Message::Transfer(message) = message {
+        corrupt_blocks(message, rng);
+        return (!message.blocks.is_empty()).then_some("carries corrupt blocks");
     }
+    change_response(message, |response| match response {
+        kad::Response::Nodes { closer } => forget_some(closer, rng),
+        kad::Response::Value { record, closer } => {
+            forget_some(closer, rng);
+            if let Some(record) = record {
+                record.value = altered(&record.value, rng);
+            }
+        }
+        kad::Response::Providers { providers, closer } => {
+            forget_some(closer, rng);
+            forget_some(providers, rng);
+        }
+        kad::Response::Stored { .. } | kad::Response::Rejected => {}
+    })
 }
 
 /// Leaves out half of those it would have named.

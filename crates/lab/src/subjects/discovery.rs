@@ -33,15 +33,16 @@ use std::collections::HashMap;
 use std::fmt;
 use std::marker::PhantomData;
 
-use peerglass_core::{Key, Peer, Protocol, Time};
+use peerglass_core::{Key, Peer, Protocol, Rng, Time};
 use peerglass_overlay::Discovery;
 use peerglass_overlay::discovery::{Command, Event, Parameter};
 use peerglass_sim::Frames;
 use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
-use crate::scenario::{self, Scenario};
-use crate::subject::{Ask, Asked, Ended, Feature, Operation, Seen, Subject};
+use crate::forgery::is_deceived;
+use crate::scenario::{self, Behaviour, Lie, Scenario};
+use crate::subject::{Ask, Asked, Ended, Feature, Forgery, Operation, Seen, Subject};
 use crate::summary::{Amount, Measure, MessageSummary, Quantiles, mean};
 use crate::units::Span;
 
@@ -135,6 +136,17 @@ where
         }
     }
 
+    fn forgery(&self, behaviour: Behaviour) -> Option<Forgery<D::Message>> {
+        D::FALSE_HOLDER?;
+        match behaviour {
+            Behaviour::Lie(Lie::Providers) => Some(claim::<D>),
+            Behaviour::Equivocate => Some(|message, from, to, rng| {
+                is_deceived(to).then(|| claim::<D>(message, from, to, rng))?
+            }),
+            _ => None,
+        }
+    }
+
     fn ended(event: &Event) -> Option<Ended> {
         let (Event::Announced { number }
         | Event::Found { number, .. }
@@ -148,6 +160,16 @@ where
         measures.extend(cost(seen));
         measures
     }
+}
+
+/// Answers a search with the claim that the sender holds the item.
+fn claim<D: Discovery>(
+    message: &mut D::Message,
+    from: Peer,
+    _: Peer,
+    _: &mut Rng,
+) -> Option<&'static str> {
+    D::FALSE_HOLDER?(message, from).then_some("names its sender as the only holder")
 }
 
 /// What the thing is called that the announcement with this number is about.

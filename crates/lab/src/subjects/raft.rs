@@ -1,5 +1,6 @@
 //! Raft in scenario files: `protocol = "raft"`, with its five safety properties as laws.
 
+mod lies;
 mod server;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,9 +12,9 @@ use peerglass_sim::Frames;
 use peerglass_sim::laws::{Breach, Law, Shown, Verdict};
 use serde::Deserialize;
 
-use crate::scenario::Scenario;
+use crate::scenario::{Behaviour, Lie, Scenario};
 use crate::search::{self, Searcher};
-use crate::subject::{Ask, Ended, Heard, Operation, Seen, Subject};
+use crate::subject::{Ask, Ended, Forgery, Heard, Operation, Seen, Subject};
 use crate::summary::{Amount, Measure, Quantiles};
 use crate::units::Span;
 use server::Server;
@@ -91,6 +92,14 @@ impl Subject for Servers {
         Server::default()
     }
 
+    fn forgery(&self, behaviour: Behaviour) -> Option<Forgery<Message>> {
+        match behaviour {
+            Behaviour::Equivocate => Some(lies::equivocate),
+            Behaviour::Lie(Lie::Values) => Some(lies::lie),
+            _ => None,
+        }
+    }
+
     fn ended(event: &Event) -> Option<Ended> {
         let (command, well) = match event {
             Event::Committed { command, .. } => (command, true),
@@ -142,6 +151,11 @@ impl Subject for Servers {
                 amount: Amount::Count(logs.last().copied().unwrap_or_default()),
                 says: "entries that are committed at the end",
             },
+            Measure {
+                name: "conflicts",
+                amount: Amount::Count(conflicts(seen)),
+                says: "log indices at which servers committed different commands",
+            },
         ]
     }
 
@@ -156,6 +170,19 @@ impl Subject for Servers {
             digests: BTreeMap::new(),
         }))
     }
+}
+
+/// Counts the log indices at which servers committed different commands.
+fn conflicts(seen: &Seen<'_, Servers>) -> u64 {
+    let (mut first, mut conflicts) = (BTreeMap::new(), BTreeSet::new());
+    for (_, event) in seen.peers.iter().flat_map(|peer| peer.events) {
+        if let Event::Committed { index, command } = event
+            && *first.entry(index).or_insert(command) != command
+        {
+            conflicts.insert(index);
+        }
+    }
+    conflicts.len() as u64
 }
 
 /// Who was the last to be elected before `at`.

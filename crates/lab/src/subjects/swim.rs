@@ -3,15 +3,18 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use peerglass_core::{Peer, Time};
+use peerglass_core::{Peer, Rng, Time};
 use peerglass_overlay::Swim;
-use peerglass_overlay::swim::{Command, Config, Event, Message, Wire};
+use peerglass_overlay::swim::{
+    Belief, Command, Config, Event, MOST_NEWS, Message, News, Status, Wire,
+};
 use peerglass_sim::Frames;
 use serde::Deserialize;
 
-use crate::scenario::Scenario;
+use crate::forgery::is_deceived;
+use crate::scenario::{Behaviour, Lie, Scenario};
 use crate::search::{self, Searcher};
-use crate::subject::{Seen, Subject};
+use crate::subject::{Forgery, Seen, Subject};
 use crate::summary::{Amount, Measure, Quantiles};
 use crate::units::Span;
 
@@ -72,6 +75,16 @@ impl Subject for Group {
     fn join(&self, contacts: Vec<Peer>) -> Option<Command> {
         let contact = contacts.first().copied()?;
         Some(Command::Join { contact })
+    }
+
+    fn forgery(&self, behaviour: Behaviour) -> Option<Forgery<Message>> {
+        match behaviour {
+            Behaviour::Lie(Lie::Contacts) => Some(declare_dead),
+            Behaviour::Equivocate => Some(|message, from, to, rng| {
+                is_deceived(to).then(|| declare_dead(message, from, to, rng))?
+            }),
+            _ => None,
+        }
     }
 
     fn measure(&self, seen: &Seen<'_, Self>) -> Vec<Measure> {
@@ -141,4 +154,25 @@ impl Subject for Group {
             },
         ]
     }
+}
+
+/// Adds the false news that a random third member has failed, in the incarnation in which it
+/// joined.
+fn declare_dead(
+    message: &mut Message,
+    from: Peer,
+    to: Peer,
+    rng: &mut Rng,
+) -> Option<&'static str> {
+    let peer = Peer(rng.below(u64::from(message.members) + 1) as u32);
+    if peer == from || peer == to {
+        return None;
+    }
+    let belief = Belief {
+        incarnation: 0,
+        status: Status::Dead,
+    };
+    message.news.truncate(MOST_NEWS - 1);
+    message.news.push(News { peer, belief });
+    Some("declares another member dead")
 }

@@ -142,5 +142,8 @@ impl Protocol for Server {
 
     fn show(&self, config: &Config, show: &mut Show<'_>) {
         self.raft.show(&config.raft, show);
+        // Logs show terms only, so this is where servers with different commands differ.
+        let [first, second, ..] = self.digest;
+        show.value("digest", format!("{first:02x}{second:02x}"));
     }
 }

@@ -1,0 +1,77 @@
+//! Byzantine behaviours that depend on the protocol: a [`Forgery`] as an [`Adversary`].
+
+use peerglass_core::{Effect, Peer, Protocol, Rng};
+use peerglass_sim::{Adversary, Altered};
+
+use crate::scenario::{Behaviour, Lie};
+
+/// Alters a message that the Byzantine peer `from` sends to `to`, and leaves it well-formed.
+/// Returns the change in words, for the records, or `None` if the message stays as it is.
+///
+/// For [`Behaviour::Equivocate`], the RNG is the same for all messages to one receiver.
+pub type Forgery<M> =
+    fn(message: &mut M, from: Peer, to: Peer, rng: &mut Rng) -> Option<&'static str>;
+
+/// Returns whether the built-in equivocators deceive `receiver`. They tell the others the truth.
+pub(crate) fn is_deceived(receiver: Peer) -> bool {
+    receiver.0 % 2 == 1
+}
+
+/// Returns the name of a behaviour in the records.
+pub(crate) const fn name(behaviour: Behaviour) -> &'static str {
+    match behaviour {
+        Behaviour::Silent => "silent",
+        Behaviour::Delay(_) => "delay",
+        Behaviour::Replay => "replay",
+        Behaviour::Drop(_) => "drop",
+        Behaviour::Corrupt(_) => "corrupt",
+        Behaviour::Equivocate => "equivocate",
+        Behaviour::FreeRide => "free ride",
+        Behaviour::Lie(Lie::Contacts) => "lie about contacts",
+        Behaviour::Lie(Lie::Values) => "lie about values",
+        Behaviour::Lie(Lie::Providers) => "lie about providers",
+    }
+}
+
+/// A Byzantine peer that applies a forgery to the messages that it sends.
+pub(crate) struct Forger<M> {
+    pub(crate) behaviour: Behaviour,
+    pub(crate) me: Peer,
+    pub(crate) forgery: Forgery<M>,
+}
+
+impl<P: Protocol<Message: 'static>> Adversary<P> for Forger<P::Message> {
+    fn bend(&mut self, effect: Effect<P>, rng: &mut Rng, out: &mut Altered<P>) {
+        let Self { me, forgery, .. } = *self;
+        alter(effect, out, |message, to| match self.behaviour {
+            Behaviour::Corrupt(share) if !rng.chance(share.0) => None,
+            Behaviour::Equivocate => {
+                forgery(message, me, to, &mut Rng::for_step(u64::from(me.0), to, 0))
+            }
+            _ => forgery(message, me, to, rng),
+        });
+    }
+
+    fn name(&self) -> &'static str {
+        name(self.behaviour)
+    }
+
+    fn fork(&self) -> Box<dyn Adversary<P>> {
+        Box::new(Self { ..*self })
+    }
+}
+
+/// Passes `effect` on. If it is a message, `change` may alter it first, and then says how.
+pub(crate) fn alter<P: Protocol>(
+    effect: Effect<P>,
+    out: &mut Altered<P>,
+    change: impl FnOnce(&mut P::Message, Peer) -> Option<&'static str>,
+) {
+    let Effect::Send { to, mut message } = effect else {
+        return out.push(effect);
+    };
+    match change(&mut message, to) {
+        Some(how) => out.send_altered(to, message, how),
+        None => out.push(Effect::Send { to, message }),
+    }
+}
