@@ -4,12 +4,14 @@
 //! partition. A moment is therefore a filter on the rows ([`Replay::at`]), and going back costs the
 //! same as going forward. Renderers read only these tables. `docs/replay.md` documents them.
 
+mod html;
 mod json;
 mod picture;
 pub(crate) mod tables;
 
 use serde::Serialize;
 
+pub use html::player_source;
 pub use tables::Cursor;
 use tables::{Fault, Link, Message, Note, NoteKind, Operation, Peer, Progress, Row, State, Timer};
 

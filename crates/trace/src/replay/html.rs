@@ -1,0 +1,124 @@
+//! A replay as one self-contained web page: the document and the player from `viewer/`.
+//!
+//! The player is written as ES modules, so that a linter can check each file alone. A page without
+//! requests cannot import, so the modules are joined into one block without their `import` lines
+//! and `export` keywords. `docs/player.md` describes the player.
+
+use std::io::{self, Write};
+
+use super::Replay;
+
+/// The player's modules. A class or constant comes before the top-level code that uses it.
+const MODULES: [&str; 24] = [
+    include_str!("../../../../viewer/format.js"),
+    include_str!("../../../../viewer/dom.js"),
+    include_str!("../../../../viewer/palette.js"),
+    include_str!("../../../../viewer/surface.js"),
+    include_str!("../../../../viewer/table.js"),
+    include_str!("../../../../viewer/model.js"),
+    include_str!("../../../../viewer/stops.js"),
+    include_str!("../../../../viewer/view.js"),
+    include_str!("../../../../viewer/playback.js"),
+    include_str!("../../../../viewer/placement.js"),
+    include_str!("../../../../viewer/traffic.js"),
+    include_str!("../../../../viewer/cells.js"),
+    include_str!("../../../../viewer/peers.js"),
+    include_str!("../../../../viewer/network.js"),
+    include_str!("../../../../viewer/spacetime.js"),
+    include_str!("../../../../viewer/runbar.js"),
+    include_str!("../../../../viewer/state.js"),
+    include_str!("../../../../viewer/operation.js"),
+    include_str!("../../../../viewer/details.js"),
+    include_str!("../../../../viewer/lists.js"),
+    include_str!("../../../../viewer/legend.js"),
+    include_str!("../../../../viewer/controls.js"),
+    include_str!("../../../../viewer/fragment.js"),
+    include_str!("../../../../viewer/player.js"),
+];
+
+const STYLE: &str = include_str!("../../../../viewer/style.css");
+
+/// Allows the page's own script and style, and no load of any kind.
+const POLICY: &str = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; \
+                      base-uri 'none'; form-action 'none'";
+
+impl Replay {
+    /// Writes a web page that plays the replay. The page needs no other file and no network.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error of `out`.
+    pub fn write_html(&self, out: &mut dyn Write) -> io::Result<()> {
+        let title = self.title.replace('&', "&amp;").replace('<', "&lt;");
+        let (document, player) = (inert(&self.to_json()), player_source());
+        write!(
+            out,
+            r#"<!doctype html>
+<html lang="en">
+<head>
+<meta charset="utf-8">
+<meta http-equiv="Content-Security-Policy" content="{POLICY}">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>{title}</title>
+</head>
+<body style="margin: 0; background: #fff">
+<noscript>This replay needs JavaScript.</noscript>
+<script id="replay" type="application/json">{document}</script>
+<script>
+{player}
+const replay = document.getElementById("replay").textContent;
+globalThis.player = Peerglass.mount(document.body, JSON.parse(replay), {{ fragment: true }});
+</script>
+</body>
+</html>
+"#
+        )
+    }
+}
+
+/// Returns the player as JavaScript that defines the global `Peerglass`, and nothing else. It runs
+/// as a classic script or as part of a module.
+#[must_use]
+pub fn player_source() -> String {
+    let style = inert(&serde_json::Value::from(STYLE).to_string());
+    // In a block of strict code, two modules that declare the same name are a syntax error.
+    let mut source = format!("(() => {{ \"use strict\"; {{\nconst STYLE = {style};\n");
+    let lines = MODULES.iter().flat_map(|module| module.lines());
+    for line in lines.filter(|line| !line.starts_with("import ")) {
+        source.push_str(line.strip_prefix("export ").unwrap_or(line));
+        source.push('\n');
+    }
+    source + "} })();\n"
+}
+
+/// Escapes the characters with which a string in `json` could end a script element or a line.
+fn inert(json: &str) -> String {
+    json.replace('<', "\\u003c")
+        .replace('\u{2028}', "\\u2028")
+        .replace('\u{2029}', "\\u2029")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hostile_title_stays_text_in_the_page_and_in_its_document() {
+        let title = "</title></script><!--<script>&amp;\u{2028}";
+        let replay = Replay {
+            title: title.to_owned(),
+            ..Replay::default()
+        };
+        let mut page = Vec::new();
+        replay.write_html(&mut page).unwrap();
+        let page = String::from_utf8(page).unwrap();
+        let counts =
+            ["</title", "<script", "</script", "<!--"].map(|tag| page.matches(tag).count());
+        assert_eq!(counts, [1, 2, 2, 0]);
+        let (_, rest) = page.split_once("application/json\">").unwrap();
+        let (json, _) = rest.split_once("</script>").unwrap();
+        assert!(!json.contains('\u{2028}'));
+        let document: serde_json::Value = serde_json::from_str(json).unwrap();
+        assert_eq!(document["title"], title);
+    }
+}

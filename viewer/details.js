@@ -1,0 +1,128 @@
+// The panel of what was clicked: a message's fields and causes, or a peer's links and timers.
+
+import { Panel, button, element } from "./dom.js";
+import { rate, seconds } from "./format.js";
+import { peerLinks } from "./state.js";
+import { endOf, groupBy, startOf } from "./table.js";
+import { linksOf } from "./traffic.js";
+
+const MOST_CAUSES = 12;
+const MOST_ROWS = 6;
+
+export class DetailsPanel extends Panel {
+  constructor() {
+    super("section.details");
+  }
+
+  draw(view) {
+    const { model, cursor, peer, message } = view;
+    if (peer === null) {
+      this.update([model, message], () => message && messageDetails(view, message));
+      return;
+    }
+    const links = linksOf(view, peer);
+    const timers = model.timers.where("peer", peer).at(cursor).slice(-MOST_ROWS);
+    const operations = model.operations.where("peer", peer).latest(cursor, MOST_ROWS);
+    this.update([model, peer, ...links, ...timers, ...operations], () => [
+      heading(view, `Peer ${model.label(peer)}`),
+      facts([
+        ["group", model.peers.get(peer).group],
+        ...linkFacts(view, links),
+        ["timers", timers.length > 0 && timers.map(timerLine)],
+        ["operations", operations.length > 0 && operations.map((row) => operationLink(view, row))],
+      ]),
+    ]);
+  }
+}
+
+function heading(view, text) {
+  return element(
+    "h2",
+    text,
+    button("button.link", () => view.select({}), "close"),
+  );
+}
+
+function facts(pairs) {
+  const row = ([name, value]) => value && element("tr", element("th", name), element("td", value));
+  return element(
+    "table.fields",
+    pairs.map((pair) => row(pair) || null),
+  );
+}
+
+function linkFacts(view, links) {
+  const name = (link) => `${link.kind} ${link.from === view.peer ? "to" : "from"}`;
+  const other = (link) => (link.from === view.peer ? link.to : link.from);
+  const withRate = (link) => element("div", `${view.model.label(other(link))}, ${rate(link.rate)}`);
+  return [...groupBy(links, name)].map(([title, rows]) => [
+    title,
+    rows[0].rate === null ? peerLinks(view, rows.map(other)) : rows.map(withRate),
+  ]);
+}
+
+function timerLine({ name, end }) {
+  return element("div", name, end !== null && `, fires at ${seconds(end)}`);
+}
+
+function operationLink(view, { name, call }) {
+  return element(
+    "div",
+    button("button.link", () => view.focus(name), name),
+    ` ${call}`,
+  );
+}
+
+function messageDetails(view, message) {
+  const { model } = view;
+  const fates = {
+    received: () => `received at ${seconds(message.end)}`,
+    dropped: () => `lost at ${seconds(message.end)}: ${message.reason}`,
+    in_flight: () => "still in flight when the replay ends",
+  };
+  const [operation] = model.operations.where("name", message.operation).rows;
+  const chain = causes(model, message).map(({ cursor, text }) => {
+    const time = element("span.time", seconds(cursor.time));
+    return button("button.line", () => view.visit(cursor), time, text);
+  });
+  return [
+    heading(view, `${message.type}, ${model.route(message)}`),
+    facts([
+      ["fields", message.fields],
+      ["sent", `${seconds(message.start)}, ${message.bytes} bytes`],
+      ["fate", fates[message.fate]() + (message.duplicate ? " (a duplicate)" : "")],
+      ["operation", operation && operationLink(view, operation)],
+    ]),
+    element("h3", "Why it was sent, latest cause first"),
+    chain.length > 0 ? chain : element("p.muted", "Its cause is not in this replay."),
+  ];
+}
+
+function causes(model, message) {
+  const chain = [];
+  let link = causeAt(model, message.cause);
+  while (link && chain.length < MOST_CAUSES) {
+    chain.push(link);
+    link = causeAt(model, link.cause);
+  }
+  return chain;
+}
+
+/** Returns the input with the number `record`: a delivery, a timer that fired, or a note. */
+function causeAt(model, record) {
+  if (record === null) return null;
+  const [message] = model.messages.where("end_record", record).rows;
+  if (message) {
+    const [to, from] = [model.label(message.to), model.label(message.from)];
+    const text = `${to} receives ${message.type} from ${from}`;
+    return { cursor: endOf(message), text, cause: message.cause };
+  }
+  const [timer] = model.timers.where("end_record", record).rows;
+  if (timer) {
+    const text = `${model.label(timer.peer)}'s timer ${timer.name} fires`;
+    // A timer that was set before the replay begins has no earlier record.
+    return { cursor: endOf(timer), text, cause: timer.record < record ? timer.record : null };
+  }
+  const [note] = model.notes.where("record", record).rows;
+  return note && { cursor: startOf(note), text: note.text, cause: note.cause };
+}

@@ -1,0 +1,26 @@
+// Keeps the moment, the filters and the selected peer in the URL fragment, so that a link or a
+// reload shows the same frame: #t=1.66&r=412&op=p7:kad%231&peer=3&hide=Append&hide=Ack
+
+export function readFragment(view) {
+  const given = new URLSearchParams(location.hash.slice(1));
+  const number = (name) => (given.get(name) ? Number(given.get(name)) : NaN);
+  const [time, record, peer] = ["t", "r", "peer"].map(number);
+  if (!Number.isFinite(time)) return;
+  view.hide(given.getAll("hide"));
+  view.focus(given.get("op"));
+  view.select(view.model.peers.has(peer) ? { peer } : {});
+  view.seek(time, Number.isInteger(record) ? record : null);
+}
+
+export function writeFragment({ cursor, operation, peer, hidden }) {
+  const kept = new URLSearchParams({ t: cursor.time });
+  if (cursor.record !== Infinity) kept.set("r", cursor.record);
+  if (operation) kept.set("op", operation.name);
+  if (peer !== null) kept.set("peer", peer);
+  for (const type of hidden) kept.append("hide", type);
+  try {
+    history.replaceState(null, "", `#${kept}`);
+  } catch {
+    // A sandboxed frame has no address of its own to keep the moment in.
+  }
+}

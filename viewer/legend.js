@@ -1,0 +1,59 @@
+// The key to the network picture. Its message types are also the filter.
+
+import { Panel, element } from "./dom.js";
+import { duration, rate } from "./format.js";
+import { swatch } from "./lists.js";
+import { LOAD_SPAN } from "./network.js";
+
+const FAULT_MARKS = [
+  ["down", "✕ down"],
+  ["paused", "◌ paused"],
+  ["byzantine", "✹ Byzantine"],
+];
+
+export class Legend extends Panel {
+  #boxes = new Map();
+
+  constructor() {
+    super("div.legend");
+  }
+
+  draw(view) {
+    const { model } = view;
+    this.update([model], () => {
+      this.#boxes.clear();
+      const types = [...model.styles.types].map(([type, style]) => this.#filter(view, type, style));
+      const roles = [...model.styles.roles].map(([role, style]) =>
+        element("span.outlined", swatch(style), role),
+      );
+      return [element("div.peers", types), element("div.peers.muted", roles, explanations(model))];
+    });
+    for (const [type, box] of this.#boxes) box.checked = !view.hidden.has(type);
+  }
+
+  #filter(view, type, style) {
+    const box = element("input");
+    box.type = "checkbox";
+    box.addEventListener("change", () => {
+      const others = [...view.hidden].filter((hidden) => hidden !== type);
+      view.hide(box.checked ? others : [...others, type]);
+    });
+    this.#boxes.set(type, box);
+    return element("label", box, swatch(style), type);
+  }
+}
+
+function explanations(model) {
+  const has = (kind) => model.faults.where("kind", kind).rows.length > 0;
+  const [countdown] = model.countdowns.rows;
+  const [strip] = model.strips.rows;
+  const texts = [
+    ...FAULT_MARKS.map(([kind, text]) => has(kind) && text),
+    has("partition") && "shaded: sides of the partition",
+    countdown && !model.isCrowd && `arc: time left of ${countdown.field}`,
+    strip && !model.isCrowd && `${strip.field}: solid is final, dashed or low is pending`,
+    model.transfers.rows.length > 0 && `arrows: transfers, the widest ${rate(model.topRate)}`,
+    model.isCrowd && `grey: messages per peer in the last ${duration(LOAD_SPAN * model.latency)}`,
+  ];
+  return texts.filter(Boolean).map((text) => element("span", text));
+}

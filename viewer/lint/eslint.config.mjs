@@ -1,0 +1,44 @@
+// `cargo xtask check viewer` runs ESLint with this file, copied to where its packages are.
+
+import js from "@eslint/js";
+
+// All that the player may use of the browser: nothing here can load or store anything.
+const BROWSER = [
+  "AbortController",
+  "Option",
+  "ResizeObserver",
+  "URLSearchParams",
+  "cancelAnimationFrame",
+  "document",
+  "history",
+  "location",
+  "requestAnimationFrame",
+  "structuredClone",
+  "window",
+];
+
+const MARKUP = ["innerHTML", "outerHTML", "insertAdjacentHTML", "setHTMLUnsafe", "write"];
+
+export default [
+  js.configs.recommended,
+  {
+    languageOptions: {
+      ecmaVersion: 2023,
+      // `STYLE` is the text of style.css, which crates/trace/src/replay/html.rs supplies.
+      globals: Object.fromEntries([...BROWSER, "STYLE"].map((name) => [name, "readonly"])),
+    },
+    rules: {
+      eqeqeq: ["error", "always", { null: "ignore" }],
+      "max-lines": ["error", 400],
+      "max-lines-per-function": ["error", 50],
+      "no-eval": "error",
+      "no-new-func": "error",
+      "no-var": "error",
+      "prefer-const": ["error", { destructuring: "all" }],
+      "no-restricted-properties": [
+        "error",
+        ...MARKUP.map((property) => ({ property, message: "Text from a run must stay text." })),
+      ],
+    },
+  },
+];

@@ -1,0 +1,79 @@
+// The lists beside the picture: the latest decisions, and the messages in flight.
+
+import { Panel, button, element } from "./dom.js";
+import { seconds } from "./format.js";
+import { startOf } from "./table.js";
+
+const LATEST_NOTES = 5;
+const LISTED_MESSAGES = 8;
+
+export class NotesPanel extends Panel {
+  constructor() {
+    super("section.notes");
+  }
+
+  draw(view) {
+    // One operation has few decisions, so its routine steps are told as well.
+    const table = view.operation ? view.notes : view.model.headlines;
+    const notes = table.latest(view.cursor, LATEST_NOTES);
+    this.update(notes, () => {
+      const lines = notes.map((note) => {
+        const isAlarm = note.kind === "violation" || note.kind === "fault";
+        const time = element("span.time", seconds(note.start));
+        const text = element(isAlarm ? "span.alarm" : "span", note.text);
+        return button("button.line", () => view.visit(startOf(note)), time, text);
+      });
+      return [
+        element("h2", "Latest decisions"),
+        lines.length ? lines : element("p.muted", "None yet."),
+      ];
+    });
+  }
+}
+
+/** Shows what lasts: a broken law and the faults that the pictures do not name. */
+export class AlertsPanel extends Panel {
+  constructor() {
+    super("section.alerts");
+  }
+
+  draw({ model, cursor }) {
+    const broken = model.notes.where("kind", "violation").latest(cursor, 1);
+    const faults = model.faults
+      .at(cursor)
+      .filter((row) => row.kind !== "down")
+      .slice(-3);
+    this.update([...broken, ...faults], () => [
+      broken.map((note) => element("p.violation", `✕ ${note.text}`)),
+      faults.map((fault) => element("p.alarm", `Since ${seconds(fault.start)}: ${fault.text}`)),
+    ]);
+  }
+}
+
+export class FlightsPanel extends Panel {
+  constructor() {
+    super("section.flights");
+  }
+
+  draw(view) {
+    const { model } = view;
+    const all = view.messages.at(view.cursor).filter((row) => view.shows(row));
+    const listed = all.slice(0, LISTED_MESSAGES);
+    this.update([all.length, ...listed], () => [
+      element("h2", `In flight: ${all.length}`),
+      listed.map((message) => {
+        const doom = message.fate === "dropped" && element("span.alarm", "(will be lost) ");
+        const words = `${model.route(message)} ${message.type} `;
+        const glyph = swatch(model.styles.types.of(message.type));
+        const text = element("span.clipped", words, doom, element("span.muted", message.fields));
+        return button("button.line", () => view.select({ message }), glyph, text);
+      }),
+    ]);
+  }
+}
+
+export function swatch({ glyph, colour }) {
+  const node = element("span.swatch", glyph);
+  node.style.color = colour;
+  return node;
+}

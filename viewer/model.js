@@ -1,0 +1,105 @@
+// A replay document (docs/replay.md) as indexed tables. A model never changes: appending rows
+// gives a new one, so whatever is derived from a model can be cached by its identity.
+
+import { cellStyles, roleStyles, typeStyles } from "./palette.js";
+import { Table, byStart } from "./table.js";
+
+const IN_FRAME = ["messages", "states", "links", "timers", "faults", "operations", "progress"];
+const INTERVALS = [...IN_FRAME, "notes"];
+const NOTES_IN_FRAME = 5;
+
+/** Above this many peers, all traffic at once is unreadable. */
+const CROWD = 50;
+
+export class Model {
+  static parse(replay) {
+    if (replay?.format !== "peerglass-replay" || replay.version !== 1) {
+      throw new Error(
+        "this is not a Peerglass replay of version 1; write one with `peerglass inspect RUN " +
+          "--as replay` of the release that this player comes from",
+      );
+    }
+    const { tables, ...header } = replay;
+    const rows = {};
+    for (const name of ["peers", ...INTERVALS]) rows[name] = objects(tables[name]);
+    return new Model(header, rows);
+  }
+
+  constructor(header, rows) {
+    this.header = header;
+    this.rows = rows;
+    this.peers = new Map(rows.peers.map((peer) => [peer.id, peer]));
+    this.isCrowd = this.peers.size > CROWD;
+    for (const name of INTERVALS) this[name] = new Table(rows[name]);
+    this.headlines = this.notes.filter((note) => note.kind !== "step");
+    this.transfers = this.links.filter((link) => link.kind === "transfer");
+    this.topRate = this.transfers.rows.reduce((top, link) => Math.max(top, link.rate), 1);
+    this.latency = medianLatency(rows.messages) ?? ((header.end - header.start) / 100 || 1);
+    // The fields that are drawn on the peers themselves.
+    this.roles = this.#firstFields("role");
+    this.captions = this.#firstFields("value");
+    this.countdowns = this.#firstFields("countdown");
+    this.strips = this.#firstFields("cells");
+    this.styles = { types: typeStyles(), roles: roleStyles(), cells: cellStyles() };
+    for (const message of rows.messages) this.styles.types.of(message.type);
+    for (const state of this.roles.rows) this.styles.roles.of(state.value);
+    for (const state of this.strips.rows) {
+      for (const label of state.value.labels) if (label) this.styles.cells.of(label);
+    }
+  }
+
+  /** Returns the rows of each peer's first field of `kind`. */
+  #firstFields(kind) {
+    const first = new Map();
+    return this.states.filter((state) => {
+      if (state.kind !== kind) return false;
+      if (!first.has(state.peer)) first.set(state.peer, state.field);
+      return first.get(state.peer) === state.field;
+    });
+  }
+
+  /** Returns the model with `liveRows` added. A row with a known id replaces the old one. */
+  appended(liveRows) {
+    const [changed, rows] = [new Map(), { ...this.rows }];
+    let end = this.header.end;
+    // A later release may stream tables that this player does not draw.
+    for (const { table, row } of liveRows.filter(({ table }) => Object.hasOwn(rows, table))) {
+      if (!changed.has(table)) changed.set(table, new Map(rows[table].map((old) => [old.id, old])));
+      changed.get(table).set(row.id, row);
+      end = Math.max(end, row.end ?? row.start ?? end);
+    }
+    for (const [table, byId] of changed) {
+      rows[table] = [...byId.values()].sort(table === "peers" ? (a, b) => a.id - b.id : byStart);
+    }
+    return new Model({ ...this.header, end }, rows);
+  }
+
+  /** Returns what `Replay::at` returns. */
+  frame(cursor) {
+    const frame = { time: cursor.time, record: cursor.record === Infinity ? null : cursor.record };
+    for (const name of IN_FRAME) frame[name] = this[name].at(cursor);
+    return { ...frame, notes: this.headlines.latest(cursor, NOTES_IN_FRAME) };
+  }
+
+  label(peer) {
+    return this.peers.get(peer)?.label ?? `p${peer}`;
+  }
+
+  route(row) {
+    return `${this.label(row.from)} → ${this.label(row.to)}`;
+  }
+}
+
+function objects({ columns, rows } = { columns: [], rows: [] }) {
+  return rows.map((values) => {
+    const row = {};
+    for (let i = 0; i < columns.length; i++) row[columns[i]] = values[i];
+    return row;
+  });
+}
+
+function medianLatency(messages) {
+  const timed = messages.filter((row) => row.fate === "received" && row.end > row.start);
+  const latencies = new Float64Array(timed.map((row) => row.end - row.start)).sort();
+  return latencies[latencies.length >> 1];
+}

@@ -1,0 +1,141 @@
+// The network picture: partitions and load at the back, then links, peers and messages.
+
+import { shortened } from "./format.js";
+import { ALARM, FAINT, MUTED, PAPER, sideColour, sideName } from "./palette.js";
+import { drawPeers } from "./peers.js";
+import { Placement } from "./placement.js";
+import { SHORTLIST } from "./operation.js";
+import { Surface, between } from "./surface.js";
+import { drawHistory, drawLinks, drawMessages, drawTransfers } from "./traffic.js";
+
+/** How far back the load of a peer is counted, in median latencies. */
+export const LOAD_SPAN = 10;
+
+export class Network {
+  surface = new Surface("canvas.network", "The peers and the messages between them");
+  #placed = [];
+  #places = null;
+
+  draw(view) {
+    const [surface, places] = [this.surface, this.#place(view)];
+    surface.clear();
+    if (view.model.header.layout === "ring")
+      surface.shape(places.centre, places.reach).stroke(FAINT);
+    const partitions = view.model.faults.at(view.cursor).filter((fault) => fault.sides);
+    for (const fault of partitions) drawSides(surface, fault, places, view.model.isCrowd);
+    if (view.model.isCrowd) drawLoad(surface, view, places);
+    drawLinks(surface, view, places);
+    for (const [peer, point] of places.pulled) {
+      surface.path([point, places.homes.get(peer)]).stroke(FAINT);
+    }
+    (view.operation ? drawHistory : drawTransfers)(surface, view, places);
+    drawPeers(surface, view, places);
+    if (view.operation) drawOperation(surface, view, places);
+    for (const fault of view.model.isCrowd ? [] : partitions) drawSideNames(surface, fault, places);
+    drawMessages(surface, view, places);
+  }
+
+  #place(view) {
+    const { width, height } = this.surface;
+    const inputs = [view.model, view.operation, width, height];
+    if (inputs.some((input, i) => input !== this.#placed[i])) {
+      [this.#placed, this.#places] = [inputs, new Placement(view, width, height)];
+    }
+    return this.#places;
+  }
+}
+
+function drawSides(surface, fault, places, isCrowd) {
+  fault.sides.forEach((peers, side) => {
+    const [points, colour] = [peers.map((peer) => places.of(peer)), sideColour(side)];
+    const reach = places.radius + (isCrowd ? 4 : 11);
+    if (isCrowd || points.length === 1) {
+      // The sides of a crowd are interleaved, so each peer is shaded by itself.
+      const corners =
+        side % 2
+          ? [
+              [-1, -1],
+              [1, -1],
+              [1, 1],
+              [-1, 1],
+            ]
+          : null;
+      const shade = (point) => surface.shape(point, reach, corners).fill(colour);
+      return surface.faded(0.2, () => points.forEach(shade));
+    }
+    surface.faded(0.14, () => {
+      surface.path(convexHull(points)).pen.closePath();
+      surface.stroke(colour, 2 * reach);
+    });
+  });
+}
+
+function drawSideNames(surface, fault, places) {
+  fault.sides.forEach((peers, side) => {
+    for (const { x, y } of peers.map((peer) => places.of(peer))) {
+      const away = 0.75 * places.radius + 7;
+      drawBadge(surface, { x: x - away, y: y - away }, sideName(side), sideColour(side));
+    }
+  });
+}
+
+function drawBadge(surface, point, text, colour) {
+  surface.shape(point, 7).fill(colour).stroke(PAPER);
+  surface.text(text, point.x, point.y + 0.5, { size: 10, bold: true, colour: PAPER });
+}
+
+/** Andrew's monotone chain. */
+function convexHull(points) {
+  const sorted = [...points].sort((a, b) => a.x - b.x || a.y - b.y);
+  const turn = (a, b, c) => (b.x - a.x) * (c.y - a.y) - (b.y - a.y) * (c.x - a.x);
+  const half = (chain, point) => {
+    while (chain.length > 1 && turn(chain.at(-2), chain.at(-1), point) <= 0) chain.pop();
+    return [...chain, point];
+  };
+  return [sorted, [...sorted].reverse()].flatMap((way) => way.reduce(half, []).slice(0, -1));
+}
+
+/** Draws each peer's recent messages: as a bar outside a ring, and otherwise as a halo. */
+function drawLoad(surface, view, places) {
+  const [{ model, cursor }, loads] = [view, new Map()];
+  for (const message of model.messages.during(
+    cursor.time - LOAD_SPAN * model.latency,
+    cursor.time,
+  )) {
+    if (!view.shows(message)) continue;
+    loads.set(message.from, (loads.get(message.from) ?? 0) + 1);
+    loads.set(message.to, (loads.get(message.to) ?? 0) + 1);
+  }
+  const top = [...loads.values()].reduce((most, load) => Math.max(most, load), 10);
+  for (const [peer, load] of loads) {
+    const home = places.homes.get(peer) ?? places.centre;
+    if (places.isRound) {
+      const tip = between(places.centre, home, 1 + (4 + (20 * load) / top) / places.reach);
+      surface.path([home, tip]).stroke("#9aa4b2", 1.5);
+    } else {
+      surface.shape(home, places.radius + 8 * Math.sqrt(load / top)).fill("#9aa4b255");
+    }
+  }
+}
+
+/** Marks the peer that runs the operation, the target, and the state of each shortlisted peer. */
+function drawOperation(surface, view, places) {
+  const { peer, target } = view.operation;
+  const [origin, rim] = [places.of(peer), places.radiusOf(peer)];
+  const caption = `${shortened(view.model.label(peer), 12)} asks`;
+  surface.shape(origin, rim + 1).stroke(MUTED, 3);
+  surface.text(caption, origin.x, origin.y - rim - 10, { bold: true, halo: true });
+  if (target !== null && view.model.header.layout === "ring") {
+    surface.arrow(places.onRing(target, 26), places.onRing(target, 2), ALARM, 3);
+    const { x, y } = places.onRing(target, 28);
+    const aside = x < places.centre.x ? -24 : 24;
+    surface.text("target", x + aside, y, { size: 12, colour: ALARM, bold: true, halo: true });
+  }
+  const [progress] = view.progress.latest(view.cursor, 1);
+  progress?.shortlist.forEach((listed, i) => {
+    const [{ x, y }, radius] = [places.of(listed), places.radiusOf(listed)];
+    const state = SHORTLIST.get(progress.states[i]);
+    if (!state || radius < 7) return;
+    drawBadge(surface, { x: x + radius * 0.85, y: y - radius * 0.85 }, state.glyph, state.colour);
+  });
+}

@@ -1,0 +1,77 @@
+// The panel of one operation. For a lookup it shows the distance at each hop, and the shortlist.
+
+import { Panel, button, element } from "./dom.js";
+import { duration, rounded } from "./format.js";
+import { ACCENT, ALARM, MUTED } from "./palette.js";
+import { peerLink } from "./state.js";
+import { groupBy, hasEnded } from "./table.js";
+
+/** The states of a shortlisted peer, by the letters of the `progress` table. */
+export const SHORTLIST = new Map([
+  ["h", { word: "not asked yet", glyph: "·", colour: MUTED }],
+  ["w", { word: "asked", glyph: "?", colour: ACCENT }],
+  ["s", { word: "slow", glyph: "!", colour: "#a36f00" }],
+  ["a", { word: "answered", glyph: "✓", colour: "#007a59" }],
+  ["f", { word: "failed", glyph: "✕", colour: ALARM }],
+]);
+
+export class OperationPanel extends Panel {
+  constructor() {
+    super("section.operation");
+  }
+
+  draw(view) {
+    const { model, operation, cursor } = view;
+    const steps = view.progress.latest(cursor, Infinity);
+    const isOver = operation !== null && hasEnded(operation, cursor);
+    this.update([operation, steps.at(-1), isOver], () => {
+      if (!operation) return null;
+      const close = button("button.link", () => view.focus(null), "show all traffic");
+      return [
+        element("h2", `Operation ${operation.name}`, close),
+        element("p", element("b", model.label(operation.peer)), `: ${operation.call}`),
+        isOver && outcome(operation),
+        steps.length > 0 && [distances(view, steps), shortlist(view, steps.at(-1))],
+      ];
+    });
+  }
+}
+
+function outcome({ start, end, result, impossible }) {
+  const verdict = impossible && element("b.alarm", " ✕ impossible");
+  return element("p", `Ended after ${duration(end - start)}`, result && `: ${result}`, verdict);
+}
+
+function distances(view, steps) {
+  const known = (rows) => rows.filter((row) => row.distance !== null);
+  // The bars span the whole lookup's range: a fall from 255 to 246 bits is a factor of 512.
+  const all = known(view.progress.rows).map((row) => row.distance);
+  const [top, bottom] = [Math.max(...all), Math.min(...all) - 1];
+  const hops = [...groupBy(known(steps), (row) => row.hop)].map(([hop, rows]) => {
+    const [{ distance }, bar] = [rows.at(-1), element("span.bar")];
+    bar.style.width = `${(150 * (distance - bottom)) / (top - bottom)}px`;
+    const factor = 2 ** (top - distance);
+    const gain = factor >= 1.5 && factor < 1e9 && ` ${rounded(factor)} times closer`;
+    const power = ["2", element("sup", Number(distance.toFixed(1)))];
+    const cell = element("td", bar, power, element("span.muted", gain));
+    return element("tr", element("th", `hop ${hop}`), cell);
+  });
+  const title = element("h3", "Distance from the closest known peer to the target");
+  return hops.length > 0 && [title, element("table.fields", hops)];
+}
+
+function shortlist(view, { shortlist: peers, states }) {
+  const badge = ({ glyph, colour }) => {
+    const node = element("span.badge", glyph);
+    node.style.background = colour;
+    return node;
+  };
+  const stateOf = (i) => SHORTLIST.get(states[i]) ?? SHORTLIST.get("h");
+  const entries = peers.map((peer, i) => element("span", badge(stateOf(i)), peerLink(view, peer)));
+  const key = [...SHORTLIST.values()].map((state) => element("span", badge(state), state.word));
+  return [
+    element("h3", "Shortlist, closest first"),
+    element("div.peers", entries),
+    element("div.peers.muted", key),
+  ];
+}

@@ -1,0 +1,73 @@
+// Colours and shapes. The colours are Okabe and Ito's, which stay distinct under colour blindness,
+// and each comes with a shape or a word, so that colour is never the only cue.
+
+export const INK = "#1c2128";
+export const MUTED = "#5b6470";
+export const FAINT = "#c9cfd8";
+export const PAPER = "#ffffff";
+export const ALARM = "#b3261e";
+export const ACCENT = "#0072b2";
+
+const STRONG = ["#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00", "#333333"];
+// Tints on which black text is readable.
+const ROLES = ["#dde3ec", "#f0e442", "#66c5ab", "#9ad2f2", "#e0afca", "#f0c566"];
+const CELLS = ["#7fc6ee", "#f0b840", "#66c5ab", "#e0afca", "#f0e442", "#e69e66"];
+
+// Corners of each shape, for a radius of 1. A circle has none.
+const SHAPES = [
+  null,
+  [
+    [0, -1.3],
+    [1.3, 0],
+    [0, 1.3],
+    [-1.3, 0],
+  ],
+  [
+    [-0.9, -0.9],
+    [0.9, -0.9],
+    [0.9, 0.9],
+    [-0.9, 0.9],
+  ],
+  [
+    [0, -1.3],
+    [1.2, 0.9],
+    [-1.2, 0.9],
+  ],
+  [
+    [0, 1.3],
+    [1.2, -0.9],
+    [-1.2, -0.9],
+  ],
+];
+const GLYPHS = ["●", "◆", "■", "▲", "▼"];
+
+/** Gives each name a style in order of first appearance, so appended rows change no style. */
+export class Styles extends Map {
+  constructor(colours) {
+    super();
+    this.colours = colours;
+  }
+
+  of(name) {
+    if (!this.has(name)) {
+      const [colour, shape] = [this.size % this.colours.length, this.size % SHAPES.length];
+      this.set(name, { colour: this.colours[colour], shape: SHAPES[shape], glyph: GLYPHS[shape] });
+    }
+    return this.get(name);
+  }
+}
+
+export const typeStyles = () => new Styles(STRONG);
+export const roleStyles = () => new Styles(ROLES);
+export const cellStyles = () => new Styles(CELLS);
+
+/** The style of a peer without a role. */
+export const PLAIN = { colour: ROLES[0], shape: null };
+
+export function sideColour(side) {
+  return STRONG[(5 + 2 * side) % STRONG.length];
+}
+
+export function sideName(side) {
+  return side < 26 ? String.fromCharCode(65 + side) : String(side + 1);
+}

@@ -1,0 +1,69 @@
+// Moves the cursor in real time, and hurries through the stretches in which nothing moves.
+
+import { clamp } from "./format.js";
+import { stopAfter } from "./stops.js";
+import { flights } from "./traffic.js";
+
+/** The longest that an idle stretch takes, in real seconds. */
+const IDLE = 0.6;
+/** The longest that a run with file transfers takes at first, in real seconds. */
+const TRANSFER_RUN = 60;
+/** A hidden tab gets no frames; its first frame afterwards must not jump. In real seconds. */
+const LONGEST_FRAME = 0.25;
+
+export class Playback {
+  isPlaying = false;
+  #factor = 1;
+  #lastFrame = null;
+  #idleSince = null;
+
+  constructor(view) {
+    this.view = view;
+  }
+
+  /** Seconds of the run per real second. At first a median message takes one second. */
+  get speed() {
+    const { latency, transfers, header } = this.view.model;
+    const least = transfers.rows.length > 0 ? (header.end - header.start) / TRANSFER_RUN : 0;
+    return Math.max(latency, least) * this.#factor;
+  }
+
+  accelerate(factor) {
+    this.#factor = clamp(this.#factor * factor, 1 / 1024, 65536);
+    this.view.changed();
+  }
+
+  play() {
+    const { start, end } = this.view.extent;
+    if (this.view.cursor.time >= end) this.view.seek(start);
+    this.isPlaying = true;
+    this.#lastFrame = this.#idleSince = null;
+    this.view.changed();
+  }
+
+  pause() {
+    this.isPlaying = false;
+    this.view.changed();
+  }
+
+  /** Advances to the animation frame at `now`, in milliseconds. */
+  advance(now) {
+    const elapsed = Math.min((now - (this.#lastFrame ?? now)) / 1000, LONGEST_FRAME);
+    this.#lastFrame = now;
+    const { cursor, extent } = this.view;
+    const time = Math.max(cursor.time + elapsed * this.speed, this.#hurried(elapsed));
+    this.view.seek(Math.min(time, extent.end));
+    if (time >= extent.end) this.pause();
+  }
+
+  #hurried(elapsed) {
+    const { cursor, model, extent } = this.view;
+    if (flights(this.view).length > 0 || model.transfers.at(cursor).length > 0) {
+      this.#idleSince = null;
+      return cursor.time;
+    }
+    this.#idleSince = Math.min(this.#idleSince ?? Infinity, cursor.time);
+    const next = stopAfter(this.view.stops.events, cursor)?.time ?? extent.end;
+    return Math.min(next, cursor.time + ((next - this.#idleSince) * elapsed) / IDLE);
+  }
+}

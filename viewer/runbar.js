@@ -1,0 +1,100 @@
+// The bar of the whole run: traffic, faults, decisions and the broken law. Dragging it seeks.
+
+import { element } from "./dom.js";
+import { seconds } from "./format.js";
+import { ACCENT, ALARM, FAINT, INK } from "./palette.js";
+import { Surface } from "./surface.js";
+
+const FAULT_BAND = 14;
+
+export class RunBar {
+  surface = new Surface("canvas", "Traffic, faults and decisions of the whole run");
+  #thumb = element("div.thumb");
+  node = element("div.runbar", this.surface.node, this.#thumb);
+  #drawn = [];
+
+  /** `seek` is given the share of the run at which the pointer is. */
+  constructor(seek) {
+    this.node.setAttribute("role", "slider");
+    this.node.setAttribute("aria-label", "Time");
+    this.node.tabIndex = 0;
+    const follow = (event) => seek(event.offsetX / this.surface.width);
+    this.node.addEventListener("pointerdown", (event) => {
+      this.node.setPointerCapture(event.pointerId);
+      follow(event);
+    });
+    this.node.addEventListener("pointermove", (event) => {
+      if (this.node.hasPointerCapture(event.pointerId)) follow(event);
+    });
+  }
+
+  draw(view, resizes) {
+    const { start, end } = view.model.header;
+    const x = (time) => ((time - start) / (end - start || 1)) * (this.surface.width - 2);
+    const inputs = [view.model, view.operation, view.hidden, resizes];
+    if (inputs.some((input, i) => input !== this.#drawn[i])) {
+      this.#drawn = inputs;
+      this.surface.clear();
+      drawVolume(this.surface, view, x);
+      drawFaults(this.surface, view, x);
+      drawNotes(this.surface, view, x);
+      this.node.setAttribute("aria-valuemin", start);
+      this.node.setAttribute("aria-valuemax", end);
+    }
+    this.#thumb.style.transform = `translateX(${x(view.cursor.time)}px)`;
+    this.node.setAttribute("aria-valuenow", view.cursor.time);
+    this.node.setAttribute("aria-valuetext", seconds(view.cursor.time));
+  }
+}
+
+function drawVolume(surface, view, x) {
+  const counts = new Array(Math.ceil(surface.width / 3) + 1).fill(0);
+  for (const message of view.model.messages.rows) {
+    if (view.shows(message)) counts[Math.max(0, Math.floor(x(message.start) / 3))]++;
+  }
+  const top = Math.max(1, ...counts);
+  counts.forEach((count, i) => {
+    const height = Math.sqrt(count / top) * (surface.height - FAULT_BAND);
+    surface.box(3 * i, surface.height - height, 3, height, FAINT);
+  });
+  if (view.operation) {
+    const [left, right] = [x(view.extent.start), x(view.extent.end)];
+    surface.faded(0.4, () => surface.box(left - 2, 0, right - left + 6, surface.height, ACCENT));
+  }
+}
+
+function drawFaults(surface, { model }, x) {
+  let [shaded, written] = [-Infinity, -Infinity];
+  for (const fault of model.faults.rows) {
+    const left = Math.max(0, x(fault.start));
+    const right = Math.max(left + 2, x(fault.end ?? model.header.end));
+    const from = Math.max(left, shaded);
+    if (right > from) surface.box(from, 0, right - from, FAULT_BAND, "#f6cfca");
+    shaded = Math.max(shaded, right);
+    surface.box(left, 0, 1, FAULT_BAND, ALARM);
+    if (left < written) continue;
+    const isOne = !fault.sides && fault.peers.length === 1;
+    const text = isOne ? `${model.label(fault.peers[0])} ${fault.kind}` : fault.kind;
+    surface.text(text, left + 4, FAULT_BAND / 2, {
+      size: 10,
+      colour: ALARM,
+      align: "left",
+      room: 90,
+    });
+    written = left + 8 + Math.min(90, surface.pen.measureText(text).width);
+  }
+}
+
+function drawNotes(surface, view, x) {
+  const decisions = view.notes.where("kind", "decision").rows;
+  for (const left of new Set(decisions.map((note) => Math.round(x(note.start))))) {
+    surface.box(left, surface.height - 7, 1.5, 7, INK);
+  }
+  view.model.notes.where("kind", "violation").rows.forEach((note, i) => {
+    const left = x(note.start);
+    const [align, aside] = left > 100 ? ["right", -6] : ["left", 6];
+    surface.box(left - 2, 0, 4, surface.height, ALARM);
+    const look = { colour: ALARM, bold: true, halo: true, align };
+    if (i === 0) surface.text("✕ law broken", left + aside, FAULT_BAND + 6, look);
+  });
+}

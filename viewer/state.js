@@ -1,0 +1,162 @@
+// The state panel: all peers side by side up to 12, and otherwise one. The last change is marked.
+
+import { cellNumbers, cellRange, cellRow } from "./cells.js";
+import { Panel, button, element } from "./dom.js";
+import { seconds, shortened } from "./format.js";
+import { CONDITIONS, conditionsAt } from "./peers.js";
+import { groupBy } from "./table.js";
+
+const SIDE_BY_SIDE = 12;
+const MOST_LISTED = 40;
+
+export class StatePanel extends Panel {
+  constructor() {
+    super("section.state");
+  }
+
+  draw(view) {
+    const { model, cursor } = view;
+    const isFew = model.peers.size <= SIDE_BY_SIDE;
+    const one = view.peer ?? view.operation?.peer ?? model.peers.keys().next().value;
+    const table = isFew ? model.states : model.states.where("peer", one);
+    const rows = table.at(cursor).filter((row) => row.kind !== "countdown");
+    // Cells are compact enough to compare across more peers than other fields.
+    const strips = isFew || model.isCrowd ? [] : model.strips.at(cursor);
+    const faults = model.faults.at(cursor);
+    this.update([model, view.peer, one, ...faults, ...rows, ...strips], () => {
+      if (model.states.rows.length === 0) return null;
+      const look = { view, last: rows.at(-1)?.start, conditions: conditionsAt(view) };
+      const all = [...model.peers.keys()];
+      return [
+        element("h2", isFew ? "State" : `State of ${model.label(one)}`),
+        isFew ? comparison(look, all, rows) : fieldList(look, rows),
+        isFew && view.peer !== null && selectedParts(look, rows),
+        lastChange(look, table, rows),
+        strips.length > 0 && [element("h2", "All peers"), comparison(look, all, strips)],
+      ];
+    });
+  }
+}
+
+/** Returns the fields of `rows` in the order in which the run first shows them. */
+function fieldsOf({ model }, rows) {
+  const first = ([field]) => model.states.where("field", field).rows[0].record;
+  return [...groupBy(rows, (row) => row.field)].sort((a, b) => first(a) - first(b));
+}
+
+function comparison(look, peers, rows) {
+  const { view, conditions } = look;
+  const columns = fieldsOf(view, rows).map(([field, states]) => {
+    const cells = states.filter((row) => row.kind === "cells").map((row) => row.value);
+    const range = cells.length > 0 && cellRange(cells);
+    return { field, range, byPeer: groupBy(states, (row) => row.peer) };
+  });
+  // Rows of cells are wide, and would push the short fields out of sight.
+  columns.sort((a, b) => Boolean(a.range) - Boolean(b.range));
+  const head = columns.map(({ field, range }) =>
+    element("th", field, range && element("div", cellNumbers(range))),
+  );
+  const body = peers.map((peer) => {
+    const faults = conditions.get(peer) ?? [];
+    const words = faults.map((kind) => element("span.alarm", ` ${CONDITIONS.get(kind)}`));
+    const cells = columns.map(({ range, byPeer }) => {
+      const own = byPeer.get(peer) ?? [];
+      return marked(look, own, "td", own.length > 0 && summary(look, own, range));
+    });
+    const name = element("th", peerLink(view, peer), words);
+    return element(faults.includes("down") ? "tr.down" : "tr", name, cells);
+  });
+  return element("div.wide", element("table", element("tr", element("th"), head), body));
+}
+
+/** Shows a field in one line. Tables and trees in several parts are counted. */
+function summary({ view }, rows, range) {
+  const [{ kind, value }] = rows;
+  if (kind === "cells") return cellRow(view.model, value, range || cellRange([value]));
+  if (kind === "tree") return `${rows.length} nodes`;
+  if (kind === "buckets") {
+    const peers = rows.flatMap((row) => row.value.peers);
+    if (peers.length > 5) return `${peers.length} peers`;
+    return peers.map((peer) => view.model.label(peer)).join(" ") || "none";
+  }
+  const text = element(`span.${kind === "role" ? "role" : "value"}`, value);
+  text.title = value;
+  if (kind === "role") text.style.background = view.model.styles.roles.of(value).colour;
+  return text;
+}
+
+function selectedParts(look, rows) {
+  const { model, peer } = look.view;
+  const own = rows.filter((row) => row.peer === peer && ["buckets", "tree"].includes(row.kind));
+  return own.length > 0 && [element("h2", `Tables of ${model.label(peer)}`), fieldList(look, own)];
+}
+
+function fieldList(look, rows) {
+  const entries = fieldsOf(look.view, rows).map(([field, parts]) => {
+    const inFull = { buckets: bucketRows, tree: treeNodes }[parts[0].kind];
+    const content = inFull
+      ? inFull(look, parts)
+      : marked(look, parts, "span", summary(look, parts));
+    return element("tr", element("th", field), element("td", content));
+  });
+  return element("table.fields", entries);
+}
+
+function bucketRows(look, rows) {
+  const byPart = (a, b) => (a.part ?? "").localeCompare(b.part ?? "", "en", { numeric: true });
+  return [...rows].sort(byPart).map((row) => {
+    const { peers, capacity } = row.value;
+    const fill = element("span.muted", capacity === null ? "" : `${peers.length}/${capacity}`);
+    const part = row.part !== null && element("span.part", row.part);
+    return marked(look, [row], "div.bucket", part, fill, peerLinks(look.view, peers));
+  });
+}
+
+/** Lists a tree depth first. Only a fork indents, so a long chain stays narrow. */
+function treeNodes(look, rows) {
+  const ids = new Set(rows.map((row) => row.part));
+  const children = groupBy(rows, ({ value }) => (ids.has(value.parent) ? value.parent : null));
+  const [lines, pending] = [[], (children.get(null) ?? []).map((row) => [row, 0, "● "]).reverse()];
+  while (pending.length > 0) {
+    const [row, depth, joint] = pending.pop();
+    const line = marked(look, [row], "div", joint, row.value.label);
+    line.style.paddingLeft = `${depth}em`;
+    lines.push(line);
+    const next = (row.part !== null && children.get(row.part)) || [];
+    const place = next.length > 1 ? [depth + 1, "└ "] : [depth, "↓ "];
+    pending.push(...next.map((child) => [child, ...place]).reverse());
+  }
+  return lines;
+}
+
+function marked({ last }, rows, selector, ...children) {
+  const isChanged = rows.some((row) => row.start === last);
+  return element(isChanged ? `${selector}.changed` : selector, children);
+}
+
+function lastChange({ view: { model }, last }, table, rows) {
+  if (last === undefined) return element("p.muted", "Nothing is shown yet.");
+  const peer = rows.at(-1).peer;
+  const changed = rows.filter((row) => row.start === last && row.peer === peer);
+  const earlier = table.during(last, last).filter((row) => row.peer === peer && row.end === last);
+  const changes = [...groupBy(changed, (row) => row.field)].map(([field, [{ value }]]) => {
+    const before = earlier.find((row) => row.field === field)?.value;
+    if (typeof value !== "string" || typeof before !== "string") return field;
+    return `${field} ${shortened(before, 24)} → ${shortened(value, 24)}`;
+  });
+  const text = ` ${seconds(last)}, ${model.label(peer)}: ${changes.join(", ")}`;
+  return element("p.muted", element("span.changed", "Last change"), text);
+}
+
+export function peerLink(view, peer) {
+  return button("button.link", () => view.select({ peer }), view.model.label(peer));
+}
+
+export function peerLinks(view, peers) {
+  const more = peers.length > MOST_LISTED && `and ${peers.length - MOST_LISTED} more`;
+  return element(
+    "span.peers",
+    peers.slice(0, MOST_LISTED).map((peer) => peerLink(view, peer)),
+    more,
+  );
+}

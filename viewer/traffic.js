@@ -1,0 +1,125 @@
+// Messages, transfers and links in the network picture.
+
+import { rate, shortened } from "./format.js";
+import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER } from "./palette.js";
+import { between } from "./surface.js";
+import { hasEnded, hasStarted } from "./table.js";
+
+/** How far along its way a lost message is drawn before it becomes a cross. */
+export const LOST_AT = 0.6;
+const MOST_LABELS = 12;
+const MOST_TRAILS = 150;
+const MOST_DOTS = 3000;
+
+/** Returns when a message's mark stops. Losses are often recorded at the moment of sending. */
+export function landing(message, model) {
+  if (message.fate === "dropped" && message.end === message.start) {
+    return message.start + LOST_AT * model.latency;
+  }
+  return message.end ?? Infinity;
+}
+
+/** Returns the messages to draw at the cursor, with the share of the way that each has covered. */
+export function flights(view) {
+  const [{ cursor, model }, found] = [view, []];
+  for (const message of view.messages.during(cursor.time - 2 * model.latency, cursor.time)) {
+    if (!view.shows(message) || !hasStarted(message, cursor)) continue;
+    const [age, end] = [cursor.time - message.start, landing(message, model)];
+    const share = end > message.start ? Math.min(1, age / (end - message.start)) : 0.5;
+    if (message.fate === "dropped") {
+      const isLost = hasEnded(message, cursor) && cursor.time >= end;
+      if (cursor.time < end + model.latency)
+        found.push({ message, share: share * LOST_AT, isLost });
+    } else if (message.end === null) {
+      // The arrival is unknown, so the mark slows down and never arrives.
+      found.push({ message, share: (0.8 * age) / (age + model.latency), isLost: false });
+    } else if (!hasEnded(message, cursor)) {
+      found.push({ message, share, isLost: false });
+    }
+  }
+  return found;
+}
+
+export function drawMessages(surface, view, places) {
+  const all = flights(view);
+  if (all.length > MOST_TRAILS) return drawSwarm(surface, view, places, all);
+  const hasLabels = all.length <= MOST_LABELS;
+  for (const { message, share, isLost } of all) {
+    const [from, to] = places.lane(message.from, message.to, message.duplicate ? 12 : 4);
+    const [point, style] = [between(from, to, share), view.model.styles.types.of(message.type)];
+    surface.faded(0.45, () => surface.path([from, point]).stroke(style.colour, 1.5));
+    if (isLost) surface.cross(point, 5);
+    else surface.shape(point, 6, style.shape).fill(style.colour).stroke(PAPER);
+    if (message === view.message) surface.shape(point, 11).stroke(INK, 2);
+    surface.target({ message }, 11, point);
+    // Marks that have just left one peer lie on top of each other.
+    if (isLost ? all.length <= 3 * MOST_LABELS : hasLabels && share > 0.12) {
+      const text = isLost ? (message.reason ?? "lost") : message.type;
+      const look = { size: 10, colour: isLost ? ALARM : INK, halo: true };
+      surface.text(shortened(text, 24), point.x, point.y + 14, look);
+    }
+  }
+}
+
+/** Draws many messages as small marks. Beyond what the eye can tell apart, it draws a sample. */
+function drawSwarm(surface, view, places, all) {
+  const stride = Math.ceil(all.length / MOST_DOTS);
+  for (const { message, share, isLost } of all) {
+    if (message.id % stride !== 0) continue;
+    const point = between(places.of(message.from), places.of(message.to), share);
+    const { colour } = view.model.styles.types.of(message.type);
+    if (isLost) surface.cross(point, 2, ALARM, 1);
+    else surface.box(point.x - 1.5, point.y - 1.5, 3, 3, colour);
+    surface.target({ message }, 4, point);
+  }
+}
+
+/** Draws the requests that the chosen operation has made so far. */
+export function drawHistory(surface, view, places) {
+  const past = view.messages.latest(view.cursor, MOST_TRAILS).filter((row) => view.shows(row));
+  const isReply = (row) => row.to === view.operation.peer;
+  surface.faded(0.3, () => {
+    for (const row of past.filter((row) => hasEnded(row, view.cursor) && !isReply(row))) {
+      const [from, to] = places.lane(row.from, row.to, 4);
+      if (row.fate === "dropped") surface.path([from, to]).stroke(ALARM, 1, [3, 3]);
+      else surface.arrow(from, to, MUTED);
+    }
+  });
+}
+
+export function drawTransfers(surface, view, places) {
+  const links = view.model.transfers.at(view.cursor);
+  const isSelected = (link) => link.from === view.peer || link.to === view.peer;
+  for (const link of links.slice(0, MOST_DOTS)) {
+    const width = 1 + (places.radius / 2.5) * (link.rate / view.model.topRate);
+    const [from, to] = places.lane(link.from, link.to, width / 2 + 1);
+    const alpha = view.peer === null || isSelected(link) ? 0.55 : 0.12;
+    surface.faded(alpha, () => surface.arrow(from, to, ACCENT, width));
+    if (view.peer === null ? links.length <= MOST_LABELS : isSelected(link)) {
+      const { x, y } = between(from, to, 0.4);
+      surface.text(rate(link.rate), x, y, { size: 10, halo: true });
+    }
+  }
+}
+
+/** Draws the selected peer's links and table, or without a selection the links of a few peers. */
+export function drawLinks(surface, view, places) {
+  const { model, cursor, peer } = view;
+  if (peer === null) {
+    const links = model.isCrowd || view.operation ? [] : model.links.at(cursor);
+    for (const link of links.filter((row) => row.kind !== "transfer")) {
+      surface.faded(0.6, () => surface.path(places.lane(link.from, link.to)).stroke(FAINT));
+    }
+    return;
+  }
+  const buckets = model.states.where("peer", peer).where("kind", "buckets").at(cursor);
+  const others = linksOf(view, peer).filter((link) => link.kind !== "transfer");
+  const known = buckets.flatMap((state) => state.value.peers).map((to) => ({ from: peer, to }));
+  for (const { from, to } of [...others, ...known]) {
+    surface.faded(0.5, () => surface.path(places.lane(from, to)).stroke(MUTED, 1, [4, 3]));
+  }
+}
+
+export function linksOf({ model, cursor }, peer) {
+  return ["from", "to"].flatMap((end) => model.links.where(end, peer).at(cursor));
+}

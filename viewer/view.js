@@ -1,0 +1,146 @@
+// What the user has chosen to see: the moment, the filters and the selection. Every picture and
+// panel is a function of a view, and every control changes one.
+
+import { clamp } from "./format.js";
+import { Stops, stopAfter, stopBefore } from "./stops.js";
+import { endOf, startOf } from "./table.js";
+
+/** The width of the space-time diagram, in median latencies. */
+const SPAN = 24;
+/** A run with at most this many messages fits into the space-time diagram whole. */
+const SHORT_RUN = 60;
+
+export class View {
+  /** The message types that are filtered out. The set is replaced, never changed. */
+  hidden = new Set();
+  operation = null;
+  peer = null;
+  message = null;
+  zoom = 1;
+  #stops = null;
+
+  /** `changed` is called after each change. */
+  constructor(model, changed) {
+    this.changed = changed;
+    this.model = model;
+    this.cursor = { time: model.header.start, record: Infinity };
+    this.#filter();
+  }
+
+  /** Chooses where a replay opens: on the broken law, or in a crowd on one operation. */
+  open() {
+    const violation = this.model.notes.where("kind", "violation").rows[0];
+    if (violation) this.seek(violation.start);
+    else if (this.model.isCrowd) this.focus(longestOperation(this.model)?.name);
+  }
+
+  /** Shows a newer model of the same run. A cursor at the end stays at the end. */
+  adopt(model) {
+    const follows = this.cursor.time >= this.model.header.end && this.cursor.record === Infinity;
+    this.model = model;
+    this.operation &&= model.operations.where("name", this.operation.name).rows[0] ?? null;
+    this.message &&= model.messages.where("record", this.message.record).rows[0] ?? null;
+    if (!model.peers.has(this.peer)) this.peer = null;
+    this.#filter();
+    this.seek(follows ? model.header.end : this.cursor.time, this.cursor.record);
+  }
+
+  seek(time, record) {
+    const { start, end } = this.model.header;
+    const within = clamp(time, start, end);
+    this.cursor = { time: within, record: within === time ? (record ?? Infinity) : Infinity };
+    this.changed();
+  }
+
+  /** Goes to the end of the handler that wrote the record at `cursor`. */
+  visit(cursor) {
+    const { time, record } = this.stops.completing(cursor);
+    this.seek(time, record);
+  }
+
+  /** Goes to the next or previous of the "events" or "decisions", if there is one. */
+  step(kind, direction) {
+    const stop = (direction > 0 ? stopAfter : stopBefore)(this.stops[kind], this.cursor);
+    if (stop) this.seek(stop.time, stop.record);
+  }
+
+  /** Shows the operation `name` alone, or all traffic if there is none of that name. */
+  focus(name) {
+    this.operation = this.model.operations.where("name", name).rows[0] ?? null;
+    this.#filter();
+    const { start, end } = this.extent;
+    if (this.cursor.time < start || this.cursor.time > end) this.visit(startOf(this.operation));
+  }
+
+  hide(types) {
+    this.hidden = new Set(types);
+    this.#filter();
+  }
+
+  select({ peer = null, message = null }) {
+    [this.peer, this.message] = [peer, message];
+    this.changed();
+  }
+
+  magnify(factor) {
+    this.zoom = clamp(this.zoom * factor, 1 / 1024, 1024);
+    this.changed();
+  }
+
+  #filter() {
+    const [model, name] = [this.model, this.operation?.name];
+    const own = (table) => (this.operation ? table.where("operation", name) : table);
+    this.messages = own(model.messages);
+    this.notes = own(model.notes);
+    this.progress = model.progress.where("operation", name);
+    this.participants = this.operation && participants(this.operation, this.messages);
+    this.#stops = null;
+    this.changed();
+  }
+
+  shows(message) {
+    return !this.hidden.has(message.type);
+  }
+
+  get stops() {
+    return (this.#stops ??= new Stops(this));
+  }
+
+  /** The interval that playback covers: the operation's, or the run's. */
+  get extent() {
+    const { start, end } = this.model.header;
+    if (!this.operation) return { start, end };
+    return { start: this.operation.start, end: endOf(this.operation).time ?? end };
+  }
+
+  /** The interval that the space-time diagram shows. */
+  get window() {
+    const { start, end } = this.extent;
+    const margin = Math.max((end - start) / 40, this.model.latency / 4);
+    const whole = end - start + 2 * margin;
+    const isWhole = this.operation || this.messages.rows.length <= SHORT_RUN;
+    const span = Math.min(whole, (isWhole ? whole : SPAN * this.model.latency) / this.zoom);
+    const time = this.cursor.time;
+    const first = time < start - margin || time > end + margin ? time - span / 2 : null;
+    const from = first ?? clamp(time - span * 0.6, start - margin, end + margin - span);
+    return { from, to: from + span };
+  }
+}
+
+/** Returns the peers of an operation in order of first appearance. */
+function participants(operation, messages) {
+  return [...new Set([operation.peer, ...messages.rows.flatMap((row) => [row.from, row.to])])];
+}
+
+/** Returns the finished operation with the most hops, or else the one with the most messages. */
+function longestOperation(model) {
+  const count = (table, row) => table.where("operation", row.name).rows;
+  let [best, bestScore] = [null, 0];
+  for (const row of model.operations.rows) {
+    const messages = count(model.messages, row).length;
+    const hops = count(model.progress, row).at(-1)?.hop ?? 0;
+    const score = messages && (row.end === null ? 1 : 2 + hops) - 1 / (messages + 1);
+    if (score > bestScore) [best, bestScore] = [row, score];
+  }
+  return best;
+}
