@@ -166,13 +166,17 @@ impl Recorded {
             let until = at_ns.map_or_else(String::new, |at| format!(" && time <= {at}ns"));
             let mut topology = Topology::new();
             let filter = parse(Some(&format!(
-                "kind in {{up, down, step, link_up, link_down}}{until}"
+                "kind in {{up, down, step, link_up, link_down, fault}}{until}"
             )))?;
             for batch in self.run.scan_columns(filter.as_ref()) {
                 let batch = batch.map_err(|why| self.blame(&why))?;
                 batch.rows().for_each(|row| {
                     topology.add(&row);
                 });
+            }
+            let roles = parse(Some(&format!("{}{until}", Topology::ROLES)))?;
+            for row in self.run.rows(roles.as_ref()) {
+                topology.add(&row.map_err(|why| self.blame(&why))?);
             }
             let header = &self.run.manifest().header;
             let seed = header.seed.map(KeySeed::new);

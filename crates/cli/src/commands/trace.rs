@@ -1,10 +1,13 @@
 //! `peerglass trace`: one operation, step by step.
 
+mod terms;
+
 use peerglass_archive::{OperationAt, Recorded};
 use peerglass_core::plain::one_line;
 use peerglass_trace::{Outline, Walk, export};
 use serde::Serialize;
 
+use self::terms::Terms;
 use crate::args::{OperationName, TraceArgs};
 use crate::destination::Destination;
 use crate::failure::{Code, Failure};
@@ -65,17 +68,20 @@ pub(crate) fn run(args: &TraceArgs, output: Output) -> Result<(), Failure> {
 /// Lists operations, the upkeep of peers last: every peer has some, and it never ends.
 fn list(recorded: &Recorded, mut found: Vec<OperationAt>, output: Output) -> Result<(), Failure> {
     found.sort_by_key(|at| at.number == 0);
-    let more = found.len().saturating_sub(LISTED);
+    let (terms, all) = (Terms::of(recorded, &found)?, found.len());
     if !output.json {
+        terms.arrange(&mut found, LISTED);
         found.truncate(LISTED);
     }
+    let more = all - found.len();
     let outlines = recorded.outlines(&found)?;
     let lines: String = found
         .iter()
         .zip(&outlines)
         .map(|(at, outline)| {
             let name = format!("{}:{}", at.peer, at.name());
-            format!("{:<24} {}\n", one_line(name).to_string(), one_line(outline))
+            let text = terms.sentence(at).unwrap_or_else(|| outline.to_string());
+            format!("{:<24} {}\n", one_line(name).to_string(), one_line(text))
         })
         .collect();
     let more = if more > 0 {

@@ -89,7 +89,12 @@ pub(crate) fn export(
         Topology::new()
     };
     let with_history = format == GraphFormat::Gexf;
-    let (topology, history) = follow(recorded, drawn.at, topology, drawn.overlay, with_history)?;
+    let (mut topology, history) =
+        follow(recorded, drawn.at, topology, drawn.overlay, with_history)?;
+    if format == GraphFormat::Dot && !topology.has_links() {
+        // A protocol without contacts, such as Raft, is drawn by its messages.
+        (topology, _) = follow(recorded, drawn.at, Topology::with_traffic(), None, false)?;
+    }
     let betweenness = drawn.betweenness.map(|_| Between::of(&topology));
     let doing = || {
         out.map_or_else(
@@ -145,7 +150,7 @@ fn follow(
         },
     )?;
     // Roles stand in the contents, which are read of these few only.
-    for row in recorded.rows(filter(&format!("kind == event && type == mode{until}")).as_ref())? {
+    for row in recorded.rows(filter(&format!("{}{until}", Topology::ROLES)).as_ref())? {
         topology.add(&row?);
     }
     Ok((topology, history))
