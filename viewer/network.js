@@ -1,7 +1,7 @@
 // The network picture: partitions and load at the back, then links, peers and messages.
 
 import { shortened } from "./format.js";
-import { ALARM, FAINT, MUTED, PAPER, sideColour, sideName } from "./palette.js";
+import { ALARM, FAINT, MUTED, PAPER, SHAPES, sideColour, sideName } from "./palette.js";
 import { drawPeers } from "./peers.js";
 import { Placement } from "./placement.js";
 import { SHORTLIST } from "./operation.js";
@@ -46,26 +46,20 @@ export class Network {
 }
 
 function drawSides(surface, fault, places, isCrowd) {
+  const reach = places.radius + (isCrowd ? 4 : 11);
+  const around = ({ x, y }) =>
+    Array.from({ length: 24 }, (_, i) => (i * Math.PI) / 12).map((angle) => ({
+      x: x + reach * Math.cos(angle),
+      y: y + reach * Math.sin(angle),
+    }));
   fault.sides.forEach((peers, side) => {
     const [points, colour] = [peers.map((peer) => places.of(peer)), sideColour(side)];
-    const reach = places.radius + (isCrowd ? 4 : 11);
-    if (isCrowd || points.length === 1) {
+    surface.faded(0.16, () => {
       // The sides of a crowd are interleaved, so each peer is shaded by itself.
-      const corners =
-        side % 2
-          ? [
-              [-1, -1],
-              [1, -1],
-              [1, 1],
-              [-1, 1],
-            ]
-          : null;
-      const shade = (point) => surface.shape(point, reach, corners).fill(colour);
-      return surface.faded(0.2, () => points.forEach(shade));
-    }
-    surface.faded(0.14, () => {
-      surface.path(convexHull(points)).pen.closePath();
-      surface.stroke(colour, 2 * reach);
+      if (isCrowd)
+        for (const point of points)
+          surface.shape(point, reach, SHAPES[side % SHAPES.length]).fill(colour);
+      else surface.path(convexHull(points.flatMap(around))).fill(colour);
     });
   });
 }

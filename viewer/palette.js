@@ -14,7 +14,7 @@ const ROLES = ["#dde3ec", "#f0e442", "#66c5ab", "#9ad2f2", "#e0afca", "#f0c566"]
 const CELLS = ["#7fc6ee", "#f0b840", "#66c5ab", "#e0afca", "#f0e442", "#e69e66"];
 
 // Corners of each shape, for a radius of 1. A circle has none.
-const SHAPES = [
+export const SHAPES = [
   null,
   [
     [0, -1.3],

@@ -41,10 +41,12 @@ export class Placement {
   #pull({ model, participants }, width, height) {
     if (!model.isCrowd || !participants || participants.length > MOST_PULLED) return new Map();
     const known = participants.filter((peer) => this.homes.has(peer));
-    const inward = this.isRound ? 0.2 : 0;
-    const points = known.map((peer) => between(this.homes.get(peer), this.centre, inward));
+    // Inside a ring there is room for the operation's own peer in the middle.
+    const inward = (i) => (this.isRound ? (i === 0 ? 1 : 0.2) : 0);
+    const points = known.map((peer, i) => between(this.homes.get(peer), this.centre, inward(i)));
     for (let round = 0; round < 80; round++) {
       separate(points, 2 * PULLED_RADIUS + 10);
+      if (this.isRound) Object.assign(points[0], this.centre);
       for (const point of points) Object.assign(point, this.#inside(point, width, height));
     }
     return new Map(known.map((peer, i) => [peer, points[i]]));

@@ -172,7 +172,7 @@ class Player {
       warnings.map((warning) => element("p.alarm", warning)),
     ]);
     this.#clock.textContent = seconds(view.cursor.time);
-    this.#spaceTime.surface.node.style.height = `${SpaceTime.height(view.model)}px`;
+    this.#root.style.setProperty("--diagram", `${SpaceTime.height(view.model)}px`);
     this.#controls.draw(view, this.#playback);
     for (const panel of [this.#legend, ...this.#panels]) panel.draw(view);
     this.#drawPictures();

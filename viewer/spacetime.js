@@ -116,7 +116,7 @@ function drawOperations({ surface, view, from, to, gap, ys, span }) {
     const room = row.impossible ? surface.width - left : right - left;
     const look = { size: 9.5, align: "left", colour, halo: true, bold: row.impossible, room };
     if (row.impossible) surface.text(`✕ impossible: ${call}`, left, y + 11, look);
-    else if (gap >= 24) surface.text(call, left, y + 9, look);
+    else if (gap >= 24) surface.text(call, left, y + 9, { ...look, optional: true });
   }
 }
 
@@ -136,7 +136,7 @@ function drawArrows({ surface, view, ys, x }, messages) {
     if (messages.length <= MOST_NAMED) {
       const text = `${message.type} ${message.fields ?? ""}`.trim();
       const middle = between(tail, head, 0.55);
-      surface.text(text, middle.x, middle.y, { size: 9.5, halo: true, room: 130 });
+      surface.text(text, middle.x, middle.y, { size: 9.5, halo: true, room: 130, optional: true });
     }
   }
 }

@@ -1,10 +1,12 @@
 // A canvas in CSS pixels, with the few marks that the pictures use and what a click on them means.
 
 import { element } from "./dom.js";
+import { clamp } from "./format.js";
 import { ALARM, INK, PAPER } from "./palette.js";
 
 export class Surface {
   #targets = [];
+  #taken = [];
 
   constructor(selector, description) {
     this.node = element(selector);
@@ -27,7 +29,7 @@ export class Surface {
   }
 
   clear() {
-    this.#targets = [];
+    [this.#targets, this.#taken] = [[], []];
     this.pen.clearRect(0, 0, this.width, this.height);
   }
 
@@ -99,16 +101,24 @@ export class Surface {
     }
   }
 
-  /** Writes one line. With `halo` it is readable over other marks; `room` limits its width. */
-  text(text, x, y, { size = 11, colour = INK, align = "center", bold, halo, room } = {}) {
+  /**
+   * Writes one line. With `halo` it is readable over other marks, `room` limits its width, and an
+   * `optional` line is left out if it would cover an earlier one.
+   */
+  text(text, x, y, look = {}) {
+    const { size = 11, colour = INK, align = "center", bold, halo, room, optional } = look;
     const pen = this.pen;
     pen.font = `${bold ? "bold " : ""}${size}px system-ui, sans-serif`;
     Object.assign(pen, { textAlign: align, textBaseline: "middle", fillStyle: colour });
     const fitted = room === undefined ? text : this.#fit(text, room);
-    if (align === "center") {
-      const half = pen.measureText(fitted).width / 2 + 1;
-      x = Math.max(half, Math.min(this.width - half, x));
-    }
+    const half = pen.measureText(fitted).width / 2;
+    if (align === "center") x = clamp(x, half + 1, this.width - half - 1);
+    const box = { x: x + { left: half, center: 0, right: -half }[align], y, half, size };
+    const covers = (other) =>
+      Math.abs(other.x - box.x) < other.half + half + 2 &&
+      2 * Math.abs(other.y - y) < other.size + size;
+    if (optional && this.#taken.some(covers)) return;
+    this.#taken.push(box);
     if (halo) {
       Object.assign(pen, { strokeStyle: PAPER, lineWidth: 3, lineJoin: "round" });
       pen.setLineDash([]);
@@ -135,7 +145,7 @@ export class Surface {
     for (const { thing, radius, from, to } of this.#targets) {
       const [dx, dy] = [to.x - from.x, to.y - from.y];
       const along = ((x - from.x) * dx + (y - from.y) * dy) / (dx * dx + dy * dy || 1);
-      const point = between(from, to, Math.max(0, Math.min(1, along)));
+      const point = between(from, to, clamp(along, 0, 1));
       const distance = Math.hypot(x - point.x, y - point.y);
       if (distance <= radius && distance < least) [best, least] = [thing, distance];
     }

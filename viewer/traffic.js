@@ -52,12 +52,9 @@ export function drawMessages(surface, view, places) {
     else surface.shape(point, 6, style.shape).fill(style.colour).stroke(PAPER);
     if (message === view.message) surface.shape(point, 11).stroke(INK, 2);
     surface.target({ message }, 11, point);
-    // Marks that have just left one peer lie on top of each other.
-    if (isLost ? all.length <= 3 * MOST_LABELS : hasLabels && share > 0.12) {
-      const text = isLost ? (message.reason ?? "lost") : message.type;
-      const look = { size: 10, colour: isLost ? ALARM : INK, halo: true };
-      surface.text(shortened(text, 24), point.x, point.y + 14, look);
-    }
+    const text = isLost ? (message.reason ?? "lost") : message.type;
+    const look = { size: 10, colour: isLost ? ALARM : INK, halo: true, optional: true };
+    if (isLost || hasLabels) surface.text(shortened(text, 24), point.x, point.y + 14, look);
   }
 }
 
@@ -97,7 +94,7 @@ export function drawTransfers(surface, view, places) {
     surface.faded(alpha, () => surface.arrow(from, to, ACCENT, width));
     if (view.peer === null ? links.length <= MOST_LABELS : isSelected(link)) {
       const { x, y } = between(from, to, 0.4);
-      surface.text(rate(link.rate), x, y, { size: 10, halo: true });
+      surface.text(rate(link.rate), x, y, { size: 10, halo: true, optional: true });
     }
   }
 }

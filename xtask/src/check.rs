@@ -14,6 +14,7 @@ mod packages;
 mod python;
 mod rooms;
 mod test_files;
+mod viewer;
 mod words;
 
 use std::process::Command;
@@ -40,11 +41,17 @@ impl Verdict {
             notes: Vec::new(),
         }
     }
+
+    /// Returns the verdict for a missing tool, which is a failure in CI.
+    fn skipped(why: &str) -> Self {
+        let problems = Vec::from_iter(tools::in_ci().then(|| why.to_owned()));
+        Self::new(format!("skipped: {why}"), problems)
+    }
 }
 
 type Check = fn(&Metadata) -> Result<Verdict, Failure>;
 
-const CHECKS: [(&str, Check); 13] = [
+const CHECKS: [(&str, Check); 14] = [
     ("layers", layers::check),
     ("rooms", rooms::check),
     ("licences", licences::check),
@@ -55,6 +62,7 @@ const CHECKS: [(&str, Check); 13] = [
     ("links", |_| links::check()),
     ("commands", |_| commands::check()),
     ("python", |_| python::check()),
+    ("viewer", |_| viewer::check()),
     ("format", |_| format()),
     ("clippy", |_| clippy()),
     ("docs", |_| docs()),

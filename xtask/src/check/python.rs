@@ -16,7 +16,9 @@ pub(crate) fn check() -> Result<Verdict, Failure> {
     readers::set_up_python();
     let python = tools::python();
     if !python.exists() {
-        return Ok(skipped("the Python packages are not installed: see above"));
+        return Ok(Verdict::skipped(
+            "the Python packages are not installed: see above",
+        ));
     }
     let mut problems: Vec<_> = RUFF
         .iter()
@@ -36,7 +38,9 @@ pub(crate) fn check() -> Result<Verdict, Failure> {
         pyright.env("PYRIGHT_PYTHON_IGNORE_WARNINGS", "1");
         problems.extend(tools::quiet(&mut pyright).err());
     } else if problems.is_empty() {
-        return Ok(skipped("ruff passes, but pyright needs Node: install it"));
+        return Ok(Verdict::skipped(
+            "ruff passes, but pyright needs Node: install it",
+        ));
     }
     Ok(Verdict::new("ruff and pyright pass".to_owned(), problems))
 }
@@ -46,10 +50,4 @@ fn module(name: &str) -> Command {
     let mut command = Command::new(tools::python());
     command.args(["-m", name]).current_dir(tools::root());
     command
-}
-
-/// Returns the verdict for a missing tool, which is a failure in CI.
-fn skipped(why: &str) -> Verdict {
-    let problems = Vec::from_iter(tools::in_ci().then(|| why.to_owned()));
-    Verdict::new(format!("skipped: {why}"), problems)
 }

@@ -1,7 +1,8 @@
 //! Other programs that tests use: packages for Python and for Node that read exports, Kubo and
-//! Helia. Each kind has a folder of its own below the target folder. Nothing outside is touched.
+//! Helia, and the player's linters. Each kind has a folder of its own below the target folder.
+//! Nothing outside is touched.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::tools::{self, Failure};
@@ -21,6 +22,13 @@ const PYTHON: Packages = Packages {
     folder: "python",
     list: "crates/trace/tests/readers/requirements.txt",
     install: with_pip,
+};
+
+const LINTERS: Packages = Packages {
+    what: "ESLint and Prettier",
+    folder: "eslint",
+    list: "viewer/lint/package-lock.json",
+    install: with_npm,
 };
 
 const PACKAGES: [Packages; 4] = [
@@ -48,7 +56,9 @@ const PACKAGES: [Packages; 4] = [
 /// Installs them, once for every change of a list. Where that cannot be, the tests that need them
 /// say so and are skipped.
 pub(crate) fn set_up() {
-    PACKAGES.iter().for_each(Packages::set_up);
+    for packages in &PACKAGES {
+        packages.set_up();
+    }
 }
 
 /// The same for Python alone: checks need no more.
@@ -56,13 +66,22 @@ pub(crate) fn set_up_python() {
     PYTHON.set_up();
 }
 
+/// Installs the player's linters, which only a check needs. Returns their folder if they are there.
+pub(crate) fn set_up_linters() -> Option<PathBuf> {
+    let is_there = LINTERS.set_up();
+    is_there.then(|| tools::target_dir().join(LINTERS.folder))
+}
+
 impl Packages {
-    fn set_up(&self) {
+    /// Returns whether the packages are there afterwards.
+    fn set_up(&self) -> bool {
         println!("== {}", self.what);
-        match self.made() {
+        let made = self.made();
+        match &made {
             Ok(what) => println!("{what}"),
             Err(why) => println!("not set up, so what needs them is skipped: {why}"),
         }
+        made.is_ok()
     }
 
     fn made(&self) -> Result<&'static str, Failure> {
