@@ -5,7 +5,7 @@ import { clamp, rounded } from "./format.js";
 import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER, PLAIN } from "./palette.js";
 import { CONDITIONS } from "./peers.js";
 import { Surface, between } from "./surface.js";
-import { LOST_AT, landing } from "./traffic.js";
+import { LOST_AT, isSampled, landing } from "./traffic.js";
 
 const [LEFT, RIGHT, TOP, BOTTOM] = [52, 10, 14, 18];
 const MOST_LANES = 20;
@@ -121,8 +121,7 @@ function drawOperations({ surface, view, from, to, gap, ys, span }) {
 }
 
 function drawArrows({ surface, view, ys, x }, messages) {
-  const stride = Math.ceil(messages.length / MOST_ARROWS);
-  for (const message of messages.filter((row) => row.id % stride === 0)) {
+  for (const message of messages.filter((row) => isSampled(row, MOST_ARROWS / messages.length))) {
     const { colour, shape } = view.model.styles.types.of(message.type);
     const tail = { x: x(message.start), y: ys.get(message.from) };
     const end = message.end === null ? view.model.header.end : landing(message, view.model);

@@ -60,15 +60,20 @@ export function drawMessages(surface, view, places) {
 
 /** Draws many messages as small marks. Beyond what the eye can tell apart, it draws a sample. */
 function drawSwarm(surface, view, places, all) {
-  const stride = Math.ceil(all.length / MOST_DOTS);
   for (const { message, share, isLost } of all) {
-    if (message.id % stride !== 0) continue;
+    if (!isSampled(message, MOST_DOTS / all.length)) continue;
     const point = between(places.of(message.from), places.of(message.to), share);
     const { colour } = view.model.styles.types.of(message.type);
     if (isLost) surface.cross(point, 2, ALARM, 1);
     else surface.box(point.x - 1.5, point.y - 1.5, 3, 3, colour);
     surface.target({ message }, 4, point);
   }
+}
+
+/** Returns whether `row` is among `share` of all rows. The sample is the same in every frame. */
+export function isSampled(row, share) {
+  // Multiples of the golden ratio spread evenly, whatever pattern the ids have.
+  return (row.id * 0.6180339887) % 1 < share;
 }
 
 /** Draws the requests that the chosen operation has made so far. */

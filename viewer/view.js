@@ -39,7 +39,7 @@ export class View {
     const follows = this.cursor.time >= this.model.header.end && this.cursor.record === Infinity;
     this.model = model;
     this.operation &&= model.operations.where("name", this.operation.name).rows[0] ?? null;
-    this.message &&= model.messages.where("record", this.message.record).rows[0] ?? null;
+    this.message &&= model.messages.where("id", this.message.id).rows[0] ?? null;
     if (!model.peers.has(this.peer)) this.peer = null;
     this.#filter();
     this.seek(follows ? model.header.end : this.cursor.time, this.cursor.record);

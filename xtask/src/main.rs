@@ -20,8 +20,8 @@ The project's own tasks. Run them from anywhere inside the repository.
 
   cargo xtask check [NAME…]
       Everything that can be judged without running a test: layering, licences, lengths, words,
-      links and commands in Markdown, formats, clippy, rustdoc. All checks run, then the exit code
-      says whether all were fine.
+      links and commands in Markdown, formats, ESLint, clippy, rustdoc. All checks run, then the
+      exit code says whether all were fine.
       Names choose: `cargo xtask check layers words`.
   cargo xtask test
       Every test: of the crates and their documentation, the same seed in two processes, the build for
