@@ -130,7 +130,7 @@ impl<'a> RowRef<'a> {
             bytes: self.bytes(),
             why: self.why_text().map(str::to_owned),
             operation: self.operation().map(Cow::into_owned),
-            fields: self.contents().to_vec(),
+            fields: self.json().and_then(fields_from_json).unwrap_or_default(),
             wire: self
                 .batch
                 .wire
@@ -252,5 +252,8 @@ impl Look for RowRef<'_> {
     }
     fn fields(&self, see: &mut dyn FnMut(&str, &Value) -> bool) -> bool {
         self.contents().iter().any(|(name, value)| see(name, value))
+    }
+    fn as_row(&self) -> Cow<'_, Row> {
+        Cow::Owned(self.to_row())
     }
 }

@@ -52,6 +52,7 @@ mod operations;
 mod packing;
 pub mod recorded;
 pub mod recording;
+mod replay;
 pub mod run;
 mod scan;
 mod schema;

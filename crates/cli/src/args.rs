@@ -18,7 +18,9 @@ use peerglass_trace::{By, Capture, Filter};
 use crate::routers::RouterArgs;
 pub(crate) use limits::LimitArgs;
 use values::filter;
-pub(crate) use values::{Contents, Export, Followed, GraphFormat, OperationName, Parity, Seeds};
+pub(crate) use values::{
+    Contents, Export, Followed, GraphFormat, OperationName, Parity, ReplayFormat, Seeds,
+};
 
 #[derive(Debug, Args)]
 pub(crate) struct DemoArgs {
@@ -397,7 +399,8 @@ pub(crate) struct InspectArgs {
     /// --filter, --limit, --by or --as, streams its records from now on
     #[arg(long, value_name = "IP:PORT", conflicts_with_all = ["run", "why", "follow", "packet", "round_trips", "odd"])]
     pub(crate) live: Option<String>,
-    /// Include only records up to this time of the run, such as '30 s'
+    /// Include only records up to this time of the run, such as '30 s'. With --as frame, the time
+    /// to draw
     #[arg(long, value_name = "TIME", conflicts_with_all = ["live", "why", "follow", "packet", "round_trips", "odd"])]
     pub(crate) at: Option<Span>,
     /// Include only matching records, such as 'type == FIND_NODE && time > 2s' (docs/filters.md)
@@ -429,9 +432,19 @@ pub(crate) struct InspectArgs {
     /// Show the records as a table, or export them: jsonl, json, csv, mermaid, mermaid:parts,
     /// pcapng, shiviz, chrome, otlp, vega:messages, vega:hops, vega:latency, vega:alive
     /// (docs/exports.md). Or export the overlay graph, as `peerglass topology` does: graphml, gexf,
-    /// dot, node-link
+    /// dot, node-link. Or export the replay (docs/replay.md): html (animated), replay (JSON), frame
+    /// and space-time (SVG), vega
     #[arg(long = "as", value_name = "FORMAT", conflicts_with = "by")]
     pub(crate) format: Option<Export>,
+    /// Start the replay at this time of the run, such as '20 s'
+    #[arg(long, value_name = "TIME", requires = "format")]
+    pub(crate) start: Option<Span>,
+    /// End the replay at this time of the run
+    #[arg(long, value_name = "TIME", requires = "format")]
+    pub(crate) end: Option<Span>,
+    /// Replay only this operation, such as p12:kad#7 or 'ask 3'
+    #[arg(long, value_name = "OPERATION", requires = "format")]
+    pub(crate) operation: Option<String>,
     /// File for the export. Default: standard output
     #[arg(short, long, value_name = "FILE", requires = "format")]
     pub(crate) out: Option<PathBuf>,

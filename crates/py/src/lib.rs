@@ -23,6 +23,7 @@ mod object;
 mod peer;
 mod protocol;
 mod recorded;
+mod replay;
 mod runtime;
 mod scenario_file;
 mod show;
@@ -65,6 +66,8 @@ mod _native {
     use super::peer::Peer;
     #[pymodule_export]
     use super::recorded::Recorded;
+    #[pymodule_export]
+    use super::replay::{Replay, player_source};
     #[pymodule_export]
     use super::scenario_file::move_scenario;
     #[pymodule_export]

@@ -12,12 +12,14 @@ use peerglass_archive::{Batch, Run};
 use peerglass_core::{Key, KeySeed, Peer, Time};
 use peerglass_trace::export::{self, Format, Options};
 use peerglass_trace::filter::Look;
+use peerglass_trace::replay::Selection;
 use peerglass_trace::topology::Topology;
 use peerglass_trace::topology::draw::Drawing;
 use peerglass_trace::{Filter, follow};
 use pyo3::prelude::*;
 
 use crate::error::raise;
+use crate::replay::{Replay, window_end};
 use crate::table::{Table, columns};
 
 /// A run on disk.
@@ -225,6 +227,26 @@ impl Recorded {
             .map_err(|why| raise(&format!("export the records as {format}"), &why))?;
             Ok(out)
         })
+    }
+
+    /// The replay of the run, or of a part of it. `start` and `end` are in seconds.
+    #[pyo3(signature = (start = None, end = None, filter = None, operation = None))]
+    fn replay(
+        &self,
+        py: Python<'_>,
+        start: Option<f64>,
+        end: Option<f64>,
+        filter: Option<&str>,
+        operation: Option<String>,
+    ) -> PyResult<Replay> {
+        let selection = Selection::default()
+            .window(window_end(start)?, window_end(end)?)
+            .filter(parse(filter)?)
+            .operation(operation);
+        let replay = py.detach(|| self.kept().replay(selection));
+        replay
+            .map(Replay)
+            .map_err(|why| raise("build the replay", &*why))
     }
 
     /// The numbers of the records that led to a record, from it back to the first cause.

@@ -130,18 +130,29 @@ pub(crate) enum GraphFormat {
     Json,
 }
 
+/// The formats that are made from a replay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum ReplayFormat {
+    Replay,
+    Html,
+    Frame,
+    SpaceTime,
+    Vega,
+}
+
 /// On lines of its own, what is wrong has its mark below it.
 pub(super) fn filter(text: &str) -> Result<Filter, String> {
     text.parse().map_err(|error| format!("\n{error}"))
 }
 
-/// What `inspect --as` writes: records, or the graph that they tell of.
+/// What `inspect --as` writes: records, their overlay graph, or their replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Export {
     /// Lines for people.
     Table,
     Records(Format),
     Graph(GraphFormat),
+    Replay(ReplayFormat),
 }
 
 impl FromStr for Export {
@@ -149,6 +160,9 @@ impl FromStr for Export {
     fn from_str(text: &str) -> Result<Self, String> {
         if text == "table" {
             return Ok(Export::Table);
+        }
+        if let Ok(format) = <ReplayFormat as ValueEnum>::from_str(text, false) {
+            return Ok(Export::Replay(format));
         }
         // `json` is that of the records here.
         let graph = || {
@@ -160,8 +174,8 @@ impl FromStr for Export {
         records.or_else(|error| {
             graph().ok_or_else(|| {
                 format!(
-                    "{error}; for reading, table; and for the topology graph, graphml, gexf, dot, \
-                     node-link"
+                    "{error}; for reading, table; for the replay, replay, html, frame, \
+                     space-time, vega; and for the topology graph, graphml, gexf, dot, node-link"
                 )
             })
         })

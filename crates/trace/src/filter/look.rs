@@ -43,6 +43,30 @@ pub trait Look {
     /// Shows all fields to `see`, one after the other, until it says that it has seen enough;
     /// whether it said so.
     fn fields(&self, see: &mut dyn FnMut(&str, &Value) -> bool) -> bool;
+    /// The record as a row, which may lack its bytes on the wire.
+    #[doc(hidden)]
+    fn as_row(&self) -> Cow<'_, Row> {
+        let mut fields = Vec::new();
+        self.fields(&mut |name, value| {
+            fields.push((name.to_owned(), value.clone()));
+            false
+        });
+        Cow::Owned(Row {
+            seq: self.seq(),
+            time: self.time(),
+            peer: self.peer(),
+            cause: self.cause(),
+            kind: self.kind().to_owned(),
+            other: self.other(),
+            protocol: self.protocol().map(str::to_owned),
+            name: self.name().map(str::to_owned),
+            bytes: self.bytes(),
+            why: self.why().map(str::to_owned),
+            operation: self.operation().map(Cow::into_owned),
+            fields,
+            wire: None,
+        })
+    }
 }
 
 impl Look for View<'_> {
@@ -129,5 +153,8 @@ impl Look for Row {
     }
     fn fields(&self, see: &mut dyn FnMut(&str, &Value) -> bool) -> bool {
         self.fields.iter().any(|(name, value)| see(name, value))
+    }
+    fn as_row(&self) -> Cow<'_, Row> {
+        Cow::Borrowed(self)
     }
 }

@@ -38,6 +38,16 @@ fn text(value: &impl Serialize) -> String {
     serde_json::to_string(value).unwrap_or_default()
 }
 
+/// Appends a row to a live stream.
+pub(super) fn put_live_row<T: Columns>(lines: &mut Vec<u8>, row: &T) {
+    let line = format!(
+        "{{\"table\":\"{}\",\"row\":{}}}\n",
+        T::TABLE,
+        text(&Object(row))
+    );
+    lines.extend_from_slice(line.as_bytes());
+}
+
 /// The columns of a table.
 pub(super) trait Columns {
     const TABLE: &'static str;
@@ -210,7 +220,7 @@ impl<S: SerializeSeq> Cells for Elements<S> {
 }
 
 /// A row as an object.
-pub(super) struct Object<'a, T>(pub(super) &'a T);
+struct Object<'a, T>(&'a T);
 
 impl<T: Columns> Serialize for Object<'_, T> {
     fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {

@@ -4,6 +4,7 @@
 //! partition. A moment is therefore a filter on the rows ([`Replay::at`]), and going back costs the
 //! same as going forward. Renderers read only these tables. `docs/replay.md` documents them.
 
+mod build;
 mod html;
 mod json;
 mod picture;
@@ -11,9 +12,20 @@ pub(crate) mod tables;
 
 use serde::Serialize;
 
+#[doc(hidden)]
+pub use build::LiveRows;
+pub use build::{Builder, ReplayError, Selection};
 pub use html::player_source;
 pub use tables::Cursor;
 use tables::{Fault, Link, Message, Note, NoteKind, Operation, Peer, Progress, Row, State, Timer};
+
+/// The name of the fault record with which a run ends when it violates an invariant.
+#[doc(hidden)]
+pub const LAW_BROKEN: &str = "law_broken";
+
+/// The same for a run whose order of events the model checker found.
+#[doc(hidden)]
+pub const COUNTEREXAMPLE: &str = "counterexample";
 
 /// How many notes a frame holds.
 const LATEST_NOTES: usize = 5;

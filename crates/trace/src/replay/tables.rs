@@ -88,7 +88,7 @@ pub(crate) struct Peer {
 pub(crate) struct Message {
     pub(crate) from: u32,
     pub(crate) to: u32,
-    pub(crate) r#type: &'static str,
+    pub(crate) r#type: String,
     pub(crate) bytes: u64,
     pub(crate) fate: Fate,
     /// Why it was dropped.
@@ -179,7 +179,7 @@ pub(crate) enum LinkKind {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Timer {
     pub(crate) peer: u32,
-    pub(crate) name: &'static str,
+    pub(crate) name: String,
 }
 
 /// A fault, while it is in effect.

@@ -4,6 +4,7 @@ mod causes;
 mod exchanges;
 mod packet;
 mod python;
+mod replay;
 mod standing;
 
 use std::collections::BTreeMap;
@@ -35,6 +36,10 @@ pub(crate) fn run(args: &InspectArgs, output: Output) -> Result<(), Failure> {
         Some(address) => Recorded::Live(LiveNode::open(address)?),
         None => Recorded::open(path)?,
     };
+    replay::check_unused(args)?;
+    if let Some(Export::Replay(format)) = args.format {
+        return replay::export(&recorded, format, args, output);
+    }
     let earlier = args
         .at
         .map(|at| before(args.filter.as_ref(), recorded.after(at)?))
@@ -45,9 +50,9 @@ pub(crate) fn run(args: &InspectArgs, output: Output) -> Result<(), Failure> {
     }
     if let Some(followed) = &args.follow {
         return match args.format {
-            None | Some(Export::Table) => causes::after(&recorded, followed, args.limit, output),
             Some(Export::Records(format)) => follow(&recorded, followed, format, args, output),
             Some(Export::Graph(_)) => Err(no_part_of_a_graph("--follow")),
+            _ => causes::after(&recorded, followed, args.limit, output),
         };
     }
     if let Some(seq) = args.packet {
@@ -71,13 +76,12 @@ pub(crate) fn run(args: &InspectArgs, output: Output) -> Result<(), Failure> {
             "write a table into a file",
             "the table format is for terminals: redirect it with `>`, or choose csv",
         )),
-        Some(Export::Table) => list(&recorded, filter, args.limit, output),
         None if args.filter.is_none() && args.limit.is_none() => match &recorded {
             Recorded::Live(live) => standing::show(live, output),
             _ => overview(&recorded, path, filter, output),
         },
         None if output.json => export(&recorded, Format::JsonLines, filter, args, output),
-        None => list(&recorded, filter, args.limit, output),
+        _ => list(&recorded, filter, args.limit, output),
     }
 }
 

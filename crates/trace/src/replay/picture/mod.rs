@@ -92,7 +92,7 @@ impl<'a> Palette<'a> {
             _ => None,
         });
         Self {
-            types: distinct(replay.messages.iter().map(|row| row.r#type)),
+            types: distinct(replay.messages.iter().map(|row| row.r#type.as_str())),
             roles: distinct(roles),
         }
     }

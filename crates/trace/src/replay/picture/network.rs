@@ -33,7 +33,7 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     if let Some(lookup) = &scene.lookup {
         lookup.draw_marks(scene, svg);
     }
-    let types = distinct(scene.messages.iter().map(|message| message.r#type));
+    let types = distinct(scene.messages.iter().map(|message| message.r#type.as_str()));
     let types = types.into_iter().take(8);
     legend.extend(types.map(|name| (Some(scene.palette.message(name)), name.to_owned())));
     draw_legend(&legend, svg)
@@ -146,7 +146,7 @@ fn flight(scene: &Scene<'_>, message: &Row<Message>, svg: &mut Svg) {
         return;
     };
     let (colour, is_busy) = (
-        scene.palette.message(message.r#type),
+        scene.palette.message(&message.r#type),
         scene.messages.len() > 40,
     );
     let trail = Pen::new(colour, if is_busy { 0.6 } else { 1.8 }).faded(0.6);

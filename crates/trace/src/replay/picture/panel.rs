@@ -172,7 +172,7 @@ fn messages(scene: &Scene<'_>, panel: &mut Panel<'_>) {
         };
         let text = format!("{}{fate} {}", message.heading(), message.fields);
         let font = TEXT
-            .colour(scene.palette.message(message.r#type))
+            .colour(scene.palette.message(&message.r#type))
             .within(WIDTH);
         panel.y += 17.0;
         panel.svg.text((LEFT, panel.y), &text, font);

@@ -218,7 +218,7 @@ impl<'a> Diagram<'a> {
             .end_record
             .and_then(|record| self.heights.get(&record));
         let (mut from, to) = ((from_x, *y), (to_x, end.copied().unwrap_or(self.bottom)));
-        let colour = self.palette.message(message.r#type);
+        let colour = self.palette.message(&message.r#type);
         let pen = Pen::new(colour, 1.4).dashed(message.duplicate);
         if message.from == message.to {
             let turn = (from_x + self.pitch / 3.0, f64::midpoint(from.1, to.1));
@@ -253,7 +253,7 @@ impl<'a> Diagram<'a> {
             } else {
                 (from_x + 8.0, font)
             };
-            svg.text((x, y - 2.0), message.r#type, font);
+            svg.text((x, y - 2.0), &message.r#type, font);
         }
     }
 

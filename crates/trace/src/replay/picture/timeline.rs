@@ -182,7 +182,7 @@ impl<'a> Timeline<'a> {
 
     fn add_messages(&mut self, palette: &Palette<'_>) {
         for message in self.messages.clone() {
-            let colour = palette.message(message.r#type);
+            let colour = palette.message(&message.r#type);
             let sent = format!("{} {}", message.heading(), message.fields);
             if let Some(row) = self.add(
                 (message.start, message.record),
@@ -224,7 +224,7 @@ impl<'a> Timeline<'a> {
         };
         format!(
             "p{} receives {} from p{}{remark}",
-            message.to, message.r#type, message.from
+            message.to, &message.r#type, message.from
         )
     }
 }

@@ -1,0 +1,101 @@
+//! `peerglass inspect --as replay`, and the formats that are drawn from a replay.
+
+use std::io::Write;
+
+use peerglass_trace::export::ExportError;
+use peerglass_trace::replay::{Cursor, Replay, ReplayError, Selection};
+
+use crate::args::{Export, InspectArgs, ReplayFormat};
+use crate::destination::Destination;
+use crate::failure::{Code, Failure};
+use crate::output::{self, Output, name};
+use crate::recording::Recorded;
+
+const DOING: &str = "build the replay";
+
+/// Refuses the flags of replays with any other format.
+pub(super) fn check_unused(args: &InspectArgs) -> Result<(), Failure> {
+    let selects = args.start.is_some() || args.end.is_some() || args.operation.is_some();
+    if selects && !matches!(args.format, Some(Export::Replay(_))) {
+        let why = "they apply to --as replay, html, frame, space-time and vega; for other \
+                   formats, use --filter or --follow";
+        return Err(Failure::new(
+            Code::Usage,
+            "use --start, --end or --operation",
+            why,
+        ));
+    }
+    Ok(())
+}
+
+/// Writes the replay of a run in `format`.
+pub(super) fn export(
+    recorded: &Recorded,
+    format: ReplayFormat,
+    args: &InspectArgs,
+    output: Output,
+) -> Result<(), Failure> {
+    let replay = build(recorded, format, args)?;
+    let at = args
+        .at
+        .map_or(replay.end(), |at| at.0.as_nanos() as f64 / 1e9);
+    // After the end of a whole run, its last frame still holds.
+    let is_cut = args.end.is_some() || args.operation.is_some();
+    if format == ReplayFormat::Frame && (at < replay.start() || is_cut && at > replay.end()) {
+        let (start, end) = (replay.start(), replay.end());
+        let why = format!("the replay lasts from {start} s to {end} s: choose --at in between");
+        return Err(Failure::new(
+            Code::Usage,
+            format!("draw the frame at {at} s"),
+            why,
+        ));
+    }
+    replay.warnings().iter().for_each(output::warn);
+    let mut out = Destination::open(args.out.as_deref(), recorded)?;
+    let written = match format {
+        ReplayFormat::Replay => replay.write_json(&mut out),
+        ReplayFormat::Html => replay.write_html(&mut out),
+        ReplayFormat::Frame => out.write_all(replay.frame_svg(Cursor::new(at, None)).as_bytes()),
+        ReplayFormat::SpaceTime => out.write_all(replay.space_time_svg().as_bytes()),
+        ReplayFormat::Vega => out.write_all(replay.vega().as_bytes()),
+    };
+    out.finish(written.map_err(ExportError::Write), || {
+        "write the replay".to_owned()
+    })?;
+    if let Some(path) = args.out.as_ref().filter(|path| path.is_file()) {
+        let (start, end) = (replay.start(), replay.end());
+        output.say(format_args!(
+            "the replay from {start:.3} s to {end:.3} s is in {}",
+            name(path)
+        ));
+    }
+    Ok(())
+}
+
+fn build(recorded: &Recorded, format: ReplayFormat, args: &InspectArgs) -> Result<Replay, Failure> {
+    let Recorded::Kept(kept) = recorded else {
+        let why = "the node is still running: record it (--record DIR), or read the live rows at \
+                   /replay of its control port";
+        return Err(Failure::new(Code::Usage, DOING, why));
+    };
+    if args.follow.is_some() || args.limit.is_some() || args.steps {
+        let why = "--follow, --limit and --steps do not apply to it: select with --start, --end, \
+                   --filter or --operation";
+        return Err(Failure::new(Code::Usage, DOING, why));
+    }
+    // As with other formats, --at ends the output, except where it selects the frame.
+    let until = args.at.filter(|_| format != ReplayFormat::Frame);
+    let end = args.end.into_iter().chain(until).map(|end| end.0).min();
+    let selection = Selection::default()
+        .window(args.start.map(|start| start.0), end)
+        .filter(args.filter.clone())
+        .operation(args.operation.clone());
+    kept.replay(selection)
+        .map_err(|why| match why.downcast::<ReplayError>() {
+            Ok(refused) => {
+                let why = format!("{refused} (--start, --end, --filter, --operation)");
+                Failure::new(Code::Usage, DOING, why)
+            }
+            Err(why) => Failure::new(Code::Failed, DOING, why),
+        })
+}

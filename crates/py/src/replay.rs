@@ -1,0 +1,83 @@
+//! [`Replay`]: a run as tables of intervals, and its renderings as text.
+
+use std::time::Duration;
+
+use peerglass_trace::replay::{self, Builder, Cursor, Selection};
+use peerglass_trace::{Record, RunHeader};
+use pyo3::prelude::*;
+
+use crate::error::{PeerglassError, raise};
+
+/// The tables of `docs/replay.md`.
+#[pyclass(frozen, module = "peerglass._native")]
+pub(crate) struct Replay(pub(crate) replay::Replay);
+
+#[pymethods]
+impl Replay {
+    /// The document, as JSON.
+    fn json(&self, py: Python<'_>) -> String {
+        py.detach(|| self.0.to_json())
+    }
+
+    /// One frame, as JSON.
+    #[pyo3(signature = (seconds, record = None))]
+    fn at(&self, seconds: f64, record: Option<u64>) -> String {
+        self.0.at(Cursor::new(seconds, record)).to_json()
+    }
+
+    /// The page with the player.
+    fn html(&self, py: Python<'_>) -> PyResult<String> {
+        let mut page = Vec::new();
+        py.detach(|| self.0.write_html(&mut page))?;
+        Ok(String::from_utf8(page)?)
+    }
+
+    /// One frame, as SVG.
+    #[pyo3(signature = (seconds, record = None))]
+    fn frame_svg(&self, py: Python<'_>, seconds: f64, record: Option<u64>) -> String {
+        py.detach(|| self.0.frame_svg(Cursor::new(seconds, record)))
+    }
+
+    /// The space-time diagram, as SVG.
+    fn space_time_svg(&self, py: Python<'_>) -> String {
+        py.detach(|| self.0.space_time_svg())
+    }
+
+    /// The Vega specification, as JSON.
+    fn vega(&self, py: Python<'_>) -> String {
+        py.detach(|| self.0.vega())
+    }
+}
+
+impl Replay {
+    /// Builds the replay of a simulation in progress.
+    pub(crate) fn of_records(header: &RunHeader, records: &[Record]) -> PyResult<Self> {
+        let mut builder = Builder::new(header, Selection::default());
+        let added = records
+            .iter()
+            .try_for_each(|record| builder.add(&record.view()));
+        let built = added.and_then(|()| builder.finish());
+        built
+            .map(Self)
+            .map_err(|why| raise("build the replay", &why))
+    }
+}
+
+/// Converts one end of a window.
+pub(crate) fn window_end(seconds: Option<f64>) -> PyResult<Option<Duration>> {
+    let convert = |seconds| {
+        Duration::try_from_secs_f64(seconds).map_err(|_| {
+            PeerglassError::new_err(format!(
+                "invalid time {seconds} for a replay's window: give seconds since the start of \
+                 the run"
+            ))
+        })
+    };
+    seconds.map(convert).transpose()
+}
+
+/// The script of the player.
+#[pyfunction]
+pub(crate) fn player_source() -> String {
+    replay::player_source()
+}

@@ -1,0 +1,263 @@
+//! The table `faults`: the faults that last. All others are only notes.
+//!
+//! The simulator records a fault's parameters as text (`peerglass_sim::fault`):
+//!
+//! | record | row |
+//! |---|---|
+//! | `down`, until `up` | `down` |
+//! | `freeze`: "it stands still for 2s" | `paused` |
+//! | `byzantine`, `slow`, `clock`, `access`, `disk`, until the next of that name | the same name |
+//! | `cut`: "cut from {p0} to {p1-p4}", until "… is over" | `partition`, one for the cuts that begin together |
+//! | `loss`, `delay`, `duplicate`, `corrupt`, in the same form | the same name |
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use peerglass_core::Peer;
+
+use super::peers::Peers;
+use super::store::Store;
+use crate::replay::Cursor;
+use crate::replay::tables::{Direction, Fault, Row};
+use crate::{Kind, Ranges, sentence};
+
+/// Faults of one peer, each with the detail that ends it.
+const OF_PEERS: [(&str, &str); 5] = [
+    ("byzantine", "it is honest again"),
+    ("slow", "it is as fast as ever"),
+    ("clock", "its clock jumps by 0 ns and drifts by 0 ppm"),
+    ("access", "its access links are its own again"),
+    ("disk", "sound"),
+];
+pub(super) const OF_LINKS: [&str; 4] = ["loss", "delay", "duplicate", "corrupt"];
+
+/// Peers with higher numbers are not listed in a side.
+const LAST_PEER: u32 = 1 << 21;
+
+#[derive(Debug, Default)]
+pub(super) struct Faults {
+    of_peers: BTreeMap<(Peer, &'static str), Row<Fault>>,
+    of_links: Vec<LinkFault>,
+    started: BTreeSet<Peer>,
+}
+
+/// The row of one or more link rules.
+#[derive(Debug)]
+struct LinkFault {
+    row: Row<Fault>,
+    /// The rules that are not over, as recorded.
+    rules: Vec<String>,
+    /// The senders and receivers of each rule, as indices of sides.
+    directions: BTreeSet<(usize, usize)>,
+}
+
+impl Faults {
+    pub(super) fn add(
+        &mut self,
+        record: &crate::Row,
+        now: Cursor,
+        peers: &Peers,
+        store: &mut Store,
+    ) {
+        let name = record.name.as_deref().unwrap_or_default();
+        let detail = record.why.as_deref().unwrap_or_default();
+        match record.which() {
+            Some(Kind::Up) => self.up(record.peer, now, store),
+            Some(Kind::Down) => {
+                self.end(record.peer, "paused", now, store);
+                self.begin(record, "down", now, None, store);
+            }
+            Some(Kind::Fault) if name == "freeze" => {
+                let end = detail.rsplit(' ').next().and_then(duration);
+                self.begin(record, "paused", now, end.map(|end| now.time + end), store);
+            }
+            Some(Kind::Fault) if name == "cut" => self.rule("partition", detail, now, peers, store),
+            Some(Kind::Fault) => {
+                if let Some(kind) = OF_LINKS.into_iter().find(|kind| *kind == name) {
+                    self.rule(kind, detail, now, peers, store);
+                }
+                match OF_PEERS.into_iter().find(|(kind, _)| *kind == name) {
+                    Some((kind, over)) if over == detail => self.end(record.peer, kind, now, store),
+                    // A torn write is over at once.
+                    Some(_) if detail == "the last write is lost" => {}
+                    Some((kind, _)) => self.begin(record, kind, now, None, store),
+                    None => {}
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn is_down(&self, peer: Peer) -> bool {
+        self.of_peers.contains_key(&(peer, "down"))
+    }
+
+    pub(super) fn finish(self, store: &mut Store) {
+        let of_links = self.of_links.into_iter().map(|fault| fault.row);
+        let rest = self.of_peers.into_values().chain(of_links);
+        rest.for_each(|row| store.keep(row));
+    }
+
+    /// A simulated peer that joins late counts as down until then.
+    fn up(&mut self, peer: Peer, now: Cursor, store: &mut Store) {
+        self.end(peer, "down", now, store);
+        if self.started.insert(peer) && now.time > 0.0 && !store.is_real() {
+            let fault = of_peer("down", peer, format!("{peer} has not started yet"));
+            let mut row = Row::open(Cursor::new(0.0, Some(0)), fault).closed(now);
+            row.id = now.record;
+            store.put(row);
+        }
+    }
+
+    fn begin(
+        &mut self,
+        record: &crate::Row,
+        kind: &'static str,
+        now: Cursor,
+        end: Option<f64>,
+        store: &mut Store,
+    ) {
+        let key = (record.peer, kind);
+        // A second pause does not shorten the first.
+        let earlier = self.of_peers.get(&key).and_then(|row| row.end);
+        let end = end.map(|end| end.max(earlier.unwrap_or(end)));
+        self.end(record.peer, kind, now, store);
+        let text = sentence::of_row(record).unwrap_or_default();
+        let mut row = Row::open(now, of_peer(kind, record.peer, text));
+        if let Some(end) = end {
+            row.close(Cursor::new((end * 1e9).round() / 1e9, Some(now.record)));
+        }
+        store.show(&row);
+        self.of_peers.insert(key, row);
+    }
+
+    fn end(&mut self, peer: Peer, kind: &'static str, now: Cursor, store: &mut Store) {
+        match self.of_peers.remove(&(peer, kind)) {
+            Some(row) if row.is_active(now) => store.put(row.closed(now)),
+            Some(row) => store.keep(row),
+            None => {}
+        }
+    }
+
+    fn rule(
+        &mut self,
+        kind: &'static str,
+        rule: &str,
+        now: Cursor,
+        peers: &Peers,
+        store: &mut Store,
+    ) {
+        if let Some(rule) = rule.strip_suffix(" is over") {
+            return self.lift(rule, now, store);
+        }
+        // The first release gave only the sizes of the sides.
+        let sides = rule.split_once(" from ").and_then(|(_, sides)| {
+            let (from, to) = sides.split_once(" to ")?;
+            Some([members(from, peers)?, members(to, peers)?])
+        });
+        let joined = self.of_links.iter().position(|other| {
+            let shares = |side| other.row.sides.iter().flatten().any(|own| own == side);
+            (kind, other.row.kind, other.row.start) == ("partition", kind, now.time)
+                && sides.iter().flatten().any(shares)
+        });
+        let at = joined.unwrap_or(self.of_links.len());
+        if joined.is_none() {
+            self.of_links.push(LinkFault::new(kind, rule, now));
+        }
+        let fault = &mut self.of_links[at];
+        fault.rules.push(rule.to_owned());
+        if let Some(sides) = sides {
+            fault.add_sides(sides);
+        }
+        store.show(&fault.row);
+    }
+
+    fn lift(&mut self, rule: &str, now: Cursor, store: &mut Store) {
+        let found =
+            self.of_links.iter().enumerate().find_map(|(at, fault)| {
+                Some((at, fault.rules.iter().position(|own| own == rule)?))
+            });
+        if let Some((at, position)) = found {
+            self.of_links[at].rules.remove(position);
+            if self.of_links[at].rules.is_empty() {
+                store.put(self.of_links.remove(at).row.closed(now));
+            }
+        }
+    }
+}
+
+impl LinkFault {
+    fn new(kind: &'static str, rule: &str, now: Cursor) -> Self {
+        let fault = Fault {
+            kind,
+            peers: Vec::new(),
+            sides: None,
+            direction: None,
+            text: rule.to_owned(),
+        };
+        Self {
+            row: Row::open(now, fault),
+            rules: Vec::new(),
+            directions: BTreeSet::new(),
+        }
+    }
+
+    fn add_sides(&mut self, pair: [Vec<u32>; 2]) {
+        let fault = &mut self.row.data;
+        let sides = fault.sides.get_or_insert_default();
+        let [from, to] = pair.map(|side| {
+            sides
+                .iter()
+                .position(|own| *own == side)
+                .unwrap_or_else(|| {
+                    sides.push(side);
+                    sides.len() - 1
+                })
+        });
+        self.directions.insert((from, to));
+        let mut directions = self.directions.iter();
+        let is_both = directions.all(|(from, to)| self.directions.contains(&(*to, *from)));
+        fault.direction = Some(if is_both {
+            Direction::Both
+        } else {
+            Direction::OneWay
+        });
+        fault.peers = BTreeSet::from_iter(sides.concat()).into_iter().collect();
+        if fault.kind == "partition" && is_both {
+            let named = sides.iter().map(|side| {
+                let side: Vec<Peer> = side.iter().copied().map(Peer).collect();
+                Ranges::of(&side).to_string()
+            });
+            fault.text = format!("partition: {}", named.collect::<Vec<_>>().join(" | "));
+        }
+    }
+}
+
+fn of_peer(kind: &'static str, peer: Peer, text: String) -> Fault {
+    Fault {
+        kind,
+        peers: vec![peer.0],
+        sides: None,
+        direction: None,
+        text,
+    }
+}
+
+/// The peers of a side such as `{p0-p4 p7}`. `all` means those known so far.
+fn members(side: &str, peers: &Peers) -> Option<Vec<u32>> {
+    let ranges: Ranges = side.parse().ok()?;
+    if ranges == Ranges::all() {
+        return Some(peers.ids().collect());
+    }
+    let last = side.trim_end_matches('}').rsplit('p').next()?;
+    let candidates = 0..=last.parse().unwrap_or(0).min(LAST_PEER);
+    Some(candidates.filter(|id| ranges.contains(Peer(*id))).collect())
+}
+
+/// The seconds of a duration in its `Debug` form, such as `1.5s` or `300ms`.
+fn duration(text: &str) -> Option<f64> {
+    let units = [("ns", 1e9), ("µs", 1e6), ("ms", 1e3), ("s", 1.0)];
+    let seconds = units.into_iter().find_map(|(unit, per_second)| {
+        Some(text.strip_suffix(unit)?.parse::<f64>().ok()? / per_second)
+    });
+    seconds.filter(|seconds| (0.0..1e12).contains(seconds))
+}

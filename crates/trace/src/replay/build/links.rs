@@ -1,0 +1,175 @@
+//! The table `links`: contacts, connections and transfers.
+//!
+//! Contacts come from the steps that [`Topology`](crate::topology::Topology) reads. Like its state,
+//! a peer's contacts stay while it is down; they end if it restarts without a `resume` step.
+
+use std::collections::BTreeMap;
+
+use peerglass_core::Peer;
+
+use super::store::Store;
+use crate::Kind;
+use crate::filter::Look;
+use crate::replay::Cursor;
+use crate::replay::tables::{Fate, Link, LinkKind, Message, Row};
+
+/// Blocks that arrive less than this many seconds apart count as one, or the rate would spike.
+const SHORTEST: f64 = 0.001;
+/// How many pairs of peers have their last transfer remembered.
+const TRANSFERS: usize = 1 << 16;
+
+#[derive(Debug, Default)]
+pub(super) struct Links {
+    open: BTreeMap<(LinkKind, u32, u32), Row<Link>>,
+    /// The last stretch of each transfer, by sender and receiver.
+    transfers: BTreeMap<(u32, u32), Row<Link>>,
+    /// The last peer that came up, until it is known whether it resumes.
+    restarted: Option<(Peer, Cursor)>,
+    /// The last contact that was added: by whom, who, and when.
+    admitted: Option<(Peer, Peer, f64)>,
+    /// Whether the table `states` has the contacts as buckets.
+    are_in_states: bool,
+}
+
+impl Links {
+    pub(super) fn len(&self) -> usize {
+        self.open.len()
+    }
+
+    /// A peer resumes in the instant in which it comes up, or not at all.
+    pub(super) fn advance(&mut self, now: Cursor, store: &mut Store) {
+        if self.restarted.is_some_and(|(_, up)| up.time < now.time) {
+            self.forget_restarted(store);
+        }
+    }
+
+    pub(super) fn add(&mut self, record: &crate::Row, now: Cursor, store: &mut Store) {
+        let me = record.peer;
+        let pair = |other: Peer| (LinkKind::Connection, me.min(other).0, me.max(other).0);
+        match (record.which(), record.name.as_deref(), record.other) {
+            (Some(Kind::Up), ..) => {
+                self.forget_restarted(store);
+                self.restarted = Some((me, now));
+            }
+            (Some(Kind::Down), ..) if store.is_real() => {
+                let is_own = |link: &Link| link.from == me.0 || link.to == me.0;
+                let is_lost = |link: &Link| link.kind == LinkKind::Connection && is_own(link);
+                self.close_all(is_lost, now, store);
+            }
+            (Some(Kind::Step), Some("resume"), _) => {
+                self.restarted.take_if(|(peer, _)| *peer == me);
+            }
+            (Some(Kind::Step), Some("admit" | "replace"), Some(other)) if !self.are_in_states => {
+                self.forget_restarted(store);
+                self.admitted = Some((me, other, now.time));
+                self.open((LinkKind::Contact, me.0, other.0), now, store);
+            }
+            (Some(Kind::Step), Some("evict"), Some(other)) => {
+                self.close((LinkKind::Contact, me.0, other.0), now, store);
+            }
+            (Some(Kind::LinkUp), _, Some(other)) => self.open(pair(other), now, store),
+            (Some(Kind::LinkDown), _, Some(other)) => self.close(pair(other), now, store),
+            _ => {}
+        }
+    }
+
+    /// Takes a bucket of `peer`. If it holds the contact just added, contacts are not repeated.
+    pub(super) fn shown(&mut self, peer: Peer, bucket: &[u32], now: Cursor, store: &mut Store) {
+        let is_in_bucket = |(by, contact, time): &mut (Peer, Peer, f64)| {
+            *by == peer && *time == now.time && bucket.contains(&contact.0)
+        };
+        if self.admitted.take_if(is_in_bucket).is_some() {
+            self.are_in_states = true;
+            self.close_all(|link| link.kind == LinkKind::Contact, now, store);
+        }
+    }
+
+    /// Takes a message that has ended. Blocks between two peers arrive one after the other, so each
+    /// flows from its sending, or from the arrival of the previous one.
+    pub(super) fn carried(
+        &mut self,
+        outcome: &dyn Look,
+        message: &Row<Message>,
+        store: &mut Store,
+    ) {
+        let is_block = message.r#type == "BLOCK" && outcome.protocol() == Some("transfer");
+        let (true, Fate::Received, Some(end)) = (is_block, message.fate, message.ends()) else {
+            return;
+        };
+        let (from, to) = (message.from, message.to);
+        let (mut start, mut bytes, mut id) = (message.begins(), message.bytes as f64, end.record);
+        if let Some(last) = self.transfers.remove(&(from, to)) {
+            let last_end = last.ends().unwrap_or(start);
+            if end.time - last_end.time < SHORTEST {
+                bytes += last.rate.unwrap_or(0.0) * (last_end.time - last.start).max(SHORTEST);
+                (start, id) = (last.begins(), last.id);
+            } else {
+                start = if last_end > start { last_end } else { start };
+                store.keep(last);
+            }
+        }
+        let rate = Some((bytes / (end.time - start.time).max(SHORTEST)).round());
+        let kind = LinkKind::Transfer;
+        let mut row = Row::open(
+            start,
+            Link {
+                from,
+                to,
+                kind,
+                rate,
+            },
+        )
+        .closed(end);
+        row.id = id;
+        store.show(&row);
+        if self.transfers.len() >= TRANSFERS {
+            let old = std::mem::take(&mut self.transfers);
+            old.into_values().for_each(|row| store.keep(row));
+        }
+        self.transfers.insert((from, to), row);
+    }
+
+    pub(super) fn finish(mut self, store: &mut Store) {
+        self.forget_restarted(store);
+        let rest = self.open.into_values().chain(self.transfers.into_values());
+        rest.for_each(|row| store.keep(row));
+    }
+
+    fn open(&mut self, key: (LinkKind, u32, u32), now: Cursor, store: &mut Store) {
+        if !store.is_after(now.time) {
+            self.open.entry(key).or_insert_with(|| {
+                let ((kind, from, to), rate) = (key, None);
+                let row = Row::open(
+                    now,
+                    Link {
+                        from,
+                        to,
+                        kind,
+                        rate,
+                    },
+                );
+                store.show(&row);
+                row
+            });
+        }
+    }
+
+    fn close(&mut self, key: (LinkKind, u32, u32), now: Cursor, store: &mut Store) {
+        if let Some(row) = self.open.remove(&key) {
+            store.put(row.closed(now));
+        }
+    }
+
+    fn close_all(&mut self, ends: impl Fn(&Link) -> bool, now: Cursor, store: &mut Store) {
+        let ended = self.open.extract_if(.., |_, row| ends(row));
+        ended.for_each(|(_, row)| store.put(row.closed(now)));
+    }
+
+    fn forget_restarted(&mut self, store: &mut Store) {
+        if let Some((Peer(peer), up)) = self.restarted.take() {
+            let own = (LinkKind::Contact, peer, 0)..=(LinkKind::Contact, peer, u32::MAX);
+            let ended = self.open.extract_if(own, |_, _| true);
+            ended.for_each(|(_, row)| store.put(row.closed(up)));
+        }
+    }
+}

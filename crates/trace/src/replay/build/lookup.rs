@@ -1,0 +1,151 @@
+//! The table `progress`: how a lookup approaches its target.
+//!
+//! Kademlia records its shortlist in the steps that change it, and a `query` step for each request.
+//! Chord records an `ask` step for each request, so its shortlist is the path so far, latest first.
+
+use peerglass_core::{Key, Peer, Value};
+
+use super::operations::Step;
+use super::peers::{position, rounded};
+use super::states::{number, peers, text};
+use super::store::Store;
+use crate::filter::Look;
+use crate::replay::Cursor;
+use crate::replay::tables::{Progress, Row};
+
+/// The longest path of a Chord lookup that is listed.
+const PATH: usize = 64;
+
+#[derive(Debug)]
+pub(super) struct Lookup {
+    target: Key,
+    is_chord: bool,
+    /// The hop at which each peer of the shortlist is reached.
+    depths: Vec<u64>,
+    current: Option<Row<Progress>>,
+}
+
+impl Lookup {
+    /// The lookup that `first` begins, if it begins one.
+    pub(super) fn new(first: &crate::Row) -> Option<Self> {
+        let is_chord = first.protocol() == Some("chord");
+        let field = match first.name()? {
+            "begin" => "key",
+            "find" if is_chord => "thing",
+            _ => return None,
+        };
+        let Value::Key(target) = *first.field(field)? else {
+            return None;
+        };
+        Some(Self {
+            target,
+            is_chord,
+            depths: Vec::new(),
+            current: None,
+        })
+    }
+
+    pub(super) fn position(&self) -> f64 {
+        position(self.target)
+    }
+
+    pub(super) fn advance(&mut self, name: &str, step: &Step<'_>, store: &mut Store) {
+        let mut next = self.current.as_ref().map_or_else(
+            || Progress {
+                operation: name.to_owned(),
+                hop: 0,
+                distance: None,
+                shortlist: Vec::new(),
+                states: String::new(),
+            },
+            |row| row.data.clone(),
+        );
+        if self.is_chord {
+            self.chord(&mut next, step);
+        } else {
+            self.kademlia(&mut next, step);
+        }
+        let row = match self.current.take() {
+            // The queries that follow a step are part of it.
+            Some(row) if step.record.name() == Some("query") && row.start == step.now.time => {
+                Row { data: next, ..row }
+            }
+            Some(row) => {
+                store.put(row.closed(step.now));
+                Row::open(step.now, next)
+            }
+            None => Row::open(step.now, next),
+        };
+        store.show(&row);
+        self.current = Some(row);
+    }
+
+    /// Hands over the last row, which stays open if the lookup has no `end`.
+    pub(super) fn end(self, end: Option<Cursor>, store: &mut Store) {
+        match (self.current, end) {
+            (Some(row), Some(end)) => store.put(row.closed(end)),
+            (Some(row), None) => store.keep(row),
+            (None, _) => {}
+        }
+    }
+
+    fn kademlia(&mut self, progress: &mut Progress, step: &Step<'_>) {
+        let record = step.record;
+        let place = |peer: u32| progress.shortlist.iter().position(|own| *own == peer);
+        let about = record.other.and_then(|peer| place(peer.0));
+        let Some(states) = text(record, "states") else {
+            if let (Some("query"), Some(at)) = (record.name(), about) {
+                let states = progress.states.chars().enumerate();
+                let states = states.map(|(own, state)| if own == at { 'w' } else { state });
+                progress.states = states.collect();
+            }
+            return;
+        };
+        let hop = about.map_or(progress.hop, |at| self.depths[at]);
+        let shortlist = peers(record, "shortlist");
+        let depth = |peer: &u32| place(*peer).map_or(hop + 1, |at| self.depths[at]);
+        self.depths = shortlist.iter().map(depth).collect();
+        if record.name() == Some("answer") {
+            progress.hop = progress.hop.max(hop);
+        }
+        let closest = shortlist
+            .first()
+            .and_then(|peer| step.peers.key(Peer(*peer)));
+        progress.distance = closest.map(|key| bits(key.distance(self.target).high()));
+        (progress.shortlist, progress.states) = (shortlist, states);
+    }
+
+    fn chord(&self, progress: &mut Progress, step: &Step<'_>) {
+        let record = step.record;
+        let hops = number(record, "hops");
+        if progress.states.starts_with('w') {
+            // A peer that does not answer is replaced by another of the same hop.
+            let failed =
+                record.name() == Some("ask") && hops.is_some_and(|hop| hop <= progress.hop);
+            progress
+                .states
+                .replace_range(..1, if failed { "f" } else { "a" });
+        }
+        progress.hop = hops.unwrap_or(progress.hop);
+        if let Some(asked) = record.other {
+            progress.shortlist.insert(0, asked.0);
+            progress.shortlist.truncate(PATH);
+            progress.states.insert(0, 'w');
+            progress.states.truncate(PATH);
+        }
+        if let Some(key) = step.peers.key(record.other.unwrap_or(record.peer)) {
+            // Chord approaches clockwise, and its last hop passes the key.
+            let ahead = self.target.high().wrapping_sub(key.high());
+            let distance = bits(ahead);
+            progress.distance = Some(progress.distance.map_or(distance, |old| old.min(distance)));
+        }
+    }
+}
+
+/// The binary logarithm of a distance of 256 bits, given its highest 64.
+fn bits(high: u64) -> f64 {
+    match high {
+        0 => 0.0,
+        high => rounded((high as f64).log2() + 192.0, 1e2),
+    }
+}

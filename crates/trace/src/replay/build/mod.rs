@@ -1,0 +1,340 @@
+//! [`Builder`]: turns a stream of records into a [`Replay`], or into live rows.
+//!
+//! Each table has a part that holds its open rows and hands them to the [`Store`] when they end.
+//! The store discards what lies outside the window, so memory depends on the selection and not on
+//! the length of the run.
+//!
+//! ```text
+//!   record ─▶ attribution ─▶ messages, states, links, timers, ─▶ store ─┬─▶ Replay
+//!             (which operation?)   faults, notes, operations            └─▶ live rows
+//! ```
+
+mod attribution;
+mod faults;
+mod links;
+mod lookup;
+mod messages;
+mod notes;
+mod operations;
+mod peers;
+mod selection;
+mod states;
+mod store;
+mod timers;
+
+use peerglass_core::Time;
+use peerglass_core::show::STATE;
+
+pub use selection::{ReplayError, Selection};
+
+use self::attribution::Attribution;
+use self::faults::Faults;
+use self::links::Links;
+use self::messages::Messages;
+use self::notes::Notes;
+use self::operations::{Operations, Step};
+use self::peers::Peers;
+use self::selection::Problem;
+use self::states::States;
+use self::store::{Store, seconds};
+use self::timers::Timers;
+use super::tables::{NoteKind, StateValue};
+use super::{COUNTEREXAMPLE, Cursor, Layout, Replay, Source};
+use crate::filter::Look;
+use crate::{Kind, Record, Row, RunHeader};
+
+/// How many records are read after the window, to learn when its rows end.
+const LOOKAHEAD: u32 = 500_000;
+
+/// How long a replay of one operation waits for responses after the operation's end, in seconds.
+const LATE_RESPONSES: f64 = 10.0;
+
+/// Builds a [`Replay`] from the records of a run, given in order.
+///
+/// ```
+/// use peerglass_trace::replay::{Builder, Cursor, Selection};
+/// use peerglass_trace::{Row, RunHeader};
+///
+/// let mut builder = Builder::new(&RunHeader::sim("one message", 1), Selection::default());
+/// for line in [
+///     r#"{"seq":0,"t_ns":"0","peer":0,"kind":"sent","other":1,"name":"PING"}"#,
+///     r#"{"seq":1,"t_ns":"2000000000","peer":1,"cause":0,"kind":"received","other":0}"#,
+/// ] {
+///     builder.add(&Row::from_json(line)?)?;
+/// }
+/// let replay = builder.finish()?;
+/// assert!(replay.at(Cursor::new(1.0, None)).to_json().contains("PING"));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Debug)]
+pub struct Builder {
+    selection: Selection,
+    store: Store,
+    /// The time of the run's start. Real nodes count from 1970, so they start with a record.
+    origin: Option<Time>,
+    now: Cursor,
+    read_ahead: u32,
+    seen: Seen,
+    peers: Peers,
+    attribution: Attribution,
+    messages: Messages,
+    states: States,
+    links: Links,
+    timers: Timers,
+    faults: Faults,
+    notes: Notes,
+    operations: Operations,
+}
+
+/// What the run contains, for its description and the warnings.
+#[derive(Debug, Default)]
+struct Seen {
+    protocols: Vec<String>,
+    messages: bool,
+    contents: bool,
+    states: bool,
+}
+
+impl Builder {
+    /// Starts the replay of the selected part of the run that `header` describes.
+    #[must_use]
+    pub fn new(header: &RunHeader, selection: Selection) -> Self {
+        let is_real = header.source == crate::Source::Node;
+        let replay = Replay {
+            title: header.scenario.clone(),
+            source: if is_real { Source::Node } else { Source::Sim },
+            ..Replay::default()
+        };
+        Self {
+            store: Store::new(replay, &selection),
+            selection,
+            origin: (!is_real).then_some(Time::ZERO),
+            now: Cursor::new(0.0, Some(0)),
+            read_ahead: 0,
+            seen: Seen::default(),
+            peers: Peers::new(header.seed),
+            attribution: Attribution::default(),
+            messages: Messages::new(is_real),
+            states: States::default(),
+            links: Links::default(),
+            timers: Timers::default(),
+            faults: Faults::default(),
+            notes: Notes::default(),
+            operations: Operations::default(),
+        }
+    }
+
+    /// Takes the next record.
+    ///
+    /// # Errors
+    ///
+    /// As soon as the selection is known to exceed a limit of `docs/replay.md`.
+    pub fn add(&mut self, record: &dyn Look) -> Result<(), ReplayError> {
+        self.read(record);
+        let open = self.messages.len().max(self.states.len());
+        let open = open.max(self.links.len()).max(self.operations.len());
+        self.store.check(open.max(self.peers.len()))
+    }
+
+    /// Returns whether the window lies so far back that further records are of no use.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.read_ahead >= LOOKAHEAD
+    }
+
+    /// Returns the replay.
+    ///
+    /// # Errors
+    ///
+    /// When the selection exceeds a limit, or names a window or operation that the run lacks.
+    pub fn finish(mut self) -> Result<Replay, ReplayError> {
+        let warnings = self.warnings();
+        let store = &mut self.store;
+        self.messages.finish(store);
+        self.states.finish(store);
+        self.links.finish(store);
+        self.faults.finish(store);
+        self.notes.finish(store);
+        self.operations.finish(store);
+        if let Some(name) = &self.selection.operation {
+            let missing = || Problem::NoOperation(name.clone());
+            store.narrow_to_operation(name).ok_or_else(missing)?;
+        }
+        let mut replay = self.store.finish(self.now.time)?;
+        replay.protocol = self.seen.protocols.join(", ");
+        replay.warnings = warnings;
+        self.peers.finish(&mut replay, &self.selection);
+        Ok(replay)
+    }
+
+    fn read(&mut self, record: &dyn Look) {
+        let (Some(kind), false) = (record.which(), self.is_complete()) else {
+            return;
+        };
+        let origin = *self.origin.get_or_insert(record.time());
+        // The order of rows must hold even if a file's times do not.
+        let time = seconds(record.time().since(origin)).max(self.now.time);
+        self.now = Cursor::new(time, Some(record.seq()));
+        self.read_ahead += u32::from(self.store.is_after(time));
+        self.peers.see(record, &mut self.store);
+        self.links.advance(self.now, &mut self.store);
+        match kind {
+            Kind::Sent => self.sent(record),
+            Kind::Received | Kind::Dropped => self.arrived(record),
+            Kind::Timer => self.timer(record),
+            Kind::Unreachable => {}
+            Kind::Step if record.protocol() == Some(STATE.protocol) => self.state(record),
+            _ => self.other(kind, &record.as_row()),
+        }
+        if !matches!(kind, Kind::Sent | Kind::Dropped | Kind::Step) {
+            self.timers.input(self.now, &self.store);
+        }
+    }
+
+    fn sent(&mut self, record: &dyn Look) {
+        self.see_message(record);
+        let operation = self.attribution.sent(record);
+        if !self.store.is_after(self.now.time) && self.selection.wants(record, operation.as_deref())
+        {
+            let store = &mut self.store;
+            self.messages
+                .sent(record, self.now, operation.as_deref(), store);
+        }
+    }
+
+    fn arrived(&mut self, record: &dyn Look) {
+        self.attribution.arrived(record);
+        let store = &mut self.store;
+        if record.cause().is_some() {
+            if let Some(message) = self.messages.arrived(record, self.now, store) {
+                self.links.carried(record, message, store);
+            }
+            return;
+        }
+        if self.selection.wants(record, None) {
+            self.messages.arrived_unsent(record, self.now, store);
+        }
+        self.see_message(record);
+    }
+
+    fn see_message(&mut self, record: &dyn Look) {
+        /// More names would not fit a heading.
+        const NAMED: usize = 4;
+        let seen = &mut self.seen;
+        seen.messages = true;
+        seen.contents = seen.contents || record.fields(&mut |_, _| true);
+        if let Some(protocol) = record.protocol()
+            && seen.protocols.len() < NAMED
+            && !seen.protocols.iter().any(|known| known == protocol)
+        {
+            seen.protocols.push(protocol.to_owned());
+        }
+    }
+
+    fn timer(&mut self, record: &dyn Look) {
+        let owner = self.selection.owner();
+        if self.selection.passes(record) && owner.is_none_or(|owner| owner == record.peer()) {
+            self.timers.fired(record, self.now, &mut self.store);
+        }
+    }
+
+    fn state(&mut self, record: &dyn Look) {
+        (self.seen.states, self.seen.contents) = (true, true);
+        let is_role = record.name() == Some("role");
+        if !is_role && !self.selection.details(record.peer(), self.peers.len()) {
+            return;
+        }
+        let value = self.states.add(record, self.now, &mut self.store);
+        if let Some(StateValue::Buckets { peers, .. }) = value {
+            let store = &mut self.store;
+            self.links.shown(record.peer(), peers, self.now, store);
+        }
+    }
+
+    /// Takes a record that may become a note.
+    fn other(&mut self, kind: Kind, record: &Row) {
+        let (now, store) = (self.now, &mut self.store);
+        self.seen.contents |= kind == Kind::Step;
+        self.peers.learn(record, store);
+        if kind == Kind::Fault && record.name.as_deref() == Some(COUNTEREXAMPLE) {
+            store.replay.source = Source::Counterexample;
+        }
+        let note = notes::kind(record, self.faults.is_down(record.peer));
+        self.faults.add(record, now, &self.peers, store);
+        if self.selection.details(record.peer, self.peers.len()) {
+            self.links.add(record, now, store);
+        }
+        let operation = self.attribution.other(record);
+        let is_wanted = self.selection.wants(record, operation.as_deref());
+        if is_wanted && self.selection.operation.is_some() {
+            store.operation_runs(now.time);
+        }
+        let peers = &self.peers;
+        let ended = self
+            .operations
+            .add(&Step { record, now, peers }, is_wanted, store);
+        if ended && self.selection.operation.is_some() {
+            store.end_by(now.time + LATE_RESPONSES);
+        }
+        let is_always_shown = |note| matches!(note, NoteKind::Fault | NoteKind::Violation);
+        if let Some(note) = note.filter(|note| is_wanted || is_always_shown(*note)) {
+            self.notes
+                .add(record, note, operation.as_deref(), now, store);
+        }
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let seen = &self.seen;
+        let warnings = [
+            (
+                !seen.messages,
+                "The run has no messages: none were sent, or it was recorded with `--capture \
+                 operations`.",
+            ),
+            (
+                seen.messages && !seen.contents,
+                "The run has no contents, steps or peer state: record it with `--capture full`.",
+            ),
+            (
+                seen.contents && !seen.states,
+                "The run has no peer state: an older release recorded it, or its protocol shows \
+                 no fields.",
+            ),
+            (self.store.is_real(), messages::ONE_ENDED),
+            (self.notes.omits_steps(), notes::OMITTED),
+        ];
+        let applying = warnings.into_iter().filter(|(applies, _)| *applies);
+        applying.map(|(_, text)| text.to_owned()).collect()
+    }
+}
+
+/// Turns the records of a running node into live rows: JSON Lines that add up to its replay.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct LiveRows(Builder);
+
+impl LiveRows {
+    /// Starts with the document, whose tables are empty.
+    #[must_use]
+    pub fn new(header: &RunHeader, selection: Selection) -> Self {
+        let mut builder = Builder::new(header, selection);
+        builder.store.replay.layout = Layout::Ring;
+        builder.store.replay.warnings = vec![messages::ONE_ENDED.to_owned()];
+        builder.store.go_live();
+        Self(builder)
+    }
+
+    /// Takes the next record.
+    ///
+    /// # Errors
+    ///
+    /// When too many rows are open.
+    pub fn add(&mut self, record: &Record) -> Result<(), ReplayError> {
+        self.0.add(&record.view())
+    }
+
+    /// Returns the lines since the last call.
+    pub fn take(&mut self) -> Vec<u8> {
+        self.0.store.take_lines()
+    }
+}

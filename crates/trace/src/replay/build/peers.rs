@@ -1,0 +1,198 @@
+//! The table `peers`, with the layout.
+//!
+//! | run | layout |
+//! |---|---|
+//! | a single real node, or a DHT of more than 8 peers | `ring`: by key, clockwise from the top |
+//! | up to 50 peers | `circle`: by number, clockwise from the top |
+//! | more | `grid`: by number, row by row |
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::f64::consts::TAU;
+
+use peerglass_core::{Key, KeySeed, Peer, Value};
+
+use super::selection::{FEW_PEERS, Selection};
+use super::store::Store;
+use crate::Kind;
+use crate::filter::Look;
+use crate::merge::Identities;
+use crate::replay::{Layout, Replay, Source, tables};
+
+/// Up to this many peers of a DHT are placed evenly, because their keys could coincide.
+const SMALL_DHT: usize = 8;
+/// Beyond this many peers, a replay with a filter or of one operation lists only those it involves.
+const MANY_PEERS: usize = 10_000;
+const RADIUS: f64 = 0.45;
+
+#[derive(Debug)]
+pub(super) struct Peers {
+    seed: Option<KeySeed>,
+    ids: BTreeSet<u32>,
+    /// The keys that records state: those of real peers, and those that Sybils chose.
+    keys: BTreeMap<Peer, Key>,
+    identities: Identities,
+    /// The peer of the first record.
+    first: Option<Peer>,
+    is_dht: bool,
+}
+
+impl Peers {
+    pub(super) fn new(seed: Option<u64>) -> Self {
+        Self {
+            seed: seed.map(KeySeed::new),
+            ids: BTreeSet::new(),
+            keys: BTreeMap::new(),
+            identities: Identities::default(),
+            first: None,
+            is_dht: false,
+        }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.ids.len()
+    }
+
+    pub(super) fn ids(&self) -> impl Iterator<Item = u32> {
+        self.ids.iter().copied()
+    }
+
+    pub(super) fn key(&self, peer: Peer) -> Option<Key> {
+        let derived = || self.seed.map(|seed| seed.key(peer));
+        self.keys.get(&peer).copied().or_else(derived)
+    }
+
+    /// Notes the peers of any record.
+    pub(super) fn see(&mut self, record: &dyn Look, store: &mut Store) {
+        let peer = record.peer();
+        if *self.first.get_or_insert(peer) != peer && store.is_real() {
+            store.replay.source = Source::Merged;
+        }
+        self.is_dht = self.is_dht || matches!(record.protocol(), Some("kad" | "chord"));
+        for peer in [peer].into_iter().chain(record.other()) {
+            if self.ids.insert(peer.0) && store.is_live() {
+                store.show(&self.on_ring(peer.0));
+            }
+        }
+    }
+
+    /// Notes the key of a peer, if `record` states it.
+    pub(super) fn learn(&mut self, record: &crate::Row, store: &mut Store) {
+        let stated = match (record.field("target"), record.field("key")) {
+            (Some(Value::Peer(peer)), Some(Value::Key(key))) => Some((*peer, *key)),
+            _ if store.is_real() && !record.is(Kind::Step) => {
+                self.identities.add(record);
+                let peer = record.other.unwrap_or(record.peer);
+                let id = self.identities.id(peer).and_then(base58);
+                id.map(|id| (peer, Key::of(&id)))
+            }
+            _ => None,
+        };
+        if let Some((peer, key)) = stated
+            && self.ids.contains(&peer.0)
+            && self.key(peer) != Some(key)
+        {
+            self.keys.insert(peer, key);
+            store.show(&self.on_ring(peer.0));
+        }
+    }
+
+    /// Lists and places the peers.
+    pub(super) fn finish(mut self, replay: &mut Replay, selection: &Selection) {
+        // Until a run is known to be large, the details of all peers are kept.
+        let count = self.len();
+        let details = |peer: u32| selection.details(Peer(peer), count);
+        let states = &mut replay.states;
+        states.retain(|row| details(row.peer) || row.value.kind() == "role");
+        replay
+            .links
+            .retain(|row| row.rate.is_some() || details(row.from) || details(row.to));
+        if count > MANY_PEERS && selection.is_partial() {
+            self.ids = involved(replay);
+            replay.states.retain(|row| self.ids.contains(&row.peer));
+        }
+        replay.layout = match self.len() {
+            _ if replay.source == Source::Node => Layout::Ring,
+            count if self.is_dht && count > SMALL_DHT => Layout::Ring,
+            count if count <= FEW_PEERS => Layout::Circle,
+            _ => Layout::Grid,
+        };
+        let (count, columns) = (self.len(), (self.len() as f64).sqrt().ceil() as usize);
+        let placed = self
+            .ids()
+            .enumerate()
+            .map(|(index, id)| match replay.layout {
+                Layout::Ring => self.on_ring(id),
+                Layout::Circle => self.at(id, on_circle(index as f64 / count as f64)),
+                Layout::Grid => {
+                    let centre = |cell: usize| (cell as f64 + 0.5) / columns as f64;
+                    self.at(id, (centre(index % columns), centre(index / columns)))
+                }
+            });
+        replay.peers = placed.collect();
+    }
+
+    /// Peers whose keys are unknown are spread by the golden ratio, so that none ever has to move.
+    fn on_ring(&self, id: u32) -> tables::Peer {
+        let spread = || (f64::from(id) * 0.618_033_988_749_895).fract();
+        let key = self.key(Peer(id)).map(position);
+        tables::Peer {
+            key,
+            ..self.at(id, on_circle(key.unwrap_or_else(spread)))
+        }
+    }
+
+    fn at(&self, id: u32, (x, y): (f64, f64)) -> tables::Peer {
+        tables::Peer {
+            id,
+            label: Peer(id).to_string(),
+            group: None,
+            x: rounded(x, 1e5),
+            y: rounded(y, 1e5),
+            key: self.key(Peer(id)).filter(|_| self.is_dht).map(position),
+        }
+    }
+}
+
+fn involved(replay: &Replay) -> BTreeSet<u32> {
+    let messages = replay.messages.iter().flat_map(|row| [row.from, row.to]);
+    let shortlists = replay.progress.iter().flat_map(|row| &row.shortlist);
+    let owners = replay.operations.iter().map(|row| row.peer);
+    let noted = replay.notes.iter().filter_map(|row| row.peer);
+    messages
+        .chain(shortlists.copied())
+        .chain(owners)
+        .chain(noted)
+        .collect()
+}
+
+/// The position of a key on the ring, from 0 to 1.
+pub(super) fn position(key: Key) -> f64 {
+    rounded(key.high() as f64 / 2f64.powi(64), 1e9)
+}
+
+fn on_circle(turn: f64) -> (f64, f64) {
+    let (sin, cos) = (turn * TAU).sin_cos();
+    (0.5 + RADIUS * sin, 0.5 - RADIUS * cos)
+}
+
+/// Rounding keeps the document short, and hides how platforms differ in sines and logarithms.
+pub(super) fn rounded(value: f64, scale: f64) -> f64 {
+    (value * scale).round() / scale
+}
+
+/// The bytes of a peer id, whose hash is the peer's key.
+fn base58(id: &str) -> Option<Vec<u8>> {
+    const DIGITS: &str = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
+    let mut bytes: Vec<u8> = Vec::new();
+    for digit in id.chars() {
+        let mut carry = DIGITS.find(digit)?;
+        for byte in &mut bytes {
+            carry += usize::from(*byte) * 58;
+            (*byte, carry) = (carry as u8, carry >> 8);
+        }
+        bytes.extend((carry > 0).then_some(carry as u8));
+    }
+    bytes.extend(id.chars().take_while(|digit| *digit == '1').map(|_| 0));
+    bytes.reverse();
+    Some(bytes)
+}

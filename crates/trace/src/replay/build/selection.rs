@@ -1,0 +1,101 @@
+//! [`Selection`]: the part of a run that a replay shows, and why it may be refused.
+
+use core::time::Duration;
+
+use peerglass_core::Peer;
+use peerglass_record::line::Shortened;
+use thiserror::Error;
+
+use crate::Filter;
+use crate::filter::{Look, Ranges};
+
+/// Up to this many peers, a replay of one operation has the state and links of all of them.
+pub(super) const FEW_PEERS: usize = 50;
+
+/// The part of a run that a replay shows. The default is the whole run.
+#[derive(Clone, Debug, Default)]
+pub struct Selection {
+    pub(super) start: Option<Duration>,
+    pub(super) end: Option<Duration>,
+    /// With the peers whose records can pass it.
+    filter: Option<(Filter, Ranges)>,
+    pub(super) operation: Option<String>,
+}
+
+impl Selection {
+    /// Limits the replay to the time from `start` to `end`, counted from the start of the run.
+    #[must_use]
+    pub fn window(self, start: Option<Duration>, end: Option<Duration>) -> Self {
+        Self { start, end, ..self }
+    }
+
+    /// Keeps only the messages, timers, notes and operations whose records pass `filter`.
+    #[must_use]
+    pub fn filter(self, filter: Option<Filter>) -> Self {
+        let filter = filter.map(|filter| {
+            let peers = filter.bounds().peers;
+            (filter, peers)
+        });
+        Self { filter, ..self }
+    }
+
+    /// Keeps only one operation, named like `p7:kad#1` or `ask 3`, and the time that it takes.
+    #[must_use]
+    pub fn operation(self, operation: Option<String>) -> Self {
+        Self { operation, ..self }
+    }
+
+    /// Whether it selects by more than time.
+    pub(super) fn is_partial(&self) -> bool {
+        self.filter.is_some() || self.operation.is_some()
+    }
+
+    pub(super) fn passes(&self, record: &dyn Look) -> bool {
+        let filter = self.filter.as_ref();
+        filter.is_none_or(|(filter, _)| filter.matches(record))
+    }
+
+    /// Whether `record`, which belongs to `operation`, is selected.
+    pub(super) fn wants(&self, record: &dyn Look, operation: Option<&str>) -> bool {
+        let wanted = self.operation.as_deref();
+        (wanted.is_none() || wanted == operation) && self.passes(record)
+    }
+
+    /// The peer that runs the selected operation, if its name says so.
+    pub(super) fn owner(&self) -> Option<Peer> {
+        let (peer, _) = self.operation.as_deref()?.split_once(':')?;
+        peer.strip_prefix('p')?.parse().ok().map(Peer)
+    }
+
+    /// Whether the state and links of `peer` are kept, in a run of `peers`.
+    pub(super) fn details(&self, peer: Peer, peers: usize) -> bool {
+        let filter = self.filter.as_ref();
+        filter.is_none_or(|(_, peers)| peers.contains(peer.0.into()))
+            && (peers <= FEW_PEERS || self.owner().is_none_or(|owner| owner == peer))
+    }
+}
+
+/// Why a replay cannot be built.
+#[derive(Clone, Debug, PartialEq, Error)]
+#[error(transparent)]
+pub struct ReplayError(#[from] Problem);
+
+#[derive(Clone, Debug, PartialEq, Error)]
+pub(super) enum Problem {
+    #[error(
+        "the replay would have more than {limit} {what}: select a window (start, end), a filter \
+         or one operation"
+    )]
+    TooLarge { what: &'static str, limit: usize },
+    #[error(
+        "the window starts at {start} s, after its own end or the run's at {end} s: choose an \
+         earlier start"
+    )]
+    EmptyWindow { start: f64, end: f64 },
+    #[error(
+        "the selected records have no operation `{}`: write its name like p7:kad#1 or `ask 3`; \
+         `peerglass trace RUN` lists the operations",
+        Shortened(.0)
+    )]
+    NoOperation(String),
+}

@@ -1,0 +1,121 @@
+//! The table `states`: each state record ends the row of its field and begins the next.
+
+use std::collections::BTreeMap;
+
+use peerglass_core::Value;
+
+use super::store::{Store, seconds};
+use crate::filter::Look;
+use crate::replay::Cursor;
+use crate::replay::tables::{Row, State, StateValue};
+
+#[derive(Debug, Default)]
+pub(super) struct States {
+    /// By peer, field and part.
+    open: BTreeMap<(u32, String, Option<String>), Row<State>>,
+}
+
+impl States {
+    pub(super) fn len(&self) -> usize {
+        self.open.len()
+    }
+
+    /// Takes a state record, and returns the field's new value.
+    pub(super) fn add(
+        &mut self,
+        record: &dyn Look,
+        now: Cursor,
+        store: &mut Store,
+    ) -> Option<&StateValue> {
+        let key = (
+            record.peer().0,
+            text(record, "field")?,
+            text(record, "part"),
+        );
+        if let Some(old) = self.open.remove(&key) {
+            store.put(old.closed(now));
+        }
+        if store.is_after(now.time) {
+            return None;
+        }
+        let (peer, field, part) = key.clone();
+        let value = value(record, now.time)?;
+        let row = Row::open(
+            now,
+            State {
+                peer,
+                field,
+                part,
+                value,
+            },
+        );
+        store.show(&row);
+        Some(&self.open.entry(key).or_insert(row).data.value)
+    }
+
+    pub(super) fn finish(self, store: &mut Store) {
+        self.open.into_values().for_each(|row| store.keep(row));
+    }
+}
+
+/// The value of a state record. `None` for a field that is gone, or a kind of a later release.
+fn value(record: &dyn Look, now: f64) -> Option<StateValue> {
+    Some(match record.name()? {
+        "role" => StateValue::Role(text(record, "value")?),
+        "value" => StateValue::Value(text(record, "value")?),
+        "cells" => StateValue::Cells {
+            first: number(record, "first")?,
+            labels: list(record, "labels", |label| Some(plain(label))),
+            solid: list(record, "solid", |solid| Some(*solid == Value::Bool(true))),
+        },
+        "buckets" => StateValue::Buckets {
+            peers: peers(record, "peers"),
+            capacity: number(record, "capacity"),
+        },
+        "tree" => StateValue::Tree {
+            parent: text(record, "parent"),
+            label: text(record, "label")?,
+        },
+        "countdown" => match *record.field("left")? {
+            Value::Duration(left) => StateValue::Countdown {
+                set: now,
+                // Rounded, so that it equals the time of the timer's record.
+                due: ((now + seconds(left)) * 1e9).round() / 1e9,
+            },
+            _ => return None,
+        },
+        _ => return None,
+    })
+}
+
+fn plain(value: &Value) -> String {
+    match value {
+        Value::Text(text) => text.clone(),
+        other => other.to_string(),
+    }
+}
+
+pub(super) fn text(record: &dyn Look, field: &str) -> Option<String> {
+    record.field(field).map(|value| plain(&value))
+}
+
+pub(super) fn number(record: &dyn Look, field: &str) -> Option<u64> {
+    match *record.field(field)? {
+        Value::Number(number) => Some(number),
+        _ => None,
+    }
+}
+
+pub(super) fn peers(record: &dyn Look, field: &str) -> Vec<u32> {
+    list(record, field, |item| match item {
+        Value::Peer(peer) => Some(peer.0),
+        _ => None,
+    })
+}
+
+fn list<T>(record: &dyn Look, field: &str, item: impl Fn(&Value) -> Option<T>) -> Vec<T> {
+    match record.field(field).as_deref() {
+        Some(Value::List(items)) => items.iter().filter_map(item).collect(),
+        _ => Vec::new(),
+    }
+}

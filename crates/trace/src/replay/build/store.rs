@@ -1,0 +1,208 @@
+//! [`Store`]: where rows go. A replay keeps the final rows that overlap its window; a live stream
+//! writes every version of a row and keeps none.
+
+use core::time::Duration;
+
+use super::selection::{Problem, ReplayError, Selection};
+use crate::replay::json::{Columns, put_live_row};
+use crate::replay::tables::{Fault, Link, Message, Note, Operation, Progress, Row, State, Timer};
+use crate::replay::{Cursor, Replay, Source};
+
+/// The most messages that a replay holds.
+const MAX_MESSAGES: usize = 200_000;
+/// The most rows of any other table.
+const MAX_ROWS: usize = 500_000;
+/// The most rows of one table that are open at a time, or peers.
+const MAX_OPEN: usize = 2_000_000;
+/// The same for a live stream, of which a node serves several.
+const MAX_OPEN_LIVE: usize = 100_000;
+
+pub(super) fn seconds(duration: Duration) -> f64 {
+    duration.as_nanos() as f64 / 1e9
+}
+
+impl<T> Row<T> {
+    /// An open row that begins at `at`, and has that record's number as its id.
+    pub(super) fn open(at: Cursor, data: T) -> Self {
+        Self {
+            id: at.record,
+            start: at.time,
+            end: None,
+            record: at.record,
+            end_record: None,
+            data,
+        }
+    }
+
+    pub(super) fn close(&mut self, at: Cursor) {
+        (self.end, self.end_record) = (Some(at.time), Some(at.record));
+    }
+
+    pub(super) fn closed(mut self, at: Cursor) -> Self {
+        self.close(at);
+        self
+    }
+
+    fn overlaps(&self, (start, end): (f64, f64)) -> bool {
+        self.start <= end && self.end.is_none_or(|own| own >= start)
+    }
+}
+
+/// The columns of a table that a [`Replay`] has.
+pub(super) trait Table: Columns + Sized {
+    fn rows(replay: &mut Replay) -> &mut Vec<Row<Self>>;
+}
+
+macro_rules! tables {
+    ($($type:ty: $field:ident),+) => {
+        $(impl Table for $type {
+            fn rows(replay: &mut Replay) -> &mut Vec<Row<Self>> {
+                &mut replay.$field
+            }
+        })+
+
+        fn sort(replay: &mut Replay) {
+            $(replay.$field.sort_by(|one, other| {
+                let by_start = one.start.total_cmp(&other.start);
+                by_start.then((one.record, one.id).cmp(&(other.record, other.id)))
+            });)+
+        }
+
+        fn drop_after(replay: &mut Replay, end: f64) {
+            $(replay.$field.retain(|row| row.start <= end);)+
+        }
+    };
+}
+
+tables!(Message: messages, State: states, Link: links, Timer: timers, Fault: faults, Note: notes,
+    Operation: operations, Progress: progress);
+
+#[derive(Debug)]
+pub(super) struct Store {
+    pub(super) replay: Replay,
+    window: (f64, f64),
+    /// Whether the selected operation, with which the window starts, is yet to come.
+    awaits_operation: bool,
+    /// The lines of a live stream that were not taken yet.
+    lines: Option<Vec<u8>>,
+    exceeded: Option<Problem>,
+}
+
+impl Store {
+    pub(super) fn new(replay: Replay, selection: &Selection) -> Self {
+        let start = selection.start.map_or(0.0, seconds);
+        Self {
+            replay,
+            window: (start, selection.end.map_or(f64::INFINITY, seconds)),
+            awaits_operation: selection.operation.is_some(),
+            lines: None,
+            exceeded: None,
+        }
+    }
+
+    pub(super) fn go_live(&mut self) {
+        self.lines = Some((self.replay.to_json() + "\n").into_bytes());
+    }
+
+    pub(super) fn is_live(&self) -> bool {
+        self.lines.is_some()
+    }
+
+    pub(super) fn is_real(&self) -> bool {
+        matches!(self.replay.source, Source::Node | Source::Merged)
+    }
+
+    pub(super) fn take_lines(&mut self) -> Vec<u8> {
+        self.lines.as_mut().map(std::mem::take).unwrap_or_default()
+    }
+
+    pub(super) fn is_before(&self, time: f64) -> bool {
+        self.awaits_operation || time < self.window.0
+    }
+
+    pub(super) fn is_after(&self, time: f64) -> bool {
+        time > self.window.1
+    }
+
+    /// Starts the window at `time`, unless the selected operation began earlier.
+    pub(super) fn operation_runs(&mut self, time: f64) {
+        if std::mem::take(&mut self.awaits_operation) {
+            self.window.0 = self.window.0.max(time);
+        }
+    }
+
+    pub(super) fn end_by(&mut self, time: f64) {
+        self.window.1 = self.window.1.min(time);
+    }
+
+    /// Announces a row that is new or has changed.
+    pub(super) fn show(&mut self, row: &impl Columns) {
+        if let Some(lines) = &mut self.lines {
+            put_live_row(lines, row);
+        }
+    }
+
+    /// Takes a row that was announced and will not change any more.
+    pub(super) fn keep<T: Table>(&mut self, row: Row<T>) {
+        if self.is_live() || self.awaits_operation || !row.overlaps(self.window) {
+            return;
+        }
+        let rows = T::rows(&mut self.replay);
+        let (what, limit) = match T::TABLE {
+            "messages" => (T::TABLE, MAX_MESSAGES),
+            other => (other, MAX_ROWS),
+        };
+        if rows.len() < limit {
+            rows.push(row);
+        } else {
+            self.exceeded
+                .get_or_insert(Problem::TooLarge { what, limit });
+        }
+    }
+
+    /// Takes the final version of a row.
+    pub(super) fn put<T: Table>(&mut self, row: Row<T>) {
+        self.show(&row);
+        self.keep(row);
+    }
+
+    /// Refuses a table that is too long, or too many `open` rows.
+    pub(super) fn check(&self, open: usize) -> Result<(), ReplayError> {
+        let limit = if self.is_live() {
+            MAX_OPEN_LIVE
+        } else {
+            MAX_OPEN
+        };
+        let what = "rows at one time";
+        let too_many = (open > limit).then_some(Problem::TooLarge { what, limit });
+        let problem = self.exceeded.clone().or(too_many);
+        problem.map_or(Ok(()), |problem| Err(problem.into()))
+    }
+
+    /// Ends the window with the operation and its last message. `None` if it was not found.
+    pub(super) fn narrow_to_operation(&mut self, name: &str) -> Option<()> {
+        let operations = self.replay.operations.iter().filter(|row| row.name == name);
+        let ends = operations.map(|row| row.end.unwrap_or(f64::INFINITY));
+        let end = ends.reduce(f64::max)?;
+        let messages = self.replay.messages.iter();
+        self.end_by(
+            messages
+                .map(|row| row.end.unwrap_or(row.start))
+                .fold(end, f64::max),
+        );
+        drop_after(&mut self.replay, self.window.1);
+        Some(())
+    }
+
+    /// Returns the replay of a run whose last record is at `last`.
+    pub(super) fn finish(mut self, last: f64) -> Result<Replay, ReplayError> {
+        self.check(0)?;
+        let (start, end) = (self.window.0, self.window.1.min(last));
+        if start > end {
+            return Err(Problem::EmptyWindow { start, end }.into());
+        }
+        (self.replay.start, self.replay.end) = (start, end);
+        sort(&mut self.replay);
+        Ok(self.replay)
+    }
+}

@@ -1,0 +1,61 @@
+//! The table `timers`. Only the firing of a timer is recorded; its cause is the input that set it.
+
+use std::collections::VecDeque;
+
+use super::states::text;
+use super::store::Store;
+use crate::filter::Look;
+use crate::replay::Cursor;
+use crate::replay::tables::{Row, Timer};
+
+/// How many instants are remembered. An older timer starts at the oldest of them.
+const INSTANTS: usize = 1 << 20;
+/// The same for a live stream.
+const INSTANTS_LIVE: usize = 1 << 16;
+
+#[derive(Debug, Default)]
+pub(super) struct Timers {
+    /// The first input of each instant.
+    instants: VecDeque<Cursor>,
+}
+
+impl Timers {
+    /// Notes the time of a record whose handler may set a timer.
+    pub(super) fn input(&mut self, now: Cursor, store: &Store) {
+        let last = self.instants.back().map(|last| last.time);
+        if last.is_some_and(|last| last == now.time || store.is_after(last)) {
+            return;
+        }
+        if self.instants.len()
+            >= if store.is_live() {
+                INSTANTS_LIVE
+            } else {
+                INSTANTS
+            }
+        {
+            self.instants.pop_front();
+        }
+        self.instants.push_back(now);
+    }
+
+    pub(super) fn fired(&self, record: &dyn Look, now: Cursor, store: &mut Store) {
+        if store.is_before(now.time) {
+            return;
+        }
+        let set = record.cause().and_then(|cause| {
+            let later = self.instants.partition_point(|input| input.record <= cause);
+            let instant = self.instants.get(later.saturating_sub(1))?;
+            Some(Cursor::new(instant.time, Some(cause)))
+        });
+        // All timers of a Python protocol have one name, and differ in their value.
+        let name = record.name().unwrap_or_default();
+        let value = (name == "timer").then(|| text(record, "value")).flatten();
+        let timer = Timer {
+            peer: record.peer().0,
+            name: value.unwrap_or_else(|| name.to_owned()),
+        };
+        let mut row = Row::open(set.unwrap_or(now), timer).closed(now);
+        row.id = now.record;
+        store.put(row);
+    }
+}
