@@ -21,6 +21,7 @@ from peerglass.experiment import Comparison, Experiment
 from peerglass.faults import copies, crash, delay, loss, partition
 from peerglass.found import Found, IncompleteSearchWarning
 from peerglass.frame import Frame
+from peerglass.interception import Action, InFlight, Intercepted
 from peerglass.node import Address, Node, identity
 from peerglass.outcome import Call
 from peerglass.protocol import (
@@ -38,12 +39,14 @@ from peerglass.replay import Replay
 from peerglass.run import Run, open_run
 from peerglass.scenario import Scenario
 from peerglass.show import Show, shows
+from peerglass.simulation import Simulation
 from peerglass.table import Table
 from peerglass.topology import Topology
 
 open = open_run
 
 __all__ = [
+    "Action",
     "Address",
     "Ask",
     "Call",
@@ -54,7 +57,9 @@ __all__ = [
     "Experiment",
     "Found",
     "Frame",
+    "InFlight",
     "IncompleteSearchWarning",
+    "Intercepted",
     "LawBroken",
     "Node",
     "Peer",
@@ -65,6 +70,7 @@ __all__ = [
     "Scenario",
     "SeenPeer",
     "Show",
+    "Simulation",
     "Table",
     "Topology",
     "World",

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import inspect
+import json
 import operator
 import warnings
 from collections.abc import Iterable, Mapping
+from pathlib import Path
 from typing import Any
 
 from peerglass._native import PeerglassError
@@ -28,6 +30,11 @@ def refuse_for_own_protocol(keys: Mapping[str, Any], laws: Iterable[Any]) -> Non
         raise PeerglassError(
             f"both a class and protocol={keys['protocol']!r} are given: remove one of them"
         )
+    refuse_lazy_laws(laws)
+
+
+def refuse_lazy_laws(laws: Iterable[Any]) -> None:
+    """Raises if calling one of the laws would not run its body."""
     lazy = (inspect.isgeneratorfunction, inspect.iscoroutinefunction, inspect.isasyncgenfunction)
     for law in laws:
         if any(test(law) for test in lazy):
@@ -35,11 +42,13 @@ def refuse_for_own_protocol(keys: Mapping[str, Any], laws: Iterable[Any]) -> Non
             raise PeerglassError(f"the law `{name}` would never run: remove `async` and `yield`")
 
 
-def warn_of_unused(keys: Mapping[str, Any], unused: Iterable[str], why: str) -> None:
+def warn_of_unused(
+    keys: Mapping[str, Any], unused: Iterable[str], why: str, stacklevel: int = 3
+) -> None:
     """Warns the caller's caller of each of the `unused` keys that is set."""
     for key in unused:
         if keys.get(key):
-            warnings.warn(f"`{key}` has no effect: {why}", stacklevel=3)
+            warnings.warn(f"`{key}` has no effect: {why}", stacklevel=stacklevel)
 
 
 def peer_number(peer: Any) -> int:
@@ -49,3 +58,28 @@ def peer_number(peer: Any) -> int:
     if float(peer) != int(peer):
         raise PeerglassError(f"{peer!r} is not a peer: pass an integer or a Peer")
     return int(peer)
+
+
+def to_json(keys: Mapping[str, Any]) -> str:
+    """Returns the keys of a scenario, or of one of its tables, as the engine takes them."""
+
+    def other(value: Any) -> Any:
+        if isinstance(value, Path):
+            return str(value)
+        if hasattr(value, "item"):  # a NumPy scalar
+            return value.item()
+        hint = ": functions go into laws=[…] or at_rest=[…]" if callable(value) else ""
+        raise PeerglassError(
+            f"cannot serialize the scenario: {value!r} is not a string, number, list or dict{hint}"
+        )
+
+    return json.dumps(_without_none(keys), default=other)
+
+
+def _without_none(value: Any) -> Any:
+    """Removes `None` values, which TOML cannot represent."""
+    if isinstance(value, Mapping):
+        return {key: _without_none(inner) for key, inner in value.items() if inner is not None}
+    if isinstance(value, list | tuple):
+        return [_without_none(inner) for inner in value]
+    return value

@@ -13,7 +13,7 @@ Fault = dict[str, Any]
 Time = str | float
 
 
-def crash(*peers: int, at: Time, back: Time | None = None) -> Fault:
+def crash(*peers: int, at: Time = 0, back: Time | None = None) -> Fault:
     """Crashes `peers` at the time `at`, and restarts them at `back` if it is given."""
     fault = {"kind": "crash", "at": at, "who": {"peers": [peer_number(peer) for peer in peers]}}
     return fault if back is None else fault | {"until": back}
@@ -34,7 +34,7 @@ def delay(extra: Time, at: Time = 0, until: Time | None = None) -> Fault:
     return _link("delay", at, until, extra=as_text(extra))
 
 
-def partition(*sides: Iterable[int], at: Time, until: Time | None = None) -> Fault:
+def partition(*sides: Iterable[int], at: Time = 0, until: Time | None = None) -> Fault:
     """Partitions the network between `sides`. A single side is cut off from all other peers."""
     if len(sides) == 1 and all(isinstance(side, Iterable) for side in sides[0]):
         sides = cast("tuple[Iterable[int], ...]", tuple(sides[0]))  # a list of sides

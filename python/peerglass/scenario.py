@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import copy
 import difflib
-import json
 import tempfile
 import tomllib
 from collections.abc import Callable, Iterable, Mapping
@@ -15,10 +14,12 @@ from peerglass import _native, arguments, classes, slips
 from peerglass._native import PeerglassError
 from peerglass.faults import Fault, as_table
 from peerglass.found import Found, in_lines
+from peerglass.interception import Action, Interceptor
 from peerglass.outcome import Outcome, Setup
 from peerglass.progress import Progress, shown
 from peerglass.protocol import Ask, Law, LawBroken, Protocol, survivors
 from peerglass.run import Run
+from peerglass.simulation import Simulation
 from peerglass.units import as_text, nanoseconds
 
 KINDS = ("lost", "copied", "crash", "early")
@@ -32,8 +33,8 @@ class Scenario:
     """A simulation setup: peers, network, workload and faults.
 
     Keyword arguments are the keys of a scenario file (docs/scenarios.md), with dicts for tables.
-    `about` is a title, or a `Protocol` subclass for the peers to run. With a class, `asks`
-    schedules commands and `laws` lists invariants. `at_rest` lists conditions that must hold once
+    `about` is a title, or a `Protocol` subclass for the peers to run. `laws` lists invariants.
+    With a class, `asks` schedules commands, and `at_rest` lists conditions that must hold once
     the run is quiescent. These keys also need a class:
 
     - `parameters` overrides its class attributes: `{"rounds": 2}`.
@@ -70,8 +71,10 @@ class Scenario:
         self._is_from_file = False
         if self._protocol is not None:
             self._keys.setdefault("join", {"within": "0 s"})
-        elif self._asks or self._laws or self._at_rest:
-            raise PeerglassError("`asks` and `laws` need a user-defined Protocol: pass its class")
+        elif self._asks or self._at_rest:
+            raise PeerglassError(
+                "`asks` and `at_rest` need a user-defined Protocol: pass its class"
+            )
 
     @classmethod
     def from_file(cls, file: str | Path) -> Self:
@@ -123,7 +126,7 @@ class Scenario:
         new._keys = copy.deepcopy(self._keys)
         new._text = None
         for key, value in {**(changes or {}), **keys}.items():
-            if key in ("asks", "laws", "at_rest") and self._protocol is not None:
+            if key == "laws" or (key in ("asks", "at_rest") and self._protocol is not None):
                 setattr(new, f"_{key}", _several(value, Ask if key == "asks" else Callable))
             elif key == "faults":
                 new._keys["fault"] = [*map(as_table, _several(value, dict))]
@@ -157,7 +160,7 @@ class Scenario:
             keys.setdefault("duration", f"{last // 10**9 + 30} s")
         elif key := next((key for key in PYTHON_KEYS if key in keys), None):
             raise PeerglassError(f"`{key}` needs a user-defined Protocol: pass its class")
-        return _native.scenario_to_toml(_json(keys))
+        return _native.scenario_to_toml(arguments.to_json(keys))
 
     def simulate(
         self,
@@ -168,13 +171,15 @@ class Scenario:
         faults: Iterable[Fault] = (),
         progress: Progress | bool | None = None,
         force: bool = False,
+        intercept: Interceptor | None = None,
     ) -> Run:
         """Runs the simulation. The same version, scenario and seed give byte-identical records.
 
         `folder` stores the records; without it they are deleted with the `Run`. `capture` is the
         recording level: `off` (the fastest, with only `Run.summary`), `operations`, `summary`,
         `full`, or `wire`, which adds the bytes of messages. `faults` are added to those of the
-        scenario. `force` runs a scenario that needs more memory than the machine has.
+        scenario. `force` runs a scenario that needs more memory than the machine has. `intercept`
+        sees every message, and can drop, delay, duplicate or replace it (docs/stepping.md).
 
         `progress` is a callback that receives the completed fraction, or a bool that turns the
         progress line on or off; by default it is drawn on a terminal. Ctrl-C stops the run at once.
@@ -183,15 +188,18 @@ class Scenario:
         violation raises `LawBroken`. An unmet expectation (`expect`) issues a warning, and is
         listed in `Run.unmet`. A run with `at_rest` laws that does not end at rest also warns.
         """
-        scenario = self
-        if faults := _several(faults, dict):
-            scenario = self.but(fault=[*self._keys.get("fault", []), *map(as_table, faults)])
-        # A file is also simulated as it is, without its variants.
-        if not self._is_from_file:
-            why = "one run has no variants; use pg.Experiment"
-            arguments.warn_of_unused(self._keys, arguments.NOT_SIMULATED, why)
-        if self._keys.get("expect"):
-            _native.check_expected(*scenario.told())
+        scenario = self._for_one_run(faults)
+        if intercept is not None or self._native_laws:
+            return Simulation(
+                scenario,
+                seed,
+                laws=self._native_laws,
+                intercept=intercept,
+                folder=folder,
+                capture=capture,
+                observe="operations" if self._native_laws else "off",
+                force=force,
+            )._simulate(progress)
         holder = None if folder else tempfile.TemporaryDirectory(prefix="peerglass-")
         where = Path(folder) if folder else Path(holder.name if holder else ".")
         with shown("simulating", progress) as tell:
@@ -221,6 +229,49 @@ class Scenario:
             error.run = run
             raise error
         return run
+
+    def start(
+        self,
+        seed: int | None = None,
+        *,
+        folder: str | Path | None = None,
+        faults: Iterable[Fault] = (),
+        force: bool = False,
+        intercept: Interceptor | None = None,
+        actions: Iterable[Action] = (),
+    ) -> Simulation:
+        """Returns a simulation at time 0, which the caller advances (docs/stepping.md).
+
+        `actions` are those of an earlier simulation, which this one repeats. The other arguments
+        are as in `simulate`.
+        """
+        return Simulation(
+            self._for_one_run(faults),
+            seed,
+            laws=self._native_laws,
+            intercept=intercept,
+            actions=actions,
+            folder=folder,
+            force=force,
+        )
+
+    def _for_one_run(self, faults: Iterable[Fault]) -> Self:
+        """Returns the scenario with more faults, and checks the keys that a run cannot check."""
+        scenario = self
+        if faults := _several(faults, dict):
+            scenario = self.but(fault=[*self._keys.get("fault", []), *map(as_table, faults)])
+        # A file is also simulated as it is, without its variants.
+        if not self._is_from_file:
+            why = "one run has no variants; use pg.Experiment"
+            arguments.warn_of_unused(self._keys, arguments.NOT_SIMULATED, why, stacklevel=4)
+        if self._keys.get("expect"):
+            _native.check_expected(*scenario.told())
+        return scenario
+
+    @property
+    def _native_laws(self) -> tuple[Law, ...]:
+        """The laws on a built-in protocol. Those on a class are checked by the engine."""
+        return self._laws if self._protocol is None else ()
 
     def check(
         self,
@@ -316,26 +367,3 @@ class Scenario:
 def _several(given: Any, one: Any) -> tuple[Any, ...]:
     """Returns `given` as a tuple, wrapping a single instance of `one`."""
     return (given,) if isinstance(given, one) else tuple(given)
-
-
-def _json(keys: Mapping[str, Any]) -> str:
-    def other(value: Any) -> Any:
-        if isinstance(value, Path):
-            return str(value)
-        if hasattr(value, "item"):  # a NumPy scalar
-            return value.item()
-        hint = ": functions go into laws=[…] or at_rest=[…]" if callable(value) else ""
-        raise PeerglassError(
-            f"cannot serialize the scenario: {value!r} is not a string, number, list or dict{hint}"
-        )
-
-    return json.dumps(_without_none(keys), default=other)
-
-
-def _without_none(value: Any) -> Any:
-    """Removes `None` values, which TOML cannot represent."""
-    if isinstance(value, Mapping):
-        return {key: _without_none(inner) for key, inner in value.items() if inner is not None}
-    if isinstance(value, list | tuple):
-        return [_without_none(inner) for inner in value]
-    return value

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   Runner ──controls──▶ step, end               the same events as `Runner::run`
-//!                        peer, in_flight         what the engine holds
+//!                        host, in_flight         what the engine holds
 //!                        inject, ask             more `[[fault]]` and `[[workload]]` tables
 //!                        intercept               a tap on every message
 //! ```
@@ -37,8 +37,8 @@ pub trait Controls {
     /// Returns the first violation of a law.
     fn violation(&self) -> Option<&Violation>;
 
-    /// Returns the protocol and the host of `peer`.
-    fn peer(&self, peer: Peer) -> Option<(&dyn Any, &dyn Any)>;
+    /// Returns the local application of `peer`.
+    fn host(&self, peer: Peer) -> Option<&dyn Any>;
 
     /// Visits every message in flight, with the time at which it is due if that is known.
     fn in_flight(&self, visit: &mut dyn FnMut(&Packet<'_>, Option<Time>));

@@ -36,6 +36,8 @@ pub(crate) struct Class {
     others: BTreeMap<u32, Kind>,
     /// What applications ask for, by the number of the command.
     pub(crate) asks: Vec<Py<PyAny>>,
+    /// The commands that were added while a simulation ran. Their numbers follow those of `asks`.
+    added: Mutex<Vec<Py<PyAny>>>,
     /// Functions that hold for ever.
     pub(crate) laws: Vec<Py<PyAny>>,
     /// Functions that hold once the run is at rest.
@@ -126,6 +128,7 @@ impl Class {
             main,
             others: BTreeMap::new(),
             asks: Vec::new(),
+            added: Mutex::default(),
             laws: Vec::new(),
             at_rest: Vec::new(),
             every_event: false,
@@ -167,6 +170,32 @@ impl Class {
 
     fn kind(&self, peer: u32) -> &Kind {
         self.others.get(&peer).unwrap_or(&self.main)
+    }
+
+    /// Returns the command of the simulation's ask with this index.
+    pub(crate) fn command(&self, py: Python<'_>, index: usize) -> Option<Py<PyAny>> {
+        let added = self.added();
+        let later = || added.get(index - self.asks.len());
+        let command = self.asks.get(index).or_else(later);
+        command.map(|command| command.clone_ref(py))
+    }
+
+    /// Adds an ask to a simulation in progress, unless `schedule` fails.
+    pub(crate) fn add_ask<E>(
+        &self,
+        command: Py<PyAny>,
+        schedule: impl FnOnce() -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.added().push(command);
+        self.ledger.next_ask();
+        schedule().inspect_err(|_| {
+            self.added().pop();
+            self.ledger.withdraw_ask();
+        })
+    }
+
+    fn added(&self) -> MutexGuard<'_, Vec<Py<PyAny>>> {
+        self.added.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns whether a handler may end the ask with this number. A node cannot know: the ask may

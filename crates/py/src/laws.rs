@@ -19,6 +19,16 @@ type Simulated<'a> = View<'a, Student, Heard<Student>>;
 /// A broken law: its name, and what it says.
 type Broken = Option<(String, String)>;
 
+/// The name of all functions together, as one law of the simulator.
+pub(crate) const NAME: &str = "python";
+/// What that law says.
+pub(crate) const SAYS: &str = "every function given as a law holds";
+
+/// Returns the breach of the function `law`, which says what is wrong.
+pub(crate) fn breach(law: &str, says: String) -> Breach {
+    Breach::new(format!("`{law}` holds"), says)
+}
+
 /// The functions that a person gave as laws.
 pub(crate) struct Functions {
     every_event: bool,
@@ -29,11 +39,11 @@ pub(crate) struct Functions {
 
 impl Law<Student, Heard<Student>> for Functions {
     fn name(&self) -> &'static str {
-        "python"
+        NAME
     }
 
     fn says(&self) -> &'static str {
-        "every function given as a law holds"
+        SAYS
     }
 
     fn looks_after_every_event(&self) -> bool {
@@ -47,7 +57,7 @@ impl Law<Student, Heard<Student>> for Functions {
         }
         match Python::attach(|py| self.check(py, view)) {
             Ok(None) => Ok(()),
-            Ok(Some((law, says))) => Err(Breach::new(format!("`{law}` holds"), says)),
+            Ok(Some((law, says))) => Err(breach(&law, says)),
             Err(error) => {
                 class.raise(error, || "in a law".to_owned());
                 Ok(())
@@ -128,7 +138,7 @@ impl Functions {
 /// Returns why a run that is over is not at rest, if it is not.
 fn unrest(view: &Simulated<'_>) -> Option<String> {
     let class = view.config();
-    let missed = class.asks.len().saturating_sub(class.ledger.handled());
+    let missed = class.ledger.missed();
     if missed > 0 {
         return Some(format!(
             "{missed} of its asks never reached a running peer: check their times"

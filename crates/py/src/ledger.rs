@@ -57,6 +57,11 @@ impl Ledger {
         self.asks.fetch_add(1, Relaxed) + 1
     }
 
+    /// Takes back the number that [`Ledger::next_ask`] returned last.
+    pub(crate) fn withdraw_ask(&self) {
+        self.asks.fetch_sub(1, Relaxed);
+    }
+
     pub(crate) fn is_ask(&self, number: u32) -> bool {
         (1..=self.asks.load(Relaxed)).contains(&number)
     }
@@ -65,8 +70,10 @@ impl Ledger {
         self.handled.fetch_add(1, Relaxed);
     }
 
-    pub(crate) fn handled(&self) -> usize {
-        self.handled.load(Relaxed) as usize
+    /// Returns how many of a simulation's asks have not reached a handler.
+    pub(crate) fn missed(&self) -> u32 {
+        let (asks, handled) = (self.asks.load(Relaxed), self.handled.load(Relaxed));
+        asks.saturating_sub(handled)
     }
 
     /// Returns the place of a new event in the order of all peers' events.

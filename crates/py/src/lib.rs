@@ -28,6 +28,7 @@ mod runtime;
 mod scenario_file;
 mod show;
 mod simulate;
+mod stepping;
 mod subject;
 mod table;
 mod text;
@@ -72,6 +73,8 @@ mod _native {
     use super::scenario_file::move_scenario;
     #[pymodule_export]
     use super::simulate::{check_expected, check_scenario, decode, scenario_to_toml, simulate};
+    #[pymodule_export]
+    use super::stepping::{Packet, Stepper};
     #[pymodule_export]
     use super::subject::members_of;
     #[pymodule_export]

@@ -292,15 +292,15 @@ impl Protocol for Student {
 
     fn on_command(&mut self, asked: Asked, cx: &mut Cx<'_, Self>) {
         let class = Arc::clone(cx.config());
-        let command = match &asked {
+        let command = Python::attach(|py| match &asked {
             Asked::Planned(index, _) => {
                 class.ledger.note_handled();
-                class.asks.get(*index as usize)
+                class.command(py, *index as usize)
             }
-            Asked::Now(_, command, _) => Some(command),
-        };
+            Asked::Now(_, command, _) => Some(command.clone_ref(py)),
+        });
         if let Some(command) = command {
-            self.call(Input::Command(asked.number(), command), cx);
+            self.call(Input::Command(asked.number(), &command), cx);
         }
     }
 
@@ -410,7 +410,7 @@ impl Describe for Timer {
 impl Asked {
     /// The scenario's ask with this index.
     pub(crate) fn planned(class: &Class, index: usize) -> Self {
-        let shown = Python::attach(|py| match class.asks.get(index) {
+        let shown = Python::attach(|py| match class.command(py, index) {
             Some(command) => as_value(command.bind(py)),
             None => Value::Text(String::new()),
         });

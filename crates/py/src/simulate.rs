@@ -8,8 +8,8 @@ use peerglass_archive::Recording;
 use peerglass_lab::expect::{Expectation, Unmet};
 use peerglass_lab::laws::Laws;
 use peerglass_lab::subject::row;
-use peerglass_lab::{Findings, Scenario, memory};
-use peerglass_trace::{Capture, RunHeader};
+use peerglass_lab::{Findings, Runner, Scenario, memory};
+use peerglass_trace::{Capture, Recorder, RunHeader};
 use pyo3::exceptions::PyUserWarning;
 use pyo3::prelude::*;
 
@@ -112,10 +112,7 @@ pub(crate) fn simulate(
     let holds_python = class.is_some();
     let simulated = || {
         let (scenario, _registered) = read(text, &file, class.as_ref())?;
-        scenario.warnings().iter().try_for_each(|text| warn(text))?;
-        if !force {
-            memory::check(&scenario).map_err(|why| raise("start the simulation", &why))?;
-        }
+        admit(&scenario, force)?;
         let seed = seed.unwrap_or(scenario.seed);
         let ended = run(
             scenario,
@@ -141,7 +138,16 @@ pub(crate) fn simulate(
     }
 }
 
-fn level(capture: &str) -> PyResult<Capture> {
+/// Warns of what the scenario configures in vain, and refuses it if it does not fit into memory.
+pub(crate) fn admit(scenario: &Scenario, force: bool) -> PyResult<()> {
+    scenario.warnings().iter().try_for_each(|text| warn(text))?;
+    if !force {
+        memory::check(scenario).map_err(|why| raise("start the simulation", &why))?;
+    }
+    Ok(())
+}
+
+pub(crate) fn level(capture: &str) -> PyResult<Capture> {
     match capture {
         "off" => Ok(Capture::Off),
         "operations" => Ok(Capture::Operations),
@@ -163,28 +169,10 @@ fn run(
     class: Option<&Class>,
 ) -> PyResult<Option<String>> {
     let end = scenario.duration.0.as_secs_f64();
-    let header = RunHeader::sim(&scenario.title, seed).with_scenario_hash(&scenario.hash());
-    let doing = || format!("record into {}", folder.display());
-    let file = ScenarioFile::in_folder(folder);
-    if file.is_none() && class.is_none() {
-        warn(&format!(
-            "the scenario is not saved with the run: {} has a scenario.toml of its own",
-            folder.display()
-        ))?;
-    }
-    let recording =
-        Recording::create(folder, header, capture).map_err(|why| raise(&doing(), &why))?;
-    let laws: Option<Laws> = class.filter(|class| class.has_laws()).map(|_| Laws::all());
-    let writable = file.as_ref().filter(|_| class.is_none());
-    let text = writable.and_then(|file| file.text(&scenario, seed));
-    let expected = scenario.expect.clone();
-    let mut run = scenario
-        .start(seed, Box::new(recording), laws.as_ref())
-        .map_err(|why| raise("set up the scenario", &why))?;
-    file.map_or(Ok(()), |file| file.replace(text))?;
+    let mut run = Begun::new(scenario, seed, folder, capture, class, |recorder| recorder)?;
     let mut asked = Instant::now();
     let mut stopped = None;
-    let violation = run.run(1, &mut |now| {
+    let violation = run.runner.run(1, &mut |now| {
         if class.is_some_and(Class::has_raised) {
             return false;
         }
@@ -200,15 +188,76 @@ fn run(
         .err();
         stopped.is_none()
     });
-    let findings = run.findings();
-    run.finish().map_err(|why| raise(&doing(), &why))?;
     let is_cut_short =
         stopped.is_some() || violation.is_some() || class.is_some_and(Class::has_raised);
-    summarise(findings, if is_cut_short { &[] } else { &expected }, folder)?;
+    run.finish(!is_cut_short)?;
     match stopped {
         Some(error) => Err(error),
         None => Ok(violation.map(|violation| violation.to_string())),
     }
+}
+
+pub(crate) fn header(scenario: &Scenario, seed: u64) -> RunHeader {
+    RunHeader::sim(&scenario.title, seed).with_scenario_hash(&scenario.hash())
+}
+
+/// A run that is being recorded into a folder.
+pub(crate) struct Begun {
+    pub(crate) runner: Box<dyn Runner>,
+    pub(crate) folder: PathBuf,
+    expected: Vec<Expectation>,
+}
+
+impl Begun {
+    /// Prepares the run and its folder. `wrap` may put a recorder in front of the folder's.
+    pub(crate) fn new(
+        scenario: Scenario,
+        seed: u64,
+        folder: &Path,
+        capture: Capture,
+        class: Option<&Class>,
+        wrap: impl FnOnce(Box<dyn Recorder>) -> Box<dyn Recorder>,
+    ) -> PyResult<Self> {
+        let file = ScenarioFile::in_folder(folder);
+        if file.is_none() && class.is_none() {
+            warn(&format!(
+                "the scenario is not saved with the run: {} has a scenario.toml of its own",
+                folder.display()
+            ))?;
+        }
+        let recording = Recording::create(folder, header(&scenario, seed), capture)
+            .map_err(|why| unrecorded(folder, &why))?;
+        let laws: Option<Laws> = class.filter(|class| class.has_laws()).map(|_| Laws::all());
+        let writable = file.as_ref().filter(|_| class.is_none());
+        let text = writable.and_then(|file| file.text(&scenario, seed));
+        let expected = scenario.expect.clone();
+        let runner = scenario
+            .start(seed, wrap(Box::new(recording)), laws.as_ref())
+            .map_err(|why| raise("set up the scenario", &why))?;
+        file.map_or(Ok(()), |file| file.replace(text))?;
+        Ok(Self {
+            runner,
+            folder: folder.to_owned(),
+            expected,
+        })
+    }
+
+    /// Writes the rest of the records, and the summary. Only a complete run has expectations.
+    pub(crate) fn finish(self, is_complete: bool) -> PyResult<()> {
+        let (findings, folder) = (self.runner.findings(), &self.folder);
+        self.runner
+            .finish()
+            .map_err(|why| unrecorded(folder, &why))?;
+        summarise(
+            findings,
+            if is_complete { &self.expected } else { &[] },
+            folder,
+        )
+    }
+}
+
+fn unrecorded(folder: &Path, why: &dyn std::error::Error) -> PyErr {
+    raise(&format!("record into {}", folder.display()), why)
 }
 
 /// The contents of `summary.json`.
@@ -227,7 +276,7 @@ fn summarise(findings: Findings, expected: &[Expectation], folder: &Path) -> PyR
     let summary = Summary { findings, unmet };
     let text = serde_json::to_string(&summary).map_err(|why| raise("write the summary", &why))?;
     std::fs::write(folder.join("summary.json"), text + "\n")
-        .map_err(|why| raise(&format!("record into {}", folder.display()), &why))?;
+        .map_err(|why| unrecorded(folder, &why))?;
     let mut unmet = summary.unmet.iter();
     unmet.try_for_each(|unmet| warn(&unmet.to_string()))
 }

@@ -68,10 +68,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         }
     }
 
-    /// Carries out the rules, joins, faults and commands that are scheduled for this instant, ahead
-    /// of its messages and timers.
-    #[doc(hidden)]
-    pub fn carry_out_requests(&mut self) {
+    /// Carries out what callers have scheduled for this instant, and leaves its other events.
+    pub(crate) fn carry_out_requests(&mut self) {
         while self.is_due(self.now) {
             self.act();
         }

@@ -35,8 +35,8 @@ impl<S: Study> Controls for Run<WatchOf<S>, S> {
         self.simulation().recorder().violation()
     }
 
-    fn peer(&self, peer: Peer) -> Option<(&dyn Any, &dyn Any)> {
-        Some((self.simulation().peer(peer)?, self.simulation().host(peer)?))
+    fn host(&self, peer: Peer) -> Option<&dyn Any> {
+        Some(self.simulation().host(peer)?)
     }
 
     fn in_flight(&self, visit: &mut dyn FnMut(&Packet<'_>, Option<Time>)) {
@@ -60,7 +60,7 @@ impl<S: Study> Controls for Run<WatchOf<S>, S> {
         }
         (new.strikes, new.commands, new.nats) = (difference.added, Vec::new(), Vec::new());
         self.follow(amended, new)?;
-        self.simulation_mut().carry_out_requests();
+        self.simulation_mut().carry_out_watched();
         Ok(())
     }
 
@@ -74,7 +74,7 @@ impl<S: Study> Controls for Run<WatchOf<S>, S> {
             return Err(InjectError::NoEffect);
         }
         self.follow_commands(amended, commands);
-        self.simulation_mut().carry_out_requests();
+        self.simulation_mut().carry_out_watched();
         Ok(())
     }
 

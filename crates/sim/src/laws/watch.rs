@@ -196,6 +196,17 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, Watch<P, H, R>> {
         false
     }
 
+    /// Carries out the rules, joins, faults and commands that are scheduled for this instant, ahead
+    /// of its messages and timers. For the laws they are one event.
+    #[doc(hidden)]
+    pub fn carry_out_watched(&mut self) {
+        self.log.recorder.seed = self.world.seed;
+        self.carry_out_requests();
+        if self.log.recorder.is_eager {
+            self.look(false);
+        }
+    }
+
     /// The run is over: a last look. Gives the first violation of the run, if there is one.
     pub fn end_watched(&mut self) -> Option<&Violation> {
         self.log.recorder.seed = self.world.seed;

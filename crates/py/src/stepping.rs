@@ -1,0 +1,363 @@
+//! [`Stepper`]: a simulation in progress, which `peerglass.Simulation` drives.
+//!
+//! Predicates, invariants on built-in protocols and Ctrl-C are Python's job: [`Stepper::advance`]
+//! returns whenever one of them may be due.
+
+mod intercept;
+mod observer;
+mod packet;
+mod wire;
+
+use std::cell::{Cell, RefCell, RefMut};
+use std::path::PathBuf;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Instant;
+
+use peerglass_core::{Peer as Handle, Time};
+use peerglass_lab::stepping::{AnyCodec, Controls, InjectError};
+use peerglass_lab::subject::Heard;
+use peerglass_sim::Violation;
+use peerglass_trace::{Capture, RunHeader};
+use pyo3::prelude::*;
+use pyo3::types::PyDict;
+
+use crate::class::{Class, Registered};
+use crate::error::PeerglassError;
+use crate::laws;
+use crate::protocol::Student;
+use crate::scenario_file::ScenarioFile;
+use crate::simulate::{self, Begun, PATIENCE, PythonProtocol};
+use intercept::Hook;
+use observer::{Observed, Observer};
+pub(crate) use packet::Packet;
+
+/// A simulation in progress. What an interceptor may read is kept apart from `run`, which is
+/// borrowed while it runs.
+#[pyclass(frozen, unsendable, module = "peerglass._native")]
+pub(crate) struct Stepper {
+    /// `None` once it is finished.
+    run: RefCell<Option<Begun>>,
+    observed: Rc<RefCell<Observed>>,
+    hook: Arc<Hook>,
+    codec: Option<Arc<dyn AnyCodec>>,
+    class: Option<Arc<Class>>,
+    _registered: Option<Registered>,
+    header: RunHeader,
+    steps: Cell<u64>,
+    #[pyo3(get)]
+    seed: u64,
+    /// In nanoseconds.
+    #[pyo3(get)]
+    duration: u64,
+}
+
+#[pymethods]
+impl Stepper {
+    /// Prepares a run that is recorded into `folder`. `observe` is the capture level that its
+    /// caller needs for itself; at `full`, records are also kept for [`Stepper::replay`].
+    #[new]
+    #[pyo3(signature = (text, file, protocol, *, folder, seed, capture, observe, force))]
+    #[allow(clippy::too_many_arguments, reason = "Python gives them by name")]
+    fn new(
+        text: String,
+        file: PathBuf,
+        protocol: Option<PythonProtocol>,
+        folder: PathBuf,
+        seed: Option<u64>,
+        capture: &str,
+        observe: &str,
+        force: bool,
+    ) -> PyResult<Self> {
+        let (capture, observe) = (simulate::level(capture)?, simulate::level(observe)?);
+        let class = protocol.map(simulate::class_of).transpose()?;
+        let (scenario, registered) = simulate::read(text, &file, class.as_ref())?;
+        simulate::admit(&scenario, force)?;
+        let seed = seed.unwrap_or(scenario.seed);
+        let (header, end) = (simulate::header(&scenario, seed), scenario.duration);
+        let observed = Rc::new(RefCell::new(Observed::new(observe == Capture::Full)));
+        let mut run = Begun::new(
+            scenario,
+            seed,
+            &folder,
+            capture,
+            class.as_deref(),
+            |inner| Box::new(Observer::new(inner, observe, Rc::clone(&observed))),
+        )?;
+        observed.borrow_mut().reach(&*run.runner);
+        let (hook, controls) = (Arc::new(Hook::default()), controls(&mut run)?);
+        let codec = controls.codec();
+        controls.intercept(Arc::clone(&hook).interceptor(codec.clone()));
+        Ok(Self {
+            run: RefCell::new(Some(run)),
+            observed,
+            hook,
+            codec,
+            class,
+            _registered: registered,
+            header,
+            steps: Cell::new(0),
+            seed,
+            duration: (Time::ZERO + end.0).as_nanos(),
+        })
+    }
+
+    /// The virtual time in nanoseconds.
+    #[getter]
+    fn now(&self) -> u64 {
+        self.observed.borrow().now.as_nanos()
+    }
+
+    /// The number of events that [`Stepper::advance`] has let happen.
+    #[getter]
+    fn steps(&self) -> u64 {
+        self.steps.get()
+    }
+
+    /// The number of peers, with those that have yet to join.
+    #[getter]
+    fn peers(&self) -> usize {
+        self.observed.borrow().peers.len()
+    }
+
+    /// The number of records.
+    #[getter]
+    fn records(&self) -> u64 {
+        self.observed.borrow().records
+    }
+
+    /// The number of records that changed what invariants see.
+    #[getter]
+    fn changes(&self) -> u64 {
+        self.observed.borrow().changes
+    }
+
+    #[getter]
+    fn keeps_records(&self) -> bool {
+        self.observed.borrow().keeps_records
+    }
+
+    #[getter]
+    fn is_finished(&self) -> bool {
+        self.run.try_borrow().is_ok_and(|run| run.is_none())
+    }
+
+    /// A hash of all records so far.
+    #[getter]
+    fn fingerprint(&self) -> u64 {
+        self.observed.borrow().fingerprint()
+    }
+
+    /// Raises if the run is finished, or in the middle of an event.
+    fn check_running(&self) -> PyResult<()> {
+        self.running().map(drop)
+    }
+
+    /// Lets events happen, and returns why it stopped: `time` if none is left up to `until`,
+    /// `steps` when `last` have happened in all, `broken` at a violation, `busy` to let Python
+    /// handle signals, or `paused` after an event that made a `record` or a `change` of what
+    /// invariants see, as `pause` asks.
+    fn advance(
+        &self,
+        until: u64,
+        last: Option<u64>,
+        pause: Option<&str>,
+        hook: Option<Py<PyAny>>,
+    ) -> PyResult<&'static str> {
+        let mark = || match pause {
+            Some("record") => self.records(),
+            Some(_) => self.changes(),
+            None => 0,
+        };
+        let (before, began) = (mark(), Instant::now());
+        self.control(hook, |controls| {
+            loop {
+                if last.is_some_and(|last| self.steps.get() >= last) {
+                    return "steps";
+                }
+                let has_stepped = controls.step(Time::from_nanos(until));
+                self.steps.set(self.steps.get() + u64::from(has_stepped));
+                if controls.violation().is_some() {
+                    return "broken";
+                } else if !has_stepped {
+                    return "time";
+                } else if mark() != before {
+                    return "paused";
+                } else if self.has_raised() || began.elapsed() >= PATIENCE {
+                    return "busy";
+                }
+            }
+        })
+    }
+
+    /// Adds a `[[fault]]` table, given as JSON. Returns why that was refused, if it was.
+    fn inject(&self, fault: &str, hook: Option<Py<PyAny>>) -> PyResult<Option<String>> {
+        let injected = self.control(hook, |controls| controls.inject(table(fault)?))?;
+        Ok(injected.err().map(|why| why.to_string()))
+    }
+
+    /// Adds a `[[workload]]` table of one operation, like [`Stepper::inject`]. A Python protocol
+    /// gets `command`.
+    fn ask(
+        &self,
+        workload: &str,
+        command: Py<PyAny>,
+        hook: Option<Py<PyAny>>,
+    ) -> PyResult<Option<String>> {
+        let asked = self.control(hook, |controls| match &self.class {
+            Some(class) => class.add_ask(command, || controls.ask(table(workload)?)),
+            None => controls.ask(table(workload)?),
+        })?;
+        Ok(asked.err().map(|why| why.to_string()))
+    }
+
+    /// Checks a Python protocol's invariants at the end of the run.
+    fn end(&self) -> PyResult<()> {
+        self.control(None, |controls| controls.end())
+    }
+
+    /// Returns the violation of a Python protocol's invariant, if there is one.
+    fn violation(&self) -> PyResult<Option<String>> {
+        let mut run = self.running()?;
+        Ok(controls(&mut run)?.violation().map(ToString::to_string))
+    }
+
+    /// Evaluates the laws of a built-in protocol in `world`, and returns the first violation.
+    fn judge(&self, laws: Vec<Py<PyAny>>, world: &Bound<'_, PyAny>) -> PyResult<Option<String>> {
+        let Some((law, says)) = laws::judge(&laws, world, &mut |_| ())? else {
+            return Ok(None);
+        };
+        let breach = laws::breach(&law, says);
+        let violation = Violation {
+            law: laws::NAME,
+            says: laws::SAYS,
+            seed: self.seed,
+            time: Time::from_nanos(self.now()),
+            record: self.records().checked_sub(1),
+            at_look: true,
+            peer: breach.peer,
+            expected: breach.expected,
+            found: breach.found,
+        };
+        Ok(Some(violation.to_string()))
+    }
+
+    /// Writes the records and the summary. `scenario.toml` stays only if it repeats the run.
+    fn finish(&self, is_complete: bool, is_amended: bool) -> PyResult<()> {
+        self.check_running()?;
+        let Some(run) = self.run.take() else {
+            return Ok(());
+        };
+        if let Some(file) = ScenarioFile::in_folder(&run.folder).filter(|_| is_amended) {
+            file.replace(None)?;
+        }
+        run.finish(is_complete)
+    }
+
+    fn is_up(&self, peer: usize) -> bool {
+        let observed = self.observed.borrow();
+        observed.peers.get(peer).is_some_and(|peer| peer.is_up)
+    }
+
+    /// Returns the latest state record of each field and part, or `None` before the peer's start.
+    fn shown<'py>(&self, py: Python<'py>, peer: usize) -> PyResult<Option<Vec<Entry<'py>>>> {
+        let observed = self.observed.borrow();
+        let peer = observed.peers.get(peer).filter(|peer| peer.has_started);
+        let shown = peer.map(|peer| peer.shown.values().map(|it| it.to_python(py)).collect());
+        shown.transpose()
+    }
+
+    /// Returns the recorded events from the one with the index `first` on, each with its peer.
+    fn events<'py>(&self, py: Python<'py>, first: usize) -> PyResult<Vec<(u32, Entry<'py>)>> {
+        let observed = self.observed.borrow();
+        let events = observed.events.iter().skip(first);
+        let events = events.map(|(peer, event)| Ok((peer.0, event.to_python(py)?)));
+        events.collect()
+    }
+
+    /// Returns the events of a Python protocol's peer, with their own Python values.
+    fn told<'py>(&self, py: Python<'py>, peer: u32) -> PyResult<Vec<Bound<'py, PyAny>>> {
+        let mut run = self.running()?;
+        let host = controls(&mut run)?.host(Handle(peer));
+        let host = host.and_then(|host| host.downcast_ref::<Heard<Student>>());
+        let events = host.map_or(&[][..], Heard::events);
+        events.iter().map(|(_, told)| told.to_python(py)).collect()
+    }
+
+    /// Returns the messages in flight, each with the time at which it is due if that is known.
+    fn in_flight(&self) -> PyResult<Vec<(Packet, Option<u64>)>> {
+        let (mut run, mut all) = (self.running()?, Vec::new());
+        controls(&mut run)?.in_flight(&mut |packet, due| {
+            let packet = Packet::of(packet, self.codec.as_ref());
+            all.push((packet, due.map(Time::as_nanos)));
+        });
+        Ok(all)
+    }
+
+    /// Returns the records of the last event that made any, each as JSON.
+    fn latest(&self) -> Vec<String> {
+        self.observed.borrow().latest()
+    }
+}
+
+/// The name of a state record or event, its time in seconds, and its fields.
+type Entry<'py> = (&'static str, f64, Bound<'py, PyDict>);
+
+impl Stepper {
+    /// Calls `work` with `hook` as the interceptor, and raises what user code raised meanwhile.
+    fn control<T>(
+        &self,
+        hook: Option<Py<PyAny>>,
+        work: impl FnOnce(&mut dyn Controls) -> T,
+    ) -> PyResult<T> {
+        let mut run = self.running()?;
+        let controls = controls(&mut run)?;
+        // The hook is held only during the call: it often refers to the simulation, and the garbage
+        // collector cannot see a cycle that passes through Rust.
+        self.hook.set(hook);
+        let result = work(controls);
+        self.hook.set(None);
+        self.observed.borrow_mut().reach(&*run.runner);
+        if !run.runner.is_recorded() {
+            let folder = run.folder.display();
+            return Err(PeerglassError::new_err(format!(
+                "cannot record into {folder}: finish() tells why"
+            )));
+        }
+        let of_handler = self.class.as_ref().and_then(|class| class.take_raised());
+        let of_handler = of_handler.map(|raised| raised.noted(&format!(", seed {}", self.seed)));
+        self.hook
+            .take_raised()
+            .or(of_handler)
+            .map_or(Ok(result), Err)
+    }
+
+    fn has_raised(&self) -> bool {
+        self.hook.has_raised() || self.class.as_deref().is_some_and(Class::has_raised)
+    }
+
+    fn running(&self) -> PyResult<RefMut<'_, Begun>> {
+        let run = self.run.try_borrow_mut().map_err(|_| {
+            PeerglassError::new_err(
+                "the simulation is in the middle of an event: an interceptor can read its time \
+                 and its peers' `state` and `up`, and nothing else",
+            )
+        })?;
+        RefMut::filter_map(run, Option::as_mut).map_err(|_| {
+            PeerglassError::new_err("the simulation is finished: use its Run, or a fork()")
+        })
+    }
+}
+
+fn controls(run: &mut Begun) -> PyResult<&mut dyn Controls> {
+    run.runner.controls().ok_or_else(|| {
+        PeerglassError::new_err(
+            "a scenario with `[[order]]` cannot be stepped or intercepted: remove the order, or \
+             call simulate() without `intercept` and `laws`",
+        )
+    })
+}
+
+fn table(json: &str) -> Result<toml::Table, InjectError> {
+    serde_json::from_str(json).map_err(|why| InjectError::Invalid(why.to_string()))
+}

@@ -1,0 +1,209 @@
+//! [`Observer`]: a recorder that keeps what Python can ask of a simulation in progress.
+//!
+//! The state of a built-in protocol is read from its state records, so it needs no code for each
+//! protocol, and is what a replay shows.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io;
+use std::rc::Rc;
+
+use peerglass_core::describe::Step;
+use peerglass_core::show::STATE;
+use peerglass_core::{Fields, Peer, Time};
+use peerglass_lab::Runner;
+use peerglass_trace::{Capture, Record, Recorder, What, json};
+use pyo3::prelude::*;
+
+use super::packet::fields_to_python;
+use crate::error::PeerglassError;
+
+/// The maximum number of records that are kept in memory for a replay: about 400 MB.
+const MOST_KEPT: usize = 1_000_000;
+
+/// A recorder in front of the run's own.
+pub(super) struct Observer {
+    inner: Box<dyn Recorder>,
+    wants: Capture,
+    observed: Rc<RefCell<Observed>>,
+}
+
+impl Observer {
+    pub(super) fn new(
+        inner: Box<dyn Recorder>,
+        needs: Capture,
+        observed: Rc<RefCell<Observed>>,
+    ) -> Self {
+        Self {
+            wants: inner.wants().with(needs),
+            inner,
+            observed,
+        }
+    }
+}
+
+impl Recorder for Observer {
+    fn wants(&self) -> Capture {
+        self.wants
+    }
+
+    fn record(&mut self, record: &Record) {
+        self.observed.borrow_mut().see(record);
+        let share = self.inner.wants();
+        if share == self.wants {
+            self.inner.record(record);
+        } else if let Some(record) = share.of(record) {
+            self.inner.record(&record);
+        }
+    }
+
+    fn error(&self) -> Option<&io::Error> {
+        self.inner.error()
+    }
+
+    fn finish(&mut self) -> io::Result<()> {
+        self.inner.finish()
+    }
+}
+
+/// What the records so far say.
+#[derive(Default)]
+pub(super) struct Observed {
+    pub(super) now: Time,
+    pub(super) peers: Vec<ObservedPeer>,
+    pub(super) events: Vec<(Peer, Named)>,
+    pub(super) records: u64,
+    /// How many records changed what invariants see: fields, events, or which peers are up.
+    pub(super) changes: u64,
+    hasher: DefaultHasher,
+    pub(super) keeps_records: bool,
+    /// All records, or the latest ones once there were too many.
+    kept: Vec<Record>,
+    /// Where the records begin that the latest call into the engine made, if it made any.
+    latest: usize,
+    /// How many of `kept` the calls before the current one made.
+    settled: usize,
+}
+
+#[derive(Default)]
+pub(super) struct ObservedPeer {
+    pub(super) has_started: bool,
+    pub(super) is_up: bool,
+    /// The latest state record of each field and part.
+    pub(super) shown: BTreeMap<(String, String), Named>,
+}
+
+/// A state record or an event.
+pub(super) struct Named {
+    name: &'static str,
+    time: Time,
+    fields: Fields,
+}
+
+impl Named {
+    fn of(record: &Record, name: &'static str, fields: &Fields) -> Self {
+        Self {
+            name,
+            time: record.time,
+            fields: fields.clone(),
+        }
+    }
+
+    pub(super) fn to_python<'py>(&self, py: Python<'py>) -> PyResult<super::Entry<'py>> {
+        let fields = fields_to_python(py, &self.fields)?;
+        Ok((self.name, self.time.as_secs_f64(), fields))
+    }
+}
+
+impl Observed {
+    pub(super) fn new(keeps_records: bool) -> Self {
+        Self {
+            keeps_records,
+            ..Self::default()
+        }
+    }
+
+    /// Notes what no record says, after a call into the engine: idle time, and peers yet to join.
+    pub(super) fn reach(&mut self, runner: &dyn Runner) {
+        self.now = runner.now();
+        let peers = runner.stats().peers;
+        self.peers.resize_with(peers, ObservedPeer::default);
+        if self.settled < self.kept.len() {
+            self.latest = self.settled;
+        }
+        if self.records > MOST_KEPT as u64 {
+            self.kept.drain(..std::mem::take(&mut self.latest));
+        }
+        self.settled = self.kept.len();
+    }
+
+    pub(super) fn fingerprint(&self) -> u64 {
+        self.hasher.finish()
+    }
+
+    /// Returns the records of the latest call into the engine that made any, each as JSON.
+    pub(super) fn latest(&self) -> Vec<String> {
+        let line = |record| {
+            let mut line = Vec::new();
+            json::put_record(&mut line, record);
+            String::from_utf8_lossy(&line).into_owned()
+        };
+        self.kept[self.latest..].iter().map(line).collect()
+    }
+
+    pub(super) fn history(&self) -> PyResult<&[Record]> {
+        if self.records > MOST_KEPT as u64 {
+            return Err(PeerglassError::new_err(format!(
+                "cannot replay a simulation in progress that has more than {MOST_KEPT} records: \
+                 call finish(), and give Run.replay a window or a filter"
+            )));
+        }
+        Ok(&self.kept)
+    }
+
+    fn see(&mut self, record: &Record) {
+        (self.now, self.records) = (record.time, self.records + 1);
+        if self.keeps_records {
+            hash(record, &mut self.hasher);
+            self.kept.push(record.clone());
+        }
+        match &record.what {
+            What::Up => {
+                let peer = self.peer(record.peer);
+                (peer.has_started, peer.is_up) = (true, true);
+            }
+            What::Down { .. } => self.peer(record.peer).is_up = false,
+            What::Event(event) => {
+                let event = Named::of(record, event.name, &event.fields);
+                self.events.push((record.peer, event));
+            }
+            What::Step { operation, step } if *operation == STATE => self.show(record, step),
+            _ => return,
+        }
+        self.changes += 1;
+    }
+
+    fn show(&mut self, record: &Record, step: &Step) {
+        let text = |name| step.fields.get(name).map(|value| value.to_string());
+        let [field, part] = ["field", "part"].map(|name| text(name).unwrap_or_default());
+        let shown = &mut self.peer(record.peer).shown;
+        match step.name {
+            "gone" => shown.remove(&(field, part)),
+            kind => shown.insert((field, part), Named::of(record, kind, &step.fields)),
+        };
+    }
+
+    fn peer(&mut self, peer: Peer) -> &mut ObservedPeer {
+        let len = self.peers.len().max(peer.index() + 1);
+        self.peers.resize_with(len, ObservedPeer::default);
+        &mut self.peers[peer.index()]
+    }
+}
+
+fn hash(record: &Record, hasher: &mut DefaultHasher) {
+    let view = record.view();
+    (view.time, view.peer, view.cause, view.other, view.bytes).hash(hasher);
+    (view.kind, view.name, view.why).hash(hasher);
+    view.fields.map(Fields::values).hash(hasher);
+}

@@ -1,0 +1,159 @@
+"""Simulated messages, and what an interceptor can do to them (docs/stepping.md)."""
+
+from __future__ import annotations
+
+import copy
+import dataclasses
+from collections.abc import Callable
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from peerglass import _native
+from peerglass._native import Peer, PeerglassError
+from peerglass.units import nanoseconds
+
+LONGEST_DELAY = 2**62
+"""In nanoseconds: the virtual clock has 64 bits."""
+
+RETURNS = (
+    "return None to pass the message, or packet.drop(), packet.delay(time), packet.duplicate() or "
+    "packet.replace(…)"
+)
+
+
+class Action(NamedTuple):
+    """Something that was done to a simulation. `Scenario.start` repeats a list of these.
+
+    `kind` is `inject` or `ask`, and `position` is the number of events before it. Or `kind` is
+    `drop`, `delay`, `duplicate` or `replace`, and `position` is the number of the message.
+    """
+
+    kind: str
+    position: int
+    time_ns: int
+    value: Any = None
+
+
+class Packet:
+    """A copy of a message between two simulated peers."""
+
+    def __init__(self, native: _native.Packet) -> None:
+        self._native = native
+
+    @property
+    def sender(self) -> Peer:
+        """The peer that sent the message."""
+        return self._native.sender
+
+    @property
+    def receiver(self) -> Peer:
+        """The peer that the message is for."""
+        return self._native.receiver
+
+    @property
+    def type(self) -> str:
+        """The message's name in the records: `APPEND`, or the name of its Python class."""
+        return self._native.name
+
+    @property
+    def size(self) -> int:
+        """The size on the wire, in bytes."""
+        return self._native.size
+
+    @cached_property
+    def fields(self) -> dict[str, Any]:
+        """The message's fields: those of its dataclass, or else those in the records."""
+        if self._native.is_python and dataclasses.is_dataclass(message := self.message):
+            return {it.name: getattr(message, it.name) for it in dataclasses.fields(message)}
+        return self._native.fields()
+
+    @cached_property
+    def message(self) -> Any:
+        """A Python protocol's message object, or the bytes of a built-in protocol's message."""
+        return self._native.message()
+
+    @property
+    def wire(self) -> dict[str, Any]:
+        """The fields that `replace` can change. A built-in protocol's are its protobuf fields."""
+        return self.fields if self._native.is_python else self._native.wire()
+
+    def __repr__(self) -> str:
+        fields = "".join(f" {name}={value!r}" for name, value in self.fields.items())
+        return f"<{self.type} {self.sender} → {self.receiver}{fields}>"
+
+
+class InFlight(Packet):
+    """A message that was sent, and neither delivered nor dropped.
+
+    `due` is when it reaches the receiver or its downlink, in seconds. It is `None` while that
+    depends on other transfers, or on a paused receiver.
+    """
+
+    def __init__(self, native: _native.Packet, due_ns: int | None) -> None:
+        super().__init__(native)
+        self.due = None if due_ns is None else due_ns / 1e9
+
+
+class Intercepted(Packet):
+    """A message that is about to leave its sender at `time`, in seconds.
+
+    An interceptor returns the result of one of its methods, or `None` to pass the message.
+    """
+
+    def __init__(self, native: _native.Packet, number: int, time_ns: int) -> None:
+        super().__init__(native)
+        self.time = time_ns / 1e9
+        self._position = number, time_ns
+        self._is_decided = False
+
+    def drop(self) -> Action:
+        """Loses the message."""
+        return self._action("drop")
+
+    def delay(self, time: str | float) -> Action:
+        """Adds `time` (`"50 ms"`, or seconds) to the message's latency."""
+        if not 0 <= (extra := nanoseconds(time)) <= LONGEST_DELAY:
+            raise PeerglassError(f"cannot delay a message by {time}: choose 0 s to 146 years")
+        return self._action("delay", extra)
+
+    def duplicate(self) -> Action:
+        """Delivers the message twice."""
+        return self._action("duplicate")
+
+    def replace(self, *message: Any, **changes: Any) -> Action:
+        """Sends another `message` instead, or this one with some of its `wire` fields changed."""
+        if len(message) + bool(changes) != 1:
+            raise PeerglassError("`replace` takes either one message, or fields as keywords")
+        value = message[0] if message else self._changed(changes)
+        self._native.check_replacement(value)
+        return self._action("replace", copy.deepcopy(value))
+
+    def _changed(self, changes: dict[str, Any]) -> Any:
+        if not self._native.is_python:
+            return self._native.rewritten(changes)
+        if not hasattr(self.message, "__dataclass_fields__"):
+            raise PeerglassError(f"{self.message!r} is no dataclass: pass a whole new message")
+        return dataclasses.replace(self.message, **changes)
+
+    def _action(self, kind: str, value: Any = None) -> Action:
+        self._is_decided = True
+        return Action(kind, *self._position, value)
+
+    def _ask(self, intercept: Interceptor) -> Action | None:
+        """Returns the interceptor's verdict on this message."""
+        name = getattr(intercept, "__name__", intercept)
+        try:
+            verdict: object = intercept(self)
+        except Exception as error:
+            error.add_note(f"raised in the interceptor `{name}`, for {self!r} at {self.time} s")
+            raise
+        if isinstance(verdict, Action) and verdict[1:3] == self._position:
+            return verdict
+        if verdict is not None:
+            raise PeerglassError(f"the interceptor `{name}` returned {verdict!r}: {RETURNS}")
+        if self._is_decided:
+            raise PeerglassError(f"the interceptor `{name}` did not return its verdict: {RETURNS}")
+        return None
+
+
+Interceptor = Callable[[Intercepted], Action | None]

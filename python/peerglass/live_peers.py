@@ -1,0 +1,129 @@
+"""The peers of a simulation in progress, as its user and its invariants see them."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+from typing import Any, NoReturn
+
+from peerglass import _native
+from peerglass._native import Peer
+from peerglass.outcome import Outcome
+from peerglass.protocol import Emission, Event, World
+
+
+class State(SimpleNamespace):
+    """The fields that a built-in protocol shows, as attributes (docs/stepping.md)."""
+
+    def __getattr__(self, name: str) -> NoReturn:
+        shown = ", ".join(vars(self)) or "nothing"
+        raise AttributeError(f"this peer shows no field `{name}` now: it shows {shown}")
+
+
+class Cells(list[str]):
+    """The labels of a row of cells, numbered from `first`. `solid` has a flag for each."""
+
+    def __init__(self, labels: list[str], first: int, solid: list[bool]) -> None:
+        super().__init__(labels)
+        self.first = first
+        self.solid = solid
+
+
+class LivePeer:
+    """A peer of a simulation. Its properties follow the simulation as it advances."""
+
+    def __init__(self, view: View, number: int) -> None:
+        self._view = view
+        self.peer = Peer(number)
+
+    @property
+    def up(self) -> bool:
+        """Whether the peer is running."""
+        return self._view.native.is_up(self.peer.number)
+
+    @property
+    def state(self) -> Any:
+        """A Python protocol's instance, or a built-in one's `State`. `None` before the start."""
+        return self._view.state(self.peer.number)
+
+    @property
+    def events(self) -> list[Event]:
+        """The events that the peer has emitted."""
+        return self._view.events(self.peer.number)
+
+    def __repr__(self) -> str:
+        return repr(self.peer)
+
+
+class View:
+    """Reads the peers of a simulation. `outcome` is that of its Python protocol, if it has one."""
+
+    def __init__(self, native: _native.Stepper, outcome: Outcome | None) -> None:
+        self.native = native
+        self._outcome = outcome
+        self._timeline: list[Emission] = []
+        self._events: dict[int, list[Event]] = {}
+        self._is_frozen = False
+
+    def state(self, peer: int) -> Any:
+        if self._outcome is not None:
+            return self._outcome.objects.get(peer)
+        if (shown := self.native.shown(peer)) is None:
+            return None
+        state: dict[str, Any] = {}
+        for kind, time, fields in shown:
+            value = _value(kind, time, fields)
+            if kind in ("buckets", "tree"):
+                state.setdefault(fields["field"], {})[fields.get("part", "")] = value
+            else:
+                state[fields["field"]] = value
+        return State(**state)
+
+    def events(self, peer: int) -> list[Event]:
+        if self._outcome is None:
+            self.timeline()
+        elif not self._is_frozen:
+            return self.native.told(peer)
+        return list(self._events.get(peer, ()))
+
+    def timeline(self) -> list[Emission]:
+        """Returns the recorded events of a built-in protocol."""
+        for peer, (name, time, fields) in self.native.events(len(self._timeline)):
+            event = Event(name, fields)
+            self._timeline.append(Emission(time, Peer(peer), event))
+            self._events.setdefault(peer, []).append(event)
+        return self._timeline
+
+    def freeze(self) -> None:
+        """Keeps what is lost when the engine is finished."""
+        if self._outcome is not None:
+            self._events = {peer: self.events(peer) for peer in range(self.native.peers)}
+        self._is_frozen = True
+
+
+class LiveWorld(World):
+    """The `World` of a built-in protocol. Its timeline is built only for laws that read it."""
+
+    view: View
+
+    @property
+    def now(self) -> float:
+        return self.view.native.now / 1e9
+
+    @property
+    def timeline(self) -> tuple[Emission, ...]:
+        return tuple(self.view.timeline())
+
+
+def _value(kind: str, time: float, fields: dict[str, Any]) -> Any:
+    """Converts the payload of a state record (docs/records.md)."""
+    match kind:
+        case "cells":
+            return Cells(fields["labels"], fields["first"], fields["solid"])
+        case "buckets":
+            return fields["peers"]
+        case "tree":
+            return fields.get("parent"), fields["label"]
+        case "countdown":
+            return time + fields["left"]
+        case _:
+            return fields["value"]

@@ -1,0 +1,381 @@
+"""Simulations in progress: stepping, injection, interception and forks (docs/stepping.md)."""
+
+from __future__ import annotations
+
+import copy
+import json
+import tempfile
+from collections import deque
+from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from peerglass import _native, arguments
+from peerglass._native import PeerglassError
+from peerglass.faults import Fault, as_table
+from peerglass.interception import Action, InFlight, Intercepted, Interceptor
+from peerglass.interrupt import DeferredInterrupt
+from peerglass.live_peers import LivePeer, LiveWorld, View
+from peerglass.progress import Progress, shown
+from peerglass.protocol import Law, LawBroken
+from peerglass.replay import Replay
+from peerglass.run import Row, Run
+from peerglass.units import as_text, nanoseconds
+
+if TYPE_CHECKING:
+    from peerglass.scenario import Scenario
+
+T = TypeVar("T")
+Hook = Callable[[int, "_native.Packet", int], tuple[str, Any] | None]
+"""What the engine calls with a message's number, the message and the time, for a verdict."""
+
+TIMED = ("inject", "ask")
+"""The kinds of actions that are taken between two events. The others are verdicts on messages."""
+
+
+class Simulation:
+    """A simulation in progress, which `Scenario.start` returns. Only its own thread may use it.
+
+    `intercept` is the interceptor, or `None`. It can be changed between two events.
+    """
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        seed: int | None,
+        *,
+        laws: Sequence[Law],
+        intercept: Interceptor | None,
+        actions: Iterable[Action] = (),
+        folder: str | Path | None = None,
+        capture: str = "full",
+        observe: str = "full",
+        force: bool = False,
+    ) -> None:
+        arguments.refuse_lazy_laws(laws)
+        actions = _checked(actions, intercept)
+        holder = None if folder else tempfile.TemporaryDirectory(prefix="peerglass-")
+        self._folder = Path(folder or (holder.name if holder else "."))
+        text, file, setup = scenario.told(seed)
+        self._native = _native.Stepper(
+            text,
+            file,
+            setup,
+            folder=self._folder,
+            seed=seed,
+            capture=capture,
+            observe=observe,
+            force=force,
+        )
+        self.intercept = intercept
+        self._scenario, self._force, self._laws = scenario, force, list(laws)
+        self._outcome = setup.outcome if setup else None
+        self._view = View(self._native, self._outcome)
+        self._peers: tuple[LivePeer, ...] = ()
+        self._done: list[Action] = []
+        self._timed = deque(action for action in actions if action.kind in TIMED)
+        self._verdicts = {it.position: it for it in actions if it.kind not in TIMED}
+        self._checked_changes = 0
+        self._stopped_by: str | None = None
+        self._last_in_flight: list[InFlight] = []
+        self._run: Run | None = None
+        self._holder = holder
+
+    # Inspecting.
+
+    @property
+    def now(self) -> float:
+        """The virtual time, in seconds."""
+        return self._native.now / 1e9
+
+    @property
+    def duration(self) -> float:
+        """The time at which the scenario ends, in seconds."""
+        return self._native.duration / 1e9
+
+    @property
+    def seed(self) -> int:
+        """The seed of the run."""
+        return self._native.seed
+
+    @property
+    def peers(self) -> tuple[LivePeer, ...]:
+        """All peers by number, including those that are down or have yet to join."""
+        if len(self._peers) != (count := self._native.peers):
+            self._peers = tuple(LivePeer(self._view, number) for number in range(count))
+        return self._peers
+
+    @property
+    def in_flight(self) -> list[InFlight]:
+        """The messages that are sent and neither delivered nor dropped, earliest arrival first."""
+        if self._run is not None:
+            return list(self._last_in_flight)
+        flying = [InFlight(*packet) for packet in self._native.in_flight()]
+        return sorted(flying, key=lambda it: (it.due is None, it.due, it.receiver, it.sender))
+
+    @property
+    def actions(self) -> list[Action]:
+        """The injections, asks and verdicts so far. `Scenario.start(actions=…)` repeats them."""
+        return copy.deepcopy(self._done)
+
+    def replay(self) -> Replay:
+        """Returns the replay of the run so far."""
+        return Replay(self._native.replay())
+
+    # Advancing.
+
+    def step(self) -> list[Row]:
+        """Lets the next event happen, and returns its records. There are none at the end."""
+        with DeferredInterrupt() as interrupt:
+            while (reason := self._advance(self._native.duration, "record")) == "busy":
+                interrupt.check()
+        return [] if reason == "time" else [*map(json.loads, self._native.latest())]
+
+    def run_until(self, goal: str | float | Callable[[Simulation], object]) -> bool:
+        """Advances up to and including a time (`"20 s"`, or seconds), or until a predicate holds.
+
+        A predicate is called with the simulation, now and after every event. The result is false
+        if the scenario ends before it holds.
+        """
+        predicate = goal if callable(goal) else None
+        until = self._native.duration if callable(goal) else self._instant(goal)
+        with DeferredInterrupt() as interrupt:
+            while predicate is None or not predicate(self):
+                interrupt.check()
+                if self._advance(until, None if predicate is None else "record") == "time":
+                    return predicate is None or bool(predicate(self))
+        return True
+
+    def finish(self, progress: Progress | bool | None = None) -> Run:
+        """Advances to the end, and returns the run. After an exception it returns the run so far.
+
+        `progress` is as in `Scenario.simulate`.
+        """
+        if self._run is not None or self._stopped_by is not None:
+            return self._close(is_complete=False)
+        with shown("simulating", progress) as tell, DeferredInterrupt() as interrupt:
+            told, end = 0.0, self._native.duration
+            while self._advance(end) != "time":
+                interrupt.check()
+                if tell is not None and (share := self._native.now / max(end, 1)) > told + 0.005:
+                    tell(told := share)
+            if waiting := [*self._timed, *self._verdicts.values()]:
+                raise self._mismatch(waiting[0])
+            self._call(lambda _: self._native.end())
+            if tell is not None:
+                tell(1.0)
+        run = self._close(is_complete=True)
+        if self._outcome is not None:
+            self._outcome.warn_of_unrest()
+        return run
+
+    def fork(self) -> Simulation:
+        """Returns an independent simulation in the same state, with the same interceptor.
+
+        It repeats the run from its start, so it takes as long as the run has taken so far.
+        """
+        if self._stopped_by is not None:
+            raise self._stopped()
+        twin = Simulation(
+            self._scenario,
+            self.seed,
+            laws=(),
+            intercept=None,
+            actions=self._done,
+            force=self._force,
+        )
+        steps, now = self._native.steps, self._native.now
+        with DeferredInterrupt() as interrupt:
+            while twin._timed or twin._native.steps < steps:
+                interrupt.check()
+                if twin._advance(now, last=steps) == "time":
+                    break
+            twin._wait(now)
+        if twin._native.fingerprint != self._native.fingerprint or twin._timed:
+            raise PeerglassError(
+                "cannot fork: repeating the run gave other records. Handlers must use only `self` "
+                "and `cx` (no globals, `random` or clocks), and `state` must not be changed"
+            )
+        twin.intercept, twin._laws = self.intercept, self._laws
+        twin._timed, twin._verdicts = self._timed.copy(), self._verdicts.copy()
+        twin._checked_changes = self._checked_changes
+        return twin
+
+    # Changing.
+
+    def inject(self, fault: Fault) -> None:
+        """Adds a fault: `pg.crash(2)`, or any `[[fault]]` table as a dict (docs/scenarios.md).
+
+        Its times count from the start of the run. Without `at`, or with 0, it begins at once.
+        """
+        if not isinstance(fault, dict):
+            raise PeerglassError(f"cannot inject {fault!r}: pass one fault, such as pg.crash(2)")
+        at = nanoseconds(fault.get("at", 0)) or self._native.now
+        self._take("inject", arguments.to_json(as_table(fault | {"at": f"{at} ns"})))
+
+    def ask(self, peer: int, command: Any, at: str | float | None = None, **keys: Any) -> None:
+        """Issues a command to `peer`, at once or at the time `at`. A peer that is down misses it.
+
+        For a built-in protocol, `command` is the `kind` of a `[[workload]]`, and `keys` are the
+        other keys that this kind needs: `sim.ask(3, "fetch", content="film")`.
+        """
+        is_python = self._outcome is not None
+        if extra := sorted(keys.keys() - (() if is_python else ("content", "popularity"))):
+            raise PeerglassError(f"cannot ask: `{extra[0]}` is no key of a single command")
+        if not is_python and not isinstance(command, str):
+            raise PeerglassError(f"cannot ask for {command!r}: name the kind of a workload")
+        workload = keys | {
+            "kind": "ask" if is_python else command,
+            "count": 1,
+            "from": f"{self._native.now} ns" if at is None else as_text(at),
+            "who": {"peers": [arguments.peer_number(peer)]},
+        }
+        self._take("ask", (arguments.to_json(workload), copy.deepcopy(command)))
+
+    def __repr__(self) -> str:
+        return f"<Simulation: {self._scenario.title}, seed {self.seed}, at {self.now:g} s>"
+
+    # The engine.
+
+    def _simulate(self, progress: Progress | bool | None) -> Run:
+        """Runs to the end as `Scenario.simulate` promises: no exception leaves the run open."""
+        try:
+            return self.finish(progress)
+        except BaseException as error:
+            if not self._native.is_finished:
+                self._close(is_complete=False)
+            if isinstance(error, KeyboardInterrupt):
+                vars(error)["run"] = self._run
+                error.add_note("sys.last_value.run holds the partial run")
+            raise
+
+    def _advance(self, until: int, pause: str | None = None, last: int | None = None) -> str:
+        """Advances a little, and returns `time`, `paused` or `busy` as `Stepper.advance` does."""
+        if self._timed:
+            action = self._timed[0]
+            if self._native.steps < action.position:
+                last = action.position
+            elif action.time_ns <= until:
+                return self._repeat(action)
+        wanted = pause or ("change" if self._laws else None)
+        reason = self._call(lambda hook: self._native.advance(until, last, wanted, hook))
+        return "busy" if reason == "steps" else reason
+
+    def _wait(self, until: int) -> None:
+        """Lets time pass in which no event is expected. If there is one, it happens."""
+        if self._native.now < until:
+            last = self._native.steps + 1
+            self._call(lambda hook: self._native.advance(until, last, None, hook))
+
+    def _repeat(self, action: Action) -> str:
+        self._wait(action.time_ns)
+        if (self._native.steps, self._native.now) != (action.position, action.time_ns):
+            raise self._mismatch(action)
+        records = self._native.records
+        self._apply(action)
+        self._timed.popleft()
+        return "busy" if self._native.records == records else "paused"
+
+    def _take(self, kind: str, value: Any) -> None:
+        if self._timed or self._verdicts:
+            raise PeerglassError(
+                f"cannot {kind} while given actions are still to come: advance past them, or start "
+                "with fewer"
+            )
+        with DeferredInterrupt():
+            self._apply(Action(kind, self._native.steps, self._native.now, value))
+
+    def _apply(self, action: Action) -> None:
+        def work(hook: Hook | None) -> str | None:
+            # Noted first, so that a handler's exception can be reproduced.
+            self._done.append(action)
+            if action.kind == "inject":
+                return self._native.inject(action.value, hook)
+            workload, command = action.value
+            refusal = self._native.ask(workload, copy.deepcopy(command), hook)
+            if refusal is None and self._outcome is not None:
+                self._outcome.commands[len(self._outcome.commands) + 1] = command
+            return refusal
+
+        if (refusal := self._call(work)) is not None:
+            self._done.pop()
+            doing = "inject the fault" if action.kind == "inject" else "ask"
+            raise PeerglassError(f"cannot {doing}: {refusal}")
+
+    def _call(self, work: Callable[[Hook | None], T]) -> T:
+        """Calls into the engine, and then checks the laws."""
+        if self._stopped_by is not None:
+            raise self._stopped()
+        self._native.check_running()
+        try:
+            result = work(self._decide if self.intercept or self._verdicts else None)
+            broken = self._native.violation() or self._broken_law()
+        except BaseException as error:
+            self._stopped_by = type(error).__name__
+            raise
+        if broken is not None:
+            self._stopped_by = LawBroken.__name__
+            error = LawBroken(broken)
+            error.run = self._close(is_complete=False)
+            raise error
+        return result
+
+    def _decide(self, number: int, packet: _native.Packet, time: int) -> tuple[str, Any] | None:
+        action = self._verdicts.pop(number, None)
+        if action is not None and action.time_ns != time:
+            raise self._mismatch(action)
+        if action is None and self.intercept is not None:
+            action = Intercepted(packet, number, time)._ask(self.intercept)
+        if action is None:
+            return None
+        self._done.append(action)
+        return action.kind, action.value
+
+    def _broken_law(self) -> str | None:
+        """Checks the laws of a built-in protocol, if anything has changed."""
+        if not self._laws or self._checked_changes == self._native.changes:
+            return None
+        self._checked_changes = self._native.changes
+        peers: Any = self.peers
+        world = LiveWorld(peers)
+        world.view = self._view
+        return self._native.judge(self._laws, world)
+
+    def _close(self, *, is_complete: bool) -> Run:
+        if self._run is None:
+            if self._native.keeps_records:
+                self._view.freeze()
+                self._last_in_flight = self.in_flight
+            self._native.finish(is_complete, bool(self._done))
+            self._run = Run(self._folder, _holder=self._holder, _outcome=self._outcome)
+        return self._run
+
+    def _instant(self, time: str | float) -> int:
+        if not self._native.now <= (instant := nanoseconds(time)) <= self._native.duration:
+            raise PeerglassError(
+                f"cannot run until {instant / 1e9} s: choose a time from {self.now} s, which is "
+                f"now, to the scenario's `duration` of {self.duration} s"
+            )
+        return instant
+
+    def _stopped(self) -> PeerglassError:
+        return PeerglassError(
+            f"the simulation was stopped by {self._stopped_by} at {self.now} s: finish() returns "
+            f"its run, and scenario.start({self.seed}, actions=sim.actions) repeats it"
+        )
+
+    def _mismatch(self, action: Action) -> PeerglassError:
+        self._stopped_by = PeerglassError.__name__
+        return PeerglassError(
+            f"the action `{action.kind}` at {action.time_ns / 1e9} s does not fit this run: use "
+            "the scenario and the seed that it was taken with, and deterministic handlers"
+        )
+
+
+def _checked(actions: Iterable[Any], intercept: object) -> list[Action]:
+    if intercept is not None and not callable(intercept):
+        raise PeerglassError(f"`intercept` is {intercept!r}: pass a function that takes a packet")
+    actions = list(actions)
+    if not all(isinstance(action, Action) for action in actions):
+        raise PeerglassError("`actions` takes the `actions` of another simulation")
+    return actions
