@@ -26,6 +26,7 @@ use crate::class::{Class, Registered};
 use crate::error::PeerglassError;
 use crate::laws;
 use crate::protocol::Student;
+use crate::replay::Replay;
 use crate::scenario_file::ScenarioFile;
 use crate::simulate::{self, Begun, PATIENCE, PythonProtocol};
 use intercept::Hook;
@@ -297,6 +298,11 @@ impl Stepper {
     /// Returns the records of the last event that made any, each as JSON.
     fn latest(&self) -> Vec<String> {
         self.observed.borrow().latest()
+    }
+
+    /// Returns the replay of all records so far.
+    fn replay(&self) -> PyResult<Replay> {
+        Replay::of_records(&self.header, self.observed.borrow().history()?)
     }
 }
 
