@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import warnings
+from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
@@ -52,24 +53,30 @@ class Outcome:
         Records hold simplified values, so the original objects take their place where known.
         """
         calls: list[Call] = []
-        waiting: dict[int, int] = {}
+        # By ask and peer: real nodes each count their own asks.
+        waiting: dict[int, dict[int, int]] = defaultdict(dict)
         for row in rows:
-            fields, seconds = row.get("fields", {}), int(row["t_ns"]) / 1e9
-            if row["name"] == "ask" and row["kind"] == "command" and "ask" not in fields:
-                raise PeerglassError(
-                    "this run has no history, because its records lack contents: simulate it with "
-                    'capture="full"'
-                )
+            fields, peer, seconds = row.get("fields", {}), row["peer"], int(row["t_ns"]) / 1e9
             if not isinstance(ask := fields.get("ask"), int):
                 continue
             if row["kind"] == "command":
-                waiting[ask] = len(calls)
+                waiting[ask][peer] = len(calls)
                 command = self.commands.get(ask, fields.get("command"))
-                calls.append(Call(ask, Peer(row["peer"]), command, None, seconds, None))
-            elif "result" in fields and (index := waiting.pop(ask, None)) is not None:
+                calls.append(Call(ask, Peer(peer), command, None, seconds, None))
+            elif (asked := waiting[ask]) and self._is_end(ask, fields):
+                index = asked.pop(peer) if peer in asked else asked.popitem()[1]
                 result = self.results.get(ask, fields["result"])
                 calls[index] = calls[index]._replace(result=result, end=seconds)
+        if not calls:
+            raise PeerglassError(
+                "no ask of this run was recorded: a history needs a Protocol class with `asks`, "
+                'and capture="full"'
+            )
         return calls
+
+    def _is_end(self, ask: int, fields: dict[str, Any]) -> bool:
+        """Tells `cx.done` from a protocol's own event `done`, as far as that is known."""
+        return "result" in fields and (ask in self.results or not self.objects)
 
 
 Kind = tuple[type[Protocol], list[str]]

@@ -77,7 +77,8 @@ class Run:
     @property
     def history(self) -> list[Call]:
         """The asks of a Python protocol in the order of their start, with `cx.done`'s results."""
-        return self._outcome.history(self.rows("kind == command || kind == event"))
+        wanted = "kind == command || (kind == event && type == done)"
+        return self._outcome.history(self.rows(wanted))
 
     def __len__(self) -> int:
         """Returns the number of records."""

@@ -124,6 +124,25 @@ class Uncopyable(pg.Protocol):
         cx.emit("tick", now=cx.now, seen=len(self.alias), draw=self.rng.random())
         if len(self.alias) < 3: cx.wake_in(1, retry)
 
+class Drawn(pg.Protocol):
+    greeting, spell = "hello", str
+
+    def start(self, cx): self.table = Table()
+
+    def on_command(self, order, cx):
+        cx.step("greet", why="it was asked", table=self.table, peers=cx.peers)
+        for peer in cx.peers: cx.send(peer, (cx.ask, self.spell(self.greeting)))
+
+    def on_message(self, sender, message, cx):
+        self.table.add(message[1])
+        cx.done(message[0], Entry(1, message[1]))
+
+    @pg.shows
+    def show(self, show): show.cells("log", self.table, solid=0)
+
+class Forger(pg.Protocol):
+    def __peerglass_show__(self): return FORGED
+
 class Twins(pg.Protocol):
     def start(self, cx): self.one = self.other = []
 '''
@@ -225,6 +244,35 @@ def test_a_subclass_in_a_test_overrides_methods_and_attributes(both: Compare) ->
         return [*scenario(Spy).simulate().rows("kind == event"), scenario(Spy).check(0).states]
 
     assert [row["name"] for row in both(records)[:-1]] == ["spied", "heard", "woke"]
+
+
+def test_homework_features_give_the_same_results(both: Compare) -> None:
+    def results(solution: Any) -> list[Any]:
+        class Liar(solution.Drawn):
+            def on_message(self, sender: pg.Peer, message: Any, cx: pg.Context) -> None:
+                self.table.add("lie")
+
+        def greeted(world: pg.World) -> None:
+            assert [list(peer.state.table) for peer in world.peers] == [["hi"], ["hi"], ["lie"]]
+
+        parameters = {"greeting": "HI", "spell": lambda text: text.lower()}
+        lab = scenario(solution.Drawn, parameters=parameters, classes={2: Liar}, at_rest=[greeted])
+        run, found = lab.simulate(), lab.check(0)
+        assert run.rested and not found and run.history[0].result == (1, "hi")
+        return [*run.rows(), found.states, list(run.states[1].table)]
+
+    assert {"greet", "cells", "done"} < {row.get("name") for row in both(results)[:-2]}
+
+
+@pytest.mark.parametrize("forged", [7, [("value", "a", "", len)], [("code", "a", "", "")]])
+def test_forged_fields_end_the_run(both: Compare, forged: Any) -> None:
+    def refusal(solution: Any) -> type:
+        solution.FORGED = forged
+        with pytest.raises((TypeError, pg.PeerglassError)) as raised:
+            pg.Scenario(solution.Forger, peers=1).simulate()
+        return raised.type
+
+    both(refusal)
 
 
 @dataclass

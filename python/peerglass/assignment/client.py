@@ -100,7 +100,8 @@ class Client(Channel):
                 members = {name: item for name, item in members.items() if name not in vars(base)}
             elif base is not Protocol:
                 members |= {name: item for name, item in vars(base).items() if not is_special(name)}
-        number = int(self.request("subclass", kind.__name__, bases, members))
+        methods = [name for name, item in members.items() if proxies.is_method(item)]
+        number = int(self.request("subclass", kind.__name__, bases, members, methods))
         self.bind(number, kind)
         return number
 

@@ -92,9 +92,11 @@ class Host(Channel):
 
     _do_next = _do_method
 
-    def _do_subclass(self, name: str, bases: list[type], members: dict[str, Any]) -> int:
-        body = {
-            key: _bound(item) if type(item) is Handle else item for key, item in members.items()
+    def _do_subclass(
+        self, name: str, bases: list[type], members: dict[str, Any], methods: list[str]
+    ) -> int:
+        body = members | {
+            key: _bound(members[key]) for key in methods if type(members[key]) is Handle
         }
         return self.export(type(name, tuple(bases), body))
 

@@ -111,7 +111,7 @@ def describe(kind: type) -> dict[str, Any]:
     """Returns what `build` needs to make a stand-in for a class."""
     about: dict[str, Any] = {"name": kind.__name__, "module": kind.__module__}
     members = {name: inspect.getattr_static(kind, name, None) for name in _names(kind)}
-    about["methods"] = [name for name, member in members.items() if _is_method(member)]
+    about["methods"] = [name for name, member in members.items() if is_method(member)]
     about["properties"] = [name for name, member in members.items() if isinstance(member, property)]
     if issubclass(kind, enum.Enum):
         about["enum"] = next(index for index, base in enumerate(_ENUMS) if issubclass(kind, base))
@@ -142,7 +142,8 @@ def _names(kind: type) -> set[str]:
     return {name for base in kind.__mro__[:-1] for name in vars(base)} | {"__init__"}
 
 
-def _is_method(member: Any) -> bool:
+def is_method(member: Any) -> bool:
+    """Returns whether a class attribute is called with the instance as its first argument."""
     is_bound_otherwise = isinstance(member, type | staticmethod | classmethod)
     return callable(member) and hasattr(member, "__get__") and not is_bound_otherwise
 
