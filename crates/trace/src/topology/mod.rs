@@ -155,7 +155,7 @@ impl Topology {
     /// A filter for the records that give roles, the only ones whose contents are needed.
     #[doc(hidden)]
     pub const ROLES: &'static str =
-        "((kind == event && type == mode) || (kind == step && protocol == state && type == role))";
+        "((kind == event && type == mode) || (kind == step && proto == state && type == role))";
 
     /// Nobody is there yet.
     #[must_use]
