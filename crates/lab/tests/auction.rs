@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_core::{
-    Acquaintances, Cx, Describe, Effect, Message, Outcome, Peer, Protocol, Rng, Saved, Time,
+    Acquaintances, Cx, Describe, Effect, Message, Outcome, Peer, Protocol, Rng, Saved, Show, Time,
 };
 use peerglass_lab::experiment::{self, Experiment, Shard};
 use peerglass_lab::runner::AnyProtocol;
@@ -101,6 +101,11 @@ impl Protocol for Auction {
         self.neighbours.iter().copied().for_each(visit);
     }
 
+    fn show(&self, _: &(), show: &mut Show<'_>) {
+        show.value("highest", self.highest);
+        show.bucket("neighbours", "", &self.neighbours, Some(MAX_NEIGHBOURS));
+    }
+
     fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
         let highest = saved.get("highest").and_then(|bytes| bytes.try_into().ok());
         let mut auction = Self {
@@ -158,6 +163,28 @@ fn a_hundred_peers_hear_the_highest_bid_and_remember_it() {
     }
     let auction = sim.peer(Peer(7)).expect("it is there");
     assert!(auction.highest == 99 && auction.neighbours.is_empty());
+}
+
+#[test]
+fn a_bid_is_recorded_as_a_change_of_state() {
+    let mut sim = Simulation::start(Start {
+        seed: 1,
+        config: (),
+        network: Network::default(),
+        frames: Frames::of(Bid::codec()),
+        recorder: Vec::new(),
+    })
+    .expect("the network is right");
+    let peer = sim.join_at(Time::ZERO, Auction::default(), ());
+    for bid in [30, 20] {
+        sim.command_at(Time::ZERO, peer, Request::Bid(bid))
+            .expect("it is there");
+    }
+    sim.run_until(Time::from_secs(5));
+
+    let state = sim.recorder().iter().filter(|record| record.is_state());
+    let values = state.filter_map(|record| record.view().fields?.get("value"));
+    assert_eq!(values.collect::<Vec<_>>(), [0_u64, 30].map(Into::into));
 }
 
 #[derive(Default, Deserialize)]

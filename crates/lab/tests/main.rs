@@ -14,6 +14,7 @@ mod own_protocol;
 mod pathological;
 mod popular_files;
 mod protocols;
+mod show;
 mod theory;
 mod topology;
 mod values;

@@ -1,8 +1,10 @@
 //! Nodes of ours among themselves: joining, finding, values, and what bad input gets.
 
 use crate::common::*;
-use peerglass_node::{Network, Node, Options, StartError};
+use peerglass_core::Value;
+use peerglass_node::{Network, Node, Options, StartError, Watched};
 use peerglass_store::ImportOptions;
+use peerglass_trace::Capture;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn five_nodes_find_each_other_and_what_one_of_them_shares() {
@@ -174,4 +176,20 @@ async fn a_node_that_starts_again_has_its_id_and_announces_what_it_shared() {
     })
     .await;
     assert_eq!(providers[0].id, id);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_new_watcher_gets_the_whole_routing_table_as_state_records() {
+    let nodes = network(3, TCP).await;
+    let node = &nodes[2].node;
+    for _ in 0..2 {
+        let mut records = node.watch(Capture::Operations).await.unwrap().unwrap();
+        let Some(Watched::Record(first)) = soon(records.recv()).await else {
+            panic!("no record");
+        };
+        assert!(first.is_state(), "{first:?}");
+        let fields = first.view().fields.unwrap();
+        assert_eq!(fields.get("field"), Some("table".into()));
+        assert!(matches!(fields.get("peers"), Some(Value::List(peers)) if !peers.is_empty()));
+    }
 }

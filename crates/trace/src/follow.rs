@@ -65,10 +65,13 @@ impl Follow {
         self
     }
 
-    /// Looks at a record; how many causes it is away, if it belongs to it.
+    /// Looks at a record; how many causes it is away, if it belongs to it. State records, which
+    /// lead to nothing, are left out.
     pub fn add(&mut self, row: &Row) -> Option<u32> {
         let away = if row.seq == self.first {
             0
+        } else if row.is_state() {
+            return None;
         } else {
             self.members.get(&row.cause?)?.checked_add(1)?
         };

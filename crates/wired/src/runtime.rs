@@ -211,7 +211,7 @@ impl<P: Protocol> Sink<P> for BatchSink<'_, P> {
 mod tests {
     use core::time::Duration;
 
-    use peerglass_core::Describe;
+    use peerglass_core::{Describe, Show};
 
     use super::*;
 
@@ -244,6 +244,28 @@ mod tests {
         fn on_command(&mut self, _: Byte, _: &mut Cx<'_, Self>) {}
         fn on_unreachable(&mut self, _: Peer, _: &mut Cx<'_, Self>) {}
         fn peers(&self, _: &mut dyn FnMut(Peer)) {}
+        fn show(&self, (): &(), show: &mut Show<'_>) {
+            show.role("role", "echo");
+        }
+    }
+
+    #[test]
+    fn an_unchanged_field_is_recorded_once_for_each_period_of_watching() {
+        let (mut runtime, mut batch) = (Runtime::new(Echo), Batch::default());
+        let steps = [false, true, true, false, true].map(|watches_steps| {
+            let env = Environment {
+                now: Time::ZERO,
+                me: Peer(0),
+                config: &(),
+                acquaintances: Acquaintances::derived(0),
+                rng: &mut Rng::new(1),
+                cause: Cause::NONE,
+                watches_steps,
+            };
+            runtime.call(&mut batch, env, Echo::start);
+            matches!(runtime.next_output(&mut batch), Some((Output::Step(..), _)))
+        });
+        assert_eq!(steps, [false, true, false, false, true]);
     }
 
     #[test]
