@@ -20,7 +20,7 @@ impl Terms {
         if found.iter().all(|at| at.protocol != "raft") {
             return Ok(terms);
         }
-        for step in recorded.rows(filter("kind == step && protocol == raft").as_ref())? {
+        for step in recorded.rows(filter("kind == step && proto == raft").as_ref())? {
             let step = step?;
             let key = (step.peer, step.operation.clone().unwrap_or_default());
             if is_named(&step, "lead") || !terms.0.contains_key(&key) {
