@@ -71,7 +71,7 @@ class Show:
 
     def countdown(self, name: str, due: float) -> None:
         """Shows a timer that fires at `due` on the peer's clock, as in `cx.now + 2`."""
-        self._add("countdown", name, "", due)
+        self._add("countdown", name, "", float(due))
 
     def _add(self, kind: str, name: str, part: str, contents: Any) -> None:
         name = as_text(name)

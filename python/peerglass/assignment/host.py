@@ -70,8 +70,9 @@ class Host(Channel):
     def _do_attributes(self, target: Any) -> Copied:
         return Copied(vars(target) if isinstance(target, Protocol) else attributes(target))
 
-    def _do_show(self, target: Any) -> list[show.Field]:
-        return show.fields_of(target)
+    def _do_show(self, target: Any) -> str:
+        # One string crosses much faster than its parts, and this follows every handler call.
+        return json.dumps(show.fields_of(target))
 
     def _do_attach(self, copy: Any) -> int:
         return self.export(copy)

@@ -17,6 +17,7 @@ import copyreg
 import dataclasses
 import enum
 import inspect
+import json
 import keyword
 from collections import namedtuple
 from collections.abc import Callable
@@ -192,7 +193,11 @@ def _fields(peer: Proxy) -> Any:
     """Returns the fields that the original shows. The engine accepts only plain values in them."""
     channel = peer.__peerglass_channel__
     channel.attributes.attach(peer)
-    return channel.request("show", peer)
+    return _with_tuples(json.loads(channel.request("show", peer)))
+
+
+def _with_tuples(value: Any) -> Any:
+    return tuple(map(_with_tuples, value)) if type(value) is list else value
 
 
 def _dataclass(name: str, about: dict[str, Any]) -> type:
