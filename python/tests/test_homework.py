@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import json
 import warnings
 from pathlib import Path
 from typing import Any
@@ -58,6 +59,14 @@ def test_the_history_has_each_call_with_its_result_and_times(tmp_path: Path) -> 
     assert ends[-1] - 1.2 == pytest.approx(run.summary["operations"]["ask"]["seconds"]["max"])
     stored = pg.open(tmp_path).history
     assert [(call.call, call.end) for call in stored] == [("enter", end) for end in ends]
+
+
+def test_a_replay_has_the_asks_and_the_reasons_of_steps() -> None:
+    frame = json.loads(mutex(Mutex, 2).simulate().replay()._native.at(1.26))
+    asks = [row["call"] for row in frame["operations"] if row["name"].startswith("ask")]
+    notes = [note["text"] for note in frame["notes"]]
+    assert asks == ["enter", "enter"] and "p1 gets ask 2: enter" in notes
+    assert notes[-1].endswith("its request is older than that of p1")
 
 
 def test_only_a_check_after_every_event_sees_a_short_overlap() -> None:

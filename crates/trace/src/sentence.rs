@@ -37,7 +37,7 @@ pub fn of_row(row: &Row) -> Option<String> {
         Kind::Step if row.protocol.as_deref() == Some(STATE.protocol) => None,
         Kind::Step => Some(explained(row).unwrap_or_else(|| format!("{peer}: {}", call(row, &[])))),
         Kind::Event => Some(event(row)),
-        Kind::Command => Some(format!("{peer} is asked to {}", call(row, &["ask"]))),
+        Kind::Command => Some(command(row)),
         Kind::Fault => Some(fault(row)),
         Kind::Up => Some(format!("{peer} starts")),
         Kind::Down => Some(match row.why.as_deref().unwrap_or_default() {
@@ -119,6 +119,14 @@ fn placeholder(name: &str, row: &Row) -> Option<String> {
             Some(format!("…{}", Shortened(tail)))
         }
         value => Some(short(value)),
+    }
+}
+
+fn command(row: &Row) -> String {
+    let peer = row.peer;
+    match (row.field("ask"), row.field("command")) {
+        (Some(ask), Some(command)) => format!("{peer} gets ask {}: {}", short(ask), short(command)),
+        _ => format!("{peer} is asked to {}", call(row, &["ask"])),
     }
 }
 

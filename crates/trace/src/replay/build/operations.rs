@@ -109,7 +109,9 @@ impl Known {
         let lookup = Lookup::new(first);
         let (name, call) = if first.is(Kind::Command) {
             let call = first.name.as_deref().unwrap_or_default();
-            let call = format!("{call} {}", contents(first, &["ask"]));
+            // The command of a Python protocol is one value, under a name that says nothing.
+            let call = text(first, "command")
+                .unwrap_or_else(|| format!("{call} {}", contents(first, &["ask"])));
             (name.to_owned(), call.trim_end().to_owned())
         } else {
             let Outline { what, of, .. } = Outline::of(first, first, None);
