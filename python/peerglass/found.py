@@ -94,8 +94,8 @@ class Found:
         return self.run.replay()
 
     def sequence(self) -> pictures.Picture:
-        """Returns the counterexample as a sequence diagram."""
-        return self.run.sequence(limit=self.run.count("kind == sent") + len(self.path))
+        """Returns the counterexample as a space-time diagram."""
+        return self.replay().sequence()
 
     def _repr_html_(self) -> str:
         text = f"<pre>{pictures.escape(str(self))}</pre>"

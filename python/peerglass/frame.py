@@ -62,7 +62,7 @@ class Frame:
         return pictures.Picture(self.svg).save(file)
 
     def __repr__(self) -> str:
-        return f"<Frame at {self.time:g} s: {len(self.messages):,} messages in flight>"
+        return f"<Frame at {self.time:g} s: {len(self.messages):,} in flight>"
 
     def _repr_html_(self) -> str:
         return pictures.image(self.svg, repr(self)[1:-1])

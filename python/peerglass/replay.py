@@ -6,6 +6,7 @@ docs/replay.md defines the tables. Times are seconds since the start of the run.
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Callable
 from functools import cached_property
 from pathlib import Path
@@ -25,8 +26,10 @@ class Replay:
     A notebook displays the player. An untrusted notebook, which runs no script, displays `still()`.
     """
 
-    def __init__(self, native: _native.Replay) -> None:
+    def __init__(self, native: _native.Replay, _window_end: float | None = None) -> None:
         self._native = native
+        # Without a window, frames after the last record are valid: nothing has changed since.
+        self._window_end = math.inf if _window_end is None else _window_end
 
     @cached_property
     def _document(self) -> dict[str, Any]:
@@ -111,7 +114,13 @@ class Replay:
 
         `record` selects among the events of one instant: the frame is the one after that record.
         """
-        return Frame(self._native, seconds(time), record)
+        moment = seconds(time)
+        if not (math.isfinite(moment) and self.start <= moment <= self._window_end):
+            raise PeerglassError(
+                f"the replay has no frame at {moment} s: choose a time from {self.start} s to "
+                f"{self.end} s"
+            )
+        return Frame(self._native, moment, record)
 
     def still(self) -> Frame:
         """Returns the frame that best summarizes the replay.

@@ -23,6 +23,9 @@ from peerglass.units import nanoseconds, seconds
 
 Row = dict[str, Any]
 
+DRAWN_MESSAGES = 200
+"""The most messages in a space-time diagram."""
+
 
 def open_run(folder: str | Path) -> Run:
     """Opens a run recorded by `Scenario.simulate`, `peerglass sim --out` or a node's `--record`."""
@@ -158,8 +161,8 @@ class Run:
         `filter` keeps the matching messages (docs/filters.md), and `operation` those of one
         operation, such as `"p7:kad#1"`. A replay of more than 200,000 messages is refused.
         """
-        window = (None if time is None else seconds(time) for time in (start, end))
-        replay = Replay(self._native.replay(*window, filter=filter, operation=operation))
+        first, last = (None if time is None else seconds(time) for time in (start, end))
+        replay = Replay(self._native.replay(first, last, filter, operation), _window_end=last)
         if filter:
             self._warn_of_slips(filter, len(replay.messages))
         return replay
@@ -174,10 +177,24 @@ class Run:
         return Operation(self, name)
 
     def sequence(self, condition: str | None = None, limit: int = 40) -> pictures.Picture:
-        """Returns a sequence diagram of the first `limit` matching messages."""
-        wanted = "kind in {sent, received, dropped}"
-        rows = list(self.rows(f"({condition}) && {wanted}" if condition else wanted, limit * 4))
-        return pictures.sequence(rows, limit)
+        """Returns a space-time diagram of the first `limit` matching messages, at most 200."""
+        limit = max(0, min(limit, DRAWN_MESSAGES))
+        sent = list(self.rows(f"({condition or 'seq >= 0'}) && kind == sent", limit + 1))
+        wanted = [f"({condition})"] if condition else []
+        start = self._seconds(sent[0]) if condition and sent else None
+        end = 0 if condition and not sent else None
+        if is_cut := len(sent) > limit:
+            # Naming the peers omits the state of all others, which may exceed the limits.
+            peers = sorted({row[side] for row in sent for side in ("peer", "other")})
+            wanted += [f"seq < {sent[-1]['seq']}", f"peer in {{{', '.join(map(str, peers))}}}"]
+            end = self._seconds(sent[-1])
+        replay = self._native.replay(start, end, filter=" && ".join(wanted) or None)
+        return pictures.Picture(replay.space_time_svg(), f"the first {limit}" if is_cut else "")
+
+    def _seconds(self, row: Row) -> float:
+        """Returns a record's time in a replay, where a real node's run also starts at 0."""
+        origin = next(self.rows(limit=1))["t_ns"] if self.header["source"] == "node" else 0
+        return (int(row["t_ns"]) - int(origin)) / 1e9
 
     def chart(self, what: str = "messages", condition: str | None = None) -> pictures.Chart:
         """Plots `messages` over time, `hops` of lookups, `latency`, or the peers `alive`."""
@@ -256,4 +273,11 @@ class Operation:
         return f"<Operation {self.name}: {len(self.steps)} steps>"
 
     def _repr_html_(self) -> str:
-        return pictures.path(self.name, self.peer, self.steps, self._run.topology().keys, str(self))
+        heading = pictures.escape(repr(self)[1:-1])
+        try:
+            still = self._run.replay(operation=self.name).still()._repr_html_()
+        except PeerglassError:
+            # Number 0 collects a protocol's background steps, which have no replay of their own.
+            still = ""
+        walk = f"<pre style='max-height:24em;overflow:auto'>{pictures.escape(str(self))}</pre>"
+        return f"<div><b>{heading}</b><br>{still}{walk}</div>"

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from peerglass import pictures
 from peerglass._native import PeerglassError
+from peerglass._ring import Ring
 
 if TYPE_CHECKING:
     import networkx
@@ -35,6 +36,11 @@ class Topology:
             if "key" in node
         }
 
+    def picture(self) -> pictures.Picture:
+        """Returns the peers on a ring, with their roles, faults, links and transfers."""
+        ring = Ring(self)
+        return pictures.Picture(ring.svg(), ring.caption())
+
     def to_networkx(self) -> networkx.MultiDiGraph[str]:
         """Converts the topology to a networkx graph."""
         try:
@@ -48,4 +54,4 @@ class Topology:
         return f"<Topology at {self.time:g} s: {up:,} peers up, {len(self.edges):,} links>"
 
     def _repr_html_(self) -> str:
-        return pictures.ring(self).html
+        return self.picture().html

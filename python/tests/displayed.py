@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 from html.parser import HTMLParser
 from typing import Any
+from xml.etree import ElementTree
 
 
 class Elements(HTMLParser):
@@ -28,3 +29,8 @@ def drawn(shown: Any) -> str:
     kind, data = Elements(shown).only("img")["src"].split(",")
     assert kind == "data:image/svg+xml;base64"
     return base64.b64decode(data).decode()
+
+
+def words(svg: str) -> list[str]:
+    """Returns the visible texts of a picture, in the order in which they are drawn."""
+    return ["".join(text.itertext()) for text in ElementTree.fromstring(svg).iterfind(".//{*}text")]
