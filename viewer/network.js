@@ -2,7 +2,7 @@
 
 import { shortened } from "./format.js";
 import { ALARM, FAINT, MUTED, PAPER, SHAPES, sideColour, sideName } from "./palette.js";
-import { drawPeers } from "./peers.js";
+import { drawPeers, pulledSoFar } from "./peers.js";
 import { Placement } from "./placement.js";
 import { SHORTLIST } from "./operation.js";
 import { Surface, between } from "./surface.js";
@@ -25,8 +25,8 @@ export class Network {
     for (const fault of partitions) drawSides(surface, fault, places, view.model.isCrowd);
     if (view.model.isCrowd) drawLoad(surface, view, places);
     drawLinks(surface, view, places);
-    for (const [peer, point] of places.pulled) {
-      surface.path([point, places.homes.get(peer)]).stroke(FAINT);
+    for (const peer of pulledSoFar(view, places)) {
+      surface.path([places.of(peer), places.homes.get(peer)]).stroke(FAINT);
     }
     (view.operation ? drawHistory : drawTransfers)(surface, view, places);
     drawPeers(surface, view, places);
@@ -126,10 +126,11 @@ function drawOperation(surface, view, places) {
     surface.text("target", x + aside, y, { size: 12, colour: ALARM, bold: true, halo: true });
   }
   const [progress] = view.progress.latest(view.cursor, 1);
+  const reached = pulledSoFar(view, places);
   progress?.shortlist.forEach((listed, i) => {
     const [{ x, y }, radius] = [places.of(listed), places.radiusOf(listed)];
     const state = SHORTLIST.get(progress.states[i]);
-    if (!state || radius < 7) return;
+    if (!state || (view.model.isCrowd && !reached.includes(listed))) return;
     drawBadge(surface, { x: x + radius * 0.85, y: y - radius * 0.85 }, state.glyph, state.colour);
   });
 }

@@ -3,6 +3,7 @@
 import { clamp } from "./format.js";
 import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER, PLAIN } from "./palette.js";
 import { drawStrip } from "./cells.js";
+import { participants } from "./view.js";
 
 /** The faults that strike single peers, and the word that marks each. */
 export const CONDITIONS = new Map([
@@ -39,7 +40,7 @@ export function drawPeers(surface, view, places) {
   const [captions, strips] = [detail(model.captions), detail(model.strips)];
   const countdowns = detail(model.countdowns);
   const dots = [...model.peers.keys()].filter((peer) => !places.pulled.has(peer));
-  for (const peer of [...dots, ...places.pulled.keys()]) {
+  for (const peer of [...dots, ...pulledSoFar(view, places)]) {
     const [point, radius] = [places.of(peer), places.radiusOf(peer)];
     const look = { point, radius, role: roles.get(peer), faults: conditions.get(peer) ?? [] };
     (radius < LABELLED ? drawDot : drawDisc)(surface, model, look);
@@ -56,6 +57,13 @@ export function drawPeers(surface, view, places) {
       drawStrip(surface, model, strips.get(peer), box);
     }
   }
+}
+
+/** Returns the pulled-out peers that the operation has reached by now. */
+export function pulledSoFar(view, places) {
+  if (places.pulled.size === 0) return [];
+  const reached = participants(view.operation, view.messages.latest(view.cursor, Infinity));
+  return reached.filter((peer) => places.pulled.has(peer));
 }
 
 function drawDisc(surface, model, { point, radius, role, faults }) {

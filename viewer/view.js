@@ -93,7 +93,7 @@ export class View {
     this.messages = own(model.messages);
     this.notes = own(model.notes);
     this.progress = model.progress.where("operation", name);
-    this.participants = this.operation && participants(this.operation, this.messages);
+    this.participants = this.operation && participants(this.operation, this.messages.rows);
     this.#stops = null;
     this.changed();
   }
@@ -128,8 +128,8 @@ export class View {
 }
 
 /** Returns the peers of an operation in order of first appearance. */
-function participants(operation, messages) {
-  return [...new Set([operation.peer, ...messages.rows.flatMap((row) => [row.from, row.to])])];
+export function participants(operation, messages) {
+  return [...new Set([operation.peer, ...messages.flatMap((row) => [row.from, row.to])])];
 }
 
 /** Returns the finished operation with the most hops, or else the one with the most messages. */
