@@ -4,52 +4,62 @@ import { element } from "./dom.js";
 import { MUTED, PAPER } from "./palette.js";
 import { Surface } from "./surface.js";
 
-/** Longer rows are drawn as strips without labels. */
-const MOST_BOXES = 24;
-const STRIP = { x: 0.5, y: 0.5, width: 259, height: 11 };
+/** The field whose row is read whole. Any other is a log, which is read at its end. */
+const WHOLE = "blocks";
+const STRIP = { x: 0.5, y: 0.5, width: 239, height: 9 };
 
-/** Returns the cell numbers that `values` cover together, so that their rows can be aligned. */
-export function cellRange(values) {
-  const end = Math.max(...values.map((value) => value.first + value.labels.length));
-  const first = Math.min(...values.map((value) => value.first));
-  // A long log is read at its end; a row of alike cells, such as blocks, is read whole.
-  const isLog = values.some((value) => new Set(value.labels.filter(Boolean)).size > 1);
-  const isAligned = values.every((value) => value.first + value.labels.length === end);
-  return { first: isLog && !isAligned ? Math.max(first, end - MOST_BOXES) : first, end };
-}
-
-export function cellRow(model, value, range) {
-  if (range.end - range.first > MOST_BOXES) {
-    const solid = value.solid.filter(Boolean).length;
-    const surface = new Surface("canvas.strip", `${solid} solid cells`);
-    surface.resize(STRIP.width + 1, STRIP.height + 1);
-    drawStrip(surface, model, value, STRIP, range);
-    return element("span.cells", surface.node, `${solid}`);
+/** Aligns the rows of one field, in at most `most` columns or else as strips without labels. */
+export class CellColumns {
+  constructor(field, values, most) {
+    this.range = cellRange(values);
+    this.isStrip = field === WHOLE && this.range.end - this.range.first > most;
+    this.numbers = this.isStrip ? [] : lastNumbers(values, most);
   }
-  const boxes = numbers(range).map((number) => {
-    const label = value.labels[number - value.first];
-    if (!label) return element("span.cell.gap");
-    const box = element(
-      `span.cell.${value.solid[number - value.first] ? "solid" : "dashed"}`,
-      label,
-    );
-    box.style.setProperty("--colour", model.styles.cells.of(label).colour);
-    box.title = `${number}: ${label}`;
-    return box;
-  });
-  return element("span.cells", boxes);
+
+  heading() {
+    if (this.isStrip) return `${this.range.first} to ${this.range.end - 1}`;
+    return this.#boxes((number) => element("span.cell", number));
+  }
+
+  row(model, value) {
+    if (this.isStrip) {
+      const solid = value.solid.filter((isSolid, i) => isSolid && value.labels[i]).length;
+      const surface = new Surface("canvas.strip", `${solid} solid cells`);
+      surface.resize(STRIP.width + 1, STRIP.height + 1);
+      drawStrip(surface, model, value, STRIP, this.range);
+      return element("span.cells", surface.node, `${solid}`);
+    }
+    return this.#boxes((number) => {
+      const [label, isSolid] = [value.labels, value.solid].map((row) => row[number - value.first]);
+      if (!label) return element(label === "" ? "span.cell.gap" : "span.cell");
+      const box = element(isSolid ? "span.cell.solid" : "span.cell.dashed", label);
+      box.style.setProperty("--colour", model.styles.cells.of(label).colour);
+      box.title = `${number}: ${label}`;
+      return box;
+    });
+  }
+
+  #boxes(boxOf) {
+    const skips = (number, i) => i > 0 && number > this.numbers[i - 1] + 1;
+    const boxes = this.numbers.map((number, i) => [skips(number, i) && "…", boxOf(number)]);
+    return element("span.cells", boxes);
+  }
 }
 
-export function cellNumbers(range) {
-  if (range.end - range.first > MOST_BOXES) return `${range.first} to ${range.end - 1}`;
-  return element(
-    "span.cells",
-    numbers(range).map((number) => element("span.cell.gap", number)),
-  );
+function cellRange(values) {
+  const first = Math.min(...values.map((value) => value.first));
+  return { first, end: Math.max(...values.map((value) => value.first + value.labels.length)) };
 }
 
-function numbers({ first, end }) {
-  return Array.from({ length: end - first }, (_, i) => first + i);
+/** Returns the numbers of the last cells of every row, so a row that lags far stays in sight. */
+function lastNumbers(values, most) {
+  const numbers = new Set();
+  for (let back = 1; back <= most && numbers.size < most; back++) {
+    for (const { first, labels } of values) {
+      if (back <= labels.length) numbers.add(first + labels.length - back);
+    }
+  }
+  return [...numbers].sort((a, b) => a - b);
 }
 
 /** Draws a solid cell in full height, and a dashed one in half. */

@@ -77,7 +77,7 @@ function messageDetails(view, message) {
   const { model } = view;
   const fates = {
     received: () => `received at ${seconds(message.end)}`,
-    dropped: () => `lost at ${seconds(message.end)}: ${message.reason}`,
+    dropped: () => `lost at ${seconds(message.end)}: ${model.loss(message)}`,
     in_flight: () => "still in flight when the replay ends",
   };
   const [operation] = model.operations.where("name", message.operation).rows;
@@ -89,6 +89,7 @@ function messageDetails(view, message) {
     heading(view, `${message.type}, ${model.route(message)}`),
     facts([
       ["fields", message.fields],
+      ["altered", model.tampering(message)?.text],
       ["sent", `${seconds(message.start)}, ${message.bytes} bytes`],
       ["fate", fates[message.fate]() + (message.duplicate ? " (a duplicate)" : "")],
       ["operation", operation && operationLink(view, operation)],

@@ -4,6 +4,7 @@ import { Panel, element } from "./dom.js";
 import { duration, rate } from "./format.js";
 import { swatch } from "./lists.js";
 import { LOAD_SPAN } from "./network.js";
+import { isBeforeStart } from "./peers.js";
 
 const FAULT_MARKS = [
   ["down", "✕ down"],
@@ -24,7 +25,7 @@ export class Legend extends Panel {
       this.#boxes.clear();
       const types = [...model.styles.types].map(([type, style]) => this.#filter(view, type, style));
       const roles = [...model.styles.roles].map(([role, style]) =>
-        element("span.outlined", swatch(style), role),
+        element("span.outlined", swatch(model.hasShapes ? style : { ...style, glyph: "●" }), role),
       );
       return [element("div.peers", types), element("div.peers.muted", roles, explanations(model))];
     });
@@ -44,14 +45,14 @@ export class Legend extends Panel {
 }
 
 function explanations(model) {
-  const has = (kind) => model.faults.where("kind", kind).rows.length > 0;
+  const has = (kind) => model.faults.where("kind", kind).rows.some((row) => !isBeforeStart(row));
   const [countdown] = model.countdowns.rows;
   const [strip] = model.strips.rows;
   const texts = [
     ...FAULT_MARKS.map(([kind, text]) => has(kind) && text),
     has("partition") && "shaded: sides of the partition",
     countdown && !model.isCrowd && `arc: time left of ${countdown.field}`,
-    strip && !model.isCrowd && `${strip.field}: solid is final, dashed or low is pending`,
+    strip && !model.isCrowd && `${strip.field}: solid is final, dashed is pending`,
     model.transfers.rows.length > 0 && `arrows: transfers, the widest ${rate(model.topRate)}`,
     model.isCrowd && `grey: messages per peer in the last ${duration(LOAD_SPAN * model.latency)}`,
   ];

@@ -5,6 +5,7 @@ import { seconds } from "./format.js";
 import { startOf } from "./table.js";
 
 const LATEST_NOTES = 5;
+const FEW_NOTES = 30;
 const LISTED_MESSAGES = 8;
 
 export class NotesPanel extends Panel {
@@ -13,14 +14,13 @@ export class NotesPanel extends Panel {
   }
 
   draw(view) {
-    // One operation has few decisions, so its routine steps are told as well.
-    const table = view.operation ? view.notes : view.model.headlines;
-    const notes = table.latest(view.cursor, LATEST_NOTES);
+    const notes = notesOf(view).latest(view.cursor, LATEST_NOTES);
     this.update(notes, () => {
       const lines = notes.map((note) => {
         const isAlarm = note.kind === "violation" || note.kind === "fault";
         const time = element("span.time", seconds(note.start));
         const text = element(isAlarm ? "span.alarm" : "span", note.text);
+        text.title = note.text;
         return button("button.line", () => view.visit(startOf(note)), time, text);
       });
       return [
@@ -29,6 +29,15 @@ export class NotesPanel extends Panel {
       ];
     });
   }
+}
+
+/** The fewer notes there are to choose from, the more kinds of them are told. */
+function notesOf({ model, operation, notes }) {
+  if (operation) return notes;
+  const isLong = model.headlines.rows.length > FEW_NOTES;
+  return isLong && notes.where("kind", "decision").rows.length > 0
+    ? model.decisions
+    : model.headlines;
 }
 
 /** Shows what lasts: a broken law and the faults that the pictures do not name. */
@@ -63,9 +72,16 @@ export class FlightsPanel extends Panel {
       element("h2", `In flight: ${all.length}`),
       listed.map((message) => {
         const doom = message.fate === "dropped" && element("span.alarm", "(will be lost) ");
+        const lie = model.tampering(message) && element("span.alarm", "(altered) ");
         const words = `${model.route(message)} ${message.type} `;
         const glyph = swatch(model.styles.types.of(message.type));
-        const text = element("span.clipped", words, doom, element("span.muted", message.fields));
+        const text = element(
+          "span.clipped",
+          words,
+          lie,
+          doom,
+          element("span.muted", message.fields),
+        );
         return button("button.line", () => view.select({ message }), glyph, text);
       }),
     ]);

@@ -2,14 +2,20 @@
 // gives a new one, so whatever is derived from a model can be cached by its identity.
 
 import { cellStyles, roleStyles, typeStyles } from "./palette.js";
-import { Table, byStart } from "./table.js";
+import { Table, byStart, endOf, groupBy } from "./table.js";
 
 const IN_FRAME = ["messages", "states", "links", "timers", "faults", "operations", "progress"];
 const INTERVALS = [...IN_FRAME, "notes"];
 const NOTES_IN_FRAME = 5;
+export const DECISIVE = ["decision", "fault", "violation"];
 
 /** Above this many peers, all traffic at once is unreadable. */
 const CROWD = 50;
+/** Above this many peers, a role is told by a shape, because its word has no room. */
+const WORDLESS = 24;
+
+/** The longest that a run with file transfers plays at first, in real seconds. */
+const TRANSFER_RUN = 60;
 
 export class Model {
   static parse(replay) {
@@ -30,18 +36,33 @@ export class Model {
     this.rows = rows;
     this.peers = new Map(rows.peers.map((peer) => [peer.id, peer]));
     this.isCrowd = this.peers.size > CROWD;
+    this.hasShapes = this.peers.size > WORDLESS;
     for (const name of INTERVALS) this[name] = new Table(rows[name]);
     this.headlines = this.notes.filter((note) => note.kind !== "step");
+    this.decisions = this.notes.filter((note) => DECISIVE.includes(note.kind));
     this.transfers = this.links.filter((link) => link.kind === "transfer");
     this.topRate = this.transfers.rows.reduce((top, link) => Math.max(top, link.rate), 1);
     this.latency = medianLatency(rows.messages) ?? ((header.end - header.start) / 100 || 1);
+    /** The seconds of the run that one second of playback covers at first. */
+    this.pace = this.latency;
+    if (this.transfers.rows.length > 0)
+      this.pace = Math.max(this.pace, (header.end - header.start) / TRANSFER_RUN);
     // The fields that are drawn on the peers themselves.
     this.roles = this.#firstFields("role");
     this.captions = this.#firstFields("value");
     this.countdowns = this.#firstFields("countdown");
     this.strips = this.#firstFields("cells");
+    this.#assignStyles();
+  }
+
+  #assignStyles() {
     this.styles = { types: typeStyles(), roles: roleStyles(), cells: cellStyles() };
-    for (const message of rows.messages) this.styles.types.of(message.type);
+    for (const message of this.messages.rows) this.styles.types.of(message.type);
+    // The first style is the neutral one, which suits the role that most peers begin with.
+    const firsts = [...groupBy(this.roles.rows, (row) => row.peer).values()].map(([row]) => row);
+    const byRole = [...groupBy(firsts, (row) => row.value).values()];
+    const [[usual] = []] = byRole.sort((a, b) => b.length - a.length);
+    if (usual) this.styles.roles.of(usual.value);
     for (const state of this.roles.rows) this.styles.roles.of(state.value);
     for (const state of this.strips.rows) {
       for (const label of state.value.labels) if (label) this.styles.cells.of(label);
@@ -79,6 +100,19 @@ export class Model {
     const frame = { time: cursor.time, record: cursor.record === Infinity ? null : cursor.record };
     for (const name of IN_FRAME) frame[name] = this[name].at(cursor);
     return { ...frame, notes: this.headlines.latest(cursor, NOTES_IN_FRAME) };
+  }
+
+  /** Returns the note of a fault that changed `message`, such as a Byzantine peer's lie. */
+  tampering(message) {
+    return this.notes.where("kind", "fault").where("cause", message.record).rows[0];
+  }
+
+  /** Returns why `message` was lost. The records call a partition a fault like any other. */
+  loss(message) {
+    const sideOf = (sides, peer) => sides.findIndex((side) => side.includes(peer));
+    const cuts = ({ sides }) => sides && sideOf(sides, message.from) !== sideOf(sides, message.to);
+    const faults = message.reason === "fault" ? this.faults.at(endOf(message)) : [];
+    return faults.find(cuts)?.kind ?? message.reason ?? "unknown";
   }
 
   label(peer) {

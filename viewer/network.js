@@ -26,7 +26,7 @@ export class Network {
     if (view.model.isCrowd) drawLoad(surface, view, places);
     drawLinks(surface, view, places);
     for (const peer of pulledSoFar(view, places)) {
-      surface.path([places.of(peer), places.homes.get(peer)]).stroke(FAINT);
+      surface.path([places.of(peer), places.homes.get(peer)]).stroke(FAINT, 1, [2, 3]);
     }
     (view.operation ? drawHistory : drawTransfers)(surface, view, places);
     drawPeers(surface, view, places);

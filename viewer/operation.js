@@ -1,7 +1,7 @@
 // The panel of one operation. For a lookup it shows the distance at each hop, and the shortlist.
 
 import { Panel, button, element } from "./dom.js";
-import { duration, rounded } from "./format.js";
+import { duration } from "./format.js";
 import { ACCENT, ALARM, MUTED } from "./palette.js";
 import { peerLink } from "./state.js";
 import { groupBy, hasEnded } from "./table.js";
@@ -51,7 +51,7 @@ function distances(view, steps) {
     const [{ distance }, bar] = [rows.at(-1), element("span.bar")];
     bar.style.width = `${(150 * (distance - bottom)) / (top - bottom)}px`;
     const factor = 2 ** (top - distance);
-    const gain = factor >= 1.5 && factor < 1e9 && ` ${rounded(factor)} times closer`;
+    const gain = factor >= 1.5 && factor < 1e9 && ` ${Math.round(factor)} times closer`;
     const power = ["2", element("sup", Number(distance.toFixed(1)))];
     const cell = element("td", bar, power, element("span.muted", gain));
     return element("tr", element("th", `hop ${hop}`), cell);

@@ -39,6 +39,11 @@ export const SHAPES = [
     [-1.2, -0.9],
   ],
 ];
+/** The outline of a Byzantine peer, and of a message that was altered. */
+export const SPIKES = Array.from({ length: 24 }, (_, i) => {
+  const [angle, length] = [(i * Math.PI) / 12, i % 2 ? 1 : 1.3];
+  return [length * Math.sin(angle), length * Math.cos(angle)];
+});
 const GLYPHS = ["●", "◆", "■", "▲", "▼"];
 
 /** Gives each name a style in order of first appearance, so appended rows change no style. */

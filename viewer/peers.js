@@ -1,7 +1,7 @@
 // The peers in the network picture: role, value, timer and faults.
 
 import { clamp } from "./format.js";
-import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER, PLAIN } from "./palette.js";
+import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER, PLAIN, SPIKES } from "./palette.js";
 import { drawStrip } from "./cells.js";
 import { participants } from "./view.js";
 
@@ -16,10 +16,10 @@ export const CONDITIONS = new Map([
 const ROOMY = 25;
 const LABELLED = 10;
 
-const SPIKES = Array.from({ length: 24 }, (_, i) => {
-  const [angle, length] = [(i * Math.PI) / 12, i % 2 ? 1 : 1.3];
-  return [length * Math.sin(angle), length * Math.cos(angle)];
-});
+/** Returns whether `fault` only says that a peer has not started yet. */
+export function isBeforeStart(fault) {
+  return fault.kind === "down" && fault.start === 0 && fault.record === 0;
+}
 
 /** Returns the kinds of fault, out of `CONDITIONS`, that each affected peer has at the cursor. */
 export function conditionsAt({ model, cursor }) {
@@ -46,14 +46,24 @@ export function drawPeers(surface, view, places) {
     (radius < LABELLED ? drawDot : drawDisc)(surface, model, look);
     if (peer === view.peer) surface.shape(point, radius + 8).stroke(ACCENT, 2.5);
     surface.target({ peer }, Math.max(radius, 6), point);
-    if (radius < LABELLED && model.isCrowd && peer !== view.peer) continue;
+    if (radius < LABELLED) {
+      const { x, y } = places.beside(peer);
+      if (!model.isCrowd || peer === view.peer)
+        surface.text(model.label(peer), x, y, { size: 10, halo: true, room: 60 });
+      continue;
+    }
     const field = captions.has(peer) && model.captions.where("peer", peer).rows[0].field;
-    drawWords(surface, model.label(peer), field && `${field} ${captions.get(peer)}`, look);
+    drawWords(
+      surface,
+      model.label(peer),
+      field && `${field} ${captions.get(peer)}`,
+      model.hasShapes ? { ...look, role: null } : look,
+    );
     if (countdowns.has(peer) && !look.faults.includes("down")) {
       drawCountdown(surface, countdowns.get(peer), cursor.time, look);
     }
     if (strips.has(peer) && radius < ROOMY) {
-      const box = { x: point.x - radius, y: point.y - radius - 8, width: 2 * radius, height: 5 };
+      const box = { x: point.x - radius, y: point.y - radius - 9, width: 2 * radius, height: 6 };
       drawStrip(surface, model, strips.get(peer), box);
     }
   }
@@ -67,14 +77,17 @@ export function pulledSoFar(view, places) {
 }
 
 function drawDisc(surface, model, { point, radius, role, faults }) {
-  const { colour } = role === undefined ? PLAIN : model.styles.roles.of(role);
+  const { colour, shape } = role === undefined ? PLAIN : model.styles.roles.of(role);
   if (faults.includes("byzantine")) surface.shape(point, radius, SPIKES).fill(ALARM);
   if (faults.includes("down")) {
     surface.shape(point, radius).fill(PAPER).stroke(MUTED, 1.5);
     surface.cross(point, radius * 0.7, FAINT, 3);
   } else {
     const [width, dashes] = faults.includes("paused") ? [3, [5, 4]] : [0.75, []];
-    surface.shape(point, radius).fill(colour).stroke(MUTED, width, dashes);
+    surface
+      .shape(point, radius, model.hasShapes ? shape : null)
+      .fill(colour)
+      .stroke(MUTED, width, dashes);
   }
 }
 
@@ -101,18 +114,11 @@ function drawWords(surface, label, caption, { point: { x, y }, radius, role, fau
       surface.text(line, x, top + 14 + 12 * i, { size: 10.5, colour, room: (2 - i / 4) * radius });
     });
   } else {
-    const isInside = radius >= LABELLED;
-    const look = {
-      size: 10,
-      bold: true,
-      colour,
-      halo: !isInside,
-      room: isInside ? 2.2 * radius : 60,
-    };
-    surface.text(label, x, isInside ? y : below, look);
-    if (!isInside) return;
-    if (role) surface.text(role, x, below, { size: 9.5, colour, halo: true, room: 64 });
-    if (role) below += 11;
+    surface.text(label, x, y, { size: 10, bold: true, colour, room: 2.2 * radius });
+    if (role) {
+      surface.text(role, x, below, { size: 9.5, colour, halo: true, room: 64 });
+      below += 11;
+    }
   }
   const words = faults.map((kind) => CONDITIONS.get(kind)).join(", ");
   if (words) surface.text(words, x, below, { colour: ALARM, bold: true, halo: true });

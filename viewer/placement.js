@@ -5,14 +5,20 @@
 
 import { clamp } from "./format.js";
 import { between } from "./surface.js";
+import { prefixLength } from "./table.js";
 
 const LARGEST_RADIUS = 34;
 const PULLED_RADIUS = 15;
 const MOST_PULLED = 60;
 
 export class Placement {
+  /** The true positions on the ring, in order, if the peers were spaced evenly. */
+  #turns = [];
+
   constructor(view, width, height) {
-    const peers = [...view.model.peers.values()];
+    let peers = [...view.model.peers.values()];
+    if (view.model.header.layout === "ring" && !view.model.isCrowd)
+      peers = this.#spaceEvenly(peers);
     this.isRound = ["ring", "circle"].includes(view.model.header.layout);
     this.centre = { x: width / 2, y: height / 2 };
     const side = Math.min(width, height);
@@ -27,6 +33,17 @@ export class Placement {
     /** Where the layout puts each peer. */
     this.homes = new Map(peers.map((peer) => [peer.id, { x: xs(peer), y: ys(peer) }]));
     this.pulled = this.#pull(view, width, height);
+  }
+
+  /** Keeps the order on the ring but not the distances, or discs would cover each other. */
+  #spaceEvenly(peers) {
+    const turnOf = ({ x, y }) => (Math.atan2(x - 0.5, 0.5 - y) / (2 * Math.PI) + 1) % 1;
+    const ordered = [...peers].sort((a, b) => turnOf(a) - turnOf(b));
+    this.#turns = ordered.map(turnOf);
+    return ordered.map(({ id }, rank) => {
+      const angle = (2 * Math.PI * (rank + 0.5)) / peers.length;
+      return { id, x: 0.5 + Math.sin(angle) / 2, y: 0.5 - Math.cos(angle) / 2 };
+    });
   }
 
   #scale(peers, axis, length) {
@@ -66,13 +83,23 @@ export class Placement {
     return this.pulled.get(peer) ?? this.homes.get(peer) ?? this.centre;
   }
 
+  /** Returns where a label goes that does not fit into its peer: outside a ring, else below. */
+  beside(peer) {
+    const point = this.of(peer);
+    if (this.isRound) return between(this.centre, point, 1 + (this.radius + 14) / this.reach);
+    return { x: point.x, y: point.y + this.radius + 9 };
+  }
+
   radiusOf(peer) {
     return this.pulled.has(peer) ? PULLED_RADIUS : this.radius;
   }
 
   /** Returns the point `beyond` pixels outside the ring at `key`, clockwise from the top. */
   onRing(key, beyond) {
-    const [angle, distance] = [2 * Math.PI * key, this.reach + beyond];
+    const turns = this.#turns;
+    const turn =
+      turns.length > 0 ? prefixLength(turns, (other) => other < key) / turns.length : key;
+    const [angle, distance] = [2 * Math.PI * turn, this.reach + beyond];
     return {
       x: this.centre.x + distance * Math.sin(angle),
       y: this.centre.y - distance * Math.cos(angle),
@@ -103,7 +130,7 @@ function discRadius(peers, side) {
     const others = peers.filter((other) => other !== peer);
     return Math.min(...others.map((other) => Math.hypot(other.x - peer.x, other.y - peer.y)));
   });
-  return Math.max(7, 0.33 * side * (gaps.sort((a, b) => a - b)[gaps.length >> 1] ?? 1));
+  return Math.max(6, 0.19 * side * (gaps.sort((a, b) => a - b)[gaps.length >> 1] ?? 1));
 }
 
 function separate(points, distance) {

@@ -6,8 +6,7 @@ import { flights } from "./traffic.js";
 
 /** The longest that an idle stretch takes, in real seconds. */
 const IDLE = 0.6;
-/** The longest that a run with file transfers takes at first, in real seconds. */
-const TRANSFER_RUN = 60;
+
 /** A hidden tab gets no frames; its first frame afterwards must not jump. In real seconds. */
 const LONGEST_FRAME = 0.25;
 
@@ -23,9 +22,7 @@ export class Playback {
 
   /** Seconds of the run per real second. At first a median message takes one second. */
   get speed() {
-    const { latency, transfers, header } = this.view.model;
-    const least = transfers.rows.length > 0 ? (header.end - header.start) / TRANSFER_RUN : 0;
-    return Math.max(latency, least) * this.#factor;
+    return this.view.model.pace * this.#factor;
   }
 
   accelerate(factor) {

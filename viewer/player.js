@@ -150,6 +150,7 @@ class Player {
     this.#resizes++;
     // Resizing clears a canvas, which would flicker until the next frame.
     this.#drawPictures();
+    this.#schedule();
   }
 
   #schedule() {
@@ -174,7 +175,8 @@ class Player {
     this.#clock.textContent = seconds(view.cursor.time);
     this.#root.style.setProperty("--diagram", `${SpaceTime.height(view.model)}px`);
     this.#controls.draw(view, this.#playback);
-    for (const panel of [this.#legend, ...this.#panels]) panel.draw(view);
+    for (const panel of [this.#legend, ...this.#panels])
+      panel.draw(view, this.#network.surface.width);
     this.#drawPictures();
     // Rebuilding a panel may remove the focused button, and the keys must keep working.
     if (hadFocus && shadow.activeElement === null) this.#root.focus({ preventScroll: true });

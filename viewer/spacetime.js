@@ -2,14 +2,16 @@
 // What lies after the cursor is pale.
 
 import { clamp, rounded } from "./format.js";
-import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER, PLAIN } from "./palette.js";
-import { CONDITIONS } from "./peers.js";
+import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER, PLAIN, SPIKES } from "./palette.js";
+import { CONDITIONS, isBeforeStart } from "./peers.js";
 import { Surface, between } from "./surface.js";
 import { LOST_AT, isSampled, landing } from "./traffic.js";
 
 const [LEFT, RIGHT, TOP, BOTTOM] = [52, 10, 14, 18];
 const MOST_LANES = 20;
 const MOST_ARROWS = 600;
+const OPAQUE_ARROWS = 120;
+const MOST_RINGS = 60;
 const MOST_NAMED = 24;
 
 export class SpaceTime {
@@ -23,7 +25,9 @@ export class SpaceTime {
   draw(view) {
     const surface = this.surface;
     const { from, to } = view.window;
-    const inWindow = view.messages.during(from, to).filter((row) => view.shows(row));
+    // A message that outlasts the window would be a line without ends.
+    const hasEnd = (row) => row.start >= from || (row.end ?? Infinity) <= to;
+    const inWindow = view.messages.during(from, to).filter((row) => view.shows(row) && hasEnd(row));
     const peers = lanes(view, inWindow);
     const gap = (surface.height - TOP - BOTTOM) / Math.max(peers.length, 1);
     const ys = new Map(peers.map((peer, i) => [peer, TOP + gap * (i + 0.5)]));
@@ -37,10 +41,12 @@ export class SpaceTime {
     drawPartitions(grid);
     drawLifelines(grid);
     drawOperations(grid);
-    drawArrows(
-      grid,
-      inWindow.filter((row) => ys.has(row.from) && ys.has(row.to)),
-    );
+    const arrows = inWindow.filter((row) => ys.has(row.from) && ys.has(row.to));
+    const isBusy = !view.operation && arrows.length > OPAQUE_ARROWS;
+    const transfers = isBusy ? view.model.transfers.during(from, to) : [];
+    if (transfers.length > 0) drawTransferArrows(grid, transfers);
+    else
+      surface.faded(clamp(OPAQUE_ARROWS / arrows.length, 0.35, 1), () => drawArrows(grid, arrows));
     drawMarks(grid);
     const now = x(view.cursor.time);
     surface.faded(0.6, () => surface.box(now, 0, surface.width - now, surface.height, PAPER));
@@ -77,7 +83,7 @@ function drawLifelines({ surface, view: { model }, from, to, gap, ys, x, span })
   const thickness = clamp(gap / 3, 2, 7);
   const name = (text, [left, right], y, colour) => {
     const look = { size: 9.5, align: "left", colour, room: right - left - 4, halo: true };
-    if (gap >= 18) surface.text(text, left + 2, y - thickness / 2 - 6, look);
+    if (gap >= 16) surface.text(text, left + 2, y - thickness / 2 - 6, look);
   };
   for (const [peer, y] of ys) {
     surface.box(x(from), y - 0.5, x(to) - x(from), 1, FAINT);
@@ -91,6 +97,7 @@ function drawLifelines({ surface, view: { model }, from, to, gap, ys, x, span })
     const [left, right] = span(fault);
     for (const y of fault.peers.filter((peer) => ys.has(peer)).map((peer) => ys.get(peer))) {
       if (fault.kind === "down") surface.box(left, y - 4, right - left, 8, PAPER);
+      if (isBeforeStart(fault)) continue;
       const dashes = { down: [2, 4], paused: [8, 4], byzantine: [] }[fault.kind];
       surface
         .path([
@@ -105,7 +112,11 @@ function drawLifelines({ surface, view: { model }, from, to, gap, ys, x, span })
 
 /** Draws the history: each operation as a bar from its call to its result. */
 function drawOperations({ surface, view, from, to, gap, ys, span }) {
-  const operations = view.operation ? [view.operation] : view.model.operations.during(from, to);
+  // A protocol's own operations, such as a term of office, overlap and would hide the roles.
+  const isHistory = (row) => row.name.startsWith("ask ") || row.impossible;
+  const operations = view.operation
+    ? [view.operation]
+    : view.model.operations.during(from, to).filter(isHistory);
   for (const row of operations.filter(({ peer }) => ys.has(peer)).slice(0, MOST_ARROWS)) {
     const [[left, right], y] = [span(row), ys.get(row.peer) + clamp(gap / 5, 2, 6)];
     const colour = row.impossible ? ALARM : ACCENT;
@@ -129,6 +140,7 @@ function drawArrows({ surface, view, ys, x }, messages) {
     const head = { x: x(end), y: tail.y + (ys.get(message.to) - tail.y) * share };
     const dashes = message.duplicate || message.end === null ? [4, 3] : [];
     surface.path([tail, head]).stroke(colour, message === view.message ? 3.5 : 1.1, dashes);
+    if (view.model.tampering(message)) surface.shape(head, 5.5, SPIKES).fill(ALARM);
     if (message.fate === "dropped") surface.cross(head, 3, ALARM, 1.5);
     if (message.fate === "received") surface.shape(head, 2.8, shape).fill(colour);
     surface.target({ message }, 5, tail, head);
@@ -140,14 +152,29 @@ function drawArrows({ surface, view, ys, x }, messages) {
   }
 }
 
+/** Draws the data that moves in a swarm, which its many small messages would hide. */
+function drawTransferArrows({ surface, view, ys, x }, transfers) {
+  const isOwn = (link) => view.peer === null || link.from === view.peer || link.to === view.peer;
+  const links = transfers.filter((link) => ys.has(link.from) && ys.has(link.to) && isOwn(link));
+  surface.faded(0.6, () => {
+    for (const link of links.filter((row) => isSampled(row, MOST_ARROWS / links.length))) {
+      const head = { x: x(link.end ?? view.model.header.end), y: ys.get(link.to) };
+      surface.arrow({ x: x(link.start), y: ys.get(link.from) }, head, ACCENT);
+    }
+  });
+  const hint = "transfers only: zoom in or hide types to see messages";
+  surface.text(hint, LEFT + 4, 7, { size: 10, colour: MUTED, align: "left", optional: true });
+}
+
 /** Marks decisions and broken laws on the lines. */
 function drawMarks({ surface, view, from, to, gap, ys, x }) {
-  for (const note of view.model.headlines.during(from, to)) {
+  const notes = (view.operation ? view.notes : view.model.decisions).during(from, to);
+  for (const note of notes) {
     const [left, y] = [x(note.start), ys.get(note.peer)];
     if (note.kind === "violation") {
       surface.box(left - 1.5, 0, 3, surface.height - BOTTOM, ALARM);
       surface.text("law broken", left - 5, 7, { colour: ALARM, bold: true, align: "right" });
-    } else if (note.kind === "decision" && y !== undefined) {
+    } else if (note.kind === "decision" && y !== undefined && notes.length <= MOST_RINGS) {
       surface
         .shape({ x: left, y }, Math.min(4, gap / 3))
         .fill(PAPER)

@@ -1,8 +1,8 @@
 // The state panel: all peers side by side up to 12, and otherwise one. The last change is marked.
 
-import { cellNumbers, cellRange, cellRow } from "./cells.js";
+import { CellColumns } from "./cells.js";
 import { Panel, button, element } from "./dom.js";
-import { seconds, shortened } from "./format.js";
+import { clamp, seconds, shortened } from "./format.js";
 import { CONDITIONS, conditionsAt } from "./peers.js";
 import { groupBy } from "./table.js";
 
@@ -14,25 +14,28 @@ export class StatePanel extends Panel {
     super("section.state");
   }
 
-  draw(view) {
+  /** `width` is the room for the panel, in pixels. */
+  draw(view, width) {
     const { model, cursor } = view;
     const isFew = model.peers.size <= SIDE_BY_SIDE;
-    const one = view.peer ?? view.operation?.peer ?? model.peers.keys().next().value;
-    const table = isFew ? model.states : model.states.where("peer", one);
-    const rows = table.at(cursor).filter((row) => row.kind !== "countdown");
+    const chosen = view.peer ?? view.operation?.peer ?? null;
     // Cells are compact enough to compare across more peers than other fields.
-    const strips = isFew || model.isCrowd ? [] : model.strips.at(cursor);
-    const faults = model.faults.at(cursor);
-    this.update([model, view.peer, one, ...faults, ...rows, ...strips], () => {
+    const hasStrips = !isFew && !model.isCrowd && chosen === null && model.strips.rows.length > 0;
+    const one = isFew || hasStrips ? null : (chosen ?? model.peers.keys().next().value);
+    const many = isFew ? model.states : model.strips;
+    const table = one === null ? many : model.states.where("peer", one);
+    const rows = table.at(cursor).filter((row) => row.kind !== "countdown");
+    this.update([model, width, view.peer, one, ...model.faults.at(cursor), ...rows], () => {
       if (model.states.rows.length === 0) return null;
       const look = { view, last: rows.at(-1)?.start, conditions: conditionsAt(view) };
-      const all = [...model.peers.keys()];
+      look.cellsAcross = clamp(Math.floor((width - 270) / 24), 5, 24);
+      const isListed = (peer) => isFew || many.where("peer", peer).rows.length > 0;
+      const peers = [...model.peers.keys()].filter(isListed);
       return [
-        element("h2", isFew ? "State" : `State of ${model.label(one)}`),
-        isFew ? comparison(look, all, rows) : fieldList(look, rows),
+        element("h2", one === null ? "State" : `State of ${model.label(one)}`),
+        one === null ? comparison(look, peers, rows) : fieldList(look, rows),
         isFew && view.peer !== null && selectedParts(look, rows),
         lastChange(look, table, rows),
-        strips.length > 0 && [element("h2", "All peers"), comparison(look, all, strips)],
       ];
     });
   }
@@ -48,31 +51,48 @@ function comparison(look, peers, rows) {
   const { view, conditions } = look;
   const columns = fieldsOf(view, rows).map(([field, states]) => {
     const cells = states.filter((row) => row.kind === "cells").map((row) => row.value);
-    const range = cells.length > 0 && cellRange(cells);
-    return { field, range, byPeer: groupBy(states, (row) => row.peer) };
+    const aligned = cells.length > 0 && new CellColumns(field, cells, look.cellsAcross);
+    return { field, aligned, usual: majority(states), byPeer: groupBy(states, (row) => row.peer) };
   });
   // Rows of cells are wide, and would push the short fields out of sight.
-  columns.sort((a, b) => Boolean(a.range) - Boolean(b.range));
-  const head = columns.map(({ field, range }) =>
-    element("th", field, range && element("div", cellNumbers(range))),
+  columns.sort((a, b) => Boolean(a.aligned) - Boolean(b.aligned));
+  const head = columns.map(({ field, aligned }) =>
+    element("th", field, aligned && element("div", aligned.heading())),
   );
   const body = peers.map((peer) => {
     const faults = conditions.get(peer) ?? [];
     const words = faults.map((kind) => element("span.alarm", ` ${CONDITIONS.get(kind)}`));
-    const cells = columns.map(({ range, byPeer }) => {
+    const cells = columns.map(({ aligned, usual, byPeer }) => {
       const own = byPeer.get(peer) ?? [];
-      return marked(look, own, "td", own.length > 0 && summary(look, own, range));
+      const differs = usual !== undefined && own[0]?.kind === "value" && own[0].value !== usual;
+      return marked(
+        look,
+        own,
+        differs ? "td.differs" : "td",
+        own.length > 0 && summary(look, own, aligned),
+      );
     });
     const name = element("th", peerLink(view, peer), words);
     return element(faults.includes("down") ? "tr.down" : "tr", name, cells);
   });
-  return element("div.wide", element("table", element("tr", element("th"), head), body));
+  const table = element("table", element("tr", element("th"), head), body);
+  const key =
+    table.querySelector(".differs") &&
+    element("p.muted", element("span.differs", "Underlined"), ": differs from most peers");
+  return [element("div.wide", table), key];
+}
+
+/** Returns the value that more than half of the peers have, if there is one. */
+function majority(states) {
+  const groups = [...groupBy(states, (row) => row.value)];
+  return groups.find(([, rows]) => rows.length > states.length / 2)?.[0];
 }
 
 /** Shows a field in one line. Tables and trees in several parts are counted. */
-function summary({ view }, rows, range) {
-  const [{ kind, value }] = rows;
-  if (kind === "cells") return cellRow(view.model, value, range || cellRange([value]));
+function summary({ view, cellsAcross }, rows, aligned) {
+  const [{ field, kind, value }] = rows;
+  if (kind === "cells")
+    return (aligned || new CellColumns(field, [value], cellsAcross)).row(view.model, value);
   if (kind === "tree") return `${rows.length} nodes`;
   if (kind === "buckets") {
     const peers = rows.flatMap((row) => row.value.peers);
@@ -135,7 +155,7 @@ function marked({ last }, rows, selector, ...children) {
 }
 
 function lastChange({ view: { model }, last }, table, rows) {
-  if (last === undefined) return element("p.muted", "Nothing is shown yet.");
+  if (last === undefined) return element("p.muted", "No state is recorded for this moment.");
   const peer = rows.at(-1).peer;
   const changed = rows.filter((row) => row.start === last && row.peer === peer);
   const earlier = table.during(last, last).filter((row) => row.peer === peer && row.end === last);

@@ -3,10 +3,10 @@
 // One handler writes several records: its input, then what it sent, decided and changed. A stop is
 // the last of them, so that a step never shows half of a handler's work.
 
+import { DECISIVE } from "./model.js";
 import { endOf, prefixLength, startOf } from "./table.js";
 
 const INPUT_NOTES = ["command", "fault"];
-const DECISIVE_NOTES = ["decision", "fault", "violation"];
 
 export class Stops {
   /** Finds the stops that the filters of `view` leave. */
@@ -56,8 +56,8 @@ function marks(view) {
     mark(endOf(message), message.fate === "received", view.shows(message));
   }
   for (const note of view.notes.rows) {
-    const isDecision = DECISIVE_NOTES.includes(note.kind);
-    mark(startOf(note), INPUT_NOTES.includes(note.kind), true, isDecision);
+    const isDecision = DECISIVE.includes(note.kind);
+    mark(startOf(note), INPUT_NOTES.includes(note.kind) && note.cause === null, true, isDecision);
   }
   if (operation) {
     for (const row of view.progress.rows) mark(startOf(row), false, true, true);

@@ -1,7 +1,7 @@
 // Messages, transfers and links in the network picture.
 
-import { rate, shortened } from "./format.js";
-import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER } from "./palette.js";
+import { clamp, rate, shortened } from "./format.js";
+import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER, SPIKES } from "./palette.js";
 import { between } from "./surface.js";
 import { hasEnded, hasStarted } from "./table.js";
 
@@ -42,19 +42,32 @@ export function flights(view) {
 
 export function drawMessages(surface, view, places) {
   const all = flights(view);
-  if (all.length > MOST_TRAILS) return drawSwarm(surface, view, places, all);
+  // Among file transfers, the arrows tell the story and the single messages would hide it.
+  const isSharing = !view.operation && view.model.transfers.at(view.cursor).length > 0;
+  if (all.length > (isSharing ? MOST_LABELS : MOST_TRAILS)) {
+    return surface.faded(isSharing ? 0.4 : 1, () => drawSwarm(surface, view, places, all));
+  }
   const hasLabels = all.length <= MOST_LABELS;
   for (const { message, share, isLost } of all) {
     const [from, to] = places.lane(message.from, message.to, message.duplicate ? 12 : 4);
     const [point, style] = [between(from, to, share), view.model.styles.types.of(message.type)];
     surface.faded(0.45, () => surface.path([from, point]).stroke(style.colour, 1.5));
+    const isAltered = !isLost && view.model.tampering(message) !== undefined;
+    if (isAltered) surface.shape(point, 9.5, SPIKES).fill(ALARM);
     if (isLost) surface.cross(point, 5);
     else surface.shape(point, 6, style.shape).fill(style.colour).stroke(PAPER);
     if (message === view.message) surface.shape(point, 11).stroke(INK, 2);
     surface.target({ message }, 11, point);
-    const text = isLost ? (message.reason ?? "lost") : message.type;
-    const look = { size: 10, colour: isLost ? ALARM : INK, halo: true, optional: true };
-    if (isLost || hasLabels) surface.text(shortened(text, 24), point.x, point.y + 14, look);
+    const text = isLost
+      ? `lost: ${view.model.loss(message)}`
+      : `${isAltered ? "altered " : ""}${message.type}`;
+    const look = {
+      size: 10,
+      colour: isLost || isAltered ? ALARM : INK,
+      halo: true,
+      optional: true,
+    };
+    if (isLost || hasLabels) surface.text(shortened(text, 24), point.x, point.y + 17, look);
   }
 }
 
@@ -62,7 +75,7 @@ export function drawMessages(surface, view, places) {
 function drawSwarm(surface, view, places, all) {
   for (const { message, share, isLost } of all) {
     if (!isSampled(message, MOST_DOTS / all.length)) continue;
-    const point = between(places.of(message.from), places.of(message.to), share);
+    const point = between(...places.lane(message.from, message.to), share);
     const { colour } = view.model.styles.types.of(message.type);
     if (isLost) surface.cross(point, 2, ALARM, 1);
     else surface.box(point.x - 1.5, point.y - 1.5, 3, 3, colour);
@@ -93,7 +106,7 @@ export function drawTransfers(surface, view, places) {
   const links = view.model.transfers.at(view.cursor);
   const isSelected = (link) => link.from === view.peer || link.to === view.peer;
   for (const link of links.slice(0, MOST_DOTS)) {
-    const width = 1 + (places.radius / 2.5) * (link.rate / view.model.topRate);
+    const width = 1 + clamp(places.radius / 2.5, 2, 8) * (link.rate / view.model.topRate);
     const [from, to] = places.lane(link.from, link.to, width / 2 + 1);
     const alpha = view.peer === null || isSelected(link) ? 0.55 : 0.12;
     surface.faded(alpha, () => surface.arrow(from, to, ACCENT, width));

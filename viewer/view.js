@@ -5,7 +5,7 @@ import { clamp } from "./format.js";
 import { Stops, stopAfter, stopBefore } from "./stops.js";
 import { endOf, startOf } from "./table.js";
 
-/** The width of the space-time diagram, in median latencies. */
+/** The width of the space-time diagram, in seconds of playback at the initial speed. */
 const SPAN = 24;
 /** A run with at most this many messages fits into the space-time diagram whole. */
 const SHORT_RUN = 60;
@@ -119,7 +119,7 @@ export class View {
     const margin = Math.max((end - start) / 40, this.model.latency / 4);
     const whole = end - start + 2 * margin;
     const isWhole = this.operation || this.messages.rows.length <= SHORT_RUN;
-    const span = Math.min(whole, (isWhole ? whole : SPAN * this.model.latency) / this.zoom);
+    const span = Math.min(whole, (isWhole ? whole : SPAN * this.model.pace) / this.zoom);
     const time = this.cursor.time;
     const first = time < start - margin || time > end + margin ? time - span / 2 : null;
     const from = first ?? clamp(time - span * 0.6, start - margin, end + margin - span);
