@@ -288,6 +288,7 @@ fn the_demo_ends_and_leaves_what_it_says() {
         "real/node-4.jsonl",
         "simulated/records/000000.parquet",
         "simulated/summary.json",
+        "replay.html",
     ] {
         assert!(
             left.iter()
@@ -305,6 +306,9 @@ fn the_demo_ends_and_leaves_what_it_says() {
         text.contains("real") && text.contains("simulated") && text.contains("identical"),
         "a second time, for people: {text}"
     );
+    assert!(text.contains("Open peerglass-demo/replay.html"), "{text}");
+    let page = String::from_utf8(home.read("peerglass-demo/replay.html")).unwrap();
+    assert!(page.contains("\"transfer\",") && page.contains("crashes"));
 }
 
 #[test]

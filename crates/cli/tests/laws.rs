@@ -120,8 +120,8 @@ fn a_hunt_leaves_a_small_case_that_breaks_the_same_law_again() {
     breaks(&again);
     let again = again.json();
     assert_eq!(again["violation"], case["violation"]);
-    // So does the file with nothing but --check, recorded or not; the last record is that of the
-    // violation.
+    // So does the file with nothing but --check, recorded or not; only the record that reports
+    // the violation follows it.
     let recorded = home.run(&["sim", file, "--check", "--out", "run", "--json"]);
     breaks(&recorded);
     assert_eq!(recorded.json(), again);
@@ -129,9 +129,15 @@ fn a_hunt_leaves_a_small_case_that_breaks_the_same_law_again() {
         .unwrap()
         .len();
     assert_eq!(
-        Some(records - 1),
+        Some(records - 2),
         case["violation"]["record"].as_u64(),
-        "nothing follows the violation"
+        "the run stops at the violation"
+    );
+    let last = format!("seq == {}", records - 1);
+    let last = home.run(&["inspect", "run", "--filter", &last]).fine().out;
+    assert!(
+        last.contains("law_broken") && last.contains("`values`"),
+        "{last}"
     );
     let summary: serde_json::Value =
         serde_json::from_slice(&home.read("run/summary.json")).unwrap();

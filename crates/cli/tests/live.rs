@@ -131,6 +131,35 @@ fn a_running_node_tells_how_it_stands_and_what_happens() {
 }
 
 #[test]
+fn the_control_port_streams_the_rows_of_a_replay() {
+    let (here, there) = (Home::new(), Home::new());
+    let (sharer, control, shared) = observed(&here, &[]);
+    let foreign = "GET /replay HTTP/1.1\r\nHost: example.org\r\n\r\n";
+    assert!(asked(&control, foreign).starts_with("HTTP/1.1 403"));
+    assert!(get(&control, "/replay?capture=wire").starts_with("HTTP/1.1 400"));
+
+    // HTTP/1.0 has no chunks, so the body is plain lines.
+    let mut stream = TcpStream::connect(&control).unwrap();
+    stream.set_read_timeout(Some(LIMIT)).unwrap();
+    write!(stream, "GET /replay HTTP/1.0\r\nHost: {control}\r\n\r\n").unwrap();
+    let lines = BufReader::new(stream).lines().map_while(Result::ok);
+    let lines = lines.skip_while(|line| !line.starts_with('{'));
+    let mut lines = lines.map(|line| serde_json::from_str::<Value>(&line).unwrap());
+    assert_eq!(lines.next().unwrap()["format"], "peerglass-replay");
+    there
+        .run(&[&["get", field(&shared, "ticket"), "-o", "copy"], &ALONE[..]].concat())
+        .fine();
+    sharer.interrupt().fine();
+    let rows: Vec<Value> = lines.collect();
+    let count = |column: &str, value: &str| {
+        let rows = rows.iter().filter(|line| line["row"][column] == value);
+        rows.count()
+    };
+    assert_eq!(count("type", "BLOCK"), 4);
+    assert!(count("kind", "connection") > 0 && count("label", "p1") > 0);
+}
+
+#[test]
 fn watching_leaves_a_recording_as_it_is() {
     let (here, there) = (Home::new(), Home::new());
     let (sharer, control, shared) = observed(&here, &["--record", "run", "--capture", "summary"]);

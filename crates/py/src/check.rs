@@ -171,7 +171,7 @@ impl Students {
         found.set_item("complete", report.is_complete)?;
         found.set_item("rested", explored.has_rested)?;
         if let Some(broken) = report.broken {
-            crate::found::record(self, &broken.path, &explored.details, folder)?;
+            crate::found::record(self, &broken.path, &explored.details, &broken.says, folder)?;
             found.set_item("says", broken.says)?;
             found.set_item("surprises", broken.surprises)?;
             found.set_item("path", self.path(py, &broken.path, &explored.details)?)?;

@@ -9,6 +9,7 @@ use peerglass_check::path::Detail;
 use peerglass_check::{Moment, Surprise, path};
 use peerglass_core::codec::Codec;
 use peerglass_core::{Acquaintances, Peer, Show, Shown, Time};
+use peerglass_trace::replay::COUNTEREXAMPLE;
 use peerglass_trace::{Capture, Cause, DropCause, Journal, RunHeader, What};
 use pyo3::prelude::*;
 
@@ -22,11 +23,12 @@ use crate::subject::Wire;
 /// Between two events. The checker knows their order, and no times.
 const STEP: Duration = Duration::from_millis(1);
 
-/// Records `path` into `folder`.
+/// Records `path` into `folder`, followed by what it `says` of the violation.
 pub(crate) fn record(
     system: &Students,
     path: &[Moment<Students>],
     details: &[Detail],
+    says: &str,
     folder: &Path,
 ) -> PyResult<()> {
     let doing = || format!("record into {}", folder.display());
@@ -52,6 +54,12 @@ pub(crate) fn record(
             run.state(&system.class, moment, cause)?;
         }
     }
+    let last = Peer(path.last().map_or(0, |moment| moment.peer as u32));
+    run.journal
+        .note(run.now, last, Cause::NONE, |_| What::Fault {
+            name: COUNTEREXAMPLE,
+            detail: says.to_owned().into(),
+        });
     run.journal.finish().map_err(|why| raise(&doing(), &why))
 }
 

@@ -243,7 +243,7 @@ impl Recorded {
             .window(window_end(start)?, window_end(end)?)
             .filter(parse(filter)?)
             .operation(operation);
-        let replay = py.detach(|| self.kept().replay(selection));
+        let replay = py.detach(|| peerglass_runs::replay_of(&self.kept(), selection));
         replay
             .map(Replay)
             .map_err(|why| raise("build the replay", &*why))

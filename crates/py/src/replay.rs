@@ -51,11 +51,12 @@ impl Replay {
 
 impl Replay {
     /// Builds the replay of a simulation in progress.
-    pub(crate) fn of_records(header: &RunHeader, records: &[Record]) -> PyResult<Self> {
+    pub(crate) fn of_records<'a>(
+        header: &RunHeader,
+        mut records: impl Iterator<Item = &'a Record>,
+    ) -> PyResult<Self> {
         let mut builder = Builder::new(header, Selection::default());
-        let added = records
-            .iter()
-            .try_for_each(|record| builder.add(&record.view()));
+        let added = records.try_for_each(|record| builder.add(&record.view()));
         let built = added.and_then(|()| builder.finish());
         built
             .map(Self)

@@ -9,6 +9,7 @@ use peerglass_lab::expect::{Expectation, Unmet};
 use peerglass_lab::laws::Laws;
 use peerglass_lab::subject::row;
 use peerglass_lab::{Findings, Runner, Scenario, memory};
+use peerglass_runs::ViolationRecord;
 use peerglass_trace::{Capture, Recorder, RunHeader};
 use pyo3::exceptions::PyUserWarning;
 use pyo3::prelude::*;
@@ -190,6 +191,9 @@ fn run(
     });
     let is_cut_short =
         stopped.is_some() || violation.is_some() || class.is_some_and(Class::has_raised);
+    violation
+        .iter()
+        .for_each(|violation| run.violation.set(violation));
     run.finish(!is_cut_short)?;
     match stopped {
         Some(error) => Err(error),
@@ -205,6 +209,7 @@ pub(crate) fn header(scenario: &Scenario, seed: u64) -> RunHeader {
 pub(crate) struct Begun {
     pub(crate) runner: Box<dyn Runner>,
     pub(crate) folder: PathBuf,
+    pub(crate) violation: ViolationRecord,
     expected: Vec<Expectation>,
 }
 
@@ -231,13 +236,19 @@ impl Begun {
         let writable = file.as_ref().filter(|_| class.is_none());
         let text = writable.and_then(|file| file.text(&scenario, seed));
         let expected = scenario.expect.clone();
+        let violation = ViolationRecord::new(&scenario);
         let runner = scenario
-            .start(seed, wrap(Box::new(recording)), laws.as_ref())
+            .start(
+                seed,
+                wrap(violation.recorder(Box::new(recording))),
+                laws.as_ref(),
+            )
             .map_err(|why| raise("set up the scenario", &why))?;
         file.map_or(Ok(()), |file| file.replace(text))?;
         Ok(Self {
             runner,
             folder: folder.to_owned(),
+            violation,
             expected,
         })
     }

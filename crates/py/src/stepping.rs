@@ -220,7 +220,11 @@ impl Stepper {
     /// Returns the violation of a Python protocol's invariant, if there is one.
     fn violation(&self) -> PyResult<Option<String>> {
         let mut run = self.running()?;
-        Ok(controls(&mut run)?.violation().map(ToString::to_string))
+        let violation = controls(&mut run)?.violation().cloned();
+        violation
+            .iter()
+            .for_each(|violation| run.violation.set(violation));
+        Ok(violation.map(|violation| violation.to_string()))
     }
 
     /// Evaluates the laws of a built-in protocol in `world`, and returns the first violation.
@@ -240,6 +244,7 @@ impl Stepper {
             expected: breach.expected,
             found: breach.found,
         };
+        self.running()?.violation.set(&violation);
         Ok(Some(violation.to_string()))
     }
 
@@ -302,7 +307,12 @@ impl Stepper {
 
     /// Returns the replay of all records so far.
     fn replay(&self) -> PyResult<Replay> {
-        Replay::of_records(&self.header, self.observed.borrow().history()?)
+        let (observed, run) = (self.observed.borrow(), self.run.try_borrow());
+        let records = observed.history()?;
+        let violation = run
+            .ok()
+            .and_then(|run| run.as_ref()?.violation.record(records.len() as u64));
+        Replay::of_records(&self.header, records.iter().chain(&violation))
     }
 }
 

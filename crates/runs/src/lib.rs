@@ -32,6 +32,7 @@
 mod error;
 mod outcome;
 mod real;
+mod replay;
 mod rows;
 
 use std::path::{Path, PathBuf};
@@ -51,6 +52,8 @@ use peerglass_record::{Capture, Counting, Off, Recorder, RunHeader};
 pub use error::RunError;
 pub use outcome::{Broken, Outcome};
 pub use real::{MOST as MOST_REAL, RealOutcome, run_real};
+#[doc(hidden)]
+pub use replay::{ViolationRecord, replay_of};
 pub use rows::Rows;
 
 use error::{Doing, Input};
@@ -254,6 +257,11 @@ impl Job<'_> {
     ) -> Result<Outcome, RunError> {
         let (began, file) = (Instant::now(), scenario.origin.file.clone());
         let expected = scenario.expect.clone();
+        let ending = ViolationRecord::new(&scenario);
+        let recorder = match laws {
+            Some(_) => ending.recorder(recorder),
+            None => recorder,
+        };
         let mut run = scenario
             .start(self.seed, recorder, laws)
             .blaming_input(|| format!("set up the scenario {}", file.display()))?;
@@ -262,6 +270,7 @@ impl Job<'_> {
             (self.progress)(now);
             true
         });
+        violation.iter().for_each(|violation| ending.set(violation));
         let summary = run.findings();
         let unmet = unmet(&expected, &summary)
             .blaming_input(|| format!("hold the run against [[expect]] of {}", file.display()))?;

@@ -3,4 +3,5 @@
 mod cells;
 mod exports;
 mod released;
+mod replay;
 mod round_trip;

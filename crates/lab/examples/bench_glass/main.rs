@@ -7,9 +7,11 @@
 //!
 //! `cargo run --release -p peerglass-lab --example bench_glass [PEERS...]`
 //!
-//! Two more questions have words of their own: `topology [PEERS...]`, how long it takes to say who
-//! knows whom; `records N`, what a run of so many records takes in memory, and how fast it answers.
+//! Three more questions have words of their own: `topology [PEERS...]`, how long it takes to say who
+//! knows whom; `records N`, what a run of so many records takes in memory, and how fast it answers;
+//! `replay [PEERS...]`, how long it takes to build the largest replay.
 
+mod replay;
 mod topology;
 
 #[path = "../bench_sim/measured.rs"]
@@ -64,6 +66,7 @@ fn main() {
         Some("topology") => or(&[10_000, 1_000_000])
             .into_iter()
             .for_each(topology::measure),
+        Some("replay") => or(&[1_000]).into_iter().for_each(replay::measure),
         Some("records") => or(&[100_000_000]).into_iter().for_each(long),
         _ => or(&[100, 1_000, 10_000]).into_iter().for_each(measure),
     }

@@ -119,6 +119,22 @@ impl Scenario {
     }
 }
 
+impl Scenario {
+    /// Returns a function that gives the first `[[group]]` of which a peer is a member.
+    #[doc(hidden)]
+    pub fn group_of_peers(&self, seed: u64) -> impl Fn(Peer) -> Option<String> + use<> {
+        let casts = Casts::new(self, seed);
+        let names = self.group.iter().map(|group| &group.name);
+        let groups: Vec<_> = names
+            .map(|name| (name.clone(), casts.group(name)))
+            .collect();
+        move |peer| {
+            let first = groups.iter().find(|(_, members)| members.contains(peer));
+            first.map(|(name, _)| name.clone())
+        }
+    }
+}
+
 /// All groups of a scenario, resolved.
 #[derive(Clone, Debug)]
 pub(crate) struct Casts {

@@ -25,7 +25,8 @@ const INDEX: &str = "A peerglass node.\n\n\
     /metrics    counts for Prometheus\n\
     /topology   routing table and connections, as node-link JSON\n\
     /records    every record from now on, as JSON Lines; ?capture=operations, summary or full, \
-    &filter=FILTER\n\n\
+    &filter=FILTER\n\
+    /replay     the same as the live rows of a replay, with the same options\n\n\
     Look at it with: peerglass inspect --live ADDRESS\n";
 
 /// Answers one request.
@@ -58,10 +59,12 @@ async fn route(request: &Parts, node: &Node, streams: Streams) -> Result<Respons
             "application/json",
             topology::of(&node.status().await?, &node.contacts().await?).to_string(),
         ),
-        "/records" => match watching::Asked::from_query(request.uri.query().unwrap_or_default()) {
-            Ok(asked) => watching::stream(node, asked, streams).await?,
-            Err(why) => refuse(StatusCode::BAD_REQUEST, &why),
-        },
+        path @ ("/records" | "/replay") => {
+            match watching::Asked::from_query(request.uri.query().unwrap_or_default()) {
+                Ok(asked) => watching::stream(node, asked, path == "/replay", streams).await?,
+                Err(why) => refuse(StatusCode::BAD_REQUEST, &why),
+            }
+        }
         _ => refuse(
             StatusCode::NOT_FOUND,
             "there is nothing of this name: / tells what there is",

@@ -7,6 +7,7 @@
 //! | `/metrics` | counters for Prometheus, as OpenMetrics text |
 //! | `/topology` | routing table and connections, as node-link JSON |
 //! | `/records?capture=…&filter=…` | a stream of all new records, as JSON Lines, until the connection closes |
+//! | `/replay?capture=…&filter=…` | the same as the live rows of a replay |
 //!
 //! Nothing can be changed through the port, and it is intended for the local machine. A web page
 //! must not be able to read it through DNS rebinding or to keep it busy, so the host of a request

@@ -1,8 +1,8 @@
-//! The stream of records: JSON Lines, as a file of records is, from now on.
+//! The streams of a node, as JSON Lines from now on: its records, or the rows of its replay.
 //!
 //! A client that reads too slowly fills its connection, then its queue; from then on records are
 //! left out, and in their place stands a record of kind `fault` called `records_lost` that says how
-//! many.
+//! many. A replay ends with that record, because its open rows might never be closed.
 
 use std::convert::Infallible;
 use std::sync::atomic::Ordering;
@@ -14,6 +14,7 @@ use http_body_util::{BodyExt, StreamBody};
 use hyper::body::Frame;
 use hyper::{Response, StatusCode};
 use peerglass_core::Time;
+use peerglass_trace::replay::{LiveRows, Selection};
 use peerglass_trace::{Capture, Filter, Record, RunHeader, What, json};
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use tokio::sync::mpsc;
@@ -100,6 +101,7 @@ fn encoded(text: &str) -> String {
 pub(super) async fn stream(
     node: &Node,
     asked: Asked,
+    as_replay: bool,
     streams: Streams,
 ) -> Result<Response<Body>, Stopped> {
     let Some(mut records) = node.watch(asked.capture).await? else {
@@ -108,8 +110,17 @@ pub(super) async fn stream(
             "too many watch this node already: try again later",
         ));
     };
-    let mut header = RunHeader::node(&node.inner.network.to_string(), 0).to_json();
-    header.push('\n');
+    let header = RunHeader::node(&node.inner.network.to_string(), 0);
+    let (mut encoder, header) = if as_replay {
+        let mut rows = LiveRows::new(&header, Selection::default().filter(asked.filter));
+        let document = rows.take();
+        (Encoder::Replay(Box::new(rows)), document)
+    } else {
+        (
+            Encoder::Records(asked.filter),
+            (header.to_json() + "\n").into_bytes(),
+        )
+    };
     streams.store(true, Ordering::Relaxed);
     let (pieces, lines) = mpsc::channel(1);
     tokio::spawn(async move {
@@ -120,7 +131,7 @@ pub(super) async fn stream(
                 break;
             }
             next = tokio::select! {
-                next = piece(&mut records, asked.filter.as_ref()) => next,
+                next = piece(&mut records, &mut encoder) => next,
                 () = pieces.closed() => None,
             };
         }
@@ -139,45 +150,70 @@ pub(super) async fn stream(
     ))
 }
 
-/// The next lines; `None` when the node stops.
-async fn piece(records: &mut mpsc::Receiver<Watched>, filter: Option<&Filter>) -> Option<Bytes> {
+/// The next lines; `None` when the node stops or the stream has ended.
+async fn piece(records: &mut mpsc::Receiver<Watched>, encoder: &mut Encoder) -> Option<Bytes> {
     let (mut lines, mut batch) = (Vec::new(), Vec::new());
     while lines.is_empty() {
-        if records.recv_many(&mut batch, PIECE).await == 0 {
+        if matches!(encoder, Encoder::Ended) || records.recv_many(&mut batch, PIECE).await == 0 {
             return None;
         }
         for watched in batch.drain(..) {
-            put(&mut lines, watched, filter);
+            encoder.put(&mut lines, watched);
         }
     }
     Some(lines.into())
 }
 
-fn put(lines: &mut Vec<u8>, watched: Watched, filter: Option<&Filter>) {
-    let record = match watched {
-        Watched::Record(record) if filter.is_none_or(|filter| filter.matches(&record.view())) => {
-            *record
-        }
-        Watched::Record(_) => return,
-        Watched::Lost { records, until } => {
-            let detail = format!(
-                "{records} records, this one the last of them: who watches reads too slowly"
-            )
-            .into();
-            Record {
-                seq: until,
-                time: Time::ZERO,
-                peer: ME,
-                cause: None,
-                what: What::Fault {
-                    name: "records_lost",
-                    detail,
-                },
+/// Turns records into the lines of a stream.
+enum Encoder {
+    Records(Option<Filter>),
+    Replay(Box<LiveRows>),
+    Ended,
+}
+
+impl Encoder {
+    fn put(&mut self, lines: &mut Vec<u8>, watched: Watched) {
+        let (record, is_gap) = match watched {
+            Watched::Record(record) => (*record, false),
+            Watched::Lost { records, until } => (lost(records, until), true),
+        };
+        match self {
+            Encoder::Records(filter) => {
+                if is_gap
+                    || filter
+                        .as_ref()
+                        .is_none_or(|filter| filter.matches(&record.view()))
+                {
+                    json::put_record(lines, &record);
+                    lines.push(b'\n');
+                }
             }
+            Encoder::Replay(rows) => {
+                let is_full = rows.add(&record).is_err();
+                lines.extend(rows.take());
+                if is_gap || is_full {
+                    *self = Encoder::Ended;
+                }
+            }
+            Encoder::Ended => {}
         }
-    };
-    json::put_record(lines, &record);
-    lines.push(b'\n');
+    }
+}
+
+/// The record that stands for so many lost ones, of which the last had the number `until`.
+fn lost(records: u64, until: u64) -> Record {
+    let detail =
+        format!("{records} records, this one the last of them: who watches reads too slowly");
+    Record {
+        seq: until,
+        time: Time::ZERO,
+        peer: ME,
+        cause: None,
+        what: What::Fault {
+            name: "records_lost",
+            detail: detail.into(),
+        },
+    }
 }
 
 #[cfg(test)]
@@ -238,15 +274,9 @@ mod tests {
         drop(sender);
         let mut file = RunHeader::node("n", 0).to_json().into_bytes();
         file.push(b'\n');
-        file.extend(
-            piece(
-                &mut records,
-                Some(&"kind == fault || seq > 4".parse().unwrap()),
-            )
-            .await
-            .unwrap(),
-        );
-        assert_eq!(piece(&mut records, None).await, None);
+        let mut encoder = Encoder::Records(Some("kind == fault || seq > 4".parse().unwrap()));
+        file.extend(piece(&mut records, &mut encoder).await.unwrap());
+        assert_eq!(piece(&mut records, &mut encoder).await, None);
         let rows: Vec<_> = peerglass_trace::Reader::new(&file[..])
             .unwrap()
             .map(Result::unwrap)
@@ -256,5 +286,30 @@ mod tests {
             rows[0].name.as_deref() == Some("records_lost")
                 && rows[0].why.as_deref().unwrap().starts_with("3 records")
         );
+    }
+
+    #[tokio::test]
+    async fn a_replay_ends_where_records_are_missing_and_says_so() {
+        let (sender, mut records) = mpsc::channel(8);
+        let gap = Watched::Lost {
+            records: 3,
+            until: 4,
+        };
+        let up = Record {
+            what: What::Up,
+            ..lost(0, 5)
+        };
+        for watched in [gap, Watched::Record(Box::new(up))] {
+            sender.send(watched).await.unwrap();
+        }
+        let rows = LiveRows::new(&RunHeader::node("n", 0), Selection::default());
+        let mut encoder = Encoder::Replay(Box::new(rows));
+        let lines = piece(&mut records, &mut encoder).await.unwrap();
+        let last = str::from_utf8(&lines).unwrap().lines().last().unwrap();
+        assert!(
+            last.contains("notes") && last.contains("3 records"),
+            "{last}"
+        );
+        assert_eq!(piece(&mut records, &mut encoder).await, None);
     }
 }

@@ -110,6 +110,14 @@ impl Replay {
         }
     }
 
+    /// Gives each peer its group, which records do not state.
+    #[doc(hidden)]
+    pub fn set_groups(&mut self, group_of: &dyn Fn(peerglass_core::Peer) -> Option<String>) {
+        for peer in &mut self.peers {
+            peer.group = group_of(peerglass_core::Peer(peer.id));
+        }
+    }
+
     /// Returns when the replay starts, in seconds since the start of the run.
     #[must_use]
     pub fn start(&self) -> f64 {

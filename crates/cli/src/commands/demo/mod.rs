@@ -3,6 +3,7 @@
 
 mod file;
 mod real;
+mod replay;
 mod table;
 
 use std::path::{Path, PathBuf};
@@ -29,7 +30,14 @@ const SCENARIO: &str = include_str!("first-look.toml");
 /// The archive that is shared when no file is given.
 const ARCHIVE: &str = "peerglass.tar";
 /// What else a demo leaves.
-const LEFT: [&str; 4] = ["real", "simulated", "summary.json", "summary.txt"];
+const LEFT: [&str; 6] = [
+    "real",
+    "simulated",
+    "summary.json",
+    "summary.txt",
+    replay::PAGE,
+    replay::RUN,
+];
 
 #[derive(Serialize)]
 struct Shown {
@@ -38,6 +46,7 @@ struct Shown {
     real: real::Summary,
     simulated: peerglass_lab::Summary,
     records: String,
+    replay: String,
 }
 
 /// Runs the command.
@@ -77,6 +86,7 @@ pub(crate) async fn run(args: &DemoArgs, output: Output) -> Result<(), Failure> 
         let why = "its scenario shares no files";
         return Err(Failure::new(Code::Failed, "compare both worlds", why));
     };
+    replay::write(out)?;
     let text = table::side_by_side(&real, summary);
     let shown = Shown {
         file: file.display().to_string(),
@@ -84,6 +94,7 @@ pub(crate) async fn run(args: &DemoArgs, output: Output) -> Result<(), Failure> 
         real,
         simulated: (**summary).clone(),
         records: out.display().to_string(),
+        replay: out.join(replay::PAGE).display().to_string(),
     };
     let json =
         serde_json::to_string_pretty(&shown).while_doing(|| "write the summary".to_owned())?;
@@ -166,10 +177,12 @@ fn left(out: &Path) -> String {
          node did, with contents and causes;\n\
          simulated/, every message of every simulated peer: look at it with `{}`. \
          With contents and steps, another seed, or other faults:\n\
-         {} --seed 2 --peers 200 --out run/",
+         {} --seed 2 --peers 200 --out run/\n\n\
+         Open {} in a browser to watch a small swarm share a file, message by message.",
         name(out),
         Hint::new("inspect").arg(out.join("simulated")),
-        Hint::new("sim").arg(out.join("simulated/scenario.toml"))
+        Hint::new("sim").arg(out.join("simulated/scenario.toml")),
+        name(&out.join(replay::PAGE))
     )
 }
 

@@ -90,12 +90,11 @@ fn build(recorded: &Recorded, format: ReplayFormat, args: &InspectArgs) -> Resul
         .window(args.start.map(|start| start.0), end)
         .filter(args.filter.clone())
         .operation(args.operation.clone());
-    kept.replay(selection)
-        .map_err(|why| match why.downcast::<ReplayError>() {
-            Ok(refused) => {
-                let why = format!("{refused} (--start, --end, --filter, --operation)");
-                Failure::new(Code::Usage, DOING, why)
-            }
-            Err(why) => Failure::new(Code::Failed, DOING, why),
-        })
+    peerglass_runs::replay_of(kept, selection).map_err(|why| match why.downcast::<ReplayError>() {
+        Ok(refused) => {
+            let why = format!("{refused} (--start, --end, --filter, --operation)");
+            Failure::new(Code::Usage, DOING, why)
+        }
+        Err(why) => Failure::new(Code::Failed, DOING, why),
+    })
 }

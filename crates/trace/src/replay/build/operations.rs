@@ -16,7 +16,7 @@ use super::store::Store;
 use crate::filter::Look;
 use crate::replay::Cursor;
 use crate::replay::tables::{Operation, Row};
-use crate::{Kind, Outline};
+use crate::{Kind, Outline, sentence};
 
 /// An operation that has ended is forgotten after this many seconds without a step.
 const IDLE: f64 = 60.0;
@@ -150,7 +150,13 @@ impl Known {
         self.is_done = Outline::ends_with(record) || has_aim;
         if record.is(Kind::Event) {
             self.end(text(record, "result").unwrap_or_default(), step.now, store);
-        } else if self.is_done || !self.records_its_end() {
+        } else if !self.records_its_end() {
+            self.end(
+                sentence::of_row(record).unwrap_or_default(),
+                step.now,
+                store,
+            );
+        } else if self.is_done {
             self.end(Outline::of(&self.first, record, None).end, step.now, store);
         }
         // An operation that reached its aim goes on: a candidate that won now leads.

@@ -2,7 +2,7 @@
 //!
 //! | run | layout |
 //! |---|---|
-//! | a single real node, or a DHT of more than 8 peers | `ring`: by key, clockwise from the top |
+//! | a single real node, or a DHT of more than 8 peers (50 if they transfer files) | `ring`: by key, clockwise from the top |
 //! | up to 50 peers | `circle`: by number, clockwise from the top |
 //! | more | `grid`: by number, row by row |
 
@@ -110,9 +110,12 @@ impl Peers {
             self.ids = involved(replay);
             replay.states.retain(|row| self.ids.contains(&row.peer));
         }
+        // In a swarm the transfers matter more than the keys.
+        let is_swarm = replay.links.iter().any(|row| row.rate.is_some());
+        let evenly_placed = if is_swarm { FEW_PEERS } else { SMALL_DHT };
         replay.layout = match self.len() {
             _ if replay.source == Source::Node => Layout::Ring,
-            count if self.is_dht && count > SMALL_DHT => Layout::Ring,
+            count if self.is_dht && count > evenly_placed => Layout::Ring,
             count if count <= FEW_PEERS => Layout::Circle,
             _ => Layout::Grid,
         };
