@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from peerglass.topology import Topology
 
-PLAYER_HEIGHT = 760
+PLAYER_HEIGHT = 820
 
 
 class Picture:

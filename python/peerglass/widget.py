@@ -24,16 +24,14 @@ if TYPE_CHECKING:
 Document = dict[str, Any]
 
 # A view misses what was sent before it existed, so it begins by asking for the whole document.
+# The player follows new rows while its cursor is at the end.
 _VIEW = """
 export default {
   render({ model, el }) {
     const player = globalThis.Peerglass.mount(el, model.get("document"));
     player.seek(model.get("document").end);
-    const receive = ({ document, rows, end }) => {
-      if (document) player.replace(document);
-      else player.append(rows);
-      player.seek(end);
-    };
+    const receive = ({ document, rows }) =>
+      document ? player.replace(document) : player.append(rows);
     model.on("msg:custom", receive);
     model.send({ wants: "document" });
     return () => {
@@ -56,16 +54,16 @@ class LivePlayer:
         self._simulation = simulation
         self._shown: Document = simulation.replay()._document
         self.widget: Any = widget_class(document=self._shown)
-        self.widget.on_msg(lambda *_: self._send(document=self._shown))
+        self.widget.on_msg(lambda *_: self.widget.send({"document": self._shown}))
 
     def update(self) -> None:
         """Shows the simulation as it is now. Only new and changed rows are sent."""
         old, self._shown = self._shown, self._simulation.replay()._document
         rows = _changed_rows(old, self._shown)
         if rows is None:
-            self._send(document=self._shown)
+            self.widget.send({"document": self._shown})
         elif rows:
-            self._send(rows=rows)
+            self.widget.send({"rows": rows})
 
     def play(self, until: str | float | None = None, *, speed: float = 1.0) -> None:
         """Advances the simulation to `until`, by default to its end, and shows it meanwhile.
@@ -86,9 +84,6 @@ class LivePlayer:
             simulation.run_until(min(end, simulation.now + max(speed * interval, 1e-9)))
             self.update()
             time.sleep(max(0.0, due - time.monotonic()))
-
-    def _send(self, **content: Any) -> None:
-        self.widget.send({**content, "end": self._shown["end"]})
 
     def _repr_mimebundle_(
         self, include: Iterable[str] | None = None, exclude: Iterable[str] | None = None

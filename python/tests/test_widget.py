@@ -69,14 +69,14 @@ def test_a_view_that_opens_late_gets_the_whole_document() -> None:
 @pytest.mark.parametrize("scenario", [RAFT, JOINING], ids=["raft", "joining"])
 def test_the_view_shows_the_frames_of_the_simulation(scenario: pg.Scenario, tmp_path: Path) -> None:
     require(CHROMIUM, "Chromium: apt-get install chromium")
-    sim, expected = scenario.start(seed=1), []
+    sim, replays = scenario.start(seed=1), []
     player, sent = watch(sim)
     sim.inject(pg.crash(1, at="1.2 s", back="2 s"))
     for quarter in range(1, 13):
         sim.run_until(quarter / 4)
         player.update()
-        if len(sent) > len(expected):
-            expected.append(json.loads(sim.replay()._native.at(sent[-1]["end"])))
+        if len(sent) > len(replays):
+            replays.append(sim.replay())
     assert sum("rows" in message for message in sent) > 3
     page = tmp_path / "empty.html"
     page.write_text("<!doctype html><body></body>")
@@ -87,7 +87,9 @@ def test_the_view_shows_the_frames_of_the_simulation(scenario: pg.Scenario, tmp_
         shown = json.loads(browser.run(f"({HOST})(...{arguments})"))
     finally:
         browser.close()
-    assert shown == {"frames": expected, "sent": [{"wants": "document"}], "left": [0, None]}
+    assert (shown["sent"], shown["left"]) == ([{"wants": "document"}], [0, None])
+    for frame, replay in zip(shown["frames"], replays, strict=True):
+        assert frame == json.loads(replay._native.at(replay.end)) | {"time": frame["time"]}
 
 
 def test_play_advances_in_steps_that_the_speed_gives(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -96,7 +98,7 @@ def test_play_advances_in_steps_that_the_speed_gives(monkeypatch: pytest.MonkeyP
     player, sent = watch(sim)
     player.play("1.2 s", speed=5)
     player.play(speed=10)
-    assert times == [0.5, 1, 1.2, 2.2, 3] and sent[-1]["end"] > 2.8
+    assert times == [0.5, 1, 1.2, 2.2, 3] and len(sent) == 5
     with pytest.raises(pg.PeerglassError, match="cannot play until 1 s"):
         player.play("1 s")
     for speed in [0, -1, float("nan")]:
