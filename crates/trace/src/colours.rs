@@ -11,8 +11,9 @@ pub(crate) const DATA: &str = "#0072b2";
 
 /// Returns the colour of lines and text for the category number `index`.
 pub(crate) fn strong(index: usize) -> &'static str {
-    const STRONG: [&str; 7] = [
-        "#0072b2", "#b87a00", "#00845f", "#b0558a", "#c45200", "#2f8fbf", "#555555",
+    const STRONG: [&str; 11] = [
+        "#0072b2", "#b87a00", "#00845f", "#b0558a", "#c45200", "#2f8fbf", "#555555", "#6a4fc0",
+        "#6b8e00", "#8c4a2f", "#1a237e",
     ];
     STRONG[index % STRONG.len()]
 }
@@ -31,13 +32,13 @@ pub(crate) fn side(index: usize) -> &'static str {
     SIDES[index % SIDES.len()]
 }
 
-/// Returns the fill of a role. Raft's roles are the same in every picture; any other is coloured by
-/// its position in `roles`.
+/// Returns the fill of a role. The roles of Raft and of swarms are the same in every picture; any
+/// other is coloured by its position in `roles`.
 pub(crate) fn role(role: &str, roles: &[&str]) -> &'static str {
     match (role, roles.iter().position(|known| *known == role)) {
-        ("leader", _) => light(2),
+        ("leader" | "seeder", _) => light(2),
         ("candidate", _) => light(5),
-        ("follower", _) | (_, None | Some(0)) => NEUTRAL,
+        ("follower" | "leecher", _) | (_, None | Some(0)) => NEUTRAL,
         (_, Some(index)) => light([1, 0, 3, 4][(index - 1) % 4]),
     }
 }

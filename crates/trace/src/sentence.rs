@@ -62,7 +62,8 @@ pub(crate) fn explained(step: &Row) -> Option<String> {
     let Some(why) = step.field("why") else {
         return templated(step);
     };
-    let what = templated(step).unwrap_or_else(|| format!("{} {}", step.peer, call(step, &["why"])));
+    let what = templated(step)
+        .unwrap_or_else(|| format!("{} decides on {}", step.peer, call(step, &["why"])));
     Some(format!("{what}: {}", clipped(&why.to_string(), MAX_REASON)))
 }
 

@@ -44,7 +44,10 @@ fn a_step_without_its_template_or_its_fields_is_given_as_recorded() {
         "enter",
         &[("clock", 4u64.into()), ("why", "all replied".into())],
     );
-    assert_eq!(of_row(&own).unwrap(), "p2 enter (clock=4): all replied");
+    assert_eq!(
+        of_row(&own).unwrap(),
+        "p2 decides on enter (clock=4): all replied"
+    );
     let bare = step("Lock", "admit", &[]);
     assert_eq!(of_row(&bare).unwrap(), "p2: admit");
     assert!(is_decision(&own) && !is_decision(&bare));

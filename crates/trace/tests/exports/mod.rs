@@ -8,6 +8,7 @@ mod mermaid;
 mod otlp;
 mod outside;
 mod pcapng;
+mod pictures;
 mod samples;
 mod shiviz;
 mod tables;

@@ -44,6 +44,7 @@ pub(super) fn draw(scene: &Scene<'_>, panel: &mut Panel<'_>) {
             "log" if scene.replay.protocol == "raft" => {
                 "log: each entry's term; solid if committed"
             }
+            "blocks" => "blocks that each peer holds",
             other => other,
         };
         let columns = grid.columns();
@@ -63,13 +64,27 @@ pub(super) fn draw(scene: &Scene<'_>, panel: &mut Panel<'_>) {
 
 impl<'a> Grid<'a> {
     fn of(scene: &Scene<'a>, field: &str) -> Self {
-        let rows = scene.peers.values().filter_map(|figure| {
-            let state = figure.states.iter().find(|state| state.field == field)?;
-            Some((figure.label, cells(state)))
-        });
+        let states = || {
+            scene.peers.values().filter_map(|figure| {
+                let state = figure.states.iter().find(|state| state.field == field)?;
+                Some((figure.label, *state))
+            })
+        };
+        let rows = states().map(|(peer, state)| (peer, cells(state)));
         let rows: Vec<_> = rows.take(MAX_STRIPS).collect();
         let all = || rows.iter().flat_map(|(_, cells)| cells);
-        let indices: BTreeSet<u64> = all().map(|(index, _)| *index).collect();
+        let mut indices: BTreeSet<u64> = all().map(|(index, _)| *index).collect();
+        // Peers show only the end of a long log. What some no longer show must not look missing.
+        let common = states()
+            .filter_map(|(_, state)| first(state))
+            .max()
+            .unwrap_or(0);
+        if rows
+            .iter()
+            .all(|(_, row)| row.keys().last().is_none_or(|last| *last >= common))
+        {
+            indices.retain(|index| *index >= common);
+        }
         let mut labels = distinct(all().map(|(_, (label, _))| *label));
         labels.sort_unstable_by_key(|label| (label.len(), *label));
         Self {
@@ -181,6 +196,13 @@ impl<'a> Grid<'a> {
             &[]
         };
         colours::light(few.iter().position(|known| *known == label).unwrap_or(0))
+    }
+}
+
+fn first(state: &State) -> Option<u64> {
+    match state.value {
+        StateValue::Cells { first, .. } => Some(first),
+        _ => None,
     }
 }
 

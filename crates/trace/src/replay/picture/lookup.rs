@@ -82,28 +82,7 @@ impl<'a> Lookup<'a> {
         let Some(origin) = scene.place(self.operation.peer) else {
             return;
         };
-        // Later hops land next to each other, so each is marked a step further inside the ring.
-        let (mut last, mut inset) = (origin, radius);
-        for (hop, (_, closest)) in self.hops() {
-            let Some(peer) = closest.and_then(|peer| scene.place(peer)) else {
-                continue;
-            };
-            inset = (inset + 30.0).min(REACH);
-            let at = towards(peer, CENTRE, inset);
-            svg.line(&[peer, at], Pen::new(DATA, 0.8).dashed(true));
-            svg.arrow(
-                towards(last, at, 9.0),
-                towards(at, last, 9.0),
-                Pen::new(DATA, 1.8),
-            );
-            svg.circle(at, 9.0, DATA, Pen::NONE);
-            svg.text(
-                (at.0, at.1 + 4.0),
-                &hop.to_string(),
-                Font::new(11.0).colour("white").bold().middle(),
-            );
-            last = at;
-        }
+        self.draw_path(scene, origin, svg);
         svg.circle(origin, radius + 3.0, "none", Pen::new(INK, 2.5));
         let font = TEXT.bold().middle().halo();
         let asker = format!("p{} asks", self.operation.peer);
@@ -116,6 +95,39 @@ impl<'a> Lookup<'a> {
             let at = |gap: f64| on_circle(CENTRE, REACH + radius + gap, target);
             svg.arrow(at(26.0), at(2.0), Pen::new(BAD, 3.0));
             svg.text((at(44.0).0, at(38.0).1 + 4.0), "target", font.colour(BAD));
+        }
+    }
+
+    /// Later hops land next to each other on the ring, so the path is drawn inside it, and each hop
+    /// a step nearer to its edge.
+    fn draw_path(&self, scene: &Scene<'_>, origin: Point, svg: &mut Svg) {
+        let mut hops = self.hops();
+        hops.dedup_by_key(|(_, (_, closest))| *closest);
+        let step = (160.0 / hops.len() as f64).min(34.0);
+        let marks = hops
+            .iter()
+            .rev()
+            .zip(0..)
+            .filter_map(|((hop, (_, closest)), later)| {
+                let peer = scene.place((*closest)?)?;
+                let inset = scene.radius + 20.0 + step * f64::from(later);
+                Some((*hop, peer, towards(peer, CENTRE, inset)))
+            });
+        let marks: Vec<(u64, Point, Point)> = marks.collect();
+        let mut last = origin;
+        for (_, peer, at) in marks.iter().rev() {
+            svg.line(&[*peer, *at], Pen::new(DATA, 0.8).dashed(true));
+            svg.arrow(
+                towards(last, *at, 9.0),
+                towards(*at, last, 9.0),
+                Pen::new(DATA, 1.8),
+            );
+            last = *at;
+        }
+        let font = Font::new(11.0).colour("white").bold().middle();
+        for (hop, _, at) in marks {
+            svg.circle(at, 9.0, DATA, Pen::NONE);
+            svg.text((at.0, at.1 + 4.0), &hop.to_string(), font);
         }
     }
 

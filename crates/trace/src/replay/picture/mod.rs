@@ -17,8 +17,6 @@ mod panel;
 mod scene;
 mod space_time;
 mod svg;
-#[cfg(test)]
-mod tests;
 mod timeline;
 mod vega;
 
@@ -26,7 +24,7 @@ use std::collections::BTreeSet;
 
 use self::scene::Scene;
 use self::svg::{Font, Svg};
-use super::tables::{Message, StateValue};
+use super::tables::{Fault, Message, StateValue};
 use super::{Cursor, Replay};
 use crate::colours;
 
@@ -111,6 +109,13 @@ impl<'a> Palette<'a> {
 fn distinct<'a>(words: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
     let mut seen = BTreeSet::new();
     words.filter(|word| seen.insert(*word)).collect()
+}
+
+impl Fault {
+    /// The sides of a partition. Other link faults have sides too, but those are not shaded.
+    fn partition(&self) -> Option<&[Vec<u32>]> {
+        self.sides.as_deref().filter(|_| self.kind == "partition")
+    }
 }
 
 impl Message {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::distinct;
-use super::scene::{CENTRE, Figure, REACH, Scene};
+use super::scene::{BUSY, CENTRE, Figure, REACH, Scene};
 use super::svg::{Font, Pen, Point, Svg, beside, between, towards};
 use crate::colours::{self, BAD, BYZANTINE, DATA, FAINT, INK, MUTED, NEUTRAL};
 use crate::replay::tables::{LinkKind, Message, Row, StateValue};
@@ -20,6 +20,8 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     sides(scene, svg, &mut legend);
     if let Some(lookup) = &scene.lookup {
         lookup.draw_requests(scene, svg);
+        legend.push((None, "grey lines: requests".to_owned()));
+        legend.push((Some(DATA), "closest known peer after each hop".to_owned()));
     } else {
         links(scene, svg, &mut legend);
     }
@@ -51,7 +53,7 @@ fn sides(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
         .frame
         .faults
         .iter()
-        .filter_map(|fault| fault.sides.as_ref());
+        .filter_map(|fault| fault.partition());
     for (index, side) in partitions.flatten().take(8).enumerate() {
         let (fill, name) = (colours::side(index), format!("side {}", index + 1));
         let mut places: Vec<Point> = side.iter().filter_map(|peer| scene.place(*peer)).collect();
@@ -147,7 +149,7 @@ fn flight(scene: &Scene<'_>, message: &Row<Message>, svg: &mut Svg) {
     };
     let (colour, is_busy) = (
         scene.palette.message(&message.r#type),
-        scene.messages.len() > 40,
+        scene.messages.len() > BUSY,
     );
     let trail = Pen::new(colour, if is_busy { 0.6 } else { 1.8 }).faded(0.6);
     if scene.is_lost(message) {
@@ -212,7 +214,11 @@ fn disc(scene: &Scene<'_>, figure: &Figure<'_>, svg: &mut Svg) {
     let fill = figure
         .role()
         .map_or(NEUTRAL, |role| scene.palette.role(role));
-    svg.circle(figure.at, radius, fill, Pen::new(MUTED, 0.5));
+    match fill {
+        // Outlines of dots would merge into a smear.
+        NEUTRAL if radius < 3.0 => svg.circle(figure.at, radius, FAINT, Pen::NONE),
+        _ => svg.circle(figure.at, radius, fill, Pen::new(MUTED, 0.5)),
+    }
     if let Some(left) = time_left(figure, scene.frame.cursor.time).filter(|_| radius >= 12.0) {
         svg.arc(figure.at, radius + 2.0, left, Pen::new(MUTED, 3.5));
     }
@@ -242,21 +248,22 @@ fn captions(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
         }
         let is_rare = |word: &&str| counts[word] <= 8 && 2 * counts[word] < scene.peers.len();
         let mut words: Vec<&str> = status(figure).filter(is_rare).collect();
+        let ((x, y), font) = (figure.at, Font::new(10.0).middle());
         if scene.radius >= 12.0 {
-            svg.text(
-                (figure.at.0, figure.at.1 + 3.5),
-                figure.label,
-                Font::new(10.0).middle(),
-            );
+            let lift = if words.is_empty() { 0.0 } else { 5.0 };
+            svg.text((x, y + 3.5 - lift), figure.label, font);
         } else if !words.is_empty() || scene.peers.len() <= 40 {
             words.insert(0, figure.label);
         }
         if !words.is_empty() {
-            let (x, y) = towards(figure.at, CENTRE, -scene.radius - 17.0);
+            let at = match scene.radius {
+                12.0.. => (x, y + 6.0),
+                _ => towards(figure.at, CENTRE, -scene.radius - 18.0),
+            };
             svg.text(
-                (x, y + 4.0),
+                (at.0, at.1 + 4.0),
                 &words.join(" "),
-                Font::new(10.0).middle().halo().within(110.0),
+                font.halo().within(110.0),
             );
         }
     }
@@ -271,7 +278,7 @@ fn captions(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
     }
     let mut states = scene.frame.states.iter().filter(|_| scene.radius >= 12.0);
     if let Some(timer) = states.find(|state| matches!(state.value, StateValue::Countdown { .. })) {
-        legend.push((None, format!("arc: time left of {}", timer.field)));
+        legend.push((None, format!("arc: time left on the {} timer", timer.field)));
     }
 }
 

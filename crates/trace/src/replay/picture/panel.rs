@@ -139,6 +139,7 @@ fn latest_notes<'a>(scene: &Scene<'a>) -> Vec<&'a Row<Note>> {
     let begun = crate::replay::begun(all, scene.frame.cursor).iter().rev();
     if let Some(lookup) = &scene.lookup {
         let own = begun.filter(|note| lookup.owns(note.operation.as_deref()));
+        let own = own.filter(|note| note.kind != NoteKind::Event);
         return own.take(MAX_LISTED).collect();
     }
     let has_decisions = all.iter().any(|note| note.kind == NoteKind::Decision);

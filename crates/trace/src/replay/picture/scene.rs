@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Palette;
 use super::lookup::Lookup;
-use super::svg::{Point, distance};
+use super::svg::{Point, distance, on_circle};
 use crate::replay::tables::{Fate, LinkKind, Message, Peer, Row, State, StateValue};
 use crate::replay::{Cursor, Frame, Layout, Replay};
 
@@ -14,6 +14,15 @@ pub(super) const CENTRE: Point = (285.0, 310.0);
 /// The distance from [`CENTRE`] to the outermost peers.
 pub(super) const REACH: f64 = 205.0;
 
+/// Above this number of messages, single ones cannot be followed.
+pub(super) const BUSY: usize = 40;
+
+/// The maximum number of peers that are drawn as discs rather than dots.
+const FEW: usize = 64;
+
+/// Lists of peers that are not links of the overlay.
+const NO_LINKS: [&str; 3] = ["shortlist", "suspected", "dead"];
+
 pub(super) struct Scene<'a> {
     pub(super) replay: &'a Replay,
     pub(super) frame: Frame<'a>,
@@ -21,7 +30,8 @@ pub(super) struct Scene<'a> {
     pub(super) peers: BTreeMap<u32, Figure<'a>>,
     /// The radius of a peer's disc.
     pub(super) radius: f64,
-    /// The messages in flight and those just lost; during a lookup, only its own.
+    /// The messages in flight and those just lost: during a lookup only its own, and none if they
+    /// would hide transfers.
     pub(super) messages: Vec<&'a Row<Message>>,
     pub(super) lookup: Option<Lookup<'a>>,
 }
@@ -48,8 +58,13 @@ impl<'a> Scene<'a> {
         messages.extend(just_lost(replay, cursor));
         if let Some(lookup) = &lookup {
             messages.retain(|message| lookup.owns(message.operation.as_deref()));
+        } else if is_transferring && messages.len() > BUSY {
+            messages.clear();
         }
-        let peers = figures(replay, &frame);
+        let mut peers = figures(replay, &frame);
+        if replay.layout == Layout::Ring && lookup.is_none() && peers.len() <= FEW {
+            spread(&mut peers);
+        }
         Self {
             replay,
             palette: Palette::of(replay),
@@ -106,7 +121,7 @@ impl<'a> Figure<'a> {
     /// The peers in its tables.
     pub(super) fn contacts(&self) -> impl Iterator<Item = u32> {
         let tables = self.states.iter().filter_map(|state| match &state.value {
-            StateValue::Buckets { peers, .. } => Some(peers),
+            StateValue::Buckets { peers, .. } if !NO_LINKS.contains(&&*state.field) => Some(peers),
             _ => None,
         });
         tables.flatten().copied()
@@ -125,13 +140,11 @@ fn just_lost(replay: &Replay, cursor: Cursor) -> impl Iterator<Item = &Row<Messa
 }
 
 fn figures<'a>(replay: &'a Replay, frame: &Frame<'a>) -> BTreeMap<u32, Figure<'a>> {
-    let offset = |peer: &Peer| (peer.x - 0.5).abs().max((peer.y - 0.5).abs());
-    let extent = match replay.peers.first() {
-        Some(peer) if matches!(replay.layout, Layout::Ring | Layout::Circle) => {
-            distance((peer.x, peer.y), (0.5, 0.5))
-        }
-        _ => replay.peers.iter().map(offset).fold(0.0, f64::max),
+    let offset = |peer: &Peer| match replay.layout {
+        Layout::Grid => (peer.x - 0.5).abs().max((peer.y - 0.5).abs()),
+        _ => distance((peer.x, peer.y), (0.5, 0.5)),
     };
+    let extent = replay.peers.iter().map(offset).fold(0.0, f64::max);
     let scale = REACH / extent.max(0.1);
     let figure = |peer: &'a Peer| Figure {
         label: &peer.label,
@@ -168,9 +181,21 @@ fn figures<'a>(replay: &'a Replay, frame: &Frame<'a>) -> BTreeMap<u32, Figure<'a
     figures
 }
 
+/// Spaces the peers on the ring evenly, in the order of their keys, so that they do not overlap.
+fn spread(peers: &mut BTreeMap<u32, Figure<'_>>) {
+    let places = peers.values_mut().map(|peer| &mut peer.at);
+    let mut places: Vec<&mut Point> = places.filter(|at| distance(**at, CENTRE) > 1.0).collect();
+    let angle = |at: &Point| (CENTRE.0 - at.0).atan2(at.1 - CENTRE.1);
+    places.sort_by(|a, b| angle(a).total_cmp(&angle(b)));
+    let count = places.len() as f64;
+    for (index, at) in places.into_iter().enumerate() {
+        *at = on_circle(CENTRE, REACH, index as f64 / count);
+    }
+}
+
 /// The largest radius at which few peers do not overlap; many become dots.
 fn radius(layout: Layout, peers: &BTreeMap<u32, Figure<'_>>) -> f64 {
-    if peers.len() > 64 {
+    if peers.len() > FEW {
         let spread = if layout == Layout::Grid { 120.0 } else { 50.0 };
         return (spread / (peers.len() as f64).sqrt()).clamp(1.5, 8.0);
     }

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use super::Palette;
 use super::svg::{Font, Pen, Point, Svg, between};
-use super::timeline::{Entry, Mark, Timeline};
+use super::timeline::{Entry, Mark, Timeline, is_lost_at_once};
 use crate::colours::{self, BAD, BYZANTINE, FAINT, INK, MUTED};
 use crate::replay::tables::{Fate, Message, NoteKind, Row, StateValue};
 use crate::replay::{Replay, Source};
@@ -93,22 +93,24 @@ impl<'a> Diagram<'a> {
         LEFT + self.pitch * self.timeline.peers.len() as f64 + 10.0
     }
 
+    /// The height of the last row at or before `record`.
+    fn y(&self, record: u64) -> f64 {
+        let before = self.heights.range(..=record).next_back();
+        before.map_or(TOP, |(_, y)| *y)
+    }
+
     /// The upper and lower end of an interval, or `None` if it is outside the diagram.
     fn span<T>(&self, row: &Row<T>) -> Option<(f64, f64)> {
         let is_shown = |record: &u64| self.timeline.cut.is_none_or(|cut| *record < cut);
-        let y = |record: u64| {
-            self.heights
-                .range(..=record)
-                .next_back()
-                .map_or(TOP, |(_, y)| *y)
-        };
-        let end = row.end_record.filter(is_shown).map_or(self.bottom, y);
+        let y = |record: u64| self.y(self.timeline.start_of_handler(record));
+        let end = row.end_record.filter(|_| row.end <= Some(self.replay.end));
+        let end = end.filter(is_shown).map_or(self.bottom, y);
         Some((y(Some(row.record).filter(is_shown)?), end)).filter(|(start, end)| start < end)
     }
 
     fn partitions(&self, svg: &mut Svg) {
         for fault in &self.replay.faults {
-            let Some((sides, (top, bottom))) = fault.sides.as_ref().zip(self.span(fault)) else {
+            let Some((sides, (top, bottom))) = fault.partition().zip(self.span(fault)) else {
                 continue;
             };
             for (index, side) in sides.iter().enumerate() {
@@ -121,11 +123,7 @@ impl<'a> Diagram<'a> {
                         Pen::NONE,
                     );
                     let font = Font::new(9.0).colour(BAD).within(self.pitch / 2.0);
-                    svg.text(
-                        (x + 7.0, bottom - 4.0),
-                        &format!("side {}", index + 1),
-                        font,
-                    );
+                    svg.text((x + 7.0, top + 10.0), &format!("side {}", index + 1), font);
                 }
             }
         }
@@ -170,6 +168,8 @@ impl<'a> Diagram<'a> {
         }
         for fault in &self.replay.faults {
             let (pen, word) = match fault.kind {
+                // A peer that has not started yet is down from the first record on.
+                "down" if fault.record == 0 => continue,
                 "down" => (Pen::new("white", 9.0), ("down", BAD)),
                 "paused" => (Pen::new(INK, 4.0).dashed(true), ("paused", BAD)),
                 "byzantine" => (Pen::new(BYZANTINE, 3.0), ("Byzantine", BYZANTINE)),
@@ -210,14 +210,15 @@ impl<'a> Diagram<'a> {
     }
 
     fn arrow(&self, message: &Row<Message>, svg: &mut Svg) {
-        let ends = self.x(message.from).zip(self.x(message.to));
-        let Some(((from_x, to_x), y)) = ends.zip(self.heights.get(&message.record)) else {
+        let Some((from_x, to_x)) = self.x(message.from).zip(self.x(message.to)) else {
             return;
         };
+        let y = self.y(message.record);
         let end = message
             .end_record
-            .and_then(|record| self.heights.get(&record));
-        let (mut from, to) = ((from_x, *y), (to_x, end.copied().unwrap_or(self.bottom)));
+            .and_then(|record| self.heights.get(&record).copied());
+        let end = end.or(is_lost_at_once(message).then_some(y + 0.8 * LINE));
+        let (mut from, to) = ((from_x, y), (to_x, end.unwrap_or(self.bottom)));
         let colour = self.palette.message(&message.r#type);
         let pen = Pen::new(colour, 1.4).dashed(message.duplicate);
         if message.from == message.to {
@@ -242,7 +243,7 @@ impl<'a> Diagram<'a> {
                 svg.circle(short_of(0.7), 3.0, "white", pen);
             }
         }
-        svg.circle((from_x, *y), 2.2, colour, Pen::NONE);
+        svg.circle((from_x, y), 2.2, colour, Pen::NONE);
         if self.pitch >= 70.0 && !message.duplicate {
             let font = Font::new(10.0)
                 .colour(colour)
@@ -259,9 +260,10 @@ impl<'a> Diagram<'a> {
 
     fn rows(&self, svg: &mut Svg) {
         let mut last_label = String::new();
-        for ((record, row), y) in self.timeline.rows.iter().zip(self.heights.values()) {
+        for (row, y) in self.timeline.rows.values().zip(self.heights.values()) {
             let label = match self.replay.source {
-                Source::Counterexample => format!("#{record}"),
+                // Its events are a millisecond apart, and its text numbers them from 1.
+                Source::Counterexample => format!("event {:.0}", row.time * 1e3),
                 _ => format!("{:.3} s", row.time),
             };
             if label != last_label {
@@ -322,7 +324,7 @@ fn margin_font(row: &Entry) -> Font {
 }
 
 fn margin_lines(row: &Entry) -> Vec<&str> {
-    margin_font(row).wrap(&row.text, 2)
+    margin_font(row).wrap(row.text.trim_end(), 2)
 }
 
 fn mark(mark: Mark, (x, y): Point, svg: &mut Svg) {

@@ -53,13 +53,25 @@ impl<'a> Timeline<'a> {
         timeline
             .rows
             .retain(|record, _| cut.is_none_or(|cut| *record < cut));
-        timeline.add_messages(palette);
+        timeline.add_sendings(palette);
+        timeline.add_outcomes(palette);
         if let Some(cut) = timeline.rows.keys().nth(MAX_ROWS).copied() {
             timeline.rows.split_off(&cut);
             timeline.messages.retain(|message| message.record < cut);
             timeline.cut = Some(cut);
         }
         timeline
+    }
+
+    /// Returns the first row of the handler whose change of state is `record`, or else `record`.
+    /// State is recorded after a handler's messages, but it is in the new role that a peer sends.
+    pub(super) fn start_of_handler(&self, record: u64) -> u64 {
+        let mut rows = self.rows.range(..=record).rev();
+        let Some((_, last)) = rows.next().filter(|(_, row)| row.mark == Mark::State) else {
+            return record;
+        };
+        let same = rows.take_while(|(_, row)| (row.peer, row.time) == (last.peer, last.time));
+        same.last().map_or(record, |(first, _)| *first)
     }
 
     fn with_first_messages(replay: &'a Replay) -> Self {
@@ -116,7 +128,11 @@ impl<'a> Timeline<'a> {
     }
 
     fn add_notes(&mut self, replay: &Replay) {
-        for note in &replay.notes {
+        for note in replay
+            .notes
+            .iter()
+            .filter(|note| note.start >= replay.start)
+        {
             let mark = match note.kind {
                 NoteKind::Step if replay.source != Source::Counterexample => continue,
                 // It is drawn last, also when the diagram is cut short.
@@ -137,6 +153,7 @@ impl<'a> Timeline<'a> {
             .collect();
         for timer in &replay.timers {
             if let Some(fired) = timer.end.zip(timer.end_record)
+                && fired.0 <= replay.end
                 && (replay.source == Source::Counterexample || causes.contains(&fired.1))
             {
                 let text = format!("p{}'s timer {} fires", timer.peer, timer.name);
@@ -180,25 +197,42 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    fn add_messages(&mut self, palette: &Palette<'_>) {
-        for message in self.messages.clone() {
-            let colour = palette.message(&message.r#type);
-            let sent = format!("{} {}", message.heading(), message.fields);
+    /// Adds a row for each sending; a broadcast is one.
+    fn add_sendings(&mut self, palette: &Palette<'_>) {
+        let mut originals = self.messages.clone();
+        originals.retain(|message| !message.duplicate);
+        let is_broadcast = |a: &&Row<Message>, b: &&Row<Message>| {
+            (a.from, a.cause, a.start) == (b.from, b.cause, b.start)
+                && (&a.r#type, &a.fields) == (&b.r#type, &b.fields)
+                && a.to != b.to
+        };
+        for group in originals.chunk_by(is_broadcast) {
+            let (first, text) = (group[0], sending(group));
             if let Some(row) = self.add(
-                (message.start, message.record),
-                Some(message.from),
+                (first.start, first.record),
+                Some(first.from),
                 Mark::Message,
-                &sent,
+                &text,
             ) {
-                row.colour = colour;
+                row.colour = palette.message(&first.r#type);
             }
+        }
+    }
+
+    fn add_outcomes(&mut self, palette: &Palette<'_>) {
+        for message in self.messages.clone() {
             let (peer, text, colour) = match message.fate {
+                _ if is_lost_at_once(message) => continue,
                 Fate::Dropped => (
                     None,
                     format!("{} is {}", message.heading(), message.loss()),
                     BAD,
                 ),
-                _ => (Some(message.to), self.arrival(message), colour),
+                _ => (
+                    Some(message.to),
+                    self.arrival(message),
+                    palette.message(&message.r#type),
+                ),
             };
             if let Some(end) = message.end.zip(message.end_record)
                 && let Some(row) = self.add(end, peer, Mark::Message, &text)
@@ -227,4 +261,34 @@ impl<'a> Timeline<'a> {
             message.to, &message.r#type, message.from
         )
     }
+}
+
+/// Whether `message` was dropped as it was sent. Its loss has no row of its own.
+pub(super) fn is_lost_at_once(message: &Row<Message>) -> bool {
+    message.fate == Fate::Dropped && !message.duplicate && message.end == Some(message.start)
+}
+
+/// "p0 → p1, p2 APPEND (to p2: lost) term=1", for messages that differ only in their receivers.
+fn sending(group: &[&Row<Message>]) -> String {
+    let (mut receivers, mut losses) = (Vec::new(), BTreeMap::<String, Vec<String>>::new());
+    for message in group {
+        receivers.push(format!("p{}", message.to));
+        if is_lost_at_once(message) {
+            losses
+                .entry(message.loss())
+                .or_default()
+                .push(format!("p{}", message.to));
+        }
+    }
+    let first = group[0];
+    let mut text = format!(
+        "p{} → {} {}",
+        first.from,
+        receivers.join(", "),
+        first.r#type
+    );
+    for (loss, receivers) in losses {
+        text += &format!(" (to {}: {loss})", receivers.join(", "));
+    }
+    format!("{text} {}", first.fields)
 }

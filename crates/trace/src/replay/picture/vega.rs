@@ -84,7 +84,7 @@ fn roles(replay: &Replay) -> Vec<Value> {
 
 fn faults(replay: &Replay) -> Vec<Value> {
     table(replay.faults.iter().flat_map(|row| {
-        let groups: Vec<(String, &Vec<u32>)> = match &row.sides {
+        let groups: Vec<(String, &Vec<u32>)> = match row.partition() {
             Some(sides) => (1..)
                 .map(|number| format!("side {number}"))
                 .zip(sides)
