@@ -1,6 +1,7 @@
 //! Recorded runs, looked at as a user does.
 
 mod packets;
+mod raft;
 mod replays;
 
 use crate::support::{ALONE, Home, field};

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use peerglass_core::{Key, Peer, Value};
 use peerglass_trace::Row;
-use peerglass_trace::replay::{Builder, Cursor, Replay, Selection};
+use peerglass_trace::replay::{Builder, Cursor, LAW_BROKEN, Replay, Selection};
 
 use super::outside::{self, skip};
 use super::samples::{header, made_up, nasty, row};
@@ -256,6 +256,17 @@ fn a_diagram_shows_roles_faults_contents_losses_and_timers() {
         "p1's timer heartbeat fires",
     ];
     assert_says(&replay(&run.0).space_time_svg(), &expected);
+}
+
+#[test]
+fn a_violation_is_stated_even_where_the_diagram_is_cut_short() {
+    let mut run = Run::of(2);
+    (0..300).for_each(|ms| _ = run.send(ms, [0, 1], "PING"));
+    run.fault(300, 0, LAW_BROKEN, "two leaders");
+    let diagram = replay(&run.0).space_time_svg();
+    assert!(diagram.contains("ends after 200 of 300 messages"));
+    assert_says(&diagram, &["Violation: two leaders"]);
+    assert_says(&frame(&run.0, 0.3), &["two leaders"]);
 }
 
 #[test]

@@ -24,7 +24,7 @@ use std::collections::BTreeSet;
 
 use self::scene::Scene;
 use self::svg::{Font, Svg};
-use super::tables::{Fault, Message, StateValue};
+use super::tables::{Fault, Message, Row, StateValue};
 use super::{Cursor, Replay};
 use crate::colours;
 
@@ -111,7 +111,12 @@ fn distinct<'a>(words: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
     words.filter(|word| seen.insert(*word)).collect()
 }
 
-impl Fault {
+impl Row<Fault> {
+    /// Whether it only says that a peer has not started yet: such a row begins with the run.
+    fn is_late_start(&self) -> bool {
+        self.kind == "down" && self.record == 0
+    }
+
     /// The sides of a partition. Other link faults have sides too, but those are not shaded.
     fn partition(&self) -> Option<&[Vec<u32>]> {
         self.sides.as_deref().filter(|_| self.kind == "partition")

@@ -73,8 +73,8 @@ fn sides(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
             .fold((0.0, 0.0), |sum, at| (sum.0 + at.0, sum.1 + at.1));
         let mut middle = (sum.0 / count, sum.1 / count);
         if let [only] = places[..] {
-            middle = towards(only, CENTRE, scene.radius + 28.0);
-            places.push(middle);
+            svg.circle(only, scene.radius + 13.0, fill, Pen::NONE);
+            middle = towards(only, CENTRE, scene.radius + 34.0);
         }
         let angle = |at: &Point| (at.1 - middle.1).atan2(at.0 - middle.0);
         places.sort_by(|a, b| angle(a).total_cmp(&angle(b)));

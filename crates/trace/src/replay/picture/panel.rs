@@ -103,7 +103,8 @@ fn summary(figure: &Figure<'_>) -> String {
 }
 
 fn faults(scene: &Scene<'_>, panel: &mut Panel<'_>) {
-    let faults = &scene.frame.faults;
+    let mut faults = scene.frame.faults.clone();
+    faults.retain(|fault| !fault.is_late_start());
     if !faults.is_empty() {
         panel.heading(&format!("faults in effect: {}", faults.len()));
     }
@@ -148,7 +149,13 @@ fn latest_notes<'a>(scene: &Scene<'a>) -> Vec<&'a Row<Note>> {
         NoteKind::Step => false,
         NoteKind::Event | NoteKind::Command => !has_decisions,
         NoteKind::Decision => seen.insert((note.peer, note.text.replace(char::is_numeric, ""))),
-        NoteKind::Fault | NoteKind::Violation => true,
+        // A fault that is still in effect is listed above.
+        NoteKind::Fault => !scene
+            .frame
+            .faults
+            .iter()
+            .any(|fault| fault.start == note.start),
+        NoteKind::Violation => true,
     });
     notes.take(MAX_LISTED).collect()
 }

@@ -168,8 +168,7 @@ impl<'a> Diagram<'a> {
         }
         for fault in &self.replay.faults {
             let (pen, word) = match fault.kind {
-                // A peer that has not started yet is down from the first record on.
-                "down" if fault.record == 0 => continue,
+                "down" if fault.is_late_start() => continue,
                 "down" => (Pen::new("white", 9.0), ("down", BAD)),
                 "paused" => (Pen::new(INK, 4.0).dashed(true), ("paused", BAD)),
                 "byzantine" => (Pen::new(BYZANTINE, 3.0), ("Byzantine", BYZANTINE)),
@@ -204,7 +203,7 @@ impl<'a> Diagram<'a> {
                     .colour(colour)
                     .end()
                     .halo()
-                    .within(self.pitch - 10.0),
+                    .within((self.pitch / 2.0).max(56.0)),
             );
         }
     }
@@ -294,7 +293,8 @@ impl<'a> Diagram<'a> {
         if self.timeline.cut.is_some() {
             let (shown, all) = (self.timeline.messages.len(), self.replay.messages.len());
             let text = format!(
-                "The diagram ends after {shown} of {all} messages. Choose a time window or a filter to see the rest."
+                "The diagram ends after {shown} of {all} messages. \
+                 Choose a time window or a filter to see the rest."
             );
             write(&text, TEXT.bold());
         }
@@ -308,7 +308,8 @@ impl<'a> Diagram<'a> {
                 Font::new(13.0).bold().colour(BAD),
             );
         }
-        let legend = "Time runs down. Arrows: × lost, dashed duplicate, ○ still in flight. Lines: ◆ decision, ● event, □ timer, × fault.";
+        let legend = "Time runs down. Arrows: × lost, dashed duplicate, ○ still in flight. \
+                      Lines: ◆ decision, ● event, □ timer, × fault.";
         write(legend, TEXT.colour(MUTED));
         y + 8.0
     }

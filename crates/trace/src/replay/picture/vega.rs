@@ -67,7 +67,11 @@ fn table<'a, T: 'a>(rows: impl Iterator<Item = (&'a Row<T>, Value)>) -> Vec<Valu
 
 fn messages(replay: &Replay) -> Vec<Value> {
     table(replay.messages.iter().map(|row| {
-        (row, json!({"from": row.from, "to": row.to, "type": clipped(&row.r#type, 40), "fate": row.fate}))
+        let name = clipped(&row.r#type, 40);
+        (
+            row,
+            json!({"from": row.from, "to": row.to, "type": name, "fate": row.fate}),
+        )
     }))
 }
 
