@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-import json
 import warnings
 from pathlib import Path
 from typing import Any
@@ -62,9 +61,9 @@ def test_the_history_has_each_call_with_its_result_and_times(tmp_path: Path) -> 
 
 
 def test_a_replay_has_the_asks_and_the_reasons_of_steps() -> None:
-    frame = json.loads(mutex(Mutex, 2).simulate().replay()._native.at(1.26))
-    asks = [row["call"] for row in frame["operations"] if row["name"].startswith("ask")]
-    notes = [note["text"] for note in frame["notes"]]
+    frame = mutex(Mutex, 2).simulate().replay().at("1.26 s")
+    asks = [row["call"] for row in frame.operations if row["name"].startswith("ask")]
+    notes = [note["text"] for note in frame.notes]
     assert asks == ["enter", "enter"] and "p1 gets ask 2: enter" in notes
     assert notes[-1].endswith("its request is older than that of p1")
 
