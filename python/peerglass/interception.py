@@ -24,14 +24,16 @@ RETURNS = (
 class Action(NamedTuple):
     """Something that was done to a simulation. `Scenario.start` repeats a list of these.
 
-    `kind` is `inject` or `ask`, and `position` is the number of events before it. Or `kind` is
-    `drop`, `delay`, `duplicate` or `replace`, and `position` is the number of the message.
+    `kind` is `inject` or `ask`, `position` is the number of events before it, and
+    `fingerprint` a hash of their records. Or `kind` is `drop`, `delay`, `duplicate` or `replace`,
+    and `position` is the number of the message.
     """
 
     kind: str
     position: int
     time_ns: int
     value: Any = None
+    fingerprint: int | None = None
 
 
 class Packet:

@@ -269,7 +269,7 @@ class Simulation:
 
     def _repeat(self, action: Action) -> str:
         self._wait(action.time_ns)
-        if (self._native.steps, self._native.now) != (action.position, action.time_ns):
+        if action != self._here(action.kind, action.value):
             raise self._mismatch(action)
         records = self._native.records
         self._apply(action)
@@ -283,7 +283,11 @@ class Simulation:
                 "with fewer"
             )
         with DeferredInterrupt():
-            self._apply(Action(kind, self._native.steps, self._native.now, value))
+            self._apply(self._here(kind, value))
+
+    def _here(self, kind: str, value: Any) -> Action:
+        native = self._native
+        return Action(kind, native.steps, native.now, value, native.fingerprint)
 
     def _apply(self, action: Action) -> None:
         def work(hook: Hook | None) -> str | None:

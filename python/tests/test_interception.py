@@ -109,6 +109,7 @@ def test_kademlias_contacts_are_peers_on_the_wire() -> None:
     sim.run_until(lambda sim: any("closer" in it.wire for it in sim.in_flight))
     [answer, *_] = [it for it in sim.in_flight if "closer" in it.wire]
     assert answer.wire["closer"] == answer.fields["closer"] == [pg.Peer(0), pg.Peer(1)]
+    assert sim.finish().count("kind == fault") > 1
 
 
 @pytest.mark.parametrize("protocol", [*DISCOVERY, "cyclon", "plumtree", "swim", "raft", "mail"])
@@ -129,7 +130,11 @@ def test_every_message_survives_being_rewritten_with_its_own_fields(protocol: st
     ]
     assert [row["name"] for row in copies] == words != []
     for row in copies:
-        assert row.get("fields") == rows[rows[row["cause"]]["cause"]].get("fields")
+        original = rows[rows[row["cause"]]["cause"]].get("fields", {})
+        if protocol == "kademlia" and "peer" in original.get("target", {}):
+            # The documented exception: on the wire, this target is only a name.
+            original = original | {"target": {"key": row["fields"]["target"]["key"]}}
+        assert row.get("fields", {}) == original
 
 
 def test_verdicts_are_kept_so_that_a_random_interceptor_can_be_repeated() -> None:
@@ -198,7 +203,7 @@ def test_an_exception_stops_the_run_with_the_users_traceback() -> None:
         (RAFT, lambda it: it.replace(commit=3), "REQUEST_VOTE has no use for"),
         (RAFT, lambda it: it.replace(term=-1), "takes an unsigned"),
         (RAFT, lambda it: it.replace(kind="PING"), "one of REQUEST_VOTE, VOTE"),
-        (FILES, lambda it: it.replace(it.message), "has no bytes in the simulator"),
+        (FILES, lambda it: None if it.wire else it.replace(b""), "has no bytes in the simulator"),
     ],
 )
 def test_a_wrong_verdict_says_what_is_right(scenario: Any, intercept: Any, says: str) -> None:

@@ -29,7 +29,7 @@ FILES = pg.Scenario(
     peers=12,
     duration="8 s",
     join={"within": "1 s"},
-    network={"loss": 0.02, "duplicate": 0.05, "bandwidth": {"up": "8 Mbit/s", "down": "8 Mbit/s"}},
+    network={"loss": 0.02, "duplicate": 0.05, "up": "8 Mbit/s", "bandwidth": "max-min"},
     content=[
         {
             "name": "film",
@@ -156,6 +156,7 @@ def test_buckets_hold_other_peers() -> None:
     assert 3 <= len(known) == len(set(known)) and 5 not in known
 
 
+SECOND = {"kind": "exponential", "mean": "1 s"}
 WHO = {"who": {"peers": [1]}}
 FAULTS: list[dict[str, Any]] = [
     {"kind": "crash", **WHO},
@@ -187,7 +188,7 @@ def test_an_injected_fault_is_the_fault_of_a_scenario(fault: dict[str, Any]) -> 
 @pytest.mark.parametrize(
     ("planned", "injected"),
     [
-        ({"churn": {"session": "1 s", "downtime": "300 ms"}}, pg.crash(0, 1, 2)),
+        ({"churn": {"session": SECOND, "downtime": SECOND}}, pg.crash(0, 1, 2)),
         ({"faults": [pg.crash(1, at=1, back=3)]}, {"kind": "restart", **WHO}),
         (
             {"faults": [{"kind": "slow", **WHO, "each": "5 ms", "at": 1, "until": 3}]},
@@ -256,6 +257,15 @@ def test_a_refused_python_ask_takes_no_number() -> None:
     sim.ask(0, pg.Peer(1))
     run = sim.finish()
     assert [(call.ask, call.call) for call in run.history] == [(1, 1)] and run.rested
+
+
+def test_a_fixed_order_cannot_be_stepped() -> None:
+    ordered = pg.Scenario(
+        protocol="raft", peers=2, duration="1 s", order=[{"peer": 0, "what": "up"}]
+    )
+    assert ordered.simulate().count("kind == up")
+    with pytest.raises(pg.PeerglassError, match="cannot be stepped"):
+        ordered.start()
 
 
 def test_publishing_cannot_be_asked() -> None:

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use peerglass_archive::Recording;
+use peerglass_core::Key;
 use peerglass_lab::expect::{Expectation, Unmet};
 use peerglass_lab::laws::Laws;
-use peerglass_lab::subject::row;
+use peerglass_lab::subject::{Subject, row};
 use peerglass_lab::{Findings, Runner, Scenario, memory};
 use peerglass_runs::ViolationRecord;
 use peerglass_trace::{Capture, Recorder, RunHeader};
@@ -202,7 +203,19 @@ fn run(
 }
 
 pub(crate) fn header(scenario: &Scenario, seed: u64) -> RunHeader {
-    RunHeader::sim(&scenario.title, seed).with_scenario_hash(&scenario.hash())
+    let python = scenario.protocol.as_ref();
+    let python = python.filter(|protocol| protocol.name() == Students::NAME);
+    let hash = match python.and_then(|protocol| protocol.parameters().get("class")) {
+        // The number of a class depends on how many other simulations are in progress, which must
+        // not show in the records. This is `Scenario::hash` as if there were none.
+        Some(number) => {
+            let entry = |number: &toml::Value| format!("\"class\": {number:?}");
+            let text = format!("{scenario:?}").replace(&entry(number), &entry(&1.into()));
+            Key::of(text.as_bytes()).to_string()
+        }
+        None => scenario.hash(),
+    };
+    RunHeader::sim(&scenario.title, seed).with_scenario_hash(&hash)
 }
 
 /// A run that is being recorded into a folder.

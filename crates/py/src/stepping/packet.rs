@@ -67,10 +67,12 @@ impl Packet {
         }
     }
 
-    /// Returns the fields of a built-in protocol's message as the wire has them.
+    /// Returns the fields of a built-in protocol's message as the wire has them, if it has any.
     fn wire<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
-        let (body, format) = self.layout()?;
-        wire::read(py, body, format)
+        match self.layout() {
+            Ok((body, format)) => wire::read(py, body, format),
+            Err(_) => Ok(PyDict::new(py)),
+        }
     }
 
     /// Returns the bytes of a built-in protocol's message with some wire fields changed.
