@@ -6,10 +6,9 @@ import random
 import traceback
 from typing import Any
 
+import peerglass as pg
 import pytest
 from pingpong import Ping, PingPong, Pong
-
-import peerglass as pg
 
 LATENCY = {"latency": {"kind": "constant", "mean": "10 ms"}}
 PING = pg.Scenario(

@@ -11,10 +11,9 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
+import peerglass as pg
 import pytest
 from pingpong import Ping, PingPong
-
-import peerglass as pg
 
 AT_ONCE = {"within": "0 s"}
 RAFT = pg.Scenario(

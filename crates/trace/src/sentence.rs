@@ -152,6 +152,7 @@ fn fault(row: &Row) -> String {
         ("byzantine", Some((behaviour, _))) => format!("turns Byzantine: {behaviour}"),
         ("byzantine", None) => detail.replace("it is", "is"),
         ("altered", Some((message, how))) => format!("lies: its {message} {how}"),
+        ("intercepted", _) => format!("has a message intercepted: {detail}"),
         ("replaced", _) => format!("has a message replaced by {detail}"),
         ("injected", _) => format!("is made to send {detail}"),
         _ => return format!("{peer}, {} fault: {}", Shortened(name), Shortened(detail)),
