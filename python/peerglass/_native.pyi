@@ -233,6 +233,9 @@ def search(
     kinds: list[str],
     states: int,
     folder: Path,
+    *,
+    fifo: bool,
+    permanent_crashes: bool,
 ) -> dict[str, Any]: ...
 def as_text(value: object) -> str: ...
 def as_field(value: object) -> Any: ...

@@ -51,6 +51,14 @@ def warn_of_unused(
             warnings.warn(f"`{key}` has no effect: {why}", stacklevel=stacklevel)
 
 
+def assumptions(**given: object) -> dict[str, bool]:
+    """Returns the assumptions of a search that are set, which must be booleans."""
+    for name, value in given.items():
+        if not isinstance(value, bool | None):
+            raise PeerglassError(f"`{name}` is {value!r}: pass True or False")
+    return {name: value for name, value in given.items() if isinstance(value, bool)}
+
+
 def peer_number(peer: Any) -> int:
     """Returns the number of a `Peer` or an integer, without rounding a fraction to one."""
     if hasattr(peer, "__index__"):

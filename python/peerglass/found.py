@@ -35,6 +35,8 @@ class Found:
         """The number of states visited."""
         self.gaps: tuple[str, ...] = tuple(answer["gaps"])
         """Why runs within the fault budget were skipped, one sentence per reason."""
+        self.assumed: str = answer["assumed"]
+        """What the search assumed about links and crashes."""
         self.complete: bool = answer["complete"] and not self.gaps
         """Whether every state was visited, with any number of faults of the chosen kinds."""
         self.path: list[dict[str, Any]] = answer.get("path", [])
@@ -71,9 +73,9 @@ class Found:
                 repeated = f"events {self.cycle + 1} to {len(self.path)} repeat for ever"
                 lines.append(f"     livelock {repeated}")
             lines += [f"     again    {self._answer['again']}", f"     covered  {covered}"]
-            return "\n".join(lines)
+            return "\n".join([*lines, f"     assumed  {self.assumed}"])
         verdict = "no violation found; searched only" if self.gaps else "no law is broken in"
-        lines = [f"{verdict} {covered}"]
+        lines = [f"{verdict} {covered}", f"assumed: {self.assumed}"]
         lines += [f"the search is incomplete: {gap}" for gap in self.gaps]
         if self._is_untried:
             lines.append("the `at_rest` laws were never evaluated: no run becomes quiescent")
@@ -132,6 +134,8 @@ def _what(event: dict[str, Any], is_down: bool) -> str:
             return f"{peer} misses that p{event['from']} is unreachable: it is down"
         case "unreachable":
             return f"{peer} learns that p{event['from']} is unreachable"
+        case "cut_off":
+            return f"{value!r} from p{event['from']} to {peer} is lost with its sender"
         case _ if event["surprise"] == "lost":
             return f"{value!r} from p{event['from']} to {peer} is lost"
         case _ if is_down:

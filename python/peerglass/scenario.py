@@ -279,6 +279,8 @@ class Scenario:
         *,
         kinds: Iterable[str] = KINDS,
         states: int = 2_000_000,
+        fifo: bool | None = None,
+        permanent_crashes: bool | None = None,
     ) -> Found:
         """Model-checks the scenario: searches the interleavings for an invariant violation.
 
@@ -287,6 +289,9 @@ class Scenario:
         flight. The counterexample has the fewest faults, and then the fewest events. The search
         suits few peers, and stops after `states` states. If it skips runs, `Found.gaps` lists the
         reasons, and `assert not found` fails.
+
+        `fifo` (no message overtakes another on its link) and `permanent_crashes` (no peer restarts)
+        override the scenario's `model`.
         """
         if self._protocol is None:
             raise PeerglassError("`check` needs a user-defined Protocol: pass its class")
@@ -300,6 +305,9 @@ class Scenario:
         _native.check_scenario(text, file, protocol)
         why = "`check` chooses its own faults and measures nothing; `simulate` uses this key"
         arguments.warn_of_unused(self._keys, arguments.NOT_CHECKED, why)
+        given = arguments.assumptions(fifo=fifo, permanent_crashes=permanent_crashes)
+        model = {"fifo": False, "permanent_crashes": False}
+        model |= _without_none(self._keys.get("model") or {}) | given
         order = sorted(enumerate(self._asks), key=lambda ask: nanoseconds(ask[1].at))
         holder = tempfile.TemporaryDirectory(prefix="peerglass-")
         answer = _native.search(
@@ -310,10 +318,13 @@ class Scenario:
             list(kinds),
             states,
             Path(holder.name),
+            **model,
         )
         if "says" in answer:
             answer["run"] = Run(Path(holder.name), _holder=holder)
-            answer["again"] = f"check({answer['surprises']}, kinds={list(kinds)}, states={states})"
+            more = "".join(f", {name}={value}" for name, value in given.items())
+            options = f"kinds={list(kinds)}, states={states}{more}"
+            answer["again"] = f"check({answer['surprises']}, {options})"
         else:
             holder.cleanup()
         if raised := answer.get("raised"):

@@ -36,6 +36,7 @@
 //! |---|---|
 //! | [`system`] | [`System`], the interface of a checkable system |
 //! | [`search`] | [`explore`], [`Limits`] and the [`Report`]; livelocks |
+//! | `model` | [`Model`]: FIFO links and permanent crashes |
 //! | [`gap`] | [`Gap`], the reason why a search is incomplete |
 //! | [`path`] | [`Moment`], one event of a counterexample |
 //! | [`native`] | [`Native`], a Rust protocol as a system |
@@ -45,6 +46,7 @@
 
 pub mod gap;
 mod local;
+mod model;
 pub mod native;
 pub mod path;
 mod quick;
@@ -55,7 +57,8 @@ mod timers;
 mod world;
 
 pub use gap::{Gap, Gaps};
+pub use model::Model;
 pub use native::Native;
 pub use path::Moment;
-pub use search::{Broken, Failed, Limits, Report, check, explore};
+pub use search::{Broken, Failed, Limits, Report, check, explore, explore_under};
 pub use system::{Event, Outcome, Surprise, System, View};

@@ -52,4 +52,8 @@ pub struct Detail {
     /// For a message, whether it is the peer's own, returned because `from` is unreachable. The
     /// peer handled it with [`System::unreachable`].
     pub is_unreachable: bool,
+    /// For a lost message, whether it is lost because its sender has crashed for good
+    /// ([`Model::permanent_crashes`](crate::Model::permanent_crashes)). That is part of the crash,
+    /// and does not count as a surprise of its own.
+    pub is_cut_off: bool,
 }

@@ -9,6 +9,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
 
 use crate::gap::Gap;
+use crate::model::Model;
 use crate::quick::Quick;
 use crate::row::{Key, Packed, Row};
 use crate::system::{Surprise, System, View};
@@ -123,8 +124,24 @@ pub fn explore<'l, S: System>(
     at_rest: Option<Law<'l, S>>,
     go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
 ) -> Result<Exploration<S>, Aborted<S>> {
+    explore_under(system, Model::default(), limits, always, at_rest, go_on)
+}
+
+/// Does the same as [`explore`] under the assumptions of `model`.
+///
+/// # Errors
+///
+/// Those of the system's handlers and of the laws.
+pub fn explore_under<'l, S: System>(
+    system: &S,
+    model: Model,
+    limits: &Limits,
+    always: Law<'l, S>,
+    at_rest: Option<Law<'l, S>>,
+    go_on: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
+) -> Result<Exploration<S>, Aborted<S>> {
     let mut search = Search {
-        world: World::new(system),
+        world: World::new(system, model),
         limits: limits.clone(),
         seen: HashMap::default(),
         nodes: Vec::new(),

@@ -1,11 +1,14 @@
 //! [`World`]: what the numbers of a [`Row`] stand for, and what may happen to it next.
 
+mod fifo;
+
 use core::hash::Hash;
 use std::collections::HashMap;
 use std::rc::Rc;
 
 use crate::gap::{Gap, Gaps, MAX_EMITTED, MAX_EQUAL_MESSAGES, MAX_TIMERS};
 use crate::local::Local;
+use crate::model::Model;
 use crate::quick::Quick;
 use crate::row::Row;
 use crate::system::{Event, Outcome, Surprise, System, View};
@@ -44,17 +47,38 @@ pub(crate) struct Packet<M> {
     pub(crate) message: M,
     /// Whether it returns to its sender `to`, as the notice that `from` is unreachable.
     pub(crate) is_returned: bool,
+    /// How many packets are ahead of it on a FIFO link; otherwise 0.
+    place: u32,
 }
 
 /// What may happen next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Happening {
-    Start { peer: u32 },
-    Ask { peer: u32 },
-    Deliver { packet: u32, copy: bool },
-    Lose { packet: u32 },
-    Fire { peer: u32, timer: u32, early: bool },
-    Crash { peer: u32 },
+    Start {
+        peer: u32,
+    },
+    Ask {
+        peer: u32,
+    },
+    Deliver {
+        packet: u32,
+        copy: bool,
+    },
+    Lose {
+        packet: u32,
+    },
+    /// A message is lost together with its sender, which has crashed for good.
+    CutOff {
+        packet: u32,
+    },
+    Fire {
+        peer: u32,
+        timer: u32,
+        early: bool,
+    },
+    Crash {
+        peer: u32,
+    },
 }
 
 impl Happening {
@@ -80,6 +104,8 @@ struct Effect {
 pub(crate) struct Step {
     /// The message that is no longer under way.
     gone: Option<u32>,
+    /// The packets that move up on a FIFO link, before and after.
+    moved: Vec<(u32, u32)>,
     /// Whose handler was called, and what came of it for each throw of the dice.
     peer: u32,
     effects: Option<Rc<[Effect]>>,
@@ -103,6 +129,10 @@ impl Step {
         if let Some(packet) = self.gone {
             next.remove(packet);
         }
+        for (before, after) in &self.moved {
+            next.remove(*before);
+            next.add(*after);
+        }
         if let Some(effect) = self.effects.as_ref().map(|effects| &effects[outcome]) {
             next.change(self.peer, effect.local);
             effect.sent.iter().for_each(|packet| next.add(*packet));
@@ -113,8 +143,12 @@ impl Step {
 /// All that is known of a system so far.
 pub(crate) struct World<'s, S: System> {
     pub(crate) system: &'s S,
+    model: Model,
     locals: Numbers<Local<S>>,
     packets: Numbers<Packet<S::Message>>,
+    /// For FIFO links: the number of a packet at another place, and the way back to place 0.
+    places: HashMap<(u32, u32), u32, Quick>,
+    heads: HashMap<u32, u32, Quick>,
     /// What came of a handler's call: it is made once.
     calls: HashMap<(u32, Call), Rc<[Effect]>, Quick>,
     /// Why runs were skipped.
@@ -132,12 +166,15 @@ enum Call {
 }
 
 impl<'s, S: System> World<'s, S> {
-    pub(crate) fn new(system: &'s S) -> Self {
+    pub(crate) fn new(system: &'s S, model: Model) -> Self {
         let clock = system.reads_clock().then_some(Gap::Clock);
         Self {
             system,
+            model,
             locals: Numbers::new(),
             packets: Numbers::new(),
+            places: HashMap::default(),
+            heads: HashMap::default(),
             calls: HashMap::default(),
             gaps: clock.into_iter().collect(),
         }
@@ -182,7 +219,13 @@ impl<'s, S: System> World<'s, S> {
 
     /// Returns the size limit that a state exceeds, if any.
     pub(crate) fn excess(&self, row: &Row) -> Option<Gap> {
-        if row.has_more_equal_than(MAX_EQUAL_MESSAGES) {
+        let plain = (self.model.fifo && row.packets.len() > MAX_EQUAL_MESSAGES)
+            .then(|| self.without_places(row));
+        if plain
+            .as_ref()
+            .unwrap_or(row)
+            .has_more_equal_than(MAX_EQUAL_MESSAGES)
+        {
             return Some(Gap::EqualMessages);
         }
         row.peers.iter().find_map(|number| {
@@ -196,7 +239,7 @@ impl<'s, S: System> World<'s, S> {
     /// for all its timers, because each becomes the oldest in turn.
     pub(crate) fn pending(&self, row: &Row) -> Vec<Happening> {
         let mut all = self.happenings(row, &[]);
-        all.retain(|what| !matches!(what, Happening::Fire { .. }));
+        all.retain(|what| !matches!(what, Happening::Fire { .. } | Happening::CutOff { .. }));
         for (peer, number) in (0..).zip(&row.peers) {
             if self.local(*number).timers.len() > 0 {
                 let (timer, early) = (0, false);
@@ -216,6 +259,13 @@ impl<'s, S: System> World<'s, S> {
             if last.replace(packet) == Some(packet) {
                 continue;
             }
+            if self.can_be_cut_off(row, packet) {
+                all.push(Happening::CutOff { packet });
+            }
+            // To lose a packet further back is the same as to lose it once it is first.
+            if self.model.fifo && self.packet(packet).place > 0 {
+                continue;
+            }
             all.push(Happening::Deliver {
                 packet,
                 copy: false,
@@ -233,6 +283,9 @@ impl<'s, S: System> World<'s, S> {
         for (peer, number) in (0..).zip(&*row.peers) {
             let local = self.local(*number);
             let asks = self.system.asks(peer as usize) - local.asked;
+            if !local.up && self.model.permanent_crashes {
+                continue;
+            }
             if !local.up {
                 all.push(Happening::Start { peer });
                 // To miss the last ask is the same as not to have been asked yet.
@@ -255,6 +308,15 @@ impl<'s, S: System> World<'s, S> {
         all
     }
 
+    /// Returns whether a packet may never have left its sender, which has crashed for good.
+    fn can_be_cut_off(&self, row: &Row, number: u32) -> bool {
+        self.model.permanent_crashes && {
+            let packet = self.packet(number);
+            let is_orphan = !packet.is_returned && !self.local(row.peers[packet.from]).up;
+            is_orphan && (!self.model.fifo || self.is_last(row, number))
+        }
+    }
+
     /// What the system may be after something happened to it: one state, or one for each throw of
     /// the dice.
     pub(crate) fn after(&mut self, row: &Row, what: Happening) -> Result<Vec<Row>, S::Error> {
@@ -270,13 +332,25 @@ impl<'s, S: System> World<'s, S> {
 
     /// What something does to the system.
     pub(crate) fn step(&mut self, row: &Row, what: Happening) -> Result<Step, S::Error> {
+        let step = self.unordered_step(row, what)?;
+        Ok(if self.model.fifo {
+            self.in_order(row, step)
+        } else {
+            step
+        })
+    }
+
+    fn unordered_step(&mut self, row: &Row, what: Happening) -> Result<Step, S::Error> {
         let only = |gone| Step {
             gone,
+            moved: Vec::new(),
             peer: 0,
             effects: None,
         };
         let (peer, call, gone) = match what {
-            Happening::Lose { packet } => return Ok(only(Some(packet))),
+            Happening::Lose { packet } | Happening::CutOff { packet } => {
+                return Ok(only(Some(packet)));
+            }
             Happening::Deliver { packet, copy } => {
                 let Packet {
                     from,
@@ -307,6 +381,7 @@ impl<'s, S: System> World<'s, S> {
         };
         Ok(Step {
             gone,
+            moved: Vec::new(),
             peer,
             effects: Some(effects),
         })
@@ -377,6 +452,7 @@ impl<'s, S: System> World<'s, S> {
             to: packet.from,
             message: packet.message.clone(),
             is_returned: true,
+            place: 0,
         });
         let effect = |sent: &[u32]| Effect {
             local,
@@ -396,6 +472,7 @@ impl<'s, S: System> World<'s, S> {
                 to,
                 message,
                 is_returned: false,
+                place: 0,
             })
         });
         let sent = sent.collect();

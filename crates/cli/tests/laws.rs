@@ -338,6 +338,34 @@ fn every_order_is_searched_and_the_shortest_run_can_be_watched() {
 }
 
 #[test]
+fn a_search_says_what_it_assumed_and_its_case_keeps_that() {
+    let home = home();
+    std::fs::write(home.path("servers.toml"), SERVERS).unwrap();
+    let plain = home.run(&["check", "servers.toml", "--events", "5"]).fine();
+    assert!(
+        plain
+            .out
+            .contains("assumed    links reorder messages; crashed peers restart")
+    );
+    let flags = ["--fifo", "--permanent-crashes", "--json"];
+    let found = home.run(&[&["check", "servers.toml", "--reach", "leader"][..], &flags].concat());
+    let found = found.fine().json();
+    assert!(
+        found["fifo"] == true && found["permanent_crashes"] == true,
+        "{found}"
+    );
+    home.run(&["sim", "servers.found.toml"]).fine();
+    let again = home
+        .run(&["check", "servers.found.toml", "--events", "5"])
+        .fine();
+    assert!(
+        again
+            .out
+            .contains("assumed    links are FIFO; crashes are permanent")
+    );
+}
+
+#[test]
 fn what_cannot_be_searched_is_refused_with_what_to_do() {
     let home = home();
     std::fs::write(home.path("servers.toml"), SERVERS).unwrap();

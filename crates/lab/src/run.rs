@@ -101,13 +101,16 @@ impl<R: Recorder, S: Study> Run<R, S> {
     pub fn of(study: Arc<S>, scenario: Scenario, seed: u64, recorder: R) -> Result<Self, RunError> {
         let network = network::of(&scenario)?;
         let (plan, orders) = Self::course(&study, &scenario, seed)?;
-        let simulation = Simulation::start(Start {
+        let mut simulation = Simulation::start(Start {
             seed,
             config: study.config(&scenario),
             network,
             frames: study.frames(),
             recorder,
         })?;
+        if scenario.model().fifo {
+            simulation.use_fifo_links();
+        }
         let mut run = Self {
             scenario,
             study,

@@ -9,6 +9,7 @@ mod filters;
 mod first_look;
 mod labs;
 mod measures;
+mod model;
 mod newcomers;
 mod own_protocol;
 mod pathological;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use peerglass_check::path::{Detail, What};
 use peerglass_check::search::{Aborted, Exploration, Law};
-use peerglass_check::{Gap, Limits, Moment, Surprise, View, explore};
+use peerglass_check::{Gap, Limits, Model, Moment, Surprise, View, explore_under};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
@@ -24,6 +24,7 @@ use crate::protocol::Told;
 pub(crate) struct Students {
     pub(crate) class: Arc<Class>,
     pub(crate) asks: Vec<Vec<usize>>,
+    model: Model,
     /// The cache of peers as laws see them; `None` once a law is known to change them.
     shown: RefCell<Option<Shown>>,
     /// Whether the clock is a part of the state: that makes many more of them.
@@ -42,7 +43,7 @@ type Shown = BTreeMap<(u32, usize, usize), (Py<PyAny>, Option<u64>)>;
 /// search as `raised`, with the path that led to it. A run that breaks a law is recorded in `folder`.
 /// `asks` holds the peer and the index of each command, in the order of time.
 #[pyfunction]
-#[pyo3(signature = (protocol, peers, asks, surprises, kinds, states, folder))]
+#[pyo3(signature = (protocol, peers, asks, surprises, kinds, states, folder, *, fifo, permanent_crashes))]
 #[allow(
     clippy::too_many_arguments,
     reason = "the package gives them all, once"
@@ -56,6 +57,8 @@ pub(crate) fn search<'py>(
     kinds: Vec<String>,
     states: usize,
     folder: PathBuf,
+    fifo: bool,
+    permanent_crashes: bool,
 ) -> PyResult<Bound<'py, PyDict>> {
     let mut of = vec![Vec::new(); peers];
     for (peer, number) in asks {
@@ -75,7 +78,10 @@ pub(crate) fn search<'py>(
         let handler = of.getattr("on_unreachable");
         handler.is_ok_and(|handler| !handler.is(&inherited))
     };
+    let mut model = Model::default();
+    (model.fifo, model.permanent_crashes) = (fifo, permanent_crashes);
     let mut system = Students {
+        model,
         class: Arc::clone(&class),
         asks: of,
         shown: RefCell::new(Some(Shown::new())),
@@ -126,8 +132,9 @@ impl Students {
                 Ok(broken.map(|(law, says)| format!("the law `{law}` is broken: {says}")))
             };
             let resting: Law<'_, Self> = &mut |views| hold(at_rest, views);
-            let explored = explore(
+            let explored = explore_under(
                 &*self,
+                self.model,
                 limits,
                 &mut |views| hold(always, views),
                 (!at_rest.is_empty()).then_some(resting),
@@ -164,6 +171,7 @@ impl Students {
         found.set_item("gaps", gaps.chain(own).collect::<Vec<_>>())?;
         let kinds = limits.kinds.iter().map(|kind| kind.name());
         found.set_item("kinds", kinds.collect::<Vec<_>>())?;
+        found.set_item("assumed", self.model.to_string())?;
         let report = explored.report;
         found.set_item("states", report.states)?;
         found.set_item("calls", report.calls)?;
@@ -240,7 +248,12 @@ impl Students {
                 ("unreachable", Some(*from), py.None())
             }
             What::Message { from, message } => {
-                ("message", Some(*from), message.to_python(py)?.unbind())
+                let what = if detail.is_cut_off {
+                    "cut_off"
+                } else {
+                    "message"
+                };
+                (what, Some(*from), message.to_python(py)?.unbind())
             }
             What::Timer(timer) => ("timer", None, timer.to_python(py)?.unbind()),
             What::Ask(number) => {
@@ -251,7 +264,8 @@ impl Students {
         dict.set_item("what", what)?;
         dict.set_item("from", from)?;
         dict.set_item("value", value)?;
-        dict.set_item("surprise", moment.surprise.map(Surprise::name))?;
+        let surprise = moment.surprise.filter(|_| !detail.is_cut_off);
+        dict.set_item("surprise", surprise.map(Surprise::name))?;
         let sent = moment
             .sent
             .iter()

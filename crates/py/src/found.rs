@@ -107,18 +107,28 @@ impl Run {
                 self.journal
                     .note(now, me, none, |words| What::Timer(words.describe(&timer)))
             }
-            path::What::Message { from, message } => {
-                self.arrive((*from, moment.peer, message.clone()), moment.surprise)
-            }
+            path::What::Message { from, message } => self.arrive(
+                (*from, moment.peer, message.clone()),
+                moment.surprise,
+                detail,
+            ),
         }
     }
 
-    fn arrive(&mut self, packet: (usize, usize, Data), surprise: Option<Surprise>) -> Cause {
-        let cause = match self
-            .under_way
-            .iter()
-            .position(|(other, _)| *other == packet)
-        {
+    fn arrive(
+        &mut self,
+        packet: (usize, usize, Data),
+        surprise: Option<Surprise>,
+        detail: &Detail,
+    ) -> Cause {
+        let mut equal = (0..self.under_way.len()).filter(|at| self.under_way[*at].0 == packet);
+        // A crash cuts off the messages that were sent last.
+        let at = if detail.is_cut_off {
+            equal.next_back()
+        } else {
+            equal.next()
+        };
+        let cause = match at {
             Some(at) if surprise == Some(Surprise::Copied) => self.under_way[at].1,
             Some(at) => self.under_way.remove(at).1,
             None => Cause::NONE,

@@ -20,7 +20,7 @@ use peerglass_record::{Cause, DropCause};
 
 use crate::network::flow::{Flow, Flows};
 use crate::queue::Stamp;
-use crate::shard::{Input, Parcel, Pending, Stage, source};
+use crate::shard::{Parcel, Stage, source};
 use crate::{Access, Host, InFlight};
 
 /// All flows under way, and the messages they carry.
@@ -183,16 +183,11 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 order,
             };
             // It has passed both access links.
-            self.shard.push(
-                stamp,
-                Pending {
-                    cause,
-                    input: Input::Packet(Parcel {
-                        queued: true,
-                        ..parcel
-                    }),
-                },
-            );
+            let parcel = Parcel {
+                queued: true,
+                ..parcel
+            };
+            self.launch(stamp, parcel, cause);
         }
     }
 
@@ -217,6 +212,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             ..
         } in broken
         {
+            self.vacate(from, to, order);
             if from == peer {
                 self.lose(
                     from,

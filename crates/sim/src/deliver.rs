@@ -198,6 +198,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             return cause;
         }
         parcel.source = self.map_outbound(from, to);
+        self.take_place(from, to, order);
         if let Some(time) = passage.copy {
             // What happens to the one does not happen to the other.
             let order = self.shard.own(from).tick();
@@ -207,24 +208,20 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 message: parcel.message.clone(),
                 ..parcel
             };
-            self.shard.push(
-                Stamp {
-                    time,
-                    dest: to.0,
-                    source: source(from),
-                    order,
-                },
-                Pending {
-                    cause,
-                    input: Input::Packet(copy),
-                },
-            );
+            let stamp = Stamp {
+                time,
+                dest: to.0,
+                source: source(from),
+                order,
+            };
+            self.launch(stamp, copy, cause);
         }
         if passage.corrupt {
             match self.garble(&packet, &parcel.message, bytes, cause) {
                 Some(message) => parcel.message = message,
                 None => {
                     self.lose(from, to, &parcel.message, bytes, DropCause::Corrupt, cause);
+                    self.vacate(from, to, order);
                     return cause;
                 }
             }
@@ -238,13 +235,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         if self.is_bulk(from, to, bytes) {
             self.start_flow(stamp, passage.arrives.since(self.shard.now), parcel, cause);
         } else {
-            self.shard.push(
-                stamp,
-                Pending {
-                    cause,
-                    input: Input::Packet(parcel),
-                },
-            );
+            self.launch(stamp, parcel, cause);
         }
         cause
     }
@@ -456,29 +447,34 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             return;
         }
         let down = slot.access(&self.world.accesses).down;
+        let mut waits = None;
         if down.rate.is_some() && !parcel.queued && from != to {
-            return match down.admit(&mut slot.down_busy, now, u64::from(parcel.bytes)) {
-                Some(time) => {
-                    let input = Input::Packet(Parcel {
-                        queued: true,
-                        ..parcel
-                    });
-                    self.shard
-                        .push(Stamp { time, ..stamp }, Pending { cause, input });
-                }
-                None => {
-                    self.lose(
-                        from,
-                        to,
-                        &parcel.message,
-                        u64::from(parcel.bytes),
-                        DropCause::DownlinkFull,
-                        cause,
-                    );
-                }
-            };
+            let bytes = u64::from(parcel.bytes);
+            waits = down.admit(&mut slot.down_busy, now, bytes);
+            if waits.is_none() {
+                self.lose(
+                    from,
+                    to,
+                    &parcel.message,
+                    bytes,
+                    DropCause::DownlinkFull,
+                    cause,
+                );
+                return;
+            }
         }
-        self.deliver(from, to, parcel, cause);
+        if self.world.fifo {
+            waits = self.turn_of(stamp, waits);
+        }
+        let Some(time) = waits else {
+            return self.deliver(from, to, parcel, cause);
+        };
+        let input = Input::Packet(Parcel {
+            queued: true,
+            ..parcel
+        });
+        self.shard
+            .push(Stamp { time, ..stamp }, Pending { cause, input });
     }
 
     #[inline]

@@ -86,6 +86,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             link_rules: LinkRules::default(),
             taps: Vec::new(),
             records_taps: false,
+            fifo: false,
             placed: Arc::new(Placed::new(start.seed)),
         };
         Ok(Self {

@@ -61,6 +61,7 @@ impl<P: Protocol<Command: Clone> + Clone, H: Clone> Clone for Shard<P, H> {
             slots: self.slots.clone(),
             queue: self.queue.clone(),
             bulk: self.bulk.clone(),
+            fifo: self.fifo.clone(),
             outbox: self.outbox.clone(),
             totals: self.totals.clone(),
             counts: self.counts,

@@ -96,6 +96,7 @@ mod effects;
 mod engine;
 mod error;
 pub mod fault;
+mod fifo;
 mod fork;
 pub mod host;
 pub mod laws;

@@ -113,6 +113,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         for (peer, disk) in shard.disks {
             self.shard_of(peer).disks.insert(peer, disk);
         }
+        self.deal_links(shard.fifo);
         let first = &mut self.shards[0];
         first.totals.add(&shard.totals);
         first.counts = first.counts.add(shard.counts);

@@ -25,6 +25,7 @@ use crate::Host;
 use crate::bulk::Bulk;
 use crate::disk::PeerDisk;
 use crate::fault::PeerFault;
+use crate::fifo::Fifo;
 use crate::lifecycle::Panic;
 use crate::network::Source;
 use crate::queue::{Queue, Stamp};
@@ -200,6 +201,8 @@ pub(crate) struct Shard<P: Protocol, H> {
     pub(crate) queue: Queue<Pending<P, H>>,
     /// Large messages, if the network has them as flows: then there is one shard only.
     pub(crate) bulk: Option<Bulk<P>>,
+    /// Empty unless links are FIFO.
+    pub(crate) fifo: Fifo<P>,
     /// What is for each of the shards.
     pub(crate) outbox: Vec<Mail<P, H>>,
     pub(crate) totals: Totals,
@@ -225,6 +228,7 @@ impl<P: Protocol, H> Shard<P, H> {
             slots: Vec::new(),
             queue: Queue::new(window),
             bulk: None,
+            fifo: Fifo::new(),
             outbox: (0..1 << bits).map(|_| Vec::new()).collect(),
             totals: Totals::new(),
             counts: Counts::default(),

@@ -65,6 +65,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             if let Some(bulk) = &shard.bulk {
                 bulk.visit(visit);
             }
+            shard.fifo.visit(visit);
         }
     }
 

@@ -103,6 +103,8 @@ pub(crate) struct World<P: Protocol> {
     pub(crate) taps: Vec<Tap<P>>,
     /// Whether the link faults that taps cause get records of their own.
     pub(crate) records_taps: bool,
+    /// Whether links are FIFO ([`crate::fifo`]).
+    pub(crate) fifo: bool,
     pub(crate) placed: Arc<Placed>,
 }
 
@@ -115,6 +117,7 @@ impl<P: Protocol> World<P> {
             bulk, impairment, ..
         } = &self.network;
         self.taps.is_empty()
+            && !self.fifo
             && bulk.is_none()
             && impairment.is_none()
             && matches!(&self.accesses[..], [all] if is_wide(all))
@@ -190,6 +193,7 @@ impl<P: Protocol> Clone for World<P> {
             link_rules: self.link_rules.clone(),
             taps: self.taps.clone(),
             records_taps: self.records_taps,
+            fifo: self.fifo,
             placed: Arc::clone(&self.placed),
         }
     }

@@ -4,6 +4,7 @@ mod byzantine;
 mod common;
 mod determinism;
 mod faults;
+mod fifo;
 mod flows;
 mod futures;
 mod laws;

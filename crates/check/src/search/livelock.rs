@@ -2,7 +2,7 @@
 //!
 //! A peer that retransmits for ever keeps the system in a cycle of states. Such a run violates an
 //! at-rest law if the law is broken in every state of the cycle, and the cycle is *fair*: it
-//! delivers every message, fires every timer, makes every ask and restarts every peer that is down.
+//! delivers every message, fires every timer, makes every ask and restarts every peer that can.
 //!
 //! A cycle contains no surprise, because a run has only finitely many. Earlier rounds are closed
 //! under all other events, so a cycle lies within one round.

@@ -4,7 +4,7 @@ use super::graph::Edge;
 use super::{ROOT, Search};
 use crate::path::{Detail, Moment, What};
 use crate::row::Row;
-use crate::system::System;
+use crate::system::{Surprise, System};
 use crate::world::Happening;
 
 /// The events of a run, and their details.
@@ -42,7 +42,9 @@ impl<S: System> Search<'_, '_, S> {
                 let timer = local(peer).timers.get(timer as usize).clone();
                 (peer as usize, What::Timer(timer))
             }
-            Happening::Deliver { packet, .. } | Happening::Lose { packet } => {
+            Happening::Deliver { packet, .. }
+            | Happening::Lose { packet }
+            | Happening::CutOff { packet } => {
                 let packet = self.world.packet(packet);
                 let (from, message) = (packet.from, packet.message.clone());
                 (packet.to, What::Message { from, message })
@@ -55,7 +57,10 @@ impl<S: System> Search<'_, '_, S> {
         Moment {
             peer,
             what,
-            surprise: happening.surprise(),
+            surprise: match happening {
+                Happening::CutOff { .. } => Some(Surprise::Lost),
+                other => other.surprise(),
+            },
             before: before.state.clone(),
             after: after.state.clone(),
             sent: sent.collect(),
@@ -73,6 +78,7 @@ impl<S: System> Search<'_, '_, S> {
             outcome,
             timer,
             is_unreachable,
+            is_cut_off: matches!(happening, Happening::CutOff { .. }),
         }
     }
 }

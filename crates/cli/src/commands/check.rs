@@ -10,6 +10,7 @@ use clap::{Args, value_parser};
 use peerglass_core::plain::one_line;
 use peerglass_lab::Scenario;
 use peerglass_lab::laws::{Laws, Replay};
+use peerglass_lab::scenario::Model;
 use peerglass_lab::search::{Found, Limits, Options, Searched};
 use serde::Serialize;
 
@@ -21,7 +22,7 @@ use crate::output::{Output, Units, count, name};
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
-    /// The scenario file: its peers and workload. Its network and faults are ignored
+    /// The scenario file: its peers, workload and model. Its network and faults are ignored
     #[arg(value_name = "SCENARIO.toml")]
     scenario: PathBuf,
     /// Laws (invariants) to check: a comma-separated list of the protocol's laws and panic
@@ -42,6 +43,12 @@ pub(crate) struct CheckArgs {
     /// Maximum number of states to explore; a million take a few hundred megabytes
     #[arg(long, value_name = "N", default_value_t = 2_000_000)]
     states: usize,
+    /// Assume FIFO links: no message overtakes another from the same sender to the same receiver
+    #[arg(long)]
+    fifo: bool,
+    /// Assume that a crashed peer never restarts, and may lose its messages in flight
+    #[arg(long)]
+    permanent_crashes: bool,
     /// Number of peers; overrides the scenario's
     #[arg(long, value_parser = value_parser!(u32).range(1..))]
     peers: Option<u32>,
@@ -54,6 +61,10 @@ pub(crate) struct CheckArgs {
 /// Runs the command.
 pub(crate) fn run(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure> {
     let scenario = load(&args.scenario, args.peers)?;
+    let mut model = scenario.model();
+    model.fifo |= args.fifo;
+    model.permanent_crashes |= args.permanent_crashes;
+    let scenario = scenario.with_model(model);
     let mut limits = Limits {
         surprises: args.surprises,
         states: args.states,
@@ -80,6 +91,7 @@ pub(crate) fn run(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure>
         laws: args.reach.is_none().then(|| args.laws.to_string()),
         case: case.transpose()?,
         searched: &searched,
+        model,
     };
     output.result(&report, &report)?;
     if found.is_none() && searched.states >= args.states {
@@ -141,6 +153,7 @@ struct Report<'a> {
     laws: Option<String>,
     case: Option<Case>,
     searched: &'a Searched,
+    model: Model,
 }
 
 impl Serialize for Report<'_> {
@@ -150,6 +163,8 @@ impl Serialize for Report<'_> {
             laws: Option<&'a str>,
             covered: &'a str,
             complete: bool,
+            fifo: bool,
+            permanent_crashes: bool,
             gaps: Vec<&'a str>,
             states: usize,
             steps: u64,
@@ -167,6 +182,8 @@ impl Serialize for Report<'_> {
             laws: self.laws.as_deref(),
             covered: &searched.covered,
             complete: searched.is_complete,
+            fifo: self.model.fifo,
+            permanent_crashes: self.model.permanent_crashes,
             gaps: searched.gaps().collect(),
             states: searched.states,
             steps: searched.steps,
@@ -193,6 +210,7 @@ impl fmt::Display for Report<'_> {
             (None, Some(laws)) => writeln!(f, "no violation was found{verdict} (laws: {laws})")?,
             (None, None) => writeln!(f, "the event was not reached{verdict}")?,
         }
+        writeln!(f, "  assumed    {}", self.model)?;
         writeln!(f, "  covered    {}", searched.bounds())?;
         for gap in searched.gaps() {
             writeln!(f, "  gap        {gap}")?;

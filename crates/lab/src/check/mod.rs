@@ -35,7 +35,8 @@ pub(crate) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
     rules.churns()?;
     rules.workloads()?;
     scenario.about().check(scenario)?;
-    rules.faults()
+    rules.faults()?;
+    scenario.check_model()
 }
 
 /// Checks that what the contents name is there, and traces and tables too.

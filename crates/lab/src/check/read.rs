@@ -9,7 +9,7 @@ use super::spelling::{explain, take_any_brackets};
 use crate::experiment;
 use crate::registry;
 use crate::runner::AnyProtocol;
-use crate::scenario::{Origin, Scenario, ScenarioError, Wrong, position, take};
+use crate::scenario::{Scenario, ScenarioError, Wrong, position, take, take_model};
 use peerglass_core::text;
 
 impl Scenario {
@@ -68,10 +68,8 @@ impl Scenario {
                 message: wrong.message,
             }
         })?;
-        scenario.origin = Origin {
-            file: file.to_owned(),
-            text: text.to_owned(),
-        };
+        file.clone_into(&mut scenario.origin.file);
+        text.clone_into(&mut scenario.origin.text);
         super::check(&scenario)?;
         Ok(scenario)
     }
@@ -104,7 +102,8 @@ fn read(text: &str, protocols: &[&'static dyn AnyProtocol]) -> Result<Scenario, 
         top.get_mut().remove(table);
     }
     let about = take(top.get_mut(), protocols)?;
-    let mut scenario = Scenario::deserialize(Deserializer::from(top))?;
+    let model = take_model(top.get_mut())?;
+    let mut scenario = Scenario::deserialize(Deserializer::from(top))?.with_model(model);
     if let Some((protocol, workload)) = about {
         (scenario.protocol, scenario.workload) = (Some(protocol), workload);
     }

@@ -5,14 +5,14 @@ use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
 use crate::runner::AnyProtocol;
-use crate::scenario::Wrong;
+use crate::scenario::{MODEL, Wrong};
 
 /// Tables of which there may be several.
 const LISTS: [&str; 8] = [
     "nat", "group", "content", "lookup", "workload", "crash", "fault", "expect",
 ];
 /// Tables of which there is one.
-const SINGLE: [&str; 5] = ["network", "phases", "kademlia", "join", "watch"];
+const SINGLE: [&str; 6] = ["network", "phases", "kademlia", "join", "watch", MODEL];
 /// What word processors make of quotes.
 const CURLY: [char; 6] = ['“', '”', '„', '‟', '‘', '’'];
 /// Spaces that programs for texts put where a line must not break.

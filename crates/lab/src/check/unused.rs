@@ -4,7 +4,7 @@
 //! `[join] contacts` that a tracker ignores are needed by the DHT that it is compared with.
 
 use crate::scenario::{
-    BandwidthSpec, BlockOrder, Fault, Item, JoinSpec, LatencySpec, NetworkSpec, Operation,
+    BandwidthSpec, BlockOrder, Fault, Item, JoinSpec, LatencySpec, MODEL, NetworkSpec, Operation,
     PeerTrouble, Scenario, SpreadSpec, Table,
 };
 use crate::subject::Feature;
@@ -47,6 +47,7 @@ impl Scenario {
         let order = ("order", !self.order().is_empty());
         let why = "the real network decides the order of events";
         unused.report(Table::TOP, &[order], why);
+        unused.report(Table::only(MODEL), &[("fifo", self.model().fifo)], why);
         unused.warnings
     }
 }

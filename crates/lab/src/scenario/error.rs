@@ -51,25 +51,31 @@ impl ScenarioError {
     }
 }
 
-/// Where a scenario was read from. It is no part of what the scenario says: two that differ only in
-/// this are equal.
+/// Where a scenario was read from. Two scenarios that differ only in their file are equal.
 #[derive(Clone, Default)]
 pub struct Origin {
     /// The file: paths inside the scenario start at its folder.
     pub file: PathBuf,
     /// Its text.
     pub(crate) text: String,
+    /// Its `[model]`, for which [`Scenario`](super::Scenario) has no field.
+    pub(crate) model: super::Model,
 }
 
 impl PartialEq for Origin {
-    fn eq(&self, _: &Self) -> bool {
-        true
+    fn eq(&self, other: &Self) -> bool {
+        self.model == other.model
     }
 }
 
 impl std::fmt::Debug for Origin {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Origin")
+        // The digest of a scenario is made of this text, so the default leaves no trace in it.
+        let mut shown = f.debug_tuple("Origin");
+        if self.model != super::Model::default() {
+            shown.field(&self.model);
+        }
+        shown.finish()
     }
 }
 

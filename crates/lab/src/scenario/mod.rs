@@ -10,6 +10,7 @@
 //! | `mod` | the top level, `[join]`, `[phases]` |
 //! | `protocol` | `protocol`, and the protocol's own table |
 //! | `network` | `[network]`, `[[nat]]` |
+//! | `model` | `[model]` |
 //! | `group` | `[[group]]`, and scopes wherever peers are named |
 //! | `faults` | `[[fault]]`, `[[crash]]` |
 //! | `churn` | `[churn]`, and distributions |
@@ -41,6 +42,7 @@ mod churn;
 mod error;
 mod faults;
 mod group;
+mod model;
 mod moved;
 mod network;
 mod protocol;
@@ -69,9 +71,11 @@ pub use faults::{
 };
 pub use group::{ALL, FETCHERS, GroupSpec, PUBLISHERS, PeerRange, Scope};
 pub(crate) use group::{exact, size};
+pub(crate) use model::{MODEL, take_model};
 pub use network::{
     BandwidthSpec, LatencySpec, LossSpec, NatKind, NatSpec, NetworkSpec, ReorderSpec, SpreadSpec,
 };
+pub use peerglass_check::Model;
 pub use protocol::{Located, ProtocolSpec};
 pub(crate) use protocol::{Wrong, take};
 pub(crate) use workload::OtherWorkload;
@@ -208,7 +212,7 @@ impl Scenario {
     /// The text of a scenario file that says the same. Paths stay as they are: they start at the
     /// folder of the file.
     pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
-        let text = toml::to_string(self)?;
+        let text = toml::to_string(self)? + &model::to_toml(self.model())?;
         match &self.protocol {
             Some(protocol) => protocol.around(&text),
             None => Ok(text),

@@ -16,6 +16,9 @@ use crate::plan::PlanError;
 use crate::scenario::Scenario;
 use crate::subject::Subject;
 
+/// Ends the description of a loss that is part of a crash, and no surprise of its own.
+pub(super) const CUT_OFF: &str = "is lost with its sender";
+
 /// The run as an order that can be carried out, with words for readers.
 pub(super) fn written_down<S>(
     study: &Arc<Plain<S>>,
@@ -57,7 +60,7 @@ where
             }
             What::Message { from: by, message } => {
                 from = Some(*by as u32);
-                nth = stage.message(*by as u32, me, |other| other == message);
+                nth = stage.message(*by as u32, me, detail.is_cut_off, |other| other == message);
                 let event = Event::Message { from: *by, message };
                 match moment.surprise {
                     Some(Surprise::Lost) => (Happens::Loss, None),
@@ -116,6 +119,7 @@ where
         What::Message { from, message } => {
             let (from, message) = (Peer(*from as u32), in_words(message));
             match moment.surprise {
+                _ if detail.is_cut_off => format!("{message} from {from} to {me} {CUT_OFF}"),
                 Some(Surprise::Lost) => format!("{message} from {from} to {me} is lost"),
                 _ if !is_up => format!("{message} from {from} is lost: {me} is down"),
                 Some(Surprise::Copied) => {

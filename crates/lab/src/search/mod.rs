@@ -3,7 +3,7 @@
 //! A run samples one execution, and a hunt many. A system such as three servers with two requests
 //! has few enough states to explore them all. The scenario supplies the peers and the requests; its
 //! network, faults and times are ignored, and the checker's own fault model applies
-//! ([`peerglass_check`]).
+//! ([`peerglass_check`]), under the assumptions of [`Scenario::model`].
 //!
 //! ```text
 //!   Scenario ──▶ peers, asks ──▶ every order ──▶ a law is broken ──▶ the shortest run there
@@ -26,7 +26,7 @@ use std::sync::Arc;
 
 use peerglass_check::native::{Life, ReadsClock};
 use peerglass_check::search::Exploration;
-use peerglass_check::{Gap, Native, View, explore};
+use peerglass_check::{Gap, Native, View, explore_under};
 use peerglass_core::{Describe, Peer, Protocol, Time};
 use peerglass_sim::laws::{Breach, Shown};
 use thiserror::Error;
@@ -38,7 +38,7 @@ use crate::scenario::Scenario;
 use crate::study::Study;
 use crate::subject::{Command, Heard, Subject};
 
-use counterexample::{in_words, written_down};
+use counterexample::{CUT_OFF, in_words, written_down};
 pub use order::{Happens, Turn};
 pub use peerglass_check::Limits;
 pub(crate) use replay::Replay;
@@ -230,7 +230,15 @@ where
             }))
         };
         let go_on = &mut |states| Ok(go_on(states));
-        explore(system, &options.limits, &mut judge, None, go_on).map_err(|end| end.failed.why)
+        explore_under(
+            system,
+            scenario.model(),
+            &options.limits,
+            &mut judge,
+            None,
+            go_on,
+        )
+        .map_err(|end| end.failed.why)
     };
     let explored = loop {
         match search(&system) {
@@ -359,7 +367,8 @@ impl fmt::Display for Found {
         f.write_str(&self.says)?;
         for (turn, number) in self.order.iter().zip(1..) {
             write!(f, "\n{number:4}  {}", turn.says)?;
-            if matches!(turn.what, Happens::Crash | Happens::Loss | Happens::Copy) {
+            let is_fault = matches!(turn.what, Happens::Crash | Happens::Loss | Happens::Copy);
+            if is_fault && !turn.says.ends_with(CUT_OFF) {
                 f.write_str("   (a surprise)")?;
             }
         }

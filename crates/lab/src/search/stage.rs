@@ -136,16 +136,18 @@ impl<S: Subject> Stage<S> {
         })
     }
 
-    /// Which of the messages from `from` to `to` is the first that `is_it`.
+    /// Which of the messages from `from` to `to` is the first that `is_it`, or the `last`.
     pub(crate) fn message(
         &self,
         from: u32,
         to: u32,
+        last: bool,
         mut is_it: impl FnMut(&Message<S>) -> bool,
     ) -> Option<u64> {
-        let mut all = self.between(from, to);
-        all.position(|at| is_it(&self.under_way[at].message))
-            .map(|at| at as u64)
+        let all = (0..).zip(self.between(from, to));
+        let mut equal = all.filter(|(_, at)| is_it(&self.under_way[*at].message));
+        let found = if last { equal.last() } else { equal.next() };
+        found.map(|(nth, _)| nth)
     }
 
     /// Returns the `nth` by which `to` learns that `from` is unreachable.
@@ -179,6 +181,11 @@ impl<S: Subject> Stage<S> {
         if needs_life && is_up != expected {
             let how = if is_up { "up" } else { "down" };
             return Err(format!("p{me} is {how}"));
+        }
+        if turn.what == Happens::Up && actor.was_up && self.scenario.model().permanent_crashes {
+            return Err(format!(
+                "p{me} would restart, but [model] has permanent_crashes"
+            ));
         }
         self.now += STEP;
         self.events += 1;
@@ -298,6 +305,11 @@ impl<S: Subject> Stage<S> {
         let at = at.ok_or_else(|| {
             format!("no such message from p{from} to p{to} is under way (`from` names its sender)")
         })?;
+        if turn.nth > 0 && turn.what != Happens::Loss && self.scenario.model().fifo {
+            return Err(format!(
+                "a message from p{from} to p{to} would overtake another, but [model] has fifo"
+            ));
+        }
         let (message, bytes, cause) = {
             let packet = &self.under_way[at];
             (packet.message.clone(), packet.bytes, packet.cause)

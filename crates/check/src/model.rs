@@ -1,0 +1,37 @@
+//! [`Model`]: what a search assumes about links and crashes.
+
+use core::fmt;
+
+/// The assumptions of a system model. By default, links reorder messages and crashed peers restart.
+///
+/// ```
+/// let mut model = peerglass_check::Model::default();
+/// model.fifo = true;
+/// assert_eq!(model.to_string(), "links are FIFO; crashed peers restart");
+/// ```
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Model {
+    /// Whether the messages from one peer to another arrive in the order of sending. They can still
+    /// be lost or duplicated; a duplicate follows its original directly.
+    pub fifo: bool,
+    /// Whether a crashed peer stays down (crash-stop). A search also lets its messages in flight be
+    /// lost without a further surprise, as if it had crashed before it sent them: any of them, or
+    /// on a FIFO link the last ones.
+    pub permanent_crashes: bool,
+}
+
+impl fmt::Display for Model {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let links = if self.fifo {
+            "links are FIFO"
+        } else {
+            "links reorder messages"
+        };
+        let crashes = match self.permanent_crashes {
+            true => "crashes are permanent",
+            false => "crashed peers restart",
+        };
+        write!(f, "{links}; {crashes}")
+    }
+}

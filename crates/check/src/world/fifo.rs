@@ -1,0 +1,94 @@
+//! FIFO links: each packet knows how many are ahead of it on its link.
+//!
+//! A [`Row`] is a set of packet numbers, so the same message at another place is another packet,
+//! and when the first packet of a link leaves, the others move up. Equal queues thus give equal
+//! rows. Handlers see only packets at place 0, and are still called once for each message.
+//!
+//! Notices that a peer is unreachable come from the driver, and are on no link.
+
+use super::{Effect, Packet, Step, World};
+use crate::row::Row;
+use crate::system::System;
+
+impl<S: System> World<'_, S> {
+    /// Adapts a step: the packets behind the one that is gone move up, and new ones queue last.
+    pub(super) fn in_order(&mut self, row: &Row, mut step: Step) -> Step {
+        let mut left = row.packets.clone();
+        left.retain(|packet| Some(*packet) != step.gone);
+        if let Some(gone) = step.gone {
+            let place = self.packet(gone).place;
+            let behind = self
+                .on_link(&left, gone)
+                .filter(|it| self.packet(*it).place > place);
+            for packet in behind.collect::<Vec<_>>() {
+                let moved = self.placed(packet, self.packet(packet).place - 1);
+                step.moved.push((packet, moved));
+            }
+        }
+        let queue = |effect: &Effect| {
+            let mut all = left.clone();
+            for packet in effect.sent.iter().copied() {
+                let ahead = self.on_link(&all, packet).count();
+                all.push(self.placed(packet, ahead as u32));
+            }
+            Effect {
+                local: effect.local,
+                sent: all[left.len()..].into(),
+            }
+        };
+        step.effects = step
+            .effects
+            .map(|effects| effects.iter().map(queue).collect());
+        step
+    }
+
+    /// Returns whether no packet is behind `packet` on its link.
+    pub(super) fn is_last(&self, row: &Row, packet: u32) -> bool {
+        let place = self.packet(packet).place;
+        self.on_link(&row.packets, packet)
+            .all(|other| self.packet(other).place <= place)
+    }
+
+    /// Returns the packets of `row` as a row in which equal messages have equal numbers.
+    pub(super) fn without_places(&self, row: &Row) -> Row {
+        let mut plain = Row::of(Vec::new());
+        row.packets
+            .iter()
+            .for_each(|packet| plain.add(self.at_head(*packet)));
+        plain
+    }
+
+    /// Returns those of `packets` that share a link with `packet`.
+    fn on_link(&self, packets: &[u32], packet: u32) -> impl Iterator<Item = u32> {
+        let link = |packet: u32| {
+            let packet = self.packet(packet);
+            (!packet.is_returned).then_some((packet.from, packet.to))
+        };
+        let own = link(packet);
+        packets
+            .iter()
+            .copied()
+            .filter(move |other| own.is_some() && link(*other) == own)
+    }
+
+    /// Returns the packet with the same message at place 0.
+    fn at_head(&self, packet: u32) -> u32 {
+        self.heads.get(&packet).copied().unwrap_or(packet)
+    }
+
+    /// Returns the packet with the same message at `place`.
+    fn placed(&mut self, packet: u32, place: u32) -> u32 {
+        let head = self.at_head(packet);
+        if let Some(known) = self.places.get(&(head, place)) {
+            return *known;
+        }
+        let moved = Packet {
+            place,
+            ..self.packet(head).clone()
+        };
+        let moved = self.packets.number(moved);
+        self.places.insert((head, place), moved);
+        self.heads.insert(moved, head);
+        moved
+    }
+}

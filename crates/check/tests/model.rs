@@ -1,0 +1,218 @@
+//! FIFO links and permanent crashes, against a brute-force enumeration of all orders of events.
+
+use core::convert::Infallible;
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use peerglass_check::{Event, Gap, Limits, Model, Outcome, Surprise, System, View, explore_under};
+use proptest::collection::vec;
+use proptest::prelude::*;
+
+const PEERS: usize = 3;
+
+/// Peers that send a few numbers when they first start, and remember in which order they heard
+/// what. A number of 2 or more is passed on to the next peer as 0.
+#[derive(Debug)]
+struct Script(Vec<(usize, usize, u8)>);
+
+type Heard = Vec<(usize, u8)>;
+/// What laws see: whether each peer is up, and what it has heard.
+type Seen = Vec<(bool, Heard)>;
+
+fn relay(peer: usize, number: u8) -> Option<(usize, u8)> {
+    (number >= 2).then_some(((peer + 1) % PEERS, 0))
+}
+
+impl System for Script {
+    type State = Heard;
+    type Message = u8;
+    type Timer = ();
+    type Told = ();
+    type Error = Infallible;
+
+    fn peers(&self) -> usize {
+        PEERS
+    }
+
+    fn asks(&self, _: usize) -> usize {
+        0
+    }
+
+    fn handle(
+        &self,
+        peer: usize,
+        state: Option<&Heard>,
+        _: Duration,
+        event: Event<'_, Self>,
+    ) -> Result<Vec<Outcome<Self>>, Infallible> {
+        let (mut heard, mut sent) = (state.cloned().unwrap_or_default(), Vec::new());
+        if let Event::Message { from, message } = event {
+            heard.push((from, *message));
+            sent.extend(relay(peer, *message));
+        } else if state.is_none() {
+            let own = self.0.iter().filter(|(from, ..)| *from == peer);
+            sent.extend(own.map(|(_, to, number)| (*to, *number)));
+        }
+        Ok(vec![Outcome {
+            state: heard,
+            sent,
+            timers: Vec::new(),
+            told: Vec::new(),
+        }])
+    }
+
+    fn survivor(&self, _: usize, state: &Heard) -> Result<Option<Heard>, Infallible> {
+        Ok(Some(state.clone()))
+    }
+}
+
+/// Returns what the checker's laws see: in all states, and in those at rest.
+fn searched(script: &Script, model: Model, surprises: u32) -> [BTreeSet<Seen>; 2] {
+    let (mut always, mut at_rest) = (BTreeSet::new(), BTreeSet::new());
+    let note = |set: &mut BTreeSet<Seen>, views: &[View<'_, Script>]| {
+        let peers = views
+            .iter()
+            .map(|view| (view.up, view.state.cloned().unwrap_or_default()));
+        set.insert(peers.collect());
+        Ok(None)
+    };
+    let limits = Limits {
+        surprises,
+        ..Limits::default()
+    };
+    let explored = explore_under(
+        script,
+        model,
+        &limits,
+        &mut |views| note(&mut always, views),
+        Some(&mut |views| note(&mut at_rest, views)),
+        &mut |_| Ok(true),
+    );
+    assert!(explored.expect("nothing fails").gaps.is_empty());
+    [always, at_rest]
+}
+
+/// The reference: a list of the messages in flight, in the order of sending.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Run {
+    peers: Seen,
+    flying: Vec<(usize, usize, u8)>,
+}
+
+impl Run {
+    /// Returns every run that is one event longer, with the number of surprises that it costs.
+    fn next(&self, model: Model) -> Vec<(u32, Run)> {
+        let mut next = Vec::new();
+        let mut change = |cost, change: &dyn Fn(&mut Run)| {
+            let mut run = self.clone();
+            change(&mut run);
+            next.push((cost, run));
+        };
+        for (at, (from, to, _)) in self.flying.iter().copied().enumerate() {
+            let is_clear = |others: &[(usize, usize, u8)]| {
+                !model.fifo || others.iter().all(|other| (other.0, other.1) != (from, to))
+            };
+            if is_clear(&self.flying[..at]) {
+                change(0, &|run| run.deliver(at, false));
+                change(1, &|run| run.deliver(at, true));
+            }
+            let is_free =
+                model.permanent_crashes && !self.peers[from].0 && is_clear(&self.flying[at + 1..]);
+            change(u32::from(!is_free), &|run| _ = run.flying.remove(at));
+        }
+        for (peer, (is_up, _)) in self.peers.iter().enumerate() {
+            if *is_up || !model.permanent_crashes {
+                change(u32::from(*is_up), &|run| run.peers[peer].0 = !is_up);
+            }
+        }
+        next
+    }
+
+    fn deliver(&mut self, at: usize, stays: bool) {
+        let (from, to, number) = if stays {
+            self.flying[at]
+        } else {
+            self.flying.remove(at)
+        };
+        if self.peers[to].0 {
+            self.peers[to].1.push((from, number));
+            self.flying
+                .extend(relay(to, number).map(|(next, number)| (to, next, number)));
+        }
+    }
+}
+
+fn enumerated(script: &Script, model: Model, surprises: u32) -> [BTreeSet<Seen>; 2] {
+    let first = Run {
+        peers: vec![(true, Vec::new()); PEERS],
+        flying: script.0.clone(),
+    };
+    let (mut open, mut cheapest) = (vec![(0, first)], BTreeMap::new());
+    while let Some((cost, run)) = open.pop() {
+        if cost <= surprises && cheapest.get(&run).is_none_or(|known| cost < *known) {
+            open.extend(
+                run.next(model)
+                    .into_iter()
+                    .map(|(more, next)| (cost + more, next)),
+            );
+            cheapest.insert(run, cost);
+        }
+    }
+    let rests = |run: &&Run| run.next(model).iter().all(|(cost, _)| *cost > 0);
+    let peers = |run: &Run| run.peers.clone();
+    [
+        cheapest.keys().map(peers).collect(),
+        cheapest.keys().filter(rests).map(peers).collect(),
+    ]
+}
+
+fn model(fifo: bool, permanent_crashes: bool) -> Model {
+    let mut model = Model::default();
+    (model.fifo, model.permanent_crashes) = (fifo, permanent_crashes);
+    model
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(100))]
+
+    #[test]
+    fn a_search_reaches_exactly_the_states_of_all_orders(
+        sent in vec((0..2usize, 0..PEERS, 0..3u8), 1..5),
+        fifo: bool,
+        permanent: bool,
+        surprises in 0..3u32,
+    ) {
+        let (script, model) = (Script(sent), model(fifo, permanent));
+        prop_assert_eq!(searched(&script, model, surprises), enumerated(&script, model, surprises));
+    }
+}
+
+#[test]
+fn two_fifo_links_interleave_in_binomially_many_ways() {
+    let script = Script(vec![(0, 2, 0), (0, 2, 1), (0, 2, 0), (1, 2, 1), (1, 2, 0)]);
+    let orders = |fifo| searched(&script, model(fifo, false), 0)[1].len();
+    // 5! / (3! 2!), and 5! / 2! as two of the messages are equal.
+    assert_eq!((orders(true), orders(false)), (10, 60));
+}
+
+#[test]
+fn too_many_equal_messages_on_a_fifo_link_are_a_gap() {
+    let limits = Limits {
+        kinds: vec![Surprise::Lost],
+        ..Limits::default()
+    };
+    let has_gap = |count| {
+        let (script, law) = (Script(vec![(0, 1, 0); count]), &mut |_: &[View<
+            '_,
+            Script,
+        >]| Ok(None));
+        let explored = explore_under(&script, model(true, false), &limits, law, None, &mut |_| {
+            Ok(true)
+        });
+        explored
+            .expect("nothing fails")
+            .gaps
+            .contains(&Gap::EqualMessages)
+    };
+    assert_eq!((has_gap(32), has_gap(33)), (false, true));
+}

@@ -1,0 +1,100 @@
+//! `[model]`: assumptions that hold in the simulator and in the model checker alike.
+//!
+//! ```toml
+//! [model]
+//! fifo = true
+//! permanent_crashes = true
+//! ```
+//!
+//! [`Scenario`] cannot get another field, and file sharing has no `ProtocolSpec`. The table is
+//! therefore taken out of the file beforehand, and kept in the scenario's [`Origin`](super::Origin).
+
+use peerglass_check::Model;
+use serde::de::IntoDeserializer;
+use serde::{Deserialize, Serialize};
+use toml::de::DeTable;
+
+use super::{Fault, PeerTrouble, Scenario, ScenarioError, Table, Wrong};
+
+/// The name of the table.
+pub(crate) const MODEL: &str = "model";
+
+#[derive(Default, Deserialize, Serialize)]
+#[serde(
+    default,
+    deny_unknown_fields,
+    expecting = "a table such as { fifo = true }"
+)]
+struct Keys {
+    fifo: bool,
+    permanent_crashes: bool,
+}
+
+impl Scenario {
+    /// Returns what the scenario assumes about links and crashes.
+    #[must_use]
+    pub fn model(&self) -> Model {
+        self.origin.model
+    }
+
+    /// Returns the scenario under other assumptions. [`Scenario::check`] tells whether its faults
+    /// agree with them.
+    #[must_use]
+    pub fn with_model(mut self, model: Model) -> Self {
+        self.origin.model = model;
+        self
+    }
+
+    /// Checks that no peer restarts if crashes are permanent.
+    pub(crate) fn check_model(&self) -> Result<(), ScenarioError> {
+        if !self.model().permanent_crashes {
+            return Ok(());
+        }
+        let restarts = self.faults().filter_map(|(table, fault)| match fault.what {
+            Fault::Peers {
+                what: PeerTrouble::Crash { .. },
+                ..
+            } => fault.lasting.map(|_| (table, "for", "`for`")),
+            Fault::Peers {
+                what: PeerTrouble::Restart { .. },
+                ..
+            } => Some((table, "kind", "this fault")),
+            _ => None,
+        });
+        let churn = self
+            .churn
+            .first()
+            .map(|_| (Table::only("churn"), "", "the churn"));
+        restarts
+            .chain(churn)
+            .next()
+            .map_or(Ok(()), |(table, key, what)| {
+                let why = format!(
+                    "peers would restart, but [model] has permanent_crashes: remove {what}"
+                );
+                Err(self.origin.error(table, key, why))
+            })
+    }
+}
+
+/// Takes the table out of a file.
+pub(crate) fn take_model(file: &mut DeTable<'_>) -> Result<Model, Wrong> {
+    let mut model = Model::default();
+    if let Some(table) = file.remove(MODEL) {
+        let keys = Keys::deserialize(table.into_deserializer())?;
+        (model.fifo, model.permanent_crashes) = (keys.fifo, keys.permanent_crashes);
+    }
+    Ok(model)
+}
+
+/// Returns the table as text; nothing for the default.
+pub(super) fn to_toml(model: Model) -> Result<String, toml::ser::Error> {
+    if model == Model::default() {
+        return Ok(String::new());
+    }
+    let keys = Keys {
+        fifo: model.fifo,
+        permanent_crashes: model.permanent_crashes,
+    };
+    Ok(format!("\n[{MODEL}]\n{}", toml::to_string(&keys)?))
+}

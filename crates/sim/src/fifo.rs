@@ -1,0 +1,224 @@
+//! FIFO links: the messages from one peer to another are delivered in the order of sending.
+//!
+//! The network decides each packet's fate as usual, and a packet that would overtake an earlier one
+//! waits for it, as in a TCP receive buffer. Lost packets are not retransmitted and hold up nothing.
+//! A packet can overtake in two places, so each link has two ends:
+//!
+//! ```text
+//!   send ──▶ uplink, latency, flow ──▶ Outbound ──▶ NAT, downlink ──▶ Inbound ──▶ handler
+//!            jitter and delays differ,              a throttle ends, or a flow
+//!            and a flow takes longer                bypasses the queue
+//! ```
+//!
+//! Packets that are due at the same instant are ordered by their sender's counter, so it suffices
+//! that none is due before an earlier one. Each end belongs to the shard of its peer and only ever
+//! postpones a packet, which keeps the lookahead of [`crate::parallel`] valid.
+
+use std::collections::BTreeMap;
+
+use peerglass_core::{Peer, Protocol, Time};
+use peerglass_record::{Cause, Recorder};
+
+use crate::queue::Stamp;
+use crate::shard::{Input, Parcel, Pending, Shard, Stage};
+use crate::stepping::InFlight;
+use crate::{Host, Simulation};
+
+/// A shard keeps at least this many link ends before it looks for idle ones.
+const FEW: usize = 1024;
+
+/// The ends of the links that are in use, by their own peer and the other one.
+pub(crate) struct Fifo<P: Protocol> {
+    outbound: BTreeMap<(Peer, Peer), Outbound<P>>,
+    inbound: BTreeMap<(Peer, Peer), Inbound>,
+    /// How many ends were left when the idle ones were last removed.
+    kept: usize,
+}
+
+/// The sender's end of a link.
+struct Outbound<P: Protocol> {
+    /// When the last packet that has left arrives.
+    last: Time,
+    /// The packets that have not left, by the sender's counter. `None` stands for one whose arrival
+    /// time is not known yet, which holds up those behind it.
+    held: BTreeMap<u64, Option<(Stamp, Parcel<P>, Cause)>>,
+}
+
+/// The receiver's end of a link: the last packet that had to wait there.
+#[derive(Clone, Copy)]
+struct Inbound {
+    order: u64,
+    until: Time,
+}
+
+impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
+    /// Makes every link FIFO for the messages that are sent from now on: a message waits until all
+    /// earlier ones from its sender to its receiver are delivered or dropped. A duplicate follows
+    /// its original directly.
+    pub fn use_fifo_links(&mut self) {
+        self.world.fifo = true;
+    }
+
+    /// Moves the link ends of a shard that is dissolved to the shards of their peers.
+    pub(crate) fn deal_links(&mut self, fifo: Fifo<P>) {
+        for (link, end) in fifo.outbound {
+            self.shard_of(link.0).fifo.outbound.insert(link, end);
+        }
+        for (link, end) in fifo.inbound {
+            self.shard_of(link.0).fifo.inbound.insert(link, end);
+        }
+    }
+}
+
+impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
+    /// Takes the next place on a link for a packet. [`Stage::launch`] or [`Stage::vacate`] must
+    /// follow.
+    pub(crate) fn take_place(&mut self, from: Peer, to: Peer, order: u64) {
+        if self.world.fifo {
+            self.shard.forget_idle_links();
+            self.shard.fifo.end(from, to).held.insert(order, None);
+        }
+    }
+
+    /// Schedules the arrival of a packet: at `stamp`, or on a FIFO link once it is its turn.
+    #[inline]
+    pub(crate) fn launch(&mut self, stamp: Stamp, parcel: Parcel<P>, cause: Cause) {
+        if !self.world.fifo {
+            let input = Input::Packet(parcel);
+            return self.shard.push(stamp, Pending { cause, input });
+        }
+        let (from, to) = link(stamp);
+        let held = &mut self.shard.fifo.end(from, to).held;
+        held.insert(stamp.order, Some((stamp, parcel, cause)));
+        self.release(from, to);
+    }
+
+    /// Gives up the place of a packet that is lost.
+    pub(crate) fn vacate(&mut self, from: Peer, to: Peer, order: u64) {
+        if self.world.fifo {
+            self.shard.fifo.end(from, to).held.remove(&order);
+            self.release(from, to);
+        }
+    }
+
+    /// Schedules the packets of a link that nothing holds up.
+    fn release(&mut self, from: Peer, to: Peer) {
+        let now = self.shard.now;
+        while let Some((stamp, parcel, cause)) = self.shard.fifo.end(from, to).next(now) {
+            let input = Input::Packet(parcel);
+            self.shard.push(stamp, Pending { cause, input });
+        }
+    }
+
+    /// Returns until when a packet that has arrived waits, if it does. `downlink` is when it has
+    /// passed the receiver's downlink, if it queues there.
+    #[cold]
+    pub(crate) fn turn_of(&mut self, stamp: Stamp, downlink: Option<Time>) -> Option<Time> {
+        let ((from, to), now) = (link(stamp), self.shard.now);
+        let last = self.shard.fifo.inbound.get(&(to, from));
+        if last.is_some_and(|last| stamp.order <= last.order) {
+            return downlink; // It has waited already.
+        }
+        // A busy receiver handles this arrival later than `stamp` says, and may not have handled
+        // the end of the other packet's wait yet.
+        let ahead = last.filter(|last| last.until >= stamp.time);
+        let until = downlink.max(ahead.map(|last| last.until.max(now)))?;
+        let order = stamp.order;
+        self.shard
+            .fifo
+            .inbound
+            .insert((to, from), Inbound { order, until });
+        Some(until)
+    }
+}
+
+/// Returns the sender and the receiver of a packet.
+fn link(stamp: Stamp) -> (Peer, Peer) {
+    (Peer(stamp.source.wrapping_sub(1)), Peer(stamp.dest))
+}
+
+impl<P: Protocol, H> Shard<P, H> {
+    /// Removes the ends that can hold up nothing any more, whenever their number has doubled.
+    fn forget_idle_links(&mut self) {
+        let Self {
+            fifo,
+            slots,
+            now,
+            bits,
+            ..
+        } = self;
+        if fifo.len() < FEW.max(2 * fifo.kept) {
+            return;
+        }
+        let may_be_busy = |peer: Peer| slots[peer.index() >> *bits].condition.is_some();
+        fifo.outbound
+            .retain(|_, end| end.last >= *now || !end.held.is_empty());
+        fifo.inbound
+            .retain(|(peer, _), end| end.until >= *now || may_be_busy(*peer));
+        fifo.kept = fifo.len();
+    }
+}
+
+impl<P: Protocol> Fifo<P> {
+    pub(crate) const fn new() -> Self {
+        Self {
+            outbound: BTreeMap::new(),
+            inbound: BTreeMap::new(),
+            kept: 0,
+        }
+    }
+
+    /// Visits the packets that wait behind a flow.
+    pub(crate) fn visit(&self, visit: &mut dyn FnMut(InFlight<'_, P::Message>)) {
+        for ((from, to), end) in &self.outbound {
+            for (_, parcel, _) in end.held.values().flatten() {
+                visit(InFlight::of(*from, *to, parcel, None));
+            }
+        }
+    }
+
+    fn len(&self) -> usize {
+        self.outbound.len() + self.inbound.len()
+    }
+
+    fn end(&mut self, from: Peer, to: Peer) -> &mut Outbound<P> {
+        self.outbound.entry((from, to)).or_insert_with(|| Outbound {
+            last: Time::ZERO,
+            held: BTreeMap::new(),
+        })
+    }
+}
+
+impl<P: Protocol> Outbound<P> {
+    /// Takes the first packet if its arrival time is known, and postpones that as far as needed.
+    fn next(&mut self, now: Time) -> Option<(Stamp, Parcel<P>, Cause)> {
+        let first = self
+            .held
+            .first_entry()
+            .filter(|first| first.get().is_some());
+        let (mut stamp, parcel, cause) = first?.remove()?;
+        self.last = self.last.max(stamp.time).max(now);
+        stamp.time = self.last;
+        Some((stamp, parcel, cause))
+    }
+}
+
+// By hand, because derived implementations would require `P: Clone`.
+impl<P: Protocol> Clone for Fifo<P> {
+    fn clone(&self) -> Self {
+        Self {
+            outbound: self.outbound.clone(),
+            inbound: self.inbound.clone(),
+            kept: self.kept,
+        }
+    }
+}
+
+impl<P: Protocol> Clone for Outbound<P> {
+    fn clone(&self) -> Self {
+        Self {
+            last: self.last,
+            held: self.held.clone(),
+        }
+    }
+}

@@ -1,0 +1,224 @@
+//! FIFO links keep the order of each pair of peers, whatever else happens to messages.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use peerglass_core::{Peer, Rng, Time};
+use peerglass_record::Off;
+use peerglass_sim::{
+    Access, Frames, Impairment, Jitter, Latency, LinkFault, LinkRule, Loss, Network, PeerFault,
+    PeerSet, Simulation, Start,
+};
+
+use crate::common::{Ear, Order, Puppet, Stage, Word, ms, wire_len};
+
+type Sim = Simulation<Puppet, Ear, Off>;
+type Heard = Vec<Vec<(Time, Peer, u64)>>;
+
+const MESSAGES: u64 = 600;
+
+/// A reason why messages overtake each other.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Trouble {
+    Jitter,
+    Delay,
+    Duplicates,
+    Throttle,
+    Flows,
+    /// These two reorder nothing by themselves.
+    Pauses,
+    Losses,
+}
+
+const ALL: [Trouble; 7] = [
+    Trouble::Jitter,
+    Trouble::Delay,
+    Trouble::Duplicates,
+    Trouble::Throttle,
+    Trouble::Flows,
+    Trouble::Pauses,
+    Trouble::Losses,
+];
+
+fn network(troubles: &[Trouble]) -> Network {
+    let mut network = Network {
+        latency: Latency::Constant(Duration::from_millis(5)),
+        ..Network::default()
+    };
+    for trouble in troubles {
+        match trouble {
+            Trouble::Jitter => {
+                network.jitter = Jitter::Uniform {
+                    up_to: Duration::from_millis(80),
+                }
+            }
+            Trouble::Duplicates => {
+                network.impairment = Impairment {
+                    duplicate: 0.3,
+                    reorder: 0.3,
+                    hold: Duration::from_millis(60),
+                    ..network.impairment
+                };
+            }
+            Trouble::Flows => {
+                (network.bulk, network.access) = (Some(10_000), Access::of(8_000_000, 8_000_000))
+            }
+            Trouble::Losses => {
+                (network.loss, network.impairment.corrupt) = (Loss::Bernoulli(0.1), 0.1)
+            }
+            Trouble::Delay | Trouble::Throttle | Trouble::Pauses => {}
+        }
+    }
+    network
+}
+
+/// Has a trouble strike `peer`, or all links, from `from` to `until`.
+fn strike(sim: &mut Sim, trouble: Trouble, peer: Peer, from: Time, until: Time) {
+    let faults = match trouble {
+        Trouble::Delay => {
+            let what = LinkFault::Delay(Duration::from_millis(70));
+            let rule = sim.rule_at(
+                from,
+                LinkRule {
+                    from: PeerSet::All,
+                    to: PeerSet::All,
+                    what,
+                },
+            );
+            return sim.lift_at(until, rule.expect("the rule is valid"));
+        }
+        Trouble::Throttle => [
+            PeerFault::Access(Some(Access::of(4_000_000, 400_000))),
+            PeerFault::Access(None),
+        ],
+        Trouble::Pauses => [
+            PeerFault::Slow {
+                each: Duration::from_millis(1),
+            },
+            PeerFault::Freeze {
+                lasting: Duration::from_millis(150),
+            },
+        ],
+        Trouble::Losses => [PeerFault::Crash, PeerFault::Restart { fresh: None }],
+        Trouble::Jitter | Trouble::Duplicates | Trouble::Flows => return,
+    };
+    for (at, fault) in [from, until].into_iter().zip(faults) {
+        sim.fault_at(at, peer, fault).expect("the peer exists");
+    }
+}
+
+/// Random peers send each other the numbers from 0 up, so many in each millisecond.
+fn simulation(seed: u64, peers: u32, rate: u64, troubles: &[Trouble], fifo: bool) -> Sim {
+    let start = Start {
+        seed,
+        config: Stage { peers },
+        network: network(troubles),
+        frames: Frames::Sizes(wire_len),
+        recorder: Off,
+    };
+    let mut sim = Simulation::start(start).expect("the network is valid");
+    if fifo {
+        sim.use_fifo_links();
+    }
+    for _ in 0..peers {
+        sim.join_at(Time::ZERO, Puppet::default(), Ear::default());
+    }
+    let mut rng = Rng::new(seed);
+    let peer = |rng: &mut Rng| Peer(rng.below(u64::from(peers)) as u32);
+    for value in 0..MESSAGES * rate {
+        let word = Word::Say {
+            value,
+            bytes: if rng.chance(0.2) { 20_000 } else { 500 },
+        };
+        let order = Order::Send {
+            to: peer(&mut rng),
+            word,
+        };
+        sim.command_at(ms(1 + value / rate), peer(&mut rng), order)
+            .expect("the peer exists");
+    }
+    for trouble in troubles.iter().flat_map(|trouble| [*trouble; 4]) {
+        let from = rng.below(MESSAGES);
+        strike(&mut sim, trouble, peer(&mut rng), ms(from), ms(from + 60));
+    }
+    sim
+}
+
+fn finish(mut sim: Sim, threads: usize) -> Heard {
+    sim.run_until_on(ms(60_000), threads);
+    assert_eq!(sim.stats().in_flight, 0, "a message is stuck");
+    let peers = (0..).map_while(|peer| sim.peer(Peer(peer)));
+    peers.map(|puppet| puppet.heard.clone()).collect()
+}
+
+/// Counts the messages that arrived after a later one of the same link.
+fn overtaken(heard: &Heard) -> usize {
+    let of_one = |heard: &Vec<(Time, Peer, u64)>| {
+        let mut last = BTreeMap::new();
+        let late = heard
+            .iter()
+            .filter(|(_, from, value)| last.insert(*from, *value) > Some(*value));
+        late.count()
+    };
+    heard.iter().map(of_one).sum()
+}
+
+#[test]
+fn each_trouble_reorders_messages_unless_links_are_fifo() {
+    for trouble in &ALL[..5] {
+        let [free, fifo] =
+            [false, true].map(|fifo| finish(simulation(1, 3, 1, &[*trouble], fifo), 1));
+        assert!(overtaken(&free) > 0, "{trouble:?}");
+        assert_eq!(overtaken(&fifo), 0, "{trouble:?}");
+        assert_eq!(fifo.concat().len(), free.concat().len(), "{trouble:?}");
+    }
+}
+
+#[test]
+fn no_combination_of_troubles_reorders_a_fifo_link() {
+    for (seed, chosen) in (0..3).flat_map(|seed| (0..1u64 << ALL.len()).map(move |it| (seed, it))) {
+        let troubles = ALL
+            .into_iter()
+            .enumerate()
+            .filter(|(bit, _)| chosen >> bit & 1 == 1);
+        let troubles: Vec<Trouble> = troubles.map(|(_, trouble)| trouble).collect();
+        let heard = finish(simulation(seed << 8 | chosen, 3, 1, &troubles, true), 1);
+        assert!(heard.concat().len() > 100, "seed {seed}, {troubles:?}");
+        assert_eq!(overtaken(&heard), 0, "seed {seed}, {troubles:?}");
+    }
+}
+
+#[test]
+fn a_message_waits_only_for_earlier_ones_of_its_own_link() {
+    let [free, fifo] =
+        [false, true].map(|fifo| finish(simulation(2, 3, 1, &[Trouble::Jitter], fifo), 1));
+    for (mut free, mut fifo) in free.into_iter().zip(fifo) {
+        free.sort_by_key(|(_, _, value)| *value);
+        fifo.sort_by_key(|(_, _, value)| *value);
+        let mut last = BTreeMap::new();
+        for (time, from, _) in &mut free {
+            let last = last.entry(*from).or_insert(*time);
+            *last = (*time).max(*last);
+            *time = *last;
+        }
+        assert_eq!(fifo, free);
+    }
+}
+
+/// Sixty peers have enough links that idle ones are removed, at other times in each shard.
+#[test]
+fn threads_and_forks_continue_a_fifo_run_identically() {
+    let without_flows: Vec<Trouble> = ALL.into_iter().filter(|it| *it != Trouble::Flows).collect();
+    for troubles in [&without_flows[..], &ALL] {
+        let mut sim = simulation(3, 60, 20, troubles, true);
+        sim.run_until(ms(200));
+        let mut fork = sim.fork(Off);
+        fork.run_until_on(ms(400), 4);
+        let mut visited = 0;
+        fork.in_flight(&mut |_| visited += 1);
+        assert_eq!(visited, fork.stats().in_flight);
+        let heard = finish(sim, 1);
+        assert_eq!(overtaken(&heard), 0);
+        assert_eq!(finish(fork, 2), heard);
+    }
+}
