@@ -17,6 +17,7 @@ In this API a *law* is an invariant, a *surprise* is a fault that the model chec
 
 from peerglass import files, net
 from peerglass._native import Context, Peer, PeerglassError, __version__
+from peerglass.discovery import Discovery, Holders
 from peerglass.experiment import Comparison, Experiment
 from peerglass.faults import copies, crash, delay, loss, partition
 from peerglass.found import Found, IncompleteSearchWarning
@@ -52,11 +53,13 @@ __all__ = [
     "Call",
     "Comparison",
     "Context",
+    "Discovery",
     "Emission",
     "Event",
     "Experiment",
     "Found",
     "Frame",
+    "Holders",
     "InFlight",
     "IncompleteSearchWarning",
     "Intercepted",

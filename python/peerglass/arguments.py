@@ -23,8 +23,8 @@ def refuse_for_own_protocol(keys: Mapping[str, Any], laws: Iterable[Any]) -> Non
     """Raises if a scenario about a `Protocol` class has a key or a law that would never be used."""
     if keys.get("workload"):
         raise PeerglassError(
-            "`workload` is for built-in protocols: send commands to a Protocol class with "
-            'asks=[pg.ask(peer, command, at="1 s"), …]'
+            "`workload` is for built-in protocols and Discovery classes: send commands to a "
+            'Protocol class with asks=[pg.ask(peer, command, at="1 s"), …]'
         )
     if keys.get("protocol") not in (None, "python"):
         raise PeerglassError(

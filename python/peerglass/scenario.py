@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Self
 
-from peerglass import _native, arguments, classes, slips
+from peerglass import _native, arguments, classes, discovery, slips
 from peerglass._native import PeerglassError
 from peerglass.faults import Fault, as_table
 from peerglass.found import Found, in_lines
@@ -70,7 +70,9 @@ class Scenario:
         self._file = Path("scenario.toml")
         self._is_from_file = False
         if self._protocol is not None:
-            self._keys.setdefault("join", {"within": "0 s"})
+            # A discovery protocol joins as the built-in ones do, which it is compared with.
+            if not discovery.is_discovery(self._protocol):
+                self._keys.setdefault("join", {"within": "0 s"})
         elif self._asks or self._at_rest:
             raise PeerglassError(
                 "`asks` and `at_rest` need a user-defined Protocol: pass its class"
@@ -120,7 +122,8 @@ class Scenario:
         """Returns a copy with some values changed.
 
         A dotted key reaches into a table or list:
-        `but({"network.loss": 0.1, "churn.0.session.mean": "1 min"}, peers=500)`.
+        `but({"network.loss": 0.1, "churn.0.session.mean": "1 min"}, peers=500)`. `protocol` is
+        the name of a built-in protocol, or a class such as a `Discovery`.
         """
         new = copy.copy(self)
         new._keys = copy.deepcopy(self._keys)
@@ -128,6 +131,10 @@ class Scenario:
         for key, value in {**(changes or {}), **keys}.items():
             if key == "laws" or (key in ("asks", "at_rest") and self._protocol is not None):
                 setattr(new, f"_{key}", _several(value, Ask if key == "asks" else Callable))
+            elif key == "protocol" and isinstance(value, type):
+                slips.refuse(value)
+                new._protocol = value
+                new._keys.pop(key, None)
             elif key == "faults":
                 new._keys["fault"] = [*map(as_table, _several(value, dict))]
             else:
@@ -149,7 +156,9 @@ class Scenario:
             return self._text
         keys = self._keys
         if self._protocol is not None:
-            arguments.refuse_for_own_protocol(keys, self._laws + self._at_rest)
+            is_discovery = discovery.is_discovery(self._protocol)
+            unused = keys | {"workload": None} if is_discovery else keys
+            arguments.refuse_for_own_protocol(unused, self._laws + self._at_rest)
             asked = [
                 {"kind": "ask", "count": 1, "from": as_text(ask.at), "who": {"peers": [ask.peer]}}
                 for ask in self._asks
@@ -157,7 +166,10 @@ class Scenario:
             last = max((nanoseconds(ask.at) for ask in self._asks), default=0)
             keys = {key: value for key, value in keys.items() if key not in PYTHON_KEYS}
             keys |= {"protocol": "python", "workload": asked}
-            keys.setdefault("duration", f"{last // 10**9 + 30} s")
+            if is_discovery:
+                keys["workload"] = discovery.workload(self._protocol, self._keys, self._asks)
+            else:
+                keys.setdefault("duration", f"{last // 10**9 + 30} s")
         elif key := next((key for key in PYTHON_KEYS if key in keys), None):
             raise PeerglassError(f"`{key}` needs a user-defined Protocol: pass its class")
         return _native.scenario_to_toml(arguments.to_json(keys))
@@ -295,6 +307,8 @@ class Scenario:
         """
         if self._protocol is None:
             raise PeerglassError("`check` needs a user-defined Protocol: pass its class")
+        if discovery.is_discovery(self._protocol):
+            raise PeerglassError("`check` runs no workloads: use `simulate` for a Discovery")
         kinds = _several(kinds, str)
         for unknown in set(kinds) - set(KINDS):
             near = difflib.get_close_matches(unknown, KINDS, 1)
@@ -306,8 +320,8 @@ class Scenario:
         why = "`check` chooses its own faults and measures nothing; `simulate` uses this key"
         arguments.warn_of_unused(self._keys, arguments.NOT_CHECKED, why)
         given = arguments.assumptions(fifo=fifo, permanent_crashes=permanent_crashes)
-        model = {"fifo": False, "permanent_crashes": False}
-        model |= _without_none(self._keys.get("model") or {}) | given
+        own = tomllib.loads(text).get("model", {})
+        model = {"fifo": False, "permanent_crashes": False} | own | given
         order = sorted(enumerate(self._asks), key=lambda ask: nanoseconds(ask[1].at))
         holder = tempfile.TemporaryDirectory(prefix="peerglass-")
         answer = _native.search(

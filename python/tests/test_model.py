@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-import pytest
-
 import peerglass as pg
+import pytest
 
 MONEY = 100
 

@@ -40,6 +40,14 @@ use crate::search::Searcher;
 use crate::subjects::discovery::Way;
 use crate::summary::{Measure, MessageSummary};
 
+/// The workloads and measures of discovery protocols, for the one that runs Python classes.
+#[doc(hidden)]
+pub mod discovery {
+    pub use crate::subjects::discovery::{
+        ANNOUNCE, COPY, FIND, Located, item, measures, unannounced,
+    };
+}
+
 /// What the peers of a subject are asked.
 pub type Command<S> = <<S as Subject>::Protocol as Protocol>::Command;
 /// What they say to each other.

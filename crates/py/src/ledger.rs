@@ -62,6 +62,11 @@ impl Ledger {
         self.asks.fetch_sub(1, Relaxed);
     }
 
+    /// Notes the number of an ask that a workload makes.
+    pub(crate) fn note_ask(&self, number: u32) {
+        self.asks.fetch_max(number, Relaxed);
+    }
+
     pub(crate) fn is_ask(&self, number: u32) -> bool {
         (1..=self.asks.load(Relaxed)).contains(&number)
     }

@@ -10,6 +10,7 @@ mod check;
 mod class;
 mod context;
 mod data;
+mod discovery;
 mod error;
 mod experiment;
 mod files;

@@ -52,6 +52,9 @@ pub(crate) enum Asked {
     Now(u32, Py<PyAny>, Value),
 }
 
+/// The number of the command that gives a discovery protocol its contacts, which is no ask.
+pub(crate) const JOIN: u32 = 0;
+
 /// What a peer told its application.
 #[derive(Clone)]
 pub(crate) struct Told {
@@ -292,11 +295,11 @@ impl Protocol for Student {
 
     fn on_command(&mut self, asked: Asked, cx: &mut Cx<'_, Self>) {
         let class = Arc::clone(cx.config());
+        if asked.number() != JOIN {
+            class.ledger.note_handled();
+        }
         let command = Python::attach(|py| match &asked {
-            Asked::Planned(index, _) => {
-                class.ledger.note_handled();
-                class.command(py, *index as usize)
-            }
+            Asked::Planned(index, _) => class.command(py, *index as usize),
             Asked::Now(_, command, _) => Some(command.clone_ref(py)),
         });
         if let Some(command) = command {
@@ -428,7 +431,7 @@ impl Asked {
 
 impl Describe for Asked {
     fn name(&self) -> &'static str {
-        "ask"
+        if self.number() == JOIN { "join" } else { "ask" }
     }
 
     fn fields(&self, fields: &mut Fields) {
@@ -437,7 +440,9 @@ impl Describe for Asked {
         }
         let (Asked::Planned(_, shown) | Asked::Now(_, _, shown)) = self;
         fields.add("command", shown.clone());
-        fields.add("ask", self.number());
+        if self.number() != JOIN {
+            fields.add("ask", self.number());
+        }
     }
 }
 

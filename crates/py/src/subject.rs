@@ -7,13 +7,16 @@ use peerglass_core::codec::Codec;
 use peerglass_core::wire::{Directory, WireError, varint_len};
 use peerglass_core::{Peer as Handle, Value};
 use peerglass_lab::Scenario;
-use peerglass_lab::subject::{Ask, Ended, Feature, Heard, Operation, Subject};
+use peerglass_lab::subject::discovery::{ANNOUNCE, COPY, FIND, unannounced};
+use peerglass_lab::subject::{Ask, Ended, Feature, Heard, Operation, Seen, Subject};
+use peerglass_lab::summary::Measure;
 use peerglass_sim::Frames;
 use peerglass_sim::laws::Law;
 use pyo3::prelude::*;
 
 use crate::class::Class;
 use crate::data::Data;
+use crate::discovery;
 use crate::laws::Functions;
 use crate::protocol::{Asked, Said, Student, Told};
 use crate::simulate::{PythonProtocol, read};
@@ -64,22 +67,35 @@ pub(crate) struct Students {
     class: u64,
 }
 
+/// The workload that stands for one of a scenario's `asks`.
+const ASK: &str = "ask";
+
+/// `Subject::command` makes the real command, for which it needs the class.
+const fn operation(kind: &'static str) -> Operation<Asked> {
+    Operation {
+        kind,
+        ask: |ask| Asked::Planned(ask.number as u32 - 1, Value::Text(String::new())),
+    }
+}
+
 impl Subject for Students {
     type Protocol = Student;
 
     const NAME: &'static str = "python";
-    const OPERATIONS: &'static [Operation<Asked>] = &[Operation {
-        kind: "ask",
-        // `command` adds the text, for which it needs the class.
-        ask: |ask| Asked::Planned(ask.number as u32 - 1, Value::Text(String::new())),
-    }];
+    const OPERATIONS: &'static [Operation<Asked>] = &[
+        operation(ASK),
+        operation(ANNOUNCE),
+        operation(COPY),
+        operation(FIND),
+    ];
     const LAWS: &'static [&'static str] = &["python"];
 
-    fn mistake(&self, _: &Scenario) -> Option<(&'static str, String)> {
-        Class::numbered(self.class).is_none().then(|| {
+    fn mistake(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
+        if Class::numbered(self.class).is_none() {
             let why = "a Python protocol must be run from Python: peerglass.Scenario(Class, …)";
-            ("class", why.to_owned())
-        })
+            return Some(("class", why.to_owned()));
+        }
+        unannounced(scenario).map(|why| ("", why))
     }
 
     fn config(&self, scenario: &Scenario) -> Arc<Class> {
@@ -88,16 +104,27 @@ impl Subject for Students {
         class
     }
 
-    fn command(&self, operation: &Operation<Asked>, ask: Ask<'_>) -> Asked {
-        match Class::numbered(self.class) {
-            Some(class) => Asked::planned(&class, ask.number as usize - 1),
-            None => (operation.ask)(ask),
-        }
+    fn command(&self, operation: &Operation<Asked>, mut ask: Ask<'_>) -> Asked {
+        let command = Class::numbered(self.class).and_then(|class| match operation.kind {
+            ASK => Some(Asked::planned(&class, ask.number as usize - 1)),
+            kind => discovery::command(&class, kind, &mut ask),
+        });
+        command.unwrap_or_else(|| (operation.ask)(ask))
+    }
+
+    fn join(&self, contacts: Vec<Handle>) -> Option<Asked> {
+        discovery::join(&*Class::numbered(self.class)?, &contacts)
     }
 
     fn ended(event: &Told) -> Option<Ended> {
         let number = event.ends?.into();
-        Some(Ended { number, well: true })
+        let well = discovery::located(event).is_none_or(|found| !found.holders.is_empty());
+        Some(Ended { number, well })
+    }
+
+    fn measure(&self, seen: &Seen<'_, Self>) -> Vec<Measure> {
+        let class = Class::numbered(self.class);
+        class.map_or_else(Vec::new, |class| discovery::measures(&class, seen))
     }
 
     fn frames(&self) -> Frames<Said> {
@@ -113,7 +140,7 @@ impl Subject for Students {
     fn ignores(&self, feature: Feature) -> bool {
         match feature {
             Feature::Disk => Class::numbered(self.class).is_some_and(|of| !of.saves()),
-            other => other == Feature::Contacts,
+            other => other == Feature::Contacts && self.join(Vec::new()).is_none(),
         }
     }
 

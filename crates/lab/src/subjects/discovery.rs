@@ -42,16 +42,30 @@ use serde::{Deserialize, Deserializer};
 
 use crate::forgery::is_deceived;
 use crate::scenario::{self, Behaviour, Lie, Scenario};
-use crate::subject::{Ask, Asked, Ended, Feature, Forgery, Operation, Seen, Subject};
+use crate::subject::{self, Ask, Asked, Ended, Feature, Forgery, Operation, Seen, Subject};
 use crate::summary::{Amount, Measure, MessageSummary, Quantiles, mean};
 use crate::units::Span;
 
 /// A way to find things, with its parameters.
 pub(crate) struct Way<D: Discovery>(D::Config);
 
-const ANNOUNCE: &str = "announce";
-const COPY: &str = "copy";
-const FIND: &str = "find";
+/// The workload in which a peer announces a new item.
+pub const ANNOUNCE: &str = "announce";
+/// The workload in which a peer announces an item of another.
+pub const COPY: &str = "copy";
+/// The workload in which a peer searches for an item of another.
+pub const FIND: &str = "find";
+
+/// A search that named holders.
+#[derive(Debug)]
+pub struct Located {
+    /// The number of its operation.
+    pub number: u64,
+    /// The peers that it named.
+    pub holders: Vec<Peer>,
+    /// How many peers the query passed.
+    pub hops: u32,
+}
 
 impl<D: Discovery> Default for Way<D> {
     fn default() -> Self {
@@ -70,35 +84,30 @@ where
     const OPERATIONS: &'static [Operation<Command>] = &[
         Operation {
             kind: ANNOUNCE,
-            ask: |ask: Ask<'_>| Command::Announce {
+            ask: |mut ask: Ask<'_>| Command::Announce {
                 number: ask.number,
-                thing: thing(ask.number),
+                thing: item(ANNOUNCE, &mut ask),
             },
         },
         Operation {
             kind: COPY,
             ask: |mut ask: Ask<'_>| Command::Announce {
                 number: ask.number,
-                thing: thing(ask.earlier(ANNOUNCE).map_or(0, |asked| asked.number)),
+                thing: item(COPY, &mut ask),
             },
         },
         Operation {
             kind: FIND,
             ask: |mut ask: Ask<'_>| Command::Find {
                 number: ask.number,
-                thing: thing(ask.earlier(ANNOUNCE).map_or(0, |asked| asked.number)),
+                thing: item(FIND, &mut ask),
             },
         },
     ];
 
     fn mistake(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
-        let is_asked = |kind: &str| {
-            let mut workloads = scenario.workload.iter();
-            workloads.any(|w| matches!(&w.what, scenario::Operation::Other(other) if other == kind))
-        };
-        if (is_asked(FIND) || is_asked(COPY)) && !is_asked(ANNOUNCE) {
-            let why = "nothing is announced that could be found: add a [[workload]] with kind = \"announce\"";
-            return Some(("", why.to_owned()));
+        if let Some(why) = unannounced(scenario) {
+            return Some(("", why));
         }
         let mut config = self.0.clone();
         let is_nothing = |parameter: &Parameter<'_>| match parameter {
@@ -156,9 +165,19 @@ where
     }
 
     fn measure(&self, seen: &Seen<'_, Self>) -> Vec<Measure> {
-        let mut measures = success(seen);
-        measures.extend(cost(seen));
-        measures
+        measures(seen, D::FINDING, &|event| match event {
+            Event::Found {
+                number,
+                holders,
+                hops,
+                ..
+            } => Some(Located {
+                number: *number,
+                holders: holders.clone(),
+                hops: *hops,
+            }),
+            _ => None,
+        })
     }
 }
 
@@ -172,29 +191,48 @@ fn claim<D: Discovery>(
     D::FALSE_HOLDER?(message, from).then_some("names its sender as the only holder")
 }
 
-/// What the thing is called that the announcement with this number is about.
-fn thing(number: u64) -> Key {
+/// Returns the item that an operation of this kind is about: a hash of its first announcement's
+/// number.
+pub fn item(kind: &str, ask: &mut Ask<'_>) -> Key {
+    let number = match kind {
+        ANNOUNCE => ask.number,
+        _ => ask.earlier(ANNOUNCE).map_or(0, |asked| asked.number),
+    };
     Key::of(&number.to_be_bytes())
 }
 
-/// Whether things are found, how far away, and how soon.
-fn success<D>(seen: &Seen<'_, Way<D>>) -> Vec<Measure>
-where
-    Way<D>: Subject<Protocol = D>,
-    D: Discovery,
-{
-    let mut ends: HashMap<u64, (Time, &[Peer], u32)> = HashMap::new();
+/// Returns the error for a scenario whose workloads refer to items that no peer announces.
+#[must_use]
+pub fn unannounced(scenario: &Scenario) -> Option<String> {
+    let is_asked = |kind: &str| {
+        let mut workloads = scenario.workload.iter();
+        workloads.any(|w| matches!(&w.what, scenario::Operation::Other(other) if other == kind))
+    };
+    let why =
+        "nothing is announced that could be found: add a [[workload]] with kind = \"announce\"";
+    ((is_asked(FIND) || is_asked(COPY)) && !is_asked(ANNOUNCE)).then(|| why.to_owned())
+}
+
+/// Returns the measures of any discovery protocol. `finding` names the messages that searches
+/// consist of, and `located` recognises the event that ends a search with holders.
+pub fn measures<S: Subject>(
+    seen: &Seen<'_, S>,
+    finding: &[&str],
+    located: &dyn Fn(&subject::Event<S>) -> Option<Located>,
+) -> Vec<Measure> {
+    let mut ends = HashMap::new();
     for (at, event) in seen.peers.iter().flat_map(|peer| peer.events) {
-        if let Event::Found {
-            number,
-            holders,
-            hops,
-            ..
-        } = event
-        {
-            ends.insert(*number, (*at, holders, *hops));
+        if let Some(end) = located(event) {
+            ends.entry(end.number).or_insert((*at, end));
         }
     }
+    let mut measures = success(seen, &ends);
+    measures.extend(cost(seen, finding));
+    measures
+}
+
+/// Whether things are found, how far away, and how soon.
+fn success<S: Subject>(seen: &Seen<'_, S>, ends: &HashMap<u64, (Time, Located)>) -> Vec<Measure> {
     let heard = |asked: &&Asked| seen.is_there(asked.peer, asked.at);
     let all = holders(seen.asked.iter().filter(heard));
     let (mut counted, mut hops, mut seconds, mut stretch) =
@@ -214,7 +252,14 @@ where
             continue;
         }
         counted += 1;
-        if let Some((at, named, far)) = ends.get(&find.number)
+        if let Some((
+            at,
+            Located {
+                holders: named,
+                hops: far,
+                ..
+            },
+        )) = ends.get(&find.number)
             && named.iter().any(|peer| has_it(*peer, *at))
         {
             let took = at.since(find.at).as_secs_f64();
@@ -272,14 +317,10 @@ fn holders<'a>(asked: impl Iterator<Item = &'a Asked>) -> HashMap<u64, Vec<Asked
 }
 
 /// What it takes: of the network for each find, of each peer for being there, and of the busiest.
-fn cost<D>(seen: &Seen<'_, Way<D>>) -> Vec<Measure>
-where
-    Way<D>: Subject<Protocol = D>,
-    D: Discovery,
-{
+fn cost<S: Subject>(seen: &Seen<'_, S>, searching: &[&str]) -> Vec<Measure> {
     let (mut finding, mut others) = (MessageSummary::default(), 0);
     for (name, messages) in seen.messages {
-        if D::FINDING.contains(&name.as_str()) {
+        if searching.contains(&name.as_str()) {
             finding.sent += messages.sent;
             finding.bytes += messages.bytes;
         } else {

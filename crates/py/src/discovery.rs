@@ -1,0 +1,123 @@
+//! A `peerglass.Discovery` class under the workloads and measures of the built-in discovery
+//! protocols.
+//!
+//! It runs as any other Python protocol. Its commands are pairs of a method's name and its
+//! argument, and it ends a search with `cx.done(ask, Holders(…))`.
+
+use peerglass_core::Peer as Handle;
+use peerglass_lab::subject::discovery::{self, ANNOUNCE, FIND, Located};
+use peerglass_lab::subject::{Ask, Seen};
+use peerglass_lab::summary::Measure;
+use pyo3::IntoPyObjectExt;
+use pyo3::prelude::*;
+use pyo3::types::PyBytes;
+
+use crate::class::Class;
+use crate::data::Data;
+use crate::error::PeerglassError;
+use crate::peer::Peer;
+use crate::protocol::{Asked, JOIN, Told};
+use crate::subject::Students;
+use crate::text::as_value;
+
+/// Returns the names of the messages that searches consist of, if `class` is a discovery protocol.
+pub(crate) fn finding(class: &Class) -> Option<Vec<String>> {
+    let names = Python::attach(|py| {
+        let (module, classes) = (py.import("peerglass.discovery")?, class.classes(py));
+        module
+            .call_method1("finding", (classes.first(),))?
+            .extract()
+    });
+    or_raise(class, names)?
+}
+
+/// Returns the command that gives a new peer its contacts.
+pub(crate) fn join(class: &Class, contacts: &[Handle]) -> Option<Asked> {
+    finding(class)?;
+    let contacts: Vec<Peer> = contacts.iter().map(|peer| Peer(peer.0)).collect();
+    or_raise(class, Python::attach(|py| call(py, JOIN, "join", contacts)))
+}
+
+/// Returns the command for one operation of a workload of this kind.
+pub(crate) fn command(class: &Class, kind: &str, ask: &mut Ask<'_>) -> Option<Asked> {
+    let (number, item) = (ask.number as u32, discovery::item(kind, ask).to_bytes());
+    let method = if kind == FIND { FIND } else { ANNOUNCE };
+    class.ledger.note_ask(number);
+    or_raise(
+        class,
+        Python::attach(|py| call(py, number, method, PyBytes::new(py, &item))),
+    )
+}
+
+fn call<'py>(
+    py: Python<'py>,
+    number: u32,
+    method: &str,
+    argument: impl IntoPyObject<'py>,
+) -> PyResult<Asked> {
+    let command = (method, argument).into_bound_py_any(py)?;
+    let shown = as_value(&command);
+    Ok(Asked::Now(number, command.unbind(), shown))
+}
+
+fn or_raise<T>(class: &Class, result: PyResult<T>) -> Option<T> {
+    result
+        .map_err(|error| class.raise(error, || "in the discovery workload".to_owned()))
+        .ok()
+}
+
+/// Returns what a search found, if `event` ends an ask with a well-formed `Holders`.
+pub(crate) fn located(event: &Told) -> Option<Located> {
+    let number = event.ends?.into();
+    let (_, result) = event.fields.iter().find(|(name, _)| *name == "result")?;
+    let Data::Message(shape, parts) = result else {
+        return None;
+    };
+    let ("Holders", [peers, Data::Int(hops)]) = (shape.name, &parts[..]) else {
+        return None;
+    };
+    let (Data::List(peers) | Data::Tuple(peers) | Data::Set(peers) | Data::FrozenSet(peers)) =
+        peers
+    else {
+        return None;
+    };
+    let handle = |peer: &Data| match peer {
+        Data::Peer(peer) => Some(Handle(*peer)),
+        Data::Int(peer) => u32::try_from(*peer).ok().map(Handle),
+        _ => None,
+    };
+    Some(Located {
+        number,
+        holders: peers.iter().map(handle).collect::<Option<_>>()?,
+        hops: u32::try_from(*hops).ok()?,
+    })
+}
+
+/// Returns the measures of a run; none unless `class` is a discovery protocol.
+pub(crate) fn measures(class: &Class, seen: &Seen<'_, Students>) -> Vec<Measure> {
+    let Some(finding) = finding(class) else {
+        return Vec::new();
+    };
+    refuse_other_results(class, seen);
+    let finding: Vec<&str> = finding.iter().map(String::as_str).collect();
+    discovery::measures(seen, &finding, &located)
+}
+
+/// Raises if a search ended with anything but `Holders`: it would silently count as not found.
+fn refuse_other_results(class: &Class, seen: &Seen<'_, Students>) {
+    let is_find = |ask: &u32| {
+        seen.asked
+            .get(*ask as usize - 1)
+            .is_some_and(|asked| asked.kind == FIND)
+    };
+    for peer in &seen.peers {
+        for (at, event) in peer.events {
+            if event.ends.filter(is_find).is_some() && located(event).is_none() {
+                let why = "a `find` must end with cx.done(ask, pg.Holders([peer, …], hops)), or with \
+                           pg.Holders() if nothing was found";
+                let place = || format!("in cx.done of {}, at {at} s", peer.peer);
+                return class.raise(PeerglassError::new_err(why), place);
+            }
+        }
+    }
+}
