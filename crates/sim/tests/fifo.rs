@@ -1,7 +1,7 @@
 //! FIFO links keep the order of each pair of peers, whatever else happens to messages.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::{Peer, Rng, Time};
 use peerglass_record::Off;
@@ -170,7 +170,8 @@ fn each_trouble_reorders_messages_unless_links_are_fifo() {
             [false, true].map(|fifo| finish(simulation(1, 3, 1, &[*trouble], fifo), 1));
         assert!(overtaken(&free) > 0, "{trouble:?}");
         assert_eq!(overtaken(&fifo), 0, "{trouble:?}");
-        assert_eq!(fifo.concat().len(), free.concat().len(), "{trouble:?}");
+        let values: BTreeSet<u64> = fifo.concat().iter().map(|(_, _, value)| *value).collect();
+        assert_eq!(values, (0..MESSAGES).collect(), "{trouble:?}");
     }
 }
 
@@ -188,10 +189,26 @@ fn no_combination_of_troubles_reorders_a_fifo_link() {
     }
 }
 
+/// Senders receive nothing here, so their packets draw the same delays in both runs.
 #[test]
 fn a_message_waits_only_for_earlier_ones_of_its_own_link() {
-    let [free, fifo] =
-        [false, true].map(|fifo| finish(simulation(2, 3, 1, &[Trouble::Jitter], fifo), 1));
+    let [free, fifo] = [false, true].map(|fifo| {
+        let mut sim = simulation(2, 4, 0, &[Trouble::Jitter], fifo);
+        for n in 0..200 {
+            let word = Word::Say {
+                value: n.into(),
+                bytes: 10,
+            };
+            let order = Order::Send {
+                to: Peer(2 + n / 2 % 2),
+                word,
+            };
+            sim.command_at(ms(1 + u64::from(n)), Peer(n % 2), order)
+                .expect("the peer exists");
+        }
+        finish(sim, 1)
+    });
+    assert!(overtaken(&free) > 0);
     for (mut free, mut fifo) in free.into_iter().zip(fifo) {
         free.sort_by_key(|(_, _, value)| *value);
         fifo.sort_by_key(|(_, _, value)| *value);
@@ -210,7 +227,7 @@ fn a_message_waits_only_for_earlier_ones_of_its_own_link() {
 fn threads_and_forks_continue_a_fifo_run_identically() {
     let without_flows: Vec<Trouble> = ALL.into_iter().filter(|it| *it != Trouble::Flows).collect();
     for troubles in [&without_flows[..], &ALL] {
-        let mut sim = simulation(3, 60, 20, troubles, true);
+        let mut sim = simulation(3, 60, 5, troubles, true);
         sim.run_until(ms(200));
         let mut fork = sim.fork(Off);
         fork.run_until_on(ms(400), 4);
