@@ -129,7 +129,7 @@ class Scenario:
         new._keys = copy.deepcopy(self._keys)
         new._text = None
         for key, value in {**(changes or {}), **keys}.items():
-            if key == "laws" or (key in ("asks", "at_rest") and self._protocol is not None):
+            if key == "laws" or (key in ("asks", "at_rest") and new._protocol is not None):
                 setattr(new, f"_{key}", _several(value, Ask if key == "asks" else Callable))
             elif key == "protocol" and isinstance(value, type):
                 slips.refuse(value)

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from peerglass import _native, arguments
 from peerglass._native import PeerglassError
+from peerglass.discovery import is_discovery
 from peerglass.faults import Fault, as_table
 from peerglass.interception import Action, InFlight, Intercepted, Interceptor
 from peerglass.interrupt import DeferredInterrupt
@@ -219,6 +220,8 @@ class Simulation:
         For a built-in protocol, `command` is the `kind` of a `[[workload]]`, and `keys` are the
         other keys that this kind needs: `sim.ask(3, "fetch", content="film")`.
         """
+        if is_discovery(self._scenario.protocol):
+            raise PeerglassError("cannot ask a Discovery: its commands come from its `workload`")
         is_python = self._outcome is not None
         if extra := sorted(keys.keys() - (() if is_python else ("content", "popularity"))):
             raise PeerglassError(f"cannot ask: `{extra[0]}` is no key of a single command")

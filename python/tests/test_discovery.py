@@ -154,7 +154,7 @@ def test_both_get_the_same_commands_and_report_the_same_measures() -> None:
 
     assert commands(own) == commands(native) and len(commands(own)) == 40 + 65
     assert list(own.summary["measures"]) == list(native.summary["measures"])
-    finds = [call for call in own.history() if call.call.startswith("('find'")]
+    finds = [call for call in own.history if call.call.startswith("('find'")]
     failed = [call for call in finds if not call.result.peers]
     assert len(finds) == 40 and 0 < len(failed) == own.summary["operations"]["find"]["failed"]
 
@@ -214,3 +214,9 @@ def test_mistakes_are_refused_with_the_remedy(changes: dict[str, Any], error: st
 def test_a_search_without_the_workload_would_prove_nothing_and_is_refused() -> None:
     with pytest.raises(pg.PeerglassError, match="runs no workloads"):
         pg.Scenario(Flooding, peers=2, duration="1 s").check()
+
+
+def test_a_paused_run_takes_no_commands_beside_its_workload() -> None:
+    sim = BASE.but(protocol=Flooding).start()
+    with pytest.raises(pg.PeerglassError, match="come from its `workload`"):
+        sim.ask(0, "find")
