@@ -1,6 +1,6 @@
 // Buttons, menus and keys. Each command has one row, which gives its button, its key and its help.
 
-import { Panel, button, element, labelled } from "./dom.js";
+import { Panel, button, element, labelled, setText } from "./dom.js";
 import { duration, shortened } from "./format.js";
 
 const MOST_OPTIONS = 2000;
@@ -56,8 +56,8 @@ export class Controls {
 
   draw(view, playback) {
     const { model, operation } = view;
-    this.playButton.textContent = playback.isPlaying ? "Pause" : "Play";
-    this.#speed.textContent = `${duration(playback.speed)} per second`;
+    setText(this.playButton, playback.isPlaying ? "Pause" : "Play");
+    setText(this.#speed, `${duration(playback.speed)} per second`);
     this.#operations.update([model, operation], () => {
       const listed = new Set(model.operations.rows.slice(0, MOST_OPTIONS));
       const option = ({ name, call }) => new Option(shortened(`${name} ${call}`, 60), name);

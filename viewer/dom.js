@@ -26,18 +26,31 @@ function present(children) {
   return children.flat(Infinity).filter((child) => child != null && child !== false);
 }
 
+/** Tells whether a list of things differs from the last one, by their identities. */
+export class Watch {
+  #last = null;
+
+  hasChanged(things) {
+    const last = this.#last;
+    this.#last = things;
+    return last?.length !== things.length || things.some((thing, i) => thing !== last[i]);
+  }
+}
+
 /** A part of the page that is rebuilt only when the things that it shows change. */
 export class Panel {
-  #shown = null;
+  #watch = new Watch();
 
   constructor(selector) {
     this.node = element(selector);
   }
 
   update(things, build) {
-    const shown = this.#shown;
-    if (shown?.length === things.length && things.every((thing, i) => thing === shown[i])) return;
-    this.#shown = things;
-    this.node.replaceChildren(...present([build()]));
+    if (this.#watch.hasChanged(things)) this.node.replaceChildren(...present([build()]));
   }
+}
+
+/** Sets a node's text. Setting the same text again would cost a layout. */
+export function setText(node, text) {
+  if (node.textContent !== text) node.textContent = text;
 }

@@ -21,13 +21,13 @@ export class Legend extends Panel {
 
   draw(view) {
     const { model } = view;
-    this.update([model], () => {
+    this.update([model, view.operation], () => {
       this.#boxes.clear();
       const types = [...model.styles.types].map(([type, style]) => this.#filter(view, type, style));
       const roles = [...model.styles.roles].map(([role, style]) =>
         element("span.outlined", swatch(model.hasShapes ? style : { ...style, glyph: "●" }), role),
       );
-      return [element("div.peers", types), element("div.peers.muted", roles, explanations(model))];
+      return [element("div.peers", types), element("div.peers.muted", roles, explanations(view))];
     });
     for (const [type, box] of this.#boxes) box.checked = !view.hidden.has(type);
   }
@@ -44,17 +44,20 @@ export class Legend extends Panel {
   }
 }
 
-function explanations(model) {
+function explanations({ model, operation, progress }) {
   const has = (kind) => model.faults.where("kind", kind).rows.some((row) => !isBeforeStart(row));
   const [countdown] = model.countdowns.rows;
   const [strip] = model.strips.rows;
   const texts = [
     ...FAULT_MARKS.map(([kind, text]) => has(kind) && text),
+    operation && "black ring: runs the operation",
+    progress.rows.length > 0 && "red ring: closest so far",
     has("partition") && "shaded: sides of the partition",
     countdown && !model.isCrowd && `arc: time left of ${countdown.field}`,
     strip && !model.isCrowd && `${strip.field}: solid is final, dashed is pending`,
     model.transfers.rows.length > 0 && `arrows: transfers, the widest ${rate(model.topRate)}`,
-    model.isCrowd && `grey: messages per peer in the last ${duration(LOAD_SPAN * model.latency)}`,
+    model.isCrowd &&
+      `grey bars: messages per peer in the last ${duration(LOAD_SPAN * model.latency)}`,
   ];
   return texts.filter(Boolean).map((text) => element("span", text));
 }

@@ -1,8 +1,8 @@
 // The network picture: partitions and load at the back, then links, peers and messages.
 
-import { shortened } from "./format.js";
-import { ALARM, FAINT, MUTED, PAPER, SHAPES, sideColour, sideName } from "./palette.js";
-import { drawPeers, pulledSoFar } from "./peers.js";
+import { Watch } from "./dom.js";
+import { ALARM, FAINT, INK, PAPER, SHAPES, sideColour, sideName } from "./palette.js";
+import { Crowd, drawPeers, pulledSoFar } from "./peers.js";
 import { Placement } from "./placement.js";
 import { SHORTLIST } from "./operation.js";
 import { Surface, between } from "./surface.js";
@@ -13,7 +13,8 @@ export const LOAD_SPAN = 10;
 
 export class Network {
   surface = new Surface("canvas.network", "The peers and the messages between them");
-  #placed = [];
+  #watch = new Watch();
+  #crowd = new Crowd();
   #places = null;
 
   draw(view) {
@@ -29,6 +30,7 @@ export class Network {
       surface.path([places.of(peer), places.homes.get(peer)]).stroke(FAINT, 1, [2, 3]);
     }
     (view.operation ? drawHistory : drawTransfers)(surface, view, places);
+    if (view.model.isCrowd) this.#crowd.draw(surface, view, places);
     drawPeers(surface, view, places);
     if (view.operation) drawOperation(surface, view, places);
     for (const fault of view.model.isCrowd ? [] : partitions) drawSideNames(surface, fault, places);
@@ -37,9 +39,8 @@ export class Network {
 
   #place(view) {
     const { width, height } = this.surface;
-    const inputs = [view.model, view.operation, width, height];
-    if (inputs.some((input, i) => input !== this.#placed[i])) {
-      [this.#placed, this.#places] = [inputs, new Placement(view, width, height)];
+    if (this.#watch.hasChanged([view.model, view.operation, width, height])) {
+      this.#places = new Placement(view, width, height);
     }
     return this.#places;
   }
@@ -89,7 +90,7 @@ function convexHull(points) {
   return [sorted, [...sorted].reverse()].flatMap((way) => way.reduce(half, []).slice(0, -1));
 }
 
-/** Draws each peer's recent messages: as a bar outside a ring, and otherwise as a halo. */
+/** Draws each peer's recent messages: as a bar that points out of a ring, or else upwards. */
 function drawLoad(surface, view, places) {
   const [{ model, cursor }, loads] = [view, new Map()];
   for (const message of model.messages.during(
@@ -101,24 +102,24 @@ function drawLoad(surface, view, places) {
     loads.set(message.to, (loads.get(message.to) ?? 0) + 1);
   }
   const top = [...loads.values()].reduce((most, load) => Math.max(most, load), 10);
+  // One path for all peers: a stroke for each costs several times as much.
+  surface.path([]);
   for (const [peer, load] of loads) {
     const home = places.homes.get(peer) ?? places.centre;
-    if (places.isRound) {
-      const tip = between(places.centre, home, 1 + (4 + (20 * load) / top) / places.reach);
-      surface.path([home, tip]).stroke("#9aa4b2", 1.5);
-    } else {
-      surface.shape(home, places.radius + 8 * Math.sqrt(load / top)).fill("#9aa4b255");
-    }
+    const tip = places.isRound
+      ? between(places.centre, home, 1 + (4 + (20 * load) / top) / places.reach)
+      : { x: home.x, y: home.y - places.radius - 1 - (4 * places.radius * load) / top };
+    surface.pen.moveTo(home.x, home.y);
+    surface.pen.lineTo(tip.x, tip.y);
   }
+  surface.stroke("#9aa4b2", 1);
 }
 
 /** Marks the peer that runs the operation, the target, and the state of each shortlisted peer. */
 function drawOperation(surface, view, places) {
   const { peer, target } = view.operation;
   const [origin, rim] = [places.of(peer), places.radiusOf(peer)];
-  const caption = `${shortened(view.model.label(peer), 12)} asks`;
-  surface.shape(origin, rim + 1).stroke(MUTED, 3);
-  surface.text(caption, origin.x, origin.y - rim - 10, { bold: true, halo: true });
+  surface.shape(origin, rim + 1).stroke(INK, 3);
   if (target !== null && view.model.header.layout === "ring") {
     surface.arrow(places.onRing(target, 26), places.onRing(target, 2), ALARM, 3);
     const { x, y } = places.onRing(target, 28);
@@ -131,6 +132,7 @@ function drawOperation(surface, view, places) {
     const [{ x, y }, radius] = [places.of(listed), places.radiusOf(listed)];
     const state = SHORTLIST.get(progress.states[i]);
     if (!state || (view.model.isCrowd && !reached.includes(listed))) return;
+    if (i === 0) surface.shape({ x, y }, radius + 1).stroke(ALARM, 2.5);
     drawBadge(surface, { x: x + radius * 0.85, y: y - radius * 0.85 }, state.glyph, state.colour);
   });
 }

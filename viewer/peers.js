@@ -3,6 +3,8 @@
 import { clamp } from "./format.js";
 import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER, PLAIN, SPIKES } from "./palette.js";
 import { drawStrip } from "./cells.js";
+import { Watch } from "./dom.js";
+import { Surface } from "./surface.js";
 import { participants } from "./view.js";
 
 /** The faults that strike single peers, and the word that marks each. */
@@ -32,15 +34,48 @@ export function conditionsAt({ model, cursor }) {
   return conditions;
 }
 
+/** The dots of a crowd. They are kept as an image until a role or a fault changes. */
+export class Crowd {
+  #image = new Surface("canvas", "");
+  #watch = new Watch();
+
+  draw(surface, view, places) {
+    const { model, cursor } = view;
+    const roles = model.roles.at(cursor);
+    if (this.#watch.hasChanged([places, ...roles, ...model.faults.at(cursor)])) {
+      const [roleOf, conditions] = [valuesByPeer(roles), conditionsAt(view)];
+      this.#image.resize(surface.width, surface.height);
+      for (const [peer, point] of places.homes) {
+        const faults = conditions.get(peer) ?? [];
+        drawDot(this.#image, model, {
+          point,
+          radius: places.radius,
+          role: roleOf.get(peer),
+          faults,
+        });
+      }
+    }
+    surface.pen.drawImage(this.#image.node, 0, 0, surface.width, surface.height);
+    for (const [peer, point] of places.homes) surface.target({ peer }, 6, point);
+  }
+}
+
+function valuesByPeer(states) {
+  return new Map(states.map((row) => [row.peer, row.value]));
+}
+
+/** Draws every peer, or in a crowd those that stand out of it. */
 export function drawPeers(surface, view, places) {
   const { model, cursor } = view;
-  const byPeer = (table) => new Map(table.at(cursor).map((row) => [row.peer, row.value]));
+  const byPeer = (table) => valuesByPeer(table.at(cursor));
   const detail = (table) => (model.isCrowd ? new Map() : byPeer(table));
   const [roles, conditions] = [byPeer(model.roles), conditionsAt(view)];
   const [captions, strips] = [detail(model.captions), detail(model.strips)];
   const countdowns = detail(model.countdowns);
-  const dots = [...model.peers.keys()].filter((peer) => !places.pulled.has(peer));
-  for (const peer of [...dots, ...pulledSoFar(view, places)]) {
+  const chosen = view.peer === null ? [] : [view.peer];
+  for (const peer of model.isCrowd
+    ? new Set([...pulledSoFar(view, places), ...chosen])
+    : model.peers.keys()) {
     const [point, radius] = [places.of(peer), places.radiusOf(peer)];
     const look = { point, radius, role: roles.get(peer), faults: conditions.get(peer) ?? [] };
     (radius < LABELLED ? drawDot : drawDisc)(surface, model, look);
@@ -48,8 +83,7 @@ export function drawPeers(surface, view, places) {
     surface.target({ peer }, Math.max(radius, 6), point);
     if (radius < LABELLED) {
       const { x, y } = places.beside(peer);
-      if (!model.isCrowd || peer === view.peer)
-        surface.text(model.label(peer), x, y, { size: 10, halo: true, room: 60 });
+      surface.text(model.label(peer), x, y, { size: 10, halo: true, room: 60 });
       continue;
     }
     const field = captions.has(peer) && model.captions.where("peer", peer).rows[0].field;

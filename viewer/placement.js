@@ -55,15 +55,20 @@ export class Placement {
       this.centre[axis] + ((peer[axis] - (low + high) / 2) / (high - low || 1)) * length;
   }
 
-  #pull({ model, participants }, width, height) {
+  #pull({ model, participants, progress }, width, height) {
     if (!model.isCrowd || !participants || participants.length > MOST_PULLED) return new Map();
     const known = participants.filter((peer) => this.homes.has(peer));
     // Inside a ring there is room for the operation's own peer in the middle.
     const inward = (i) => (this.isRound ? (i === 0 ? 1 : 0.2) : 0);
     const points = known.map((peer, i) => between(this.homes.get(peer), this.centre, inward(i)));
+    // The operation's own peer stays in the middle, and the peer that it finds stays at the target.
+    const pinned = [0, known.indexOf(progress.rows.at(-1)?.shortlist[0])].filter(
+      (i) => this.isRound && points[i],
+    );
+    const pins = pinned.map((i) => [points[i], { ...points[i] }]);
     for (let round = 0; round < 80; round++) {
       separate(points, 2 * PULLED_RADIUS + 10);
-      if (this.isRound) Object.assign(points[0], this.centre);
+      for (const [point, pin] of pins) Object.assign(point, pin);
       for (const point of points) Object.assign(point, this.#inside(point, width, height));
     }
     return new Map(known.map((peer, i) => [peer, points[i]]));
@@ -75,7 +80,7 @@ export class Placement {
       return { x: clamp(point.x, gap, width - gap), y: clamp(point.y, gap, height - gap) };
     }
     const distance = Math.hypot(point.x - this.centre.x, point.y - this.centre.y);
-    return between(this.centre, point, Math.min(1, (this.reach - gap) / distance));
+    return between(this.centre, point, Math.min(1, (this.reach - gap) / (distance || 1)));
   }
 
   /** Returns where `peer` is drawn. Rows may name a peer before its own row is appended. */

@@ -167,17 +167,21 @@ class Player {
   #draw() {
     const [view, shadow] = [this.#view, this.#host.shadowRoot];
     const hadFocus = shadow.activeElement !== null;
+    // Pictures go first: text on a canvas would force the changed panels to be styled early.
+    this.#drawPictures();
     const { title, warnings } = view.model.header;
     this.#heading.update([title, ...warnings], () => [
       element("h1", title),
       warnings.map((warning) => element("p.alarm", warning)),
     ]);
     this.#clock.textContent = seconds(view.cursor.time);
-    this.#root.style.setProperty("--diagram", `${SpaceTime.height(view.model)}px`);
+    this.#root.style.setProperty(
+      "--diagram",
+      `min(${SpaceTime.height(view.model)}px, max(150px, 28vh))`,
+    );
     this.#controls.draw(view, this.#playback);
     for (const panel of [this.#legend, ...this.#panels])
       panel.draw(view, this.#network.surface.width);
-    this.#drawPictures();
     // Rebuilding a panel may remove the focused button, and the keys must keep working.
     if (hadFocus && shadow.activeElement === null) this.#root.focus({ preventScroll: true });
   }

@@ -1,6 +1,6 @@
 // The bar of the whole run: traffic, faults, decisions and the broken law. Dragging it seeks.
 
-import { element } from "./dom.js";
+import { Watch, element } from "./dom.js";
 import { seconds } from "./format.js";
 import { ACCENT, ALARM, FAINT, INK } from "./palette.js";
 import { isBeforeStart } from "./peers.js";
@@ -12,7 +12,7 @@ export class RunBar {
   surface = new Surface("canvas", "Traffic, faults and decisions of the whole run");
   #thumb = element("div.thumb");
   node = element("div.runbar", this.surface.node, this.#thumb);
-  #drawn = [];
+  #watch = new Watch();
 
   /** `seek` is given the share of the run at which the pointer is. */
   constructor(seek) {
@@ -32,9 +32,7 @@ export class RunBar {
   draw(view, resizes) {
     const { start, end } = view.model.header;
     const x = (time) => ((time - start) / (end - start || 1)) * (this.surface.width - 2);
-    const inputs = [view.model, view.operation, view.hidden, resizes];
-    if (inputs.some((input, i) => input !== this.#drawn[i])) {
-      this.#drawn = inputs;
+    if (this.#watch.hasChanged([view.model, view.operation, view.hidden, resizes])) {
       this.surface.clear();
       drawVolume(this.surface, view, x);
       drawFaults(this.surface, view, x);

@@ -163,7 +163,7 @@ function drawTransferArrows({ surface, view, ys, x }, transfers) {
     }
   });
   const hint = "transfers only: zoom in or hide types to see messages";
-  surface.text(hint, LEFT + 4, 7, { size: 10, colour: MUTED, align: "left", optional: true });
+  surface.text(hint, surface.width / 3, 6, { size: 10, colour: MUTED, halo: true });
 }
 
 /** Marks decisions and broken laws on the lines. */

@@ -7,6 +7,7 @@ import { ALARM, INK, PAPER } from "./palette.js";
 export class Surface {
   #targets = [];
   #taken = [];
+  #font = "";
 
   constructor(selector, description) {
     this.node = element(selector);
@@ -25,6 +26,7 @@ export class Surface {
     const scale = window.devicePixelRatio;
     [this.width, this.height] = [width, height];
     [this.node.width, this.node.height] = [Math.round(width * scale), Math.round(height * scale)];
+    this.#font = "";
     this.pen.setTransform(scale, 0, 0, scale, 0, 0);
   }
 
@@ -108,7 +110,9 @@ export class Surface {
   text(text, x, y, look = {}) {
     const { size = 11, colour = INK, align = "center", bold, halo, room, optional } = look;
     const pen = this.pen;
-    pen.font = `${bold ? "bold " : ""}${size}px system-ui, sans-serif`;
+    const font = `${bold ? "bold " : ""}${size}px system-ui, sans-serif`;
+    // Setting a font is the slowest call of a frame, even if it is the same font.
+    if (font !== this.#font) pen.font = this.#font = font;
     Object.assign(pen, { textAlign: align, textBaseline: "middle", fillStyle: colour });
     const fitted = room === undefined ? text : this.#fit(text, room);
     const half = pen.measureText(fitted).width / 2;

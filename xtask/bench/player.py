@@ -12,16 +12,16 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).parents[2] / "python/tests"))
 from browser import Browser
 
-FRAMES = 100
-SIZES = """(() => {
-    const { tables } = JSON.parse(document.getElementById("replay").textContent);
-    return [tables.peers.rows.length, tables.messages.rows.length];
-})()"""
-# Spaced by messages rather than by time, so that busy stretches get their share of the frames.
-BUSY_TIMES = f"""(() => {{
-    const {{ rows }} = JSON.parse(document.getElementById("replay").textContent).tables.messages;
-    const row = (_, i) => rows[Math.floor((i + 0.5) * rows.length / {FRAMES})];
-    return Array.from({{ length: {FRAMES} }}, row).map(([, start]) => start);
+STRETCHES, FRAMES = 10, 20
+
+# The stretches are spaced by messages rather than by time, so that busy times get their share.
+FACTS = f"""(() => {{
+    const {{ peers, messages }} = JSON.parse(document.getElementById("replay").textContent).tables;
+    const start = (_, i) => messages.rows[Math.floor(i * messages.rows.length / {STRETCHES})][1];
+    return [peers.rows.length, messages.rows.length, Array.from({{ length: {STRETCHES} }}, start)];
+}})()"""
+PLAY = f"""(async () => {{
+    for (let i = 0; i < {FRAMES}; i++) await new Promise(requestAnimationFrame);
 }})()"""
 
 
@@ -31,13 +31,17 @@ def cpu_ms(browser: Browser) -> float:
 
 
 def measure(browser: Browser, what: str, times: list[float]) -> None:
+    """Plays a stretch from each of `times`, slowly enough not to reach the end."""
     costs = []
+    browser.run(f"player.seek({times[0]})")
+    browser.press(" ")
     for time in times:
-        before = cpu_ms(browser)
         browser.run(f"player.seek({time})")
-        costs.append(cpu_ms(browser) - before)
-    high = statistics.quantiles(costs, n=20)[-1]
-    print(f"{what}: median {statistics.median(costs):.1f} ms, 95th percentile {high:.1f} ms")
+        before = cpu_ms(browser)
+        browser.call("Runtime.evaluate", expression=PLAY, awaitPromise=True)
+        costs.append((cpu_ms(browser) - before) / FRAMES)
+    browser.press(" ")
+    print(f"{what}: {statistics.median(costs):.1f} ms a frame, worst stretch {max(costs):.1f} ms")
 
 
 def main(page: Path) -> None:
@@ -46,13 +50,13 @@ def main(page: Path) -> None:
         browser.call("Performance.enable")
         browser.open(page)
         load = cpu_ms(browser)
-        peers, messages = browser.run(SIZES)
+        peers, messages, busy = browser.run(FACTS)
         print(f"{peers:,} peers, {messages:,} messages: loads in {load:.0f} ms")
-        busy = browser.run(BUSY_TIMES)
+        browser.press("-")
         start = browser.run("player.frame().time")
         browser.press("End")
-        length = browser.run("player.frame().time") - start
-        measure(browser, "as it opens", [start + length * i / FRAMES for i in range(FRAMES)])
+        step = (browser.run("player.frame().time") - start) / (STRETCHES + 2)
+        measure(browser, "as it opens", [start + i * step for i in range(STRETCHES)])
         browser.press("a")
         measure(browser, "all traffic", busy)
         assert not browser.errors, browser.errors
