@@ -1,0 +1,381 @@
+"""The player (docs/player.md), driven in headless Chromium. `Replay.at` is the oracle."""
+
+from __future__ import annotations
+
+import copy
+import functools
+import json
+import random
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import peerglass as pg
+import pytest
+from browser import CHROMIUM, Browser
+from pingpong import PingPong
+from prerequisites import require
+
+ROOT = Path(__file__).resolve().parents[2]
+HOSTILE = "</script><!--<img src=x onerror=alert(1)>&amp;\u2028"
+
+# Defines `$`, which finds an element of the nth player, and `look`, which is all that it shows.
+HELPERS = """
+    var $ = (selector, n = 0) =>
+        document.querySelectorAll("body > div")[n].shadowRoot.querySelector(selector);
+    var look = (n = 0) => [
+        $(".side", n).innerText, $(".network", n).toDataURL(), $(".spacetime", n).toDataURL(),
+    ];
+"""
+
+
+class Page:
+    """A saved replay, open in the browser."""
+
+    def __init__(self, browser: Browser, file: Path) -> None:
+        self.browser, self.file = browser, file
+        self.run, self.press = browser.run, browser.press
+
+    def open(self, replay: pg.Replay, fragment: str = "", width: int = 1200) -> None:
+        self.browser.open(replay.save(self.file), fragment, (width, 900))
+        self.run(HELPERS)
+
+    def frame(self, player: str = "player") -> dict[str, Any]:
+        return json.loads(self.run(f"JSON.stringify({player}.frame())"))
+
+    def text(self, selector: str) -> str:
+        return self.run(f"$({selector!r}).innerText")
+
+    def click(self, selector: str, x: float = 0.5, y: float = 0.5) -> None:
+        """Clicks at a point of an element, given in shares of its width and height."""
+        self.run(f"$({selector!r}).scrollIntoView({{ block: 'nearest' }})")
+        box = self.run(f"$({selector!r}).getBoundingClientRect().toJSON()")
+        self.browser.click(box["x"] + x * box["width"], box["y"] + y * box["height"])
+
+
+@pytest.fixture(scope="module")
+def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Browser]:
+    require(CHROMIUM, "Chromium: apt-get install chromium")
+    browser = Browser(tmp_path_factory.mktemp("profile"))
+    yield browser
+    browser.close()
+
+
+@pytest.fixture
+def page(browser: Browser, tmp_path: Path) -> Iterator[Page]:
+    """Fails every test in which the page logs anything, or requests anything but itself."""
+    page = Page(browser, tmp_path / "replay.html")
+    yield page
+    assert browser.errors == []
+    assert browser.requests == [page.file.as_uri()]
+
+
+@pytest.fixture(scope="module")
+def raft() -> pg.Replay:
+    """Returns the seconds in which a partition cuts off the leader, and another is elected."""
+    return pg.Scenario.from_file(ROOT / "labs/leader.toml").simulate().replay("19 s", "23 s")
+
+
+@pytest.fixture(scope="module")
+def lookups() -> pg.Replay:
+    """Returns lookups among just enough peers to count as a crowd."""
+    lookup = [{"count": 10, "at": "10 s", "within": "2 s"}]
+    keys = {"join": {"within": "5 s"}, "kademlia": {"k": 2}, "lookup": lookup}
+    return pg.Scenario(peers=51, duration="14 s", **keys).simulate().replay("10 s")
+
+
+@functools.cache
+def document(replay: pg.Replay) -> dict[str, Any]:
+    return json.loads(replay._native.json())
+
+
+def rows(replay: pg.Replay, name: str) -> list[dict[str, Any]]:
+    table = document(replay)["tables"][name]
+    return [dict(zip(table["columns"], row, strict=True)) for row in table["rows"]]
+
+
+def expected(replay: pg.Replay, time: float, record: int | None = None) -> dict[str, Any]:
+    return json.loads(replay._native.at(time, record))
+
+
+def in_flight(replay: pg.Replay) -> dict[str, Any]:
+    """Returns a message from the middle of the replay that arrives."""
+    arriving = [row for row in rows(replay, "messages") if row["fate"] == "received"]
+    return arriving[len(arriving) // 2]
+
+
+@pytest.mark.parametrize("name", ["raft", "lookups"])
+def test_the_frame_equals_the_librarys_at_and_between_records(
+    page: Page, name: str, request: pytest.FixtureRequest
+) -> None:
+    replay, rng = request.getfixturevalue(name), random.Random(1)
+    cursors: list[tuple[float, int | None]] = [(replay.start, None), (replay.end, None)]
+    for table in ["messages", "states", "notes", "timers", "faults", "operations", "progress"]:
+        found = rows(replay, table)
+        edges = [(row["start"], row["record"]) for row in found]
+        edges += [(row["end"], row["end_record"]) for row in found if row["end"] is not None]
+        edges = [edge for edge in edges if replay.start <= edge[0] <= replay.end]
+        for time, record in rng.sample(edges, min(len(edges), 2)):
+            cursors += [(time, record), (time, record - 1), (time, None)]
+    page.open(replay)
+    seek = "([time, record]) => (player.seek(time, record), player.frame())"
+    frames = json.loads(page.run(f"JSON.stringify({json.dumps(cursors)}.map({seek}))"))
+    assert frames == [expected(replay, *cursor) for cursor in cursors]
+    assert sum(bool(frame["messages"]) for frame in frames) > 3
+
+
+def test_forward_then_back_gives_the_same_frame_and_the_same_pictures(
+    page: Page, raft: pg.Replay
+) -> None:
+    page.open(raft, "#t=20.2")
+    seen = []
+    for _ in range(6):
+        page.press("ArrowRight")
+        seen.append((page.frame(), page.run("look()")))
+    cursors = [(frame["time"], frame["record"]) for frame, _ in seen]
+    assert cursors == sorted(set(cursors))
+    assert seen[0][1] != seen[-1][1]
+    for earlier in reversed(seen[:-1]):
+        page.press("ArrowLeft")
+        assert (page.frame(), page.run("look()")) == earlier
+
+
+def test_decisions_lead_to_two_leaders_with_their_state_side_by_side(
+    page: Page, raft: pg.Replay
+) -> None:
+    elected = next(row for row in rows(raft, "notes") if "becomes leader" in row["text"])
+    page.open(raft, f"#t={elected['start']}&r={elected['record'] - 1}")
+    assert page.text(".state table").count("leader") == 1
+    page.press("n")
+    assert page.frame()["time"] == elected["start"]
+    assert page.text(".state table").count("leader") == 2
+    assert "candidate → leader" in page.text(".state")
+    assert elected["text"] in page.text(".notes")
+    page.press("p")
+    assert page.frame()["time"] < elected["start"]
+
+
+def test_keys_play_pause_change_the_speed_and_go_to_both_ends(page: Page, raft: pg.Replay) -> None:
+    def speed() -> float:
+        return float(page.text(".speed").removesuffix(" ms per second"))
+
+    page.open(raft)
+    arrived = [row for row in rows(raft, "messages") if row["fate"] == "received"]
+    median = sorted(row["end"] - row["start"] for row in arrived)[len(arrived) // 2]
+    assert speed() == pytest.approx(1000 * median, rel=0.01)
+    page.press("+")
+    assert speed() == pytest.approx(2000 * median, rel=0.01)
+    page.press(" ")
+    assert page.text(".play") == "Pause"
+    page.press(" ")
+    paused = page.frame()["time"]
+    assert raft.start < paused == page.frame()["time"]
+    page.press("End")
+    assert page.frame() == expected(raft, raft.end)
+    page.press("Home")
+    assert page.frame() == expected(raft, raft.start)
+
+
+def test_playback_hurries_through_an_idle_hour_and_stops_at_the_end(page: Page) -> None:
+    asks = [pg.ask(0, pg.Peer(1), at="3599 s")]
+    page.open(pg.Scenario(PingPong, peers=2, asks=asks, duration="1 h").simulate().replay())
+    page.click(".play")
+    while page.text(".play") == "Pause":
+        pass
+    assert page.frame()["time"] >= 3599
+
+
+def test_the_fragment_restores_the_moment_the_filter_and_the_peer(
+    page: Page, raft: pg.Replay
+) -> None:
+    page.open(raft, "#t=21")
+    page.press("ArrowRight")
+    page.click(".legend input")
+    page.click(".state .link")
+    before, fragment = (page.frame(), page.run("look()")), page.run("location.hash")
+    assert re.fullmatch(r"#t=21\.\d+&r=\d+&peer=0&hide=\w+", fragment)
+    page.open(raft, fragment)
+    assert (page.frame(), page.run("look()")) == before
+    page.open(raft, "#t=%&r=x&peer=99&op=none")
+    assert page.frame() == expected(raft, raft.start)
+
+
+def test_a_filter_hides_one_type_but_not_from_the_frame(page: Page, raft: pg.Replay) -> None:
+    message = in_flight(raft)
+    page.open(raft, f"#t={(message['start'] + message['end']) / 2}")
+    frame, before = page.frame(), page.run("look()")
+    others = [row for row in frame["messages"] if row["type"] != message["type"]]
+    types = re.findall(r"\w+", page.text(".legend .peers"))
+    page.click(f".legend label:nth-child({types.index(message['type']) + 1})")
+    assert page.text(".flights h2") == f"In flight: {len(others)}"
+    assert all(old != new for old, new in zip(before, page.run("look()"), strict=True))
+    assert page.frame() == frame
+
+
+def test_clicks_show_a_messages_causes_and_a_peer_and_seek(page: Page) -> None:
+    network = {"latency": {"kind": "constant", "mean": "100 ms"}}
+    asks = [pg.ask(0, pg.Peer(1), at="1 s")]
+    scenario = pg.Scenario(PingPong, peers=2, asks=asks, duration="2 s", network=network)
+    page.open(scenario.simulate().replay(), "#t=1.15")
+    # p0 is at the top and p1 at the bottom, so the answer is now in the middle.
+    page.click(".network")
+    details = page.text(".details")
+    assert re.search(r"Pong, p1 → p0.*n=1.*p1 receives Ping from p0.*1\.000 s", details, re.S)
+    page.click(".details .line")
+    assert page.frame()["time"] == pytest.approx(1.1)
+    page.click(".network", y=0.12)
+    assert page.text(".details").startswith("Peer p0")
+    page.press("Escape")
+    assert page.text(".details") == ""
+    page.click(".runbar", x=0.25)
+    assert page.frame()["time"] == pytest.approx(0.5, abs=0.01)
+
+
+def test_a_crowd_opens_on_one_lookup_with_its_distances_and_shortlist(
+    page: Page, lookups: pg.Replay
+) -> None:
+    page.open(lookups)
+    name = page.run("$('select').value")
+    steps = [row for row in rows(lookups, "progress") if row["operation"] == name]
+    page.press("End")
+    shown = page.text(".operation")
+    assert name in shown and steps[-1]["hop"] >= 2
+    assert {int(hop) for hop in re.findall(r"hop (\d+)", shown)} == {row["hop"] for row in steps}
+    listed = re.findall(r"p(\d+)", page.text(".operation .peers"))
+    assert list(map(int, listed)) == steps[-1]["shortlist"]
+    page.press("a")
+    assert page.text(".operation") == ""
+
+
+def test_a_byzantine_leaders_altered_messages_are_marked(page: Page) -> None:
+    replay = pg.Scenario.from_file(ROOT / "labs/byzantine-leader.toml").simulate().replay()
+    lie = next(row for row in rows(replay, "notes") if "lies" in row["text"])
+    page.open(replay, f"#t={lie['start']}")
+    assert "p0 Byzantine" in page.text(".state table")
+    assert re.findall(r"p0 → (p\d) \w+ \(altered\)", page.text(".flights")) == ["p1", "p3"]
+
+
+def test_a_counterexample_opens_on_the_broken_law(page: Page) -> None:
+    def unanswered(world: pg.World) -> None:
+        assert not world.peers[0].events, "p0 got an answer"
+
+    found = pg.Scenario(PingPong, peers=2, asks=pg.ask(0, pg.Peer(1)), laws=unanswered).check(0)
+    page.open(found.replay())
+    assert "p0 got an answer" in page.text(".violation")
+    page.press("Home")
+    assert page.text(".alerts") == ""
+
+
+def test_appended_rows_give_the_frames_of_the_whole_replay(page: Page, raft: pg.Replay) -> None:
+    empty = copy.deepcopy(document(raft))
+    opened, final = [], []
+    for name, table in empty["tables"].items():
+        table["rows"] = []
+        for row in rows(raft, name):
+            final.append({"table": name, "row": row})
+            if name in ("states", "timers", "faults"):
+                opened.append({"table": name, "row": {**row, "end": None, "end_record": None}})
+    random.Random(1).shuffle(final)
+    lines = "".join(f"{json.dumps(line)}\n" for line in [{**empty, "end": raft.start}, *opened])
+    page.open(raft)
+    page.run(f"player.append({json.dumps(lines)})")
+    page.press("End")
+    assert page.frame()["messages"] == []
+    page.run(f"player.append({json.dumps(final)})")
+    assert page.frame()["time"] > raft.end - 0.2, "a cursor at the end follows"
+    for time in [19.5, 20.51, 22.22]:
+        page.run(f"player.seek({time})")
+        assert page.frame() == expected(raft, time)
+
+
+class Hostile(pg.Protocol):
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        cx.step("decide", why=HOSTILE)
+        cx.send(pg.Peer(1), HOSTILE)
+
+    def on_message(self, sender: pg.Peer, message: str, cx: pg.Context) -> None:
+        pass
+
+    @pg.shows
+    def show(self, show: pg.Show) -> None:
+        show.role("role", HOSTILE)
+        show.value(HOSTILE, HOSTILE)
+        show.cells("__proto__", [HOSTILE])
+        show.bucket("constructor", HOSTILE, [1])
+        show.tree_node("tree", "root", label=HOSTILE)
+        show.tree_node("tree", "leaf", "root")
+
+
+def test_hostile_names_stay_text(page: Page) -> None:
+    asks = pg.ask(0, HOSTILE, at="1 s")
+    scenario = pg.Scenario(Hostile, peers=2, asks=asks, duration="2 s", title=HOSTILE)
+    page.open(scenario.simulate().replay(), "#t=1&peer=0")
+    tag = "<img src=x onerror=alert(1)>"
+    assert tag in page.run("document.title")
+    for part in ["h1", ".state", ".state .fields", ".notes", ".flights", ".legend"]:
+        assert tag in page.text(part), part
+    assert "↓ leaf" in page.text(".state .fields")
+    page.click(".flights .line")
+    assert tag in page.text(".details")
+    assert page.run("[$('img'), document.images.length, document.scripts.length]") == [None, 0, 2]
+
+
+def test_the_pages_policy_blocks_a_load(browser: Browser, raft: pg.Replay, tmp_path: Path) -> None:
+    (tmp_path / "other.js").write_text("")
+    browser.open(raft.save(tmp_path / "replay.html"))
+    load = """new Promise((done) => document.head.append(Object.assign(
+        document.createElement("script"),
+        { src: "other.js", onload: () => done("loaded"), onerror: () => done("blocked") },
+    )))"""
+    assert browser.run(load) == "blocked"
+
+
+def test_a_run_of_an_older_release_plays_without_the_state_panel(page: Page) -> None:
+    replay = pg.open_run(ROOT / "released/3337040/runs/sim-full").replay()
+    page.open(replay)
+    message = in_flight(replay)
+    page.run(f"player.seek({message['start']})")
+    assert page.frame() == expected(replay, message["start"])
+    assert message["type"] in page.text(".flights")
+    assert page.text(".state") == ""
+
+
+def test_two_players_on_a_page_do_not_interfere(page: Page, raft: pg.Replay) -> None:
+    page.open(raft, "#t=21")
+    before = page.run("look()")
+    mount = f"Peerglass.mount(document.body, {json.dumps(document(raft))})"
+    page.run(f"var second = {mount}; $('.player', 1).focus({{ preventScroll: true }})")
+    page.press("End")
+    assert [page.frame()["time"], page.frame("second")["time"]] == [21, raft.end]
+    page.run("second.destroy()")
+    assert page.run("document.querySelectorAll('body > div').length") == 1
+    assert (page.run("look()"), page.run("location.hash")) == (before, "#t=21")
+
+
+def test_a_document_of_another_version_is_refused(page: Page, raft: pg.Replay) -> None:
+    page.open(raft)
+    replace = "player.replace({ format: 'peerglass-replay', version: 2 })"
+    assert "version 1" in page.run(f"try {{ {replace} }} catch (error) {{ error.message }}")
+    assert page.frame() == expected(raft, raft.start)
+
+
+@pytest.mark.parametrize("width", [360, 760])
+def test_it_fits_a_narrow_page(page: Page, raft: pg.Replay, width: int) -> None:
+    page.open(raft, "#t=22", width)
+    assert page.run("document.documentElement.scrollWidth") <= width
+    assert page.run("$('.network').clientWidth") >= 300
+
+
+def test_it_works_in_a_notebooks_sandboxed_frame(page: Page, raft: pg.Replay) -> None:
+    # The page cannot look into the frame, so the frame reports the time after each key.
+    report = "addEventListener('keyup', () => parent.postMessage(player.frame().time, '*'))"
+    frame = raft._repr_html_().replace("&lt;/body&gt;", f"<script>{report}</script>")
+    page.file.write_text(f'<meta charset="utf-8">{frame}', encoding="utf-8")
+    page.browser.open(page.file)
+    page.run("var time = new Promise((done) => (onmessage = (event) => done(event.data))); 0")
+    page.browser.click(300, 25)
+    page.press("End")
+    assert page.run("time") == raft.end
+    # The still image is part of the notebook's output, not a load.
+    page.browser.requests = [url for url in page.browser.requests if not url.startswith("data:")]
