@@ -74,6 +74,8 @@ def test_the_checker_finds_the_shortest_run_that_breaks_a_law() -> None:
     assert "Pong" in drawn(found)
     kinds = ["sent", "received", "event"]
     assert [found.run.count(f"kind == {kind}") for kind in kinds] == [2, 3, 2]
+    last = found.replay().at(found.replay().end).notes[-1]
+    assert last["kind"] == "violation" and "answered_once" in last["text"]
     again = str(found).split("again")[-1].splitlines()[0].strip()
     assert eval(again, {"check": pings(Gullible).check}).path == found.path
 
@@ -82,6 +84,9 @@ def test_a_broken_law_ends_a_simulation_and_gives_its_run() -> None:
     with pytest.raises(pg.LawBroken, match="p0 was told twice") as broken:
         pings(Gullible).simulate(faults=[pg.copies(1.0)])
     assert broken.value.run.count("kind == event") >= 2
+    replay = broken.value.run.replay()
+    last = replay.at(replay.end).notes[-1]
+    assert last["kind"] == "violation" and "p0 was told twice" in last["text"]
 
 
 class Counter(pg.Protocol):

@@ -417,7 +417,8 @@ def test_a_law_of_a_class_sees_an_injected_crash_at_once() -> None:
     sim = at(PINGS.but(laws=[all_stay_up], every_event=True), NOW)
     with pytest.raises(pg.LawBroken, match="`all_stay_up` holds") as broken:
         sim.inject(pg.crash(2))
-    assert list(broken.value.run.rows())[-1]["kind"] == "down"
+    *_, crash, violation = broken.value.run.rows()
+    assert (crash["kind"], violation["name"]) == ("down", "law_broken")
 
 
 @pytest.mark.parametrize("capture", ["full", "off"])

@@ -14,10 +14,14 @@ use peerglass_core::show::STATE;
 use peerglass_record::line::Shortened;
 
 use self::templates::Template;
+use crate::replay::{COUNTEREXAMPLE, LAW_BROKEN};
 use crate::{Kind, Record, Row};
 
 /// The maximum number of list items that a sentence names.
 const LISTED: usize = 6;
+
+/// The maximum number of characters of a violation, which is longer than other sentences.
+const VIOLATION: usize = 600;
 
 /// The maximum number of characters of a step's `why`.
 const MAX_REASON: usize = 200;
@@ -144,6 +148,9 @@ fn event(row: &Row) -> String {
 fn fault(row: &Row) -> String {
     let (peer, name) = (row.peer, row.name.as_deref().unwrap_or_default());
     let detail = row.why.as_deref().unwrap_or_default();
+    if matches!(name, LAW_BROKEN | COUNTEREXAMPLE) {
+        return clipped(detail, VIOLATION);
+    }
     if let Some(sentence) = link_fault(detail) {
         return sentence;
     }

@@ -39,11 +39,7 @@ impl Notes {
         {
             return;
         }
-        let text = match kind {
-            NoteKind::Violation => record.why.clone(),
-            _ => sentence::of_row(record),
-        };
-        let Some(text) = text else {
+        let Some(text) = sentence::of_row(record) else {
             return;
         };
         let note = Note {
