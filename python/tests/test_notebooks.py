@@ -74,7 +74,7 @@ def test_the_leader_changes_and_the_logs_diverge_and_converge(notebook: Any) -> 
 @pytest.mark.parametrize("notebook", [4], indirect=True)
 def test_the_lossy_run_loses_pings_and_pongs_and_still_ends(notebook: Any) -> None:
     shown = "\n".join(words(drawn(notebook.run.sequence())))
-    lost = re.findall(r"(Ping|Pong) is lost", shown)
+    lost = re.findall(r"(Ping|Pong) .*lost", shown)
     assert set(lost) == {"Ping", "Pong"} and len(lost) == notebook.run.count("kind == dropped")
     assert shown.count("got no response within 1 s") == len(lost)
     assert [call.result for call in notebook.run.history] == ["pong"]

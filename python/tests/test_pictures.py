@@ -180,10 +180,10 @@ def test_the_still_appears_only_where_the_player_was_removed(raft: pg.Run, tmp_p
 
 
 def test_a_diagram_has_the_first_matching_messages(raft: pg.Run) -> None:
-    sent = list(raft.rows("kind == sent && type == APPEND && time > 2s", 7))
-    picture = raft.sequence("type == APPEND && time > 2s", limit=7)
+    sent = list(raft.rows("kind == sent && type == APPENDED && time > 2s", 7))
+    picture = raft.sequence("type == APPENDED && time > 2s", limit=7)
     sendings = [text.split()[:4] for text in words(picture.svg) if " → " in text and "=" in text]
-    assert sendings == [[f"p{row['peer']}", "→", f"p{row['other']}", "APPEND"] for row in sent]
+    assert sendings == [[f"p{row['peer']}", "→", f"p{row['other']}", "APPENDED"] for row in sent]
     assert picture.note == "the first 7"
     assert raft.sequence(limit=10**9).note == "the first 200"
     assert raft.sequence("type == VOTE").note == ""

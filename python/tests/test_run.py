@@ -124,7 +124,7 @@ def test_a_topology_is_a_graph_of_networkx_and_a_picture(run: pg.Run) -> None:
 
 def test_a_run_shows_itself(run: pg.Run) -> None:
     assert "fifty peers" in run._repr_html_()
-    assert run.sequence("type == FIND_NODE", limit=5).svg.count("FIND_NODE") == 5
+    assert run.sequence("type == FIND_NODE", limit=5).svg.count("receives FIND_NODE") == 5
     chart = run.chart("messages")._repr_mimebundle_()
     assert chart["application/vnd.vegalite.v5+json"]["$schema"].endswith("v5.json")
 
