@@ -50,8 +50,8 @@ function explanations({ model, operation, progress }) {
   const [strip] = model.strips.rows;
   const texts = [
     ...FAULT_MARKS.map(([kind, text]) => has(kind) && text),
-    operation && "black ring: runs the operation",
-    progress.rows.length > 0 && "red ring: closest so far",
+    operation && "thick ring: runs the operation",
+    progress.rows.length > 0 && "dashed ring: closest so far",
     has("partition") && "shaded: sides of the partition",
     countdown && !model.isCrowd && `arc: time left of ${countdown.field}`,
     strip && !model.isCrowd && `${strip.field}: solid is final, dashed is pending`,

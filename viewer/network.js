@@ -132,7 +132,7 @@ function drawOperation(surface, view, places) {
     const [{ x, y }, radius] = [places.of(listed), places.radiusOf(listed)];
     const state = SHORTLIST.get(progress.states[i]);
     if (!state || (view.model.isCrowd && !reached.includes(listed))) return;
-    if (i === 0) surface.shape({ x, y }, radius + 1).stroke(ALARM, 2.5);
+    if (i === 0) surface.shape({ x, y }, radius + 3).stroke(ALARM, 2.5, [5, 3]);
     drawBadge(surface, { x: x + radius * 0.85, y: y - radius * 0.85 }, state.glyph, state.colour);
   });
 }

@@ -12,6 +12,7 @@ export const CONDITIONS = new Map([
   ["down", "down"],
   ["paused", "paused"],
   ["byzantine", "Byzantine"],
+  ["unstarted", "not started"],
 ]);
 
 /** The smallest radii that hold three lines of text, and a label. */
@@ -27,8 +28,9 @@ export function isBeforeStart(fault) {
 export function conditionsAt({ model, cursor }) {
   const conditions = new Map();
   for (const fault of model.faults.at(cursor).filter((row) => CONDITIONS.has(row.kind))) {
+    const kind = isBeforeStart(fault) ? "unstarted" : fault.kind;
     for (const peer of fault.peers) {
-      conditions.set(peer, [...new Set(conditions.get(peer)).add(fault.kind)]);
+      conditions.set(peer, [...new Set(conditions.get(peer)).add(kind)]);
     }
   }
   return conditions;
@@ -113,7 +115,9 @@ export function pulledSoFar(view, places) {
 function drawDisc(surface, model, { point, radius, role, faults }) {
   const { colour, shape } = role === undefined ? PLAIN : model.styles.roles.of(role);
   if (faults.includes("byzantine")) surface.shape(point, radius, SPIKES).fill(ALARM);
-  if (faults.includes("down")) {
+  if (faults.includes("unstarted")) {
+    surface.shape(point, radius).stroke(FAINT, 1.5);
+  } else if (faults.includes("down")) {
     surface.shape(point, radius).fill(PAPER).stroke(MUTED, 1.5);
     surface.cross(point, radius * 0.7, FAINT, 3);
   } else {
@@ -129,6 +133,7 @@ function drawDisc(surface, model, { point, radius, role, faults }) {
 function drawDot(surface, model, { point, radius, role, faults }) {
   const { colour, shape } = role === undefined ? PLAIN : model.styles.roles.of(role);
   const size = Math.max(radius, 3);
+  if (faults.includes("unstarted")) return surface.shape(point, radius).stroke(FAINT);
   if (faults.includes("down")) return surface.cross(point, size * 0.8, INK, 1);
   if (faults.includes("byzantine")) return surface.shape(point, size + 1, SPIKES).fill(ALARM);
   if (faults.includes("paused")) return surface.shape(point, size).stroke(INK, 1, [2, 2]);

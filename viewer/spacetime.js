@@ -19,7 +19,7 @@ export class SpaceTime {
 
   /** Returns the height in pixels that suits `model`. */
   static height(model) {
-    return clamp(TOP + BOTTOM + 30 * model.peers.size, 150, 250);
+    return clamp(TOP + BOTTOM + 36 * model.peers.size, 200, 250);
   }
 
   draw(view) {
@@ -94,10 +94,10 @@ function drawLifelines({ surface, view: { model }, from, to, gap, ys, x, span })
     }
   }
   for (const fault of model.faults.during(from, to).filter((row) => CONDITIONS.has(row.kind))) {
+    if (isBeforeStart(fault)) continue;
     const [left, right] = span(fault);
     for (const y of fault.peers.filter((peer) => ys.has(peer)).map((peer) => ys.get(peer))) {
       if (fault.kind === "down") surface.box(left, y - 4, right - left, 8, PAPER);
-      if (isBeforeStart(fault)) continue;
       const dashes = { down: [2, 4], paused: [8, 4], byzantine: [] }[fault.kind];
       surface
         .path([

@@ -82,10 +82,10 @@ function comparison(look, peers, rows) {
   return [element("div.wide", table), key];
 }
 
-/** Returns the value that more than half of the peers have, if there is one. */
+/** Returns the value that most peers have, and at least three, if there is one. */
 function majority(states) {
   const groups = [...groupBy(states, (row) => row.value)];
-  return groups.find(([, rows]) => rows.length > states.length / 2)?.[0];
+  return groups.find(([, rows]) => rows.length > Math.max(2, states.length / 2))?.[0];
 }
 
 /** Shows a field in one line. Tables and trees in several parts are counted. */

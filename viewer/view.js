@@ -3,7 +3,7 @@
 
 import { clamp } from "./format.js";
 import { Stops, stopAfter, stopBefore } from "./stops.js";
-import { endOf, startOf } from "./table.js";
+import { startOf } from "./table.js";
 
 /** The width of the space-time diagram, in seconds of playback at the initial speed. */
 const SPAN = 24;
@@ -110,7 +110,7 @@ export class View {
   get extent() {
     const { start, end } = this.model.header;
     if (!this.operation) return { start, end };
-    return { start: this.operation.start, end: endOf(this.operation).time ?? end };
+    return { start: this.operation.start, end: this.operation.end ?? end };
   }
 
   /** The interval that the space-time diagram shows. */

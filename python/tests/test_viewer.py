@@ -267,6 +267,17 @@ def test_a_counterexample_opens_on_the_broken_law(page: Page) -> None:
     assert page.text(".alerts") == ""
 
 
+def test_an_impossible_operation_is_marked(page: Page, lookups: pg.Replay) -> None:
+    page.open(lookups)
+    page.press("End")
+    name, before = page.run("$('select').value"), page.run("look()[2]")
+    row = next(row for row in rows(lookups, "operations") if row["name"] == name)
+    marked = [{"table": "operations", "row": {**row, "impossible": True}}]
+    page.run(f"player.append({json.dumps(marked)})")
+    assert "impossible" in page.text(".operation")
+    assert page.run("look()[2]") != before
+
+
 def test_appended_rows_give_the_frames_of_the_whole_replay(page: Page, raft: pg.Replay) -> None:
     empty = copy.deepcopy(document(raft))
     opened, final = [], []
