@@ -147,9 +147,9 @@ def test_a_broadcast_without_relays_fails_only_if_its_sender_never_returns(fifo:
 
 def test_a_simulation_with_permanent_crashes_refuses_a_restart() -> None:
     scenario = BROADCAST.but(model={"permanent_crashes": True}, at_rest=[])
-    assert scenario.simulate(faults=pg.crash(0, at="2 s")).summary["down_at_end"] == 1
+    assert scenario.simulate(faults=[pg.crash(0, at="2 s")]).summary["down_at_end"] == 1
     with pytest.raises(pg.PeerglassError, match="peers would restart"):
-        scenario.simulate(faults=pg.crash(0, at="2 s", back="3 s"))
+        scenario.simulate(faults=[pg.crash(0, at="2 s", back="3 s")])
 
 
 def test_assumptions_must_be_known_booleans() -> None:
