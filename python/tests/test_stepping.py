@@ -260,7 +260,7 @@ def test_a_refused_python_ask_takes_no_number() -> None:
 
 def test_a_fixed_order_cannot_be_stepped() -> None:
     ordered = pg.Scenario(
-        protocol="raft", peers=2, duration="1 s", order=[{"peer": 0, "what": "up"}]
+        protocol="raft", peers=2, duration="10 s", order=[{"peer": 0, "what": "up"}]
     )
     assert ordered.simulate().count("kind == up")
     with pytest.raises(pg.PeerglassError, match="cannot be stepped"):
