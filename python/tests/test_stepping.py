@@ -419,6 +419,8 @@ def test_a_law_of_a_class_sees_an_injected_crash_at_once() -> None:
         sim.inject(pg.crash(2))
     *_, crash, violation = broken.value.run.rows()
     assert (crash["kind"], violation["name"]) == ("down", "law_broken")
+    for replay in (broken.value.run.replay(), sim.replay()):
+        assert replay.at(sim.now).notes[-1]["kind"] == "violation"
 
 
 @pytest.mark.parametrize("capture", ["full", "off"])

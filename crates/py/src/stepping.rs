@@ -17,6 +17,7 @@ use std::time::Instant;
 use peerglass_core::{Peer as Handle, Time};
 use peerglass_lab::stepping::{AnyCodec, Controls, InjectError};
 use peerglass_lab::subject::Heard;
+use peerglass_runs::ViolationRecord;
 use peerglass_sim::Violation;
 use peerglass_trace::{Capture, RunHeader};
 use pyo3::prelude::*;
@@ -45,6 +46,8 @@ pub(crate) struct Stepper {
     class: Option<Arc<Class>>,
     _registered: Option<Registered>,
     header: RunHeader,
+    /// Outlives `run`, which a violation finishes.
+    violation: ViolationRecord,
     steps: Cell<u64>,
     #[pyo3(get)]
     seed: u64,
@@ -90,6 +93,7 @@ impl Stepper {
         let codec = controls.codec();
         controls.intercept(Arc::clone(&hook).interceptor(codec.clone()));
         Ok(Self {
+            violation: run.violation.clone(),
             run: RefCell::new(Some(run)),
             observed,
             hook,
@@ -223,7 +227,7 @@ impl Stepper {
         let violation = controls(&mut run)?.violation().cloned();
         violation
             .iter()
-            .for_each(|violation| run.violation.set(violation));
+            .for_each(|violation| self.violation.set(violation));
         Ok(violation.map(|violation| violation.to_string()))
     }
 
@@ -244,7 +248,7 @@ impl Stepper {
             expected: breach.expected,
             found: breach.found,
         };
-        self.running()?.violation.set(&violation);
+        self.violation.set(&violation);
         Ok(Some(violation.to_string()))
     }
 
@@ -307,11 +311,9 @@ impl Stepper {
 
     /// Returns the replay of all records so far.
     fn replay(&self) -> PyResult<Replay> {
-        let (observed, run) = (self.observed.borrow(), self.run.try_borrow());
+        let observed = self.observed.borrow();
         let records = observed.history()?;
-        let violation = run
-            .ok()
-            .and_then(|run| run.as_ref()?.violation.record(records.len() as u64));
+        let violation = self.violation.record(records.len() as u64);
         Replay::of_records(&self.header, records.iter().chain(&violation))
     }
 }
