@@ -95,18 +95,20 @@ def test_a_cancelled_download_resumes() -> None:
                 await task
             assert not Path("y.bin").exists()
             await a.set_rate_limits(up=None, down=None)
-            # The cancelled download releases its target in the background.
-            async with asyncio.timeout(60):
-                while True:
-                    try:
-                        [fetched] = await b.get(share.ticket, "y.bin")
-                        break
-                    except PeerglassError as error:
-                        assert "being downloaded" in str(error)
+            [fetched] = await b.get(share.ticket, "y.bin")
             assert fetched.bytes_received < len(CONTENT)
 
     asyncio.run(transfer())
     assert Path("y.bin").read_bytes() == CONTENT
+
+
+def test_availability_lists_the_blocks_of_each_peer(
+    a: files.BlockingFiles, b: files.BlockingFiles
+) -> None:
+    share = a.share("x.bin")
+    found = b.availability(share.ticket, timeout=4)
+    assert found.blocks[0] == share.cid
+    assert found.peers == {a.status().peer: (True,) * len(found.blocks)}
 
 
 def test_an_exception_in_progress_reaches_a_blocked_caller(

@@ -15,9 +15,6 @@ use crate::output::Output;
 use crate::signals::{interrupted, interruption};
 use crate::{args, flags, reach, recording, routers};
 
-/// How long the ports of a node may stay in use after it has ended: QUIC still says goodbye.
-const GOODBYE: Duration = Duration::from_secs(5);
-
 /// Whether a node has run in this process and ended.
 static HAD_ANOTHER: AtomicBool = AtomicBool::new(false);
 
@@ -126,12 +123,9 @@ impl Launcher for Nodes<'_> {
         timeout: Option<Duration>,
     ) -> Pending<'a, Result<Box<dyn Lease>, Failure>> {
         Box::pin(async move {
-            let port_wait = match HAD_ANOTHER.load(Ordering::Relaxed) {
-                true => GOODBYE,
-                false => Duration::ZERO,
-            };
+            let follows_another = HAD_ANOTHER.load(Ordering::Relaxed);
             let configure = |dir: &DataDir| self.configure(dir, true);
-            let node = internal::start_client(dir, timeout, port_wait, &configure).await?;
+            let node = internal::start_client(dir, timeout, follows_another, &configure).await?;
             Ok(Box::new(self.observe(node).await?) as Box<dyn Lease>)
         })
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use peerglass_node::{Node, Rate};
 use tokio::sync::watch;
 
+use crate::availability::{Availability, availability, providers};
 use crate::codes::Offer;
 use crate::codes::redeem::{Query, Redeemed};
 use crate::copies::{Cleaned, Retrieved, Stored, clean, retrieve, store_copy};
@@ -429,18 +430,32 @@ impl Files {
         let (dir, _guard) = self.operation()?;
         let dir = dir.temporary();
         let lease = self.options.launch(&dir, None).await?;
-        let work = async {
-            lease.node().joined().await;
-            let found = lease.node().find_providers(root, 0).await;
-            found.while_doing(|| format!("find the providers of {root}"))
-        };
-        let found = run_leased(&*lease, work).await;
+        let found = run_leased(&*lease, providers(lease.node(), root)).await;
         dir.release();
-        Ok(found?
-            .peers
-            .iter()
-            .map(|peer| peer.id.to_string())
-            .collect())
+        Ok(found?.iter().map(|peer| peer.id.to_string()).collect())
+    }
+
+    /// Asks peers which blocks of a ticket or CID they have, until none has answered for `timeout`.
+    /// It fetches only the blocks that can link to others.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `source` is invalid, has more than 200,000 blocks, or no peer provides its structure.
+    pub async fn availability(
+        &self,
+        source: &str,
+        timeout: Duration,
+    ) -> Result<Availability, Error> {
+        let what = Source::parse(source)?;
+        let (dir, _guard) = self.operation()?;
+        let dir = dir.temporary();
+        let lease = self
+            .options
+            .launch(&dir, Some(self.options.timeout))
+            .await?;
+        let found = run_leased(&*lease, availability(lease.node(), &what, timeout)).await;
+        dir.release();
+        found
     }
 
     /// Returns the status of the node, with the traffic of each peer.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use peerglass_core::plain::one_line;
-use peerglass_node::{Get, GetError};
+use peerglass_node::{Get, GetError, Node};
 use peerglass_store::disk::RootKind;
 use peerglass_store::export::Found;
 use peerglass_store::import::{import_path, measure};
@@ -24,6 +24,9 @@ use crate::share::outcome::LeftOut;
 use crate::source::Source;
 use crate::status::count_ways;
 use crate::text::name;
+
+/// How long a cancelled fetch may take to flush and release its target.
+const RELEASE_WAIT: Duration = Duration::from_secs(5);
 
 /// A completed fetch.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -139,11 +142,7 @@ impl Fetcher<'_> {
             };
             let doing = || format!("get {}", abbreviate(text));
             let sources = what.sources();
-            // Only a bare CID may be disclosed to other peers.
-            let node = match &what.ticket {
-                Some(ticket) => node.within(ticket.cid),
-                None => node.clone(),
-            };
+            let node = what.confine(node);
             let find = async {
                 let root = node.resolve(what.root, &what.path, &sources).await?;
                 let found = match to.depends() || !what.path.is_empty() {
@@ -168,8 +167,11 @@ impl Fetcher<'_> {
                 overwrite: self.overwrite,
                 ..Get::new(root, &out)
             };
-            match node.get(get, progress).await {
+            match get_when_free(&node, get, progress, self.dir.service.is_some()).await {
                 Ok(fetched) => {
+                    // Blocks that were found in place are not reported one by one.
+                    let total = fetched.finished.progress.total;
+                    meter(total, total);
                     let ways = node.status().await.map(|status| status.ways);
                     let ways =
                         ways.map(|ways| count_ways(&ways, |peer| senders.contains_key(peer)));
@@ -227,6 +229,27 @@ impl Fetcher<'_> {
             format!("put all of it into {}", fetched.path),
             why,
         ))
+    }
+}
+
+/// Runs a fetch. On a node that `outlives` its fetches, a cancelled one releases its target in the
+/// background, so a busy target is retried for [`RELEASE_WAIT`].
+async fn get_when_free(
+    node: &Node,
+    get: Get,
+    mut progress: impl FnMut(peerglass_node::Progress) + Send,
+    outlives: bool,
+) -> Result<peerglass_node::Fetched, GetError> {
+    let began = Instant::now();
+    loop {
+        match node.get(get.clone(), &mut progress).await {
+            Err(GetError::Download(DownloadError::Busy(_)))
+                if outlives && began.elapsed() < RELEASE_WAIT =>
+            {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+            fetched => return fetched,
+        }
     }
 }
 

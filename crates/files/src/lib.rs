@@ -37,6 +37,7 @@
 //! The library never prints. Use [`Options::on_message`] for warnings and
 //! [`Files::with_progress`] for progress. Results serialize as the command's `--json` output.
 
+mod availability;
 mod chunks;
 mod codes;
 mod copies;
@@ -69,6 +70,7 @@ mod verify;
 
 pub use peerglass_node::Network;
 
+pub use crate::availability::Availability;
 pub use crate::codes::Offer;
 pub use crate::copies::{Cleaned, Retrieved, Stored};
 pub use crate::error::{Error, ErrorKind};

@@ -48,7 +48,7 @@ pub trait Lease: Send + Sync {
     fn release(&self) -> Pending<'_, Result<(), Error>>;
 }
 
-/// How long a temporary node waits for its predecessor to release a fixed port.
+/// How long the ports of a node may stay in use after it has ended: QUIC still closes connections.
 const PORT_WAIT: Duration = Duration::from_secs(5);
 
 /// A handle lends its own node, or starts a temporary one if it is attached.
@@ -61,7 +61,7 @@ impl Launcher for crate::Options {
         Box::pin(async move {
             let node = match &dir.service {
                 Some(service) => service.node.clone(),
-                None => start_client(dir, timeout, PORT_WAIT, &|dir| self.for_node(dir)).await?,
+                None => start_client(dir, timeout, true, &|dir| self.for_node(dir)).await?,
             };
             let is_temporary = dir.service.is_none();
             Ok(Box::new(HandleLease { node, is_temporary }) as Box<dyn Lease>)
@@ -152,12 +152,12 @@ pub async fn start_sharing(
 }
 
 /// Starts a short-lived node for [`Launcher::launch`]. It is a DHT client, because peers would
-/// keep querying a server after it has gone. A node that fetches retries busy ports for
-/// `port_wait`.
+/// keep querying a server after it has gone. A node that fetches retries busy ports if it
+/// `follows_another` of this process.
 pub async fn start_client(
     dir: &DataDir,
     timeout: Option<Duration>,
-    port_wait: Duration,
+    follows_another: bool,
     configure: Configure<'_>,
 ) -> Result<Node, Error> {
     let client = || {
@@ -173,7 +173,7 @@ pub async fn start_client(
     let started = loop {
         match Node::start(with_timeout(client()?, timeout)).await {
             Err(StartError::PortInUse { .. } | StartError::Listen { .. })
-                if began.elapsed() < port_wait =>
+                if follows_another && began.elapsed() < PORT_WAIT =>
             {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }

@@ -11,7 +11,7 @@
 use std::path::PathBuf;
 
 use peerglass_core::Key;
-use peerglass_node::{PeerInfo, Ticket, ticket};
+use peerglass_node::{Node, PeerInfo, Ticket, ticket};
 use peerglass_store::{Cid, parse_cid};
 
 use crate::error::{Error, While};
@@ -63,6 +63,15 @@ impl Source {
             addresses: ticket.addresses.clone(),
         };
         self.ticket.iter().map(source).collect()
+    }
+
+    /// Returns the handle with which to ask for the content. Only a bare CID may be disclosed to
+    /// other peers.
+    pub(crate) fn confine(&self, node: &Node) -> Node {
+        match &self.ticket {
+            Some(ticket) => node.within(ticket.cid),
+            None => node.clone(),
+        }
     }
 
     /// Returns an id that can be a file name.

@@ -312,3 +312,62 @@ async fn operations_can_be_spawned() {
     });
     assert_eq!(task.await.unwrap().unwrap(), 1);
 }
+
+#[tokio::test]
+async fn a_repeated_download_of_a_directory_by_code_makes_no_second_copy() {
+    let world = World::new();
+    fs::create_dir(world.path("photos")).unwrap();
+    fs::write(world.path("photos/one"), "1").unwrap();
+    let a = world.open("a", loopback()).await;
+    let b = world.open("b", joining(&a).await).await;
+    let share = a.share_with(world.path("photos"), ShareOptions::new().code(true));
+    let code = share.await.unwrap().code.unwrap();
+    for _ in 0..2 {
+        b.get(&code, world.path("copy")).await.unwrap();
+        assert_eq!(fs::read_dir(world.path("copy")).unwrap().count(), 1);
+    }
+    fs::create_dir(world.path("other")).unwrap();
+    b.get(&code, world.path("other")).await.unwrap();
+    assert!(world.path("other/photos/one").is_file());
+}
+
+#[tokio::test]
+async fn availability_tells_a_whole_copy_from_a_part_and_asks_no_bystander() {
+    // More blocks than one batch of wants, and small enough to be sent in place of an answer.
+    const FILES: usize = 300;
+    let world = World::new();
+    fs::create_dir(world.path("all")).unwrap();
+    for number in 0..FILES {
+        fs::write(world.path(&format!("all/{number}")), number.to_string()).unwrap();
+    }
+    fs::rename(world.path("x.bin"), world.path("all/x.bin")).unwrap();
+    let a = world.open("a", loopback()).await;
+    let share = a.share(world.path("all")).await.unwrap();
+    let whole = world.open("whole", joining(&a).await).await;
+    whole.get(&share.ticket, world.path("copy")).await.unwrap();
+    // It has the blocks of one file, but does not know the share.
+    let bystander = world.open("bystander", joining(&a).await).await;
+    let part = bystander.share(world.path("all/x.bin")).await.unwrap();
+    let asker = world.open("asker", joining(&a).await).await;
+    let mut ids = Vec::new();
+    for files in [&a, &whole, &bystander] {
+        ids.push(files.status().await.unwrap().peer);
+    }
+    let quiet = Duration::from_secs(4);
+    let of_file = asker.availability(&part.ticket, quiet).await.unwrap();
+    assert!(of_file.blocks.len() > 1);
+    assert_eq!(of_file.peers[&ids[2]], vec![true; of_file.blocks.len()]);
+
+    let private = asker.availability(&share.ticket, quiet).await.unwrap();
+    assert_eq!(private.blocks[0], share.cid);
+    assert_eq!(private.blocks.len(), 1 + FILES + of_file.blocks.len());
+    for id in &ids[..2] {
+        assert_eq!(private.peers[id], vec![true; private.blocks.len()]);
+    }
+    assert!(!private.peers.contains_key(&ids[2]));
+
+    let public = asker.availability(&share.cid, quiet).await.unwrap();
+    let held = public.blocks.iter().zip(&public.peers[&ids[2]]);
+    let held: Vec<_> = held.filter_map(|(cid, has)| has.then_some(cid)).collect();
+    assert_eq!(held, of_file.blocks.iter().collect::<Vec<_>>());
+}

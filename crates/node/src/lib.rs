@@ -68,6 +68,7 @@ pub mod run;
 pub mod scope;
 mod start;
 pub mod streams;
+mod survey;
 pub mod swarm;
 pub mod ticket;
 pub mod way;

@@ -20,7 +20,7 @@ use crate::node::{Node, PeerInfo};
 /// How many folders are looked into at once.
 const AT_ONCE: usize = 16;
 /// The codec of a block that is a file, or a part of one, and nothing else.
-const RAW: u64 = 0x55;
+pub(crate) const RAW: u64 = 0x55;
 
 /// A file in a folder that was not fetched.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -153,7 +153,7 @@ impl Node {
     }
 
     /// Reads something, and fetches the blocks that are missing for it.
-    async fn read<T: Send + 'static>(
+    pub(crate) async fn read<T: Send + 'static>(
         &self,
         read: impl Fn(&DiskStore) -> Result<T, ExportError> + Send + Sync + 'static,
         path: &str,

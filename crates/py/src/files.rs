@@ -202,6 +202,14 @@ impl Files {
         spawn(done, async move { files.providers(&source).await })
     }
 
+    fn availability(&self, source: String, timeout: f64, done: Done) -> PyResult<Call> {
+        let (files, timeout) = (self.handle()?, duration(timeout)?);
+        spawn(
+            done,
+            async move { files.availability(&source, timeout).await },
+        )
+    }
+
     fn status(&self, done: Done) -> PyResult<Call> {
         let files = self.handle()?;
         spawn(done, async move { files.status().await })

@@ -14,6 +14,7 @@ from peerglass.files._blocking import BlockingFiles
 from peerglass.files._handle import Files
 from peerglass.files._opening import Opening, open
 from peerglass.files._results import (
+    Availability,
     Cleaned,
     DamagedFile,
     Entry,
@@ -36,6 +37,7 @@ from peerglass.files._results import (
 )
 
 __all__ = [
+    "Availability",
     "BlockingFiles",
     "Cleaned",
     "ClosedError",

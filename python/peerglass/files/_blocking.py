@@ -60,6 +60,7 @@ class BlockingFiles:
     search = _blocking(Files.search)
     nearby = _blocking(Files.nearby)
     providers = _blocking(Files.providers)
+    availability = _blocking(Files.availability)
     status = _blocking(Files.status)
     set_rate_limits = _blocking(Files.set_rate_limits)
     stop_requested = _blocking(Files.stop_requested)

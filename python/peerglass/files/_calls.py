@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
-from dataclasses import replace
 from queue import SimpleQueue
 from typing import Any, TypeAlias, TypeVar, cast
 
@@ -44,20 +43,15 @@ async def wait(channel: Channel, start: Start, progress: OnProgress = None) -> A
     """Returns the result of a call. Any exception while waiting cancels the call."""
     put, get = channel()
     call = start(lambda *outcome: put(outcome), put)
-    last = None
     try:
         while isinstance(item := await get(), str):
-            last = decode(Progress, item)
             if progress is not None:
-                progress(last)
+                progress(decode(Progress, item))
     finally:
         call.cancel()
     value, error = item
     if error is not None:
         raise error
-    # Progress is sampled, so the last report can predate the end.
-    if progress is not None and last is not None and last.done < last.total:
-        progress(replace(last, done=last.total))
     return value
 
 

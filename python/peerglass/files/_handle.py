@@ -10,6 +10,7 @@ from typing import Literal, TypeAlias, TypeVar
 from peerglass import _native
 from peerglass.files._calls import Channel, OnProgress, wait
 from peerglass.files._results import (
+    Availability,
     Cleaned,
     Entry,
     Fetched,
@@ -191,6 +192,10 @@ class Files:
     async def providers(self, ticket_or_cid: str) -> tuple[str, ...]:
         """Returns the ids of the peers that announce this content in the DHT."""
         return await self._call(tuple[str, ...], _native.Files.providers, ticket_or_cid)
+
+    async def availability(self, ticket_or_cid: str, *, timeout: float = 2) -> Availability:
+        """Asks peers which blocks they have, until none has answered for `timeout` seconds."""
+        return await self._call(Availability, _native.Files.availability, ticket_or_cid, timeout)
 
     async def status(self) -> Status:
         """Returns the node's addresses, connections and per-peer statistics."""

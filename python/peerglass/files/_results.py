@@ -19,7 +19,7 @@ class Progress:
     stage: Literal["reading", "remote_reading", "comparing", "fetching", "protecting"]
     """`remote_reading`: the sender is still hashing. `protecting`: parity is being computed."""
     done: int
-    """Bytes processed. A download also counts metadata, so this can slightly exceed `total`."""
+    """Bytes processed."""
     total: int
     """Bytes to process, as far as known."""
 
@@ -239,6 +239,16 @@ class Match:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Availability:
+    """The blocks of some content, and the peers that report having them."""
+
+    blocks: tuple[str, ...]
+    """The CIDs of the distinct blocks: the root, then in the order of the content."""
+    peers: Mapping[str, tuple[bool, ...]]
+    """For the id of each peer that answered, whether it reported each block."""
+
+
+@dataclass(frozen=True, kw_only=True)
 class Neighbor:
     """A machine on the LAN with listed shares."""
 
@@ -308,6 +318,8 @@ def _convert(kind: Any, value: Any) -> Any:
         return _convert(get_args(kind)[0], value)
     if get_origin(kind) is tuple:
         return tuple(_convert(get_args(kind)[0], item) for item in value)
+    if get_origin(kind) is Mapping:
+        return {key: _convert(get_args(kind)[1], item) for key, item in value.items()}
     if isinstance(kind, type) and is_dataclass(kind):
         fields = (field for field in _fields(kind) if field[0] in value)
         return kind(**{name: _convert(hint, value[key]) for key, name, hint in fields})

@@ -27,8 +27,9 @@
 //! daemon that already serves the data directory.
 
 pub use peerglass_files::{
-    Audience, Cleaned, Damage, DamagedFile, Entry, EntryKind, Error, ErrorKind, Fetched, Files,
-    GetOptions, Hash, LeftOut, Match, Message, Neighbor, Network, Offer, Options, ParityHealth,
-    PeerStats, Progress, Publisher, Reach, Repair, RepairSource, RepairState, Retrieved,
-    SearchOptions, Share, ShareOptions, Stage, Status, Stored, Suspect, Verified, Visibility,
+    Audience, Availability, Cleaned, Damage, DamagedFile, Entry, EntryKind, Error, ErrorKind,
+    Fetched, Files, GetOptions, Hash, LeftOut, Match, Message, Neighbor, Network, Offer, Options,
+    ParityHealth, PeerStats, Progress, Publisher, Reach, Repair, RepairSource, RepairState,
+    Retrieved, SearchOptions, Share, ShareOptions, Stage, Status, Stored, Suspect, Verified,
+    Visibility,
 };

@@ -105,6 +105,25 @@ impl Redeemed {
         self.note.write(&self.known)
     }
 
+    /// Returns whether `out` is where the only offer goes, rather than a directory to put it into.
+    /// That is saved, because a download of a directory turns a new path into an existing directory,
+    /// and repeating it must not put a second copy inside.
+    fn is_own_target(&self, out: Option<&Path>) -> Result<bool, Error> {
+        let (Some(out), [_]) = (out, &self.known.things[..]) else {
+            return Ok(false);
+        };
+        let path = std::path::absolute(out).unwrap_or_else(|_| out.to_owned());
+        let path = Some(path.display().to_string());
+        if is_folder(out) {
+            return Ok(self.known.target == path);
+        }
+        self.note.write(&Known {
+            target: path,
+            ..self.known.clone()
+        })?;
+        Ok(true)
+    }
+
     /// Fetches all offers, or what is at `path` in the only one.
     pub async fn fetch(
         &self,
@@ -121,6 +140,7 @@ impl Redeemed {
             return Err(Error::new(Code::Usage, doing, why));
         }
         let targets = match path {
+            "" if self.is_own_target(out)? => vec![out.map(Path::to_owned)],
             "" => targets(out, offers)?.into_iter().map(Some).collect(),
             _ => vec![out.map(Path::to_owned)],
         };
@@ -194,6 +214,7 @@ async fn exchange(fetcher: &Fetcher<'_>, code: &ShortCode, note: &Note) -> Resul
         let known = Known {
             things: from_parcel(taken.parcel),
             agreed: false,
+            target: None,
         };
         if known.things.is_empty() {
             let why = "the code is for nothing";
@@ -289,10 +310,13 @@ fn id(code: &ShortCode) -> String {
 const PREFIX: &str = "code-";
 
 /// The offers of a redeemed code. The code is used up even if the user declines them.
-#[derive(Deserialize, Serialize)]
+#[derive(Clone, Deserialize, Serialize)]
 struct Known {
     things: Vec<Offer>,
     agreed: bool,
+    /// The last new path that the only offer was downloaded to.
+    #[serde(default)]
+    target: Option<String>,
 }
 
 /// The file that holds a [`Known`].

@@ -56,10 +56,13 @@ impl Driver {
                 arrived,
             } => {
                 self.note_wants(peer, &message.wants);
-                let message = Message::Transfer(Box::new(message));
+                let mut message = Message::Transfer(Box::new(message));
                 let cause =
                     self.log
                         .received(self.clock.now(), Cause::NONE, peer, &message, arrived);
+                if let Message::Transfer(message) = &mut message {
+                    self.note_presences(peer, message);
+                }
                 self.feed(cause, |stack, cx| stack.on_message(peer, message, cx));
             }
             Input::Receiving { peer } => {

@@ -23,6 +23,7 @@
 //! | `requests` | API requests, and the callers that wait for them |
 //! | `reaching` | reachability, sources for fetches, rediscovery of lost peers |
 //! | `proofs` | which peers may learn the CIDs of a fetch |
+//! | `surveys` | which blocks peers have |
 //! | `guard` | access control in a closed group |
 //! | `relays`, `tries` | NAT traversal on either side; the paths to a peer |
 //! | `relay_problems` | which relays are unavailable or limited |
@@ -47,6 +48,7 @@ pub(crate) mod record;
 mod relay_problems;
 pub(crate) mod relays;
 pub(crate) mod requests;
+mod surveys;
 mod tries;
 pub(crate) mod watchers;
 
@@ -93,6 +95,7 @@ use reaching::Reaching;
 use record::Log;
 use relays::Relays;
 use requests::{Request, Waiters};
+use surveys::Survey;
 use tries::Tries;
 
 pub(crate) use network::{innermost, io_kind};
@@ -154,6 +157,7 @@ pub(crate) struct Driver {
     connections: Connections,
     reaching: Reaching,
     proofs: Proofs,
+    surveys: BTreeMap<peerglass_stack::Tag, Survey>,
     relays: Relays,
     gateway: Gateway,
     nat: Arc<Nat>,
@@ -235,6 +239,7 @@ impl Driver {
             connections: Connections::default(),
             reaching: Reaching::new(adapts),
             proofs: Proofs::default(),
+            surveys: BTreeMap::new(),
             relays: Relays::new(relays),
             gateway: Gateway::new(told, asks, network, &inputs.0, &nat),
             nat,
@@ -422,6 +427,7 @@ impl Driver {
         self.log.tidy();
         self.tell_settled();
         self.proofs.retain(|tag| self.waiters.waits_for(tag));
+        self.surveys.retain(|tag, _| self.waiters.waits_for(*tag));
         if let Some(why) = self.log.news() {
             self.tell(Notice::RecordingEnded { why });
         }

@@ -210,6 +210,10 @@ impl Driver {
         for tag in tags {
             let admitted = Admitted { tag, peer };
             let cause = self.log.event(self.clock.now(), Cause::NONE, &admitted);
+            if self.surveys.contains_key(&tag) {
+                self.survey_peer(tag, peer);
+                continue;
+            }
             self.feed(cause, |stack, cx| stack.admit(tag, peer, cx));
             self.bypass_unconnected(tag, cause);
         }

@@ -107,6 +107,12 @@ pub(crate) enum Ask {
     Fetch(Wanted),
     /// One block, whatever it links to.
     FetchBlock(Wanted),
+    /// Which of `blocks` peers have. It has no last answer.
+    Survey {
+        wanted: Wanted,
+        blocks: Vec<Cid>,
+        providers: Vec<PeerInfo>,
+    },
     /// Announces this node at a place: a DHT key where peers meet, such as the hash of a code's
     /// number. It names no content, so it is used as it is on every network.
     JoinPlace(Cid),
@@ -133,7 +139,7 @@ impl Ask {
     fn privacy(&self, network: Network) -> Privacy {
         let usual = network.privacy();
         match self {
-            Ask::Fetch(wanted) | Ask::FetchBlock(wanted) => {
+            Ask::Fetch(wanted) | Ask::FetchBlock(wanted) | Ask::Survey { wanted, .. } => {
                 wanted.share.map_or(usual, |share| usual.within(share))
             }
             Ask::JoinPlace(_) | Ask::FindPlace(_) => Privacy::PUBLIC,
@@ -158,6 +164,11 @@ pub(crate) struct Wanted {
 pub(crate) enum Answer {
     Arrived {
         from: Option<PeerId>,
+    },
+    Presence {
+        id: PeerId,
+        cid: Cid,
+        have: bool,
     },
     Shared {
         replicas: usize,
@@ -216,6 +227,21 @@ pub(crate) struct Waiters {
 }
 
 impl Waiters {
+    fn add(
+        &mut self,
+        tag: Tag,
+        answers: mpsc::UnboundedSender<Answer>,
+        is_fetch: bool,
+        peers: Vec<Peer>,
+    ) {
+        let waiter = Waiter {
+            answers,
+            is_fetch,
+            peers,
+        };
+        self.tags.insert(tag, waiter);
+    }
+
     /// An answer that others may follow.
     pub(super) fn answer(&mut self, tag: Tag, answer: Answer) {
         if let Some(waiter) = self.tags.get(&tag) {
@@ -390,6 +416,14 @@ impl Driver {
                 let (cid, sources) = (wanted.cid, peers.clone());
                 (Command::FetchBlock { tag, cid, sources }, peers)
             }
+            Ask::Survey {
+                wanted,
+                blocks,
+                providers,
+            } => {
+                self.waiters.add(tag, answers, false, Vec::new());
+                return self.survey(tag, (&wanted, privacy), blocks, &providers);
+            }
             Ask::FindPeer { id } => match self.book.peer(id) {
                 Some(peer) => (
                     Command::FindNode {
@@ -410,21 +444,14 @@ impl Driver {
             Ask::PutValue { key, value } => (Command::PutValue { tag, key, value }, Vec::new()),
             Ask::GetValue { key } => (Command::GetValue { tag, key }, Vec::new()),
         };
-        self.waiters.tags.insert(
-            tag,
-            Waiter {
-                answers,
-                is_fetch,
-                peers,
-            },
-        );
+        self.waiters.add(tag, answers, is_fetch, peers);
         self.command_with(command, privacy, Cause::NONE);
         if is_fetch {
             self.ask_neighbours();
         }
     }
 
-    fn introduce_all(&mut self, sources: &[PeerInfo]) -> Vec<Peer> {
+    pub(super) fn introduce_all(&mut self, sources: &[PeerInfo]) -> Vec<Peer> {
         sources
             .iter()
             .filter_map(|source| self.introduce(source, Role::Source))
