@@ -121,7 +121,12 @@ impl<S: Subject> Carried<S> {
         if scenario.watch.is_some() {
             return Err(LiveError::Simulated("[watch]"));
         }
-        let (plan, asked) = Course::new(&scenario, seed, |planner| study.plan(planner), |_| None)?;
+        let (plan, asked) = Course::new(
+            &scenario,
+            seed,
+            |planner, commands| study.plan(planner, commands),
+            |_| None,
+        )?;
         if !plan.nats.is_empty() {
             return Err(LiveError::Simulated("[[nat]]"));
         }
@@ -189,7 +194,7 @@ impl<S: Subject> Live for Carried<S> {
             deeds.push((at, peer, Deed::Ask(Box::new(command))));
         }
         // Of one instant, what stands first here comes first.
-        deeds.sort_by_key(|(at, ..)| *at);
+        deeds.sort_by_cached_key(|(at, ..)| *at);
         deeds
     }
 

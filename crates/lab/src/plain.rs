@@ -14,7 +14,7 @@ use crate::content::ContentError;
 use crate::forgery::Forger;
 use crate::laws::Laws;
 use crate::live::{Carried, Live, LiveError};
-use crate::plan::{Course, Join, PlanError, Planner, Stream};
+use crate::plan::{Commands, Course, Join, PlanError, Planner, Stream};
 use crate::run::{Run, RunError};
 use crate::runner::Runner;
 use crate::scenario::{Behaviour, Located, Operation, Scenario, ScenarioError, Table};
@@ -132,19 +132,24 @@ impl<S: Subject> Study for Plain<S> {
 
     /// Operations get their numbers kind by kind, so that one can be about another of an earlier
     /// kind, in whatever order the workloads stand in the file.
-    fn plan(&self, planner: &mut Planner<'_, Command<S>>) -> Result<Vec<Asked>, PlanError> {
+    fn plan(
+        &self,
+        planner: &mut Planner<'_>,
+        commands: &mut Commands<Command<S>>,
+    ) -> Result<Vec<Asked>, PlanError> {
         let mut asked = Vec::new();
-        plan_workloads(&self.0, 0, planner, &mut asked)?;
+        plan_workloads(&self.0, 0, planner, commands, &mut asked)?;
         Ok(asked)
     }
 
     fn plan_last_workload(
         &self,
-        planner: &mut Planner<'_, Command<S>>,
+        planner: &mut Planner<'_>,
+        commands: &mut Commands<Command<S>>,
         asked: &mut Vec<Asked>,
     ) -> Result<(), PlanError> {
         let last = planner.scenario.workload.len().saturating_sub(1);
-        plan_workloads(&self.0, last, planner, asked)
+        plan_workloads(&self.0, last, planner, commands, asked)
     }
 
     fn peer(&self, config: &Config<S>, me: Peer) -> S::Protocol {
@@ -204,17 +209,18 @@ impl<S: Subject> Study for Plain<S> {
         for measure in &mut measures {
             measure.amount = measure.amount.at_its_fullest();
         }
-        let operations = S::OPERATIONS.iter().map(|operation| {
+        let mut operations = BTreeMap::new();
+        for operation in S::OPERATIONS {
             let seconds = Some(Quantiles::default());
             let report = OperationReport {
                 seconds,
                 ..OperationReport::default()
             };
-            (operation.kind, report)
-        });
+            operations.insert(operation.kind, report);
+        }
         Findings::Other(Box::new(Report {
             protocol: S::NAME,
-            operations: operations.collect(),
+            operations,
             measures,
             ..Report::default()
         }))
@@ -230,7 +236,8 @@ impl<S: Subject> Study for Plain<S> {
 fn plan_workloads<S: Subject>(
     subject: &S,
     first: usize,
-    planner: &mut Planner<'_, Command<S>>,
+    planner: &mut Planner<'_>,
+    commands: &mut Commands<Command<S>>,
     asked: &mut Vec<Asked>,
 ) -> Result<(), PlanError> {
     let scenario = planner.scenario;
@@ -260,7 +267,7 @@ fn plan_workloads<S: Subject>(
                     before: &before,
                     about: &mut about,
                 };
-                planner.ask(at, peer, subject.command(operation, ask));
+                commands.push((at, peer, subject.command(operation, ask)));
                 asked.push(Asked {
                     number,
                     kind,
@@ -404,6 +411,12 @@ fn operations<S: Subject>(
             None => report.failed += 1,
         }
     }
+    with_quantiles(reports)
+}
+
+fn with_quantiles(
+    reports: BTreeMap<&'static str, (OperationReport, Vec<f64>)>,
+) -> BTreeMap<&'static str, OperationReport> {
     let finish = |(kind, (report, seconds))| {
         let seconds = Quantiles::of(seconds);
         (kind, OperationReport { seconds, ..report })

@@ -11,7 +11,7 @@ use thiserror::Error;
 use crate::content::ContentError;
 use crate::files::Files;
 use crate::network::{self, LatencyTableError, NetworkError};
-use crate::plan::{Course, PlanError, Planner};
+use crate::plan::{Commands, Course, PlanError, Planner};
 use crate::scenario::Scenario;
 use crate::strike::Striker;
 use crate::study::{CommandOf, Study};
@@ -131,7 +131,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
         Course::new(
             scenario,
             seed,
-            |planner| study.plan(planner),
+            |planner, commands| study.plan(planner, commands),
             |name| study.place(scenario, name),
         )
     }
@@ -149,11 +149,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
     }
 
     /// Goes on with a scenario that has these commands in addition.
-    pub(crate) fn follow_commands(
-        &mut self,
-        scenario: Scenario,
-        commands: Vec<(Time, Peer, CommandOf<S>)>,
-    ) {
+    pub(crate) fn follow_commands(&mut self, scenario: Scenario, commands: Commands<CommandOf<S>>) {
         self.scenario = scenario;
         for (at, peer, command) in commands {
             ask(&mut self.simulation, at, peer, command);
@@ -162,9 +158,11 @@ impl<R: Recorder, S: Study> Run<R, S> {
 
     pub(crate) fn plan_last_workload(
         &mut self,
-        planner: &mut Planner<'_, CommandOf<S>>,
+        planner: &mut Planner<'_>,
+        commands: &mut Commands<CommandOf<S>>,
     ) -> Result<(), PlanError> {
-        self.study.plan_last_workload(planner, &mut self.orders)
+        self.study
+            .plan_last_workload(planner, commands, &mut self.orders)
     }
 
     /// Runs to the scenario's end, telling `progress` the virtual time now and then. Ends early if

@@ -21,7 +21,7 @@ use peerglass_trace::Recorder;
 use crate::content::ContentError;
 use crate::laws::Laws;
 use crate::live::{Live, LiveError};
-use crate::plan::{Join, PlanError, Planner};
+use crate::plan::{Commands, Join, PlanError, Planner};
 use crate::run::{Run, RunError};
 use crate::runner::Runner;
 use crate::scenario::{Behaviour, Located, Scenario, ScenarioError};
@@ -137,7 +137,11 @@ pub trait Study: Sized + Send + Sync + 'static {
     ///
     /// # Errors
     /// When it is more than fits into memory.
-    fn plan(&self, planner: &mut Planner<'_, CommandOf<Self>>) -> Result<Self::Orders, PlanError>;
+    fn plan(
+        &self,
+        planner: &mut Planner<'_>,
+        commands: &mut Commands<CommandOf<Self>>,
+    ) -> Result<Self::Orders, PlanError>;
 
     /// Adds the scenario's last workload to `orders`, which hold all the others.
     ///
@@ -145,7 +149,8 @@ pub trait Study: Sized + Send + Sync + 'static {
     /// When it is more than fits into memory.
     fn plan_last_workload(
         &self,
-        planner: &mut Planner<'_, CommandOf<Self>>,
+        planner: &mut Planner<'_>,
+        commands: &mut Commands<CommandOf<Self>>,
         orders: &mut Self::Orders,
     ) -> Result<(), PlanError>;
 

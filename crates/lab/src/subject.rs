@@ -368,7 +368,7 @@ impl<S: Subject> Seen<'_, S> {
             let measured = told.iter().filter(|(at, _)| *at >= self.from);
             events.extend(measured.map(|(at, event)| (*at, *peer, event)));
         }
-        events.sort_by_key(|(at, peer, _)| (*at, *peer));
+        events.sort_by_cached_key(|(at, peer, _)| (*at, *peer));
         events
     }
 }

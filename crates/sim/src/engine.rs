@@ -1,6 +1,6 @@
 //! [`Simulation`]: the state of a run, and the step that every way of running it repeats.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use peerglass_core::{Key, Peer, Protocol, Time};
@@ -36,8 +36,8 @@ pub struct Simulation<P: Protocol, H, R> {
     /// One, unless it has been run on several threads; always a power of two.
     pub(crate) shards: Vec<Shard<P, H>>,
     pub(crate) log: Journal<R>,
-    /// What happens to the run as a whole, in order.
-    pub(crate) agenda: BTreeMap<(Time, u64), Act<P, H, R>>,
+    /// What happens to the run as a whole, in order. Most of it is added in that order.
+    pub(crate) agenda: VecDeque<(Time, Act<P, H, R>)>,
     /// When the first of the agenda is due: kept apart, because every event asks.
     pub(crate) horizon: Time,
     pub(crate) now: Time,
@@ -93,7 +93,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             world,
             shards: vec![shard],
             log,
-            agenda: BTreeMap::new(),
+            agenda: VecDeque::new(),
             horizon: Time::MAX,
             now: Time::ZERO,
             peers: 0,
@@ -206,14 +206,11 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
 
     /// Does the first thing of the agenda.
     pub(crate) fn act(&mut self) -> bool {
-        let Some(((time, _), act)) = self.agenda.pop_first() else {
+        let Some((time, act)) = self.agenda.pop_front() else {
             return false;
         };
         self.set_now(self.now.max(time));
-        self.horizon = self
-            .agenda
-            .first_key_value()
-            .map_or(Time::MAX, |((time, _), _)| *time);
+        self.horizon = self.agenda.front().map_or(Time::MAX, |(time, _)| *time);
         match act {
             Act::Set(id, rule) => self.set_rule(id, rule),
             Act::Lift(id) => self.lift_rule(id),
@@ -295,7 +292,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     pub(crate) fn put_on_agenda(&mut self, time: Time, act: Act<P, H, R>) {
         self.asked += 1;
         let time = time.max(self.now);
-        self.agenda.insert((time, self.asked), act);
+        let place = self.agenda.partition_point(|(other, _)| *other <= time);
+        self.agenda.insert(place, (time, act));
         self.horizon = self.horizon.min(time);
     }
 }

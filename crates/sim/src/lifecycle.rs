@@ -206,7 +206,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             .iter()
             .flat_map(|shard| shard.panics.iter().cloned())
             .collect();
-        panics.sort_by_key(|panic| (panic.time, panic.peer));
+        panics.sort_by_cached_key(|panic| (panic.time, panic.peer));
         panics.truncate(MOST_PANICS);
         panics
     }

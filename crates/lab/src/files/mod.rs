@@ -35,7 +35,7 @@ use peerglass_store::Cid;
 use peerglass_trace::Recorder;
 
 use crate::laws::Laws;
-use crate::plan::{Join, PlanError, Planner};
+use crate::plan::{Commands, Join, PlanError, Planner};
 use crate::run::Run;
 use crate::scenario::{Behaviour, Located, Scenario, ScenarioError};
 use crate::study::Study;
@@ -119,16 +119,21 @@ impl Study for Files {
         Wire.formats()
     }
 
-    fn plan(&self, planner: &mut Planner<'_, Command>) -> Result<Orders, PlanError> {
-        Orders::plan(planner, &self.roots)
+    fn plan(
+        &self,
+        planner: &mut Planner<'_>,
+        commands: &mut Commands<Command>,
+    ) -> Result<Orders, PlanError> {
+        Orders::plan(planner, commands, &self.roots)
     }
 
     fn plan_last_workload(
         &self,
-        planner: &mut Planner<'_, Command>,
+        planner: &mut Planner<'_>,
+        commands: &mut Commands<Command>,
         orders: &mut Orders,
     ) -> Result<(), PlanError> {
-        orders.plan_last_workload(planner, &self.roots)
+        orders.plan_last_workload(planner, commands, &self.roots)
     }
 
     fn place(&self, scenario: &Scenario, name: &str) -> Option<Key> {

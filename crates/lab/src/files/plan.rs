@@ -13,7 +13,7 @@ use peerglass_stack::{Command, Tag, provider_name};
 use peerglass_store::Cid;
 
 use crate::plan::{
-    Course, Join, Members, Natted, Part, PlanError, Planner, Stream, Strike, dice, spread,
+    Commands, Course, Join, Members, Natted, Part, PlanError, Planner, Stream, Strike, dice, spread,
 };
 use crate::scenario::{BlockOrder, ContentSpec, Item, Operation, PopularitySpec, Scenario};
 
@@ -53,7 +53,7 @@ impl Plan {
         let (course, orders) = Course::new(
             scenario,
             seed,
-            |planner| Orders::plan(planner, roots),
+            |planner, commands| Orders::plan(planner, commands, roots),
             |name| place(scenario, roots, name),
         )?;
         Ok(Self {
@@ -183,11 +183,13 @@ impl Orders {
     /// Plans everything that the scenario asks; `roots` are those of all contents, generated ones
     /// at the end.
     pub(super) fn plan(
-        planner: &mut Planner<'_, Command>,
+        planner: &mut Planner<'_>,
+        commands: &mut Commands<Command>,
         roots: &[Cid],
     ) -> Result<Self, PlanError> {
         let mut asking = Asking {
             planner,
+            commands,
             roots,
             orders: Self::default(),
             involved: BTreeSet::new(),
@@ -210,7 +212,8 @@ impl Orders {
     /// Adds the scenario's last workload. It must not publish, because hosts are filled already.
     pub(super) fn plan_last_workload(
         &mut self,
-        planner: &mut Planner<'_, Command>,
+        planner: &mut Planner<'_>,
+        commands: &mut Commands<Command>,
         roots: &[Cid],
     ) -> Result<(), PlanError> {
         let publishers = self.publishes.iter().map(|it| (it.content, it.peer));
@@ -218,6 +221,7 @@ impl Orders {
         let last = planner.scenario.workload.len().saturating_sub(1);
         let mut asking = Asking {
             planner,
+            commands,
             roots,
             involved: publishers.chain(fetchers).collect(),
             orders: std::mem::take(self),
@@ -252,7 +256,8 @@ impl Orders {
 
 /// Orders in the making.
 struct Asking<'p, 'a> {
-    planner: &'p mut Planner<'a, Command>,
+    planner: &'p mut Planner<'a>,
+    commands: &'p mut Commands<Command>,
     roots: &'p [Cid],
     orders: Orders,
     /// Who publishes or fetches which content.
@@ -260,6 +265,10 @@ struct Asking<'p, 'a> {
 }
 
 impl Asking<'_, '_> {
+    fn ask(&mut self, at: Time, peer: Peer, command: Command) {
+        self.commands.push((at, peer, command));
+    }
+
     /// The cast of the scenario's contents.
     fn plan_contents(&mut self) {
         let (mut all_publishers, mut all_fetchers) = (Vec::new(), Vec::new());
@@ -403,7 +412,7 @@ impl Asking<'_, '_> {
             peer,
             at,
         });
-        self.planner.ask(at, peer, Command::Share { tag, root });
+        self.ask(at, peer, Command::Share { tag, root });
         self.involved.insert((content, peer));
     }
 
@@ -419,22 +428,21 @@ impl Asking<'_, '_> {
             at,
         });
         let sources = Vec::new();
-        self.planner
-            .ask(at, peer, Command::Fetch { tag, root, sources });
+        self.ask(at, peer, Command::Fetch { tag, root, sources });
         self.involved.insert((content, peer));
         let Some(spec) = self.planner.scenario.content.get(content) else {
             return;
         };
         if spec.order == BlockOrder::RarestFirst {
-            self.planner.ask(at, peer, Command::RarestFirst { tag });
+            self.ask(at, peer, Command::RarestFirst { tag });
         }
         if spec.swarm {
             // Others find this peer from now on, and it finds them, again and again
             // (`LabHost::meet`).
             let (tag, cid, wanted) = (Asked::Swarm(content as u32).tag(), root, 0);
-            self.planner.ask(at, peer, Command::Share { tag, root });
+            self.ask(at, peer, Command::Share { tag, root });
             let others = Command::FindProviders { tag, cid, wanted };
-            self.planner.ask(at + SETTLED, peer, others);
+            self.ask(at + SETTLED, peer, others);
         }
     }
 
@@ -451,8 +459,7 @@ impl Asking<'_, '_> {
             key: name.key(),
         });
         let target = Target::Name(name);
-        self.planner
-            .ask(at, peer, Command::FindNode { tag, target });
+        self.ask(at, peer, Command::FindNode { tag, target });
     }
 }
 

@@ -63,7 +63,7 @@ struct Churn {
     day: Diurnal,
 }
 
-impl<C> Planner<'_, C> {
+impl Planner<'_> {
     pub(super) fn plan_churn(&mut self) -> Result<(), PlanError> {
         for (number, spec) in self.scenario.churn.iter().enumerate() {
             let members = self

@@ -14,7 +14,7 @@ use super::{PlanError, Planner};
 use crate::scenario::{Fault, FaultSpec, PeerTrouble, Scope, exact};
 use crate::units::Span;
 
-impl<C> Planner<'_, C> {
+impl Planner<'_> {
     /// Everything but restarts and Sybils. Before churn is planned or after: casts do not depend on
     /// it.
     pub(super) fn plan_faults(&mut self, faults: &[FaultSpec]) -> Result<(), PlanError> {

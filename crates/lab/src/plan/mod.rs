@@ -50,13 +50,16 @@ pub(crate) use workload::Stream;
 
 pub use crate::released::plan::*;
 
+/// Which peer is given which command, and when.
+pub(crate) type Commands<C> = Vec<(Time, Peer, C)>;
+
 /// Everything that will be done to the peers of a run; `C` is what they are asked.
 #[derive(Clone, Debug)]
 pub(crate) struct Course<C> {
     /// How each peer comes in, by handle: the scenario's peers, then its attackers.
     pub(crate) joins: Vec<Join>,
     /// What peers are asked to do.
-    pub(crate) commands: Vec<(Time, Peer, C)>,
+    pub(crate) commands: Commands<C>,
     /// Who is behind which NAT.
     pub(crate) nats: Vec<Natted>,
     /// What goes wrong, and well again, in the order in which it does.
@@ -116,29 +119,30 @@ impl<C> Course<C> {
     pub(crate) fn new<O>(
         scenario: &Scenario,
         seed: u64,
-        ask: impl FnOnce(&mut Planner<'_, C>) -> Result<O, PlanError>,
+        ask: impl FnOnce(&mut Planner<'_>, &mut Commands<C>) -> Result<O, PlanError>,
         place: impl Fn(&str) -> Option<Key>,
     ) -> Result<(Self, O), PlanError> {
-        let mut planner = Planner::new(scenario, seed);
-        let faults: Vec<FaultSpec> = scenario.faults().map(|(_, fault)| fault).collect();
+        let (mut planner, mut commands) = (Planner::new(scenario, seed), Vec::new());
         planner.plan_joins();
-        let asked = ask(&mut planner)?;
-        planner.plan_nats();
-        planner.plan_faults(&faults)?;
-        planner.plan_sybils(&faults, place);
-        planner.plan_churn()?;
-        planner.plan_restarts(&faults);
-        Ok((planner.finish(), asked))
+        let asked = ask(&mut planner, &mut commands)?;
+        let strikes = planner.plan_strikes(&place)?;
+        let course = Self {
+            joins: planner.joins,
+            commands,
+            nats: planner.nats,
+            presence: Presence::of(&strikes),
+            strikes,
+        };
+        Ok((course, asked))
     }
 }
 
-/// A plan in the making.
-pub struct Planner<'a, C> {
+/// A plan in the making. It holds no commands, so that it is compiled once for all protocols.
+pub struct Planner<'a> {
     pub(crate) scenario: &'a Scenario,
     pub(crate) seed: u64,
     pub(crate) casts: Casts,
     joins: Vec<Join>,
-    commands: Vec<(Time, Peer, C)>,
     nats: Vec<Natted>,
     lives: Lives,
     spells: Vec<Spell>,
@@ -147,30 +151,19 @@ pub struct Planner<'a, C> {
     rules: u32,
 }
 
-impl<'a, C> Planner<'a, C> {
+impl<'a> Planner<'a> {
     pub(crate) fn new(scenario: &'a Scenario, seed: u64) -> Self {
         Self {
             scenario,
             seed,
             casts: Casts::new(scenario, seed),
             joins: Vec::new(),
-            commands: Vec::new(),
             nats: Vec::new(),
             lives: Lives::default(),
             spells: Vec::new(),
             strikes: Vec::new(),
             rules: 0,
         }
-    }
-
-    /// Has `peer` asked for something.
-    pub(crate) fn ask(&mut self, at: Time, peer: Peer, command: C) {
-        self.commands.push((at, peer, command));
-    }
-
-    /// Returns what peers are asked, where nothing else was planned.
-    pub(crate) fn into_commands(self) -> Vec<(Time, Peer, C)> {
-        self.commands
     }
 
     fn plan_joins(&mut self) {
@@ -220,7 +213,7 @@ impl<'a, C> Planner<'a, C> {
     }
 
     /// Leaves only those who have come in by `at`: they come in in the order of their numbers.
-    fn arrived(&self, at: Span) -> impl Fn(Members) -> Members + use<C> {
+    fn arrived(&self, at: Span) -> impl Fn(Members) -> Members + use<> {
         let honest = self.scenario.peers as usize;
         let here = self.joins[..honest.min(self.joins.len())]
             .partition_point(|join| join.at <= Time::ZERO + at.0) as u32;
@@ -232,7 +225,17 @@ impl<'a, C> Planner<'a, C> {
         }
     }
 
-    fn finish(mut self) -> Course<C> {
+    /// Plans NATs, faults and churn, and returns their strikes in the order of time.
+    fn plan_strikes(
+        &mut self,
+        place: &dyn Fn(&str) -> Option<Key>,
+    ) -> Result<Vec<(Time, Strike)>, PlanError> {
+        let faults: Vec<FaultSpec> = self.scenario.faults().map(|(_, fault)| fault).collect();
+        self.plan_nats();
+        self.plan_faults(&faults)?;
+        self.plan_sybils(&faults, place);
+        self.plan_churn()?;
+        self.plan_restarts(&faults);
         let end = Time::ZERO + self.scenario.duration.0;
         self.lives.sort();
         spells::strikes(std::mem::take(&mut self.spells), end, &mut self.strikes);
@@ -240,12 +243,6 @@ impl<'a, C> Planner<'a, C> {
         self.lives
             .strikes(|peer| self.joined(peer), end, &mut strikes);
         strike::sort(&mut strikes);
-        Course {
-            joins: self.joins,
-            commands: self.commands,
-            nats: self.nats,
-            presence: Presence::of(&strikes),
-            strikes,
-        }
+        Ok(strikes)
     }
 }

@@ -14,7 +14,7 @@ use super::strike::{PeerStrike, Strike};
 use super::{Join, Planner};
 use crate::scenario::{Fault, FaultSpec, Near};
 
-impl<C> Planner<'_, C> {
+impl Planner<'_> {
     /// Sybils join behind the honest peers, in the order of their faults. `place` says where the
     /// content with this name is found.
     pub(super) fn plan_sybils(

@@ -16,7 +16,7 @@ pub(crate) struct Stream {
     pub(crate) rng: Rng,
 }
 
-impl<C> Planner<'_, C> {
+impl Planner<'_> {
     /// The `number`-th workload of the scenario.
     pub(crate) fn stream(
         &self,

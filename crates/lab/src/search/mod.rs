@@ -207,7 +207,12 @@ where
         });
     }
     let study = Arc::new(Plain::<S>::of(scenario));
-    let planned = Course::new(scenario, scenario.seed, |plan| study.plan(plan), |_| None);
+    let planned = Course::new(
+        scenario,
+        scenario.seed,
+        |planner, commands| study.plan(planner, commands),
+        |_| None,
+    );
     let (mut plan, _) = planned?;
     let asks: Vec<Vec<Command<S>>> = asks_of(&study, &mut plan)
         .into_iter()

@@ -86,7 +86,7 @@ pub(super) fn asks_of<S: Subject>(
     let mut asks: Vec<VecDeque<_>> = joins.collect();
     let commands = std::mem::take(&mut plan.commands).into_iter().enumerate();
     let mut commands: Vec<_> = commands.collect();
-    commands.sort_by_key(|(_, (at, ..))| *at);
+    commands.sort_by_cached_key(|(_, (at, ..))| *at);
     for (number, (_, peer, command)) in commands {
         if let Some(own) = asks.get_mut(peer.index()) {
             own.push_back((Some(number), command));
@@ -102,7 +102,12 @@ impl<S: Subject> Stage<S> {
         seed: u64,
         recorder: Box<dyn Recorder>,
     ) -> Result<Self, PlanError> {
-        let plan = Course::new(&scenario, seed, |planner| study.plan(planner), |_| None);
+        let plan = Course::new(
+            &scenario,
+            seed,
+            |planner, commands| study.plan(planner, commands),
+            |_| None,
+        );
         let (mut plan, asked) = plan?;
         let config = study.config(&scenario);
         let asks = asks_of(&study, &mut plan);

@@ -67,9 +67,8 @@ impl<S: Study> Controls for Run<WatchOf<S>, S> {
     fn ask(&mut self, workload: toml::Table) -> Result<(), InjectError> {
         let (now, seed) = (self.simulation().now(), self.simulation().seed());
         let amended = amendment::with_workload(self.scenario(), workload, now)?;
-        let mut planner = Planner::new(&amended, seed);
-        self.plan_last_workload(&mut planner)?;
-        let commands = planner.into_commands();
+        let mut commands = Vec::new();
+        self.plan_last_workload(&mut Planner::new(&amended, seed), &mut commands)?;
         if commands.is_empty() {
             return Err(InjectError::NoEffect);
         }

@@ -5,7 +5,7 @@
 //! fork's future is nobody's but the law's, and the run goes on as if it had never been.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::{Journal, Off};
@@ -34,7 +34,7 @@ where
         world.link_rules = LinkRules::default();
         world.taps = Vec::new();
         let shards = self.shards.to_vec();
-        let (agenda, horizon) = (BTreeMap::new(), Time::MAX);
+        let (agenda, horizon) = (VecDeque::new(), Time::MAX);
         let log = Journal::new(Off);
         let mut calm = Simulation {
             world,

@@ -74,7 +74,7 @@ impl Asking<'_, '_> {
                 name,
                 size: values.size,
             };
-            self.planner.ask(
+            self.ask(
                 at,
                 peer,
                 Command::PutValue {
@@ -105,7 +105,7 @@ impl Asking<'_, '_> {
             };
             let tag = Asked::Get(self.orders.gets.len() as u32).tag();
             let key = name.bytes().to_vec();
-            self.planner.ask(at, peer, Command::GetValue { tag, key });
+            self.ask(at, peer, Command::GetValue { tag, key });
             self.orders.gets.push(Get {
                 tag,
                 peer,
