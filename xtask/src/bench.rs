@@ -49,7 +49,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
             "run",
             "--quiet",
             "--profile",
-            "dist",
+            "profiling",
             "--package",
             package,
             "--example",

@@ -284,6 +284,7 @@ impl Acquaintances<'_> {
 
     /// Where `peer` sits in the key space.
     #[must_use]
+    #[inline]
     pub fn key(&self, peer: Peer) -> Key {
         match self {
             Acquaintances::Derived(seed) => seed.key(peer),

@@ -159,6 +159,7 @@ pub struct Record {
 }
 
 impl Describe for Message {
+    #[inline]
     fn name(&self) -> &'static str {
         match self {
             Message::Request { request, .. } => match request {

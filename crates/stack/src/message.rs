@@ -15,6 +15,7 @@ pub enum Message {
 }
 
 impl Describe for Message {
+    #[inline]
     fn name(&self) -> &'static str {
         match self {
             Message::Kad(message) => message.name(),
