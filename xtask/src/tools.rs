@@ -86,9 +86,15 @@ pub(crate) fn installed(
 /// Builds all libraries and programs: where they are.
 ///
 /// With the examples, as the tests have them: without anything that needs what only tests need,
-/// cargo would choose other features of other crates, and build most of them again.
+/// cargo would choose other features of other crates, and build most of them again. So it
+/// would if the macro crate were a target of its own.
 pub(crate) fn built() -> Result<PathBuf, Failure> {
-    let targets = ["--lib", "--bins", "--examples"];
+    let targets = [
+        "--exclude=peerglass-derive",
+        "--lib",
+        "--bins",
+        "--examples",
+    ];
     quiet(cargo(&["build", "--quiet", "--workspace"]).args(targets))?;
     Ok(target_dir().join("debug"))
 }
