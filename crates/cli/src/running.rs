@@ -143,6 +143,7 @@ impl Running {
     pub(crate) fn service(&self, args: &NodeArgs, is_daemon: bool) -> Service {
         let flags = flags::of_this_command();
         let role = Role {
+            is_download_only: false,
             network: args.network.resolve(),
             is_daemon,
             flags: flags

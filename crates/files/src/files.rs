@@ -592,6 +592,7 @@ impl State {
         let role = Role {
             network: options.network,
             is_daemon: options.daemon && !options.download_only,
+            is_download_only: options.download_only,
             flags: Vec::new(),
             control: None,
         };

@@ -84,7 +84,7 @@ impl Status {
             .status()
             .await
             .while_doing(|| "look at the node".to_owned())?;
-        let serving = node.clone();
+        let serving = service.clone();
         // `stop` begins with this request, and has to work when the index cannot be read.
         let shares = blocking(move || served_paths(&serving)).await.ok();
         let problems = node.relay_problems().borrow().clone();
@@ -138,11 +138,15 @@ pub fn status_of_all(dir: &DataDir) -> Result<Answers, Error> {
     ask_all(dir, &Request::Status, "look at the node")
 }
 
-/// Returns the paths of the shares that `node` serves.
-fn served_paths(node: &Node) -> Result<Vec<String>, Error> {
-    let roots = node.store().roots().while_doing(|| LOOKING.to_owned())?;
+/// Returns the paths of the shares that `service` serves.
+fn served_paths(service: &Service) -> Result<Vec<String>, Error> {
+    let roots = service
+        .node
+        .store()
+        .roots()
+        .while_doing(|| LOOKING.to_owned())?;
     let is_served = |root: &&Root| {
-        matches!(root.kind, RootKind::Shared | RootKind::Downloaded) && node.gives(&root.cid)
+        matches!(root.kind, RootKind::Shared | RootKind::Downloaded) && service.serves(&root.cid)
     };
     let served = roots.iter().filter(is_served);
     Ok(served.map(|root| root.path.display().to_string()).collect())

@@ -239,6 +239,7 @@ async fn a_download_only_client_serves_nothing() {
         .get(&share.ticket, world.path("y.bin"))
         .await
         .unwrap();
+    assert!(!client.list().await.unwrap()[0].served);
     let refused = client.share(world.path("y.bin")).await.unwrap_err();
     assert_eq!(refused.kind(), ErrorKind::InvalidInput);
 

@@ -6,7 +6,7 @@
 use std::net::SocketAddr;
 
 use peerglass_node::{Network, Node};
-use peerglass_store::parse_cid;
+use peerglass_store::{Cid, parse_cid};
 use serde::Serialize;
 use serde_json::Value;
 use tokio::runtime::Handle;
@@ -36,6 +36,8 @@ pub struct Role {
     pub network: Network,
     /// Whether the node accepts shares from other processes, and runs until it is stopped.
     pub is_daemon: bool,
+    /// Whether the node serves nothing, whatever its store has.
+    pub is_download_only: bool,
     /// The flags of the command that started the node.
     pub flags: Vec<String>,
     /// The address of the control port.
@@ -56,6 +58,11 @@ pub struct Service {
 }
 
 impl Service {
+    /// Returns whether peers can get `root` from this node.
+    pub(crate) fn serves(&self, root: &Cid) -> bool {
+        !self.role.is_download_only && self.node.gives(root)
+    }
+
     /// Wraps `node`. Must be called within the node's runtime.
     pub fn new(node: Node, role: Role, reporter: &Reporter) -> Self {
         Self {

@@ -110,7 +110,7 @@ impl Entry {
         let Ok(cid) = parse_cid(&self.cid) else {
             return;
         };
-        self.served = service.node.gives(&cid) && self.kind != EntryKind::Unfinished;
+        self.served = service.serves(&cid) && self.kind != EntryKind::Unfinished;
         if service.listed.has(&cid) {
             self.shown_to.push(Visibility::Network);
         }
