@@ -11,7 +11,7 @@
 //!
 //! Flows couple all peers, so a simulation that has them is computed on one thread.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use core::time::Duration;
 
@@ -28,7 +28,7 @@ pub(crate) struct Bulk<P: Protocol> {
     /// Messages of so many bytes or more are flows.
     least: u64,
     flows: Flows,
-    carried: HashMap<u64, Carried<P>>,
+    carried: BTreeMap<u64, Carried<P>>,
     /// How many flows there have been.
     started: u64,
 }
@@ -73,7 +73,7 @@ impl<P: Protocol> Bulk<P> {
         Self {
             least,
             flows: Flows::new(),
-            carried: HashMap::new(),
+            carried: BTreeMap::new(),
             started: 0,
         }
     }
