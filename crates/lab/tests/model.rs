@@ -32,7 +32,9 @@ fn parse(text: &str) -> Result<Scenario, String> {
 
 /// Keeps the sender, the receiver and the `sent` record of each message that arrives.
 #[derive(Clone, Default)]
-struct Arrivals(Arc<Mutex<Vec<(u32, u32, Option<u64>)>>>);
+struct Arrivals(Arc<Mutex<Vec<Arrival>>>);
+
+type Arrival = (u32, u32, Option<u64>);
 
 impl Recorder for Arrivals {
     fn wants(&self) -> Capture {
@@ -130,7 +132,7 @@ fn replay(text: &str) -> Result<u64, String> {
     let run = parse(text)?.start(1, Box::new(Off), None);
     let mut run = run.map_err(|why| why.to_string())?;
     run.run(1, &mut |_| true);
-    let summary = serde_json::to_value(run.findings()).unwrap();
+    let summary = serde_json::to_value(run.findings()).map_err(|why| why.to_string())?;
     Ok(summary["operations"]["propose"]["succeeded"]
         .as_u64()
         .unwrap_or_default())
