@@ -4,7 +4,6 @@ import { Panel, element } from "./dom.js";
 import { duration, rate } from "./format.js";
 import { swatch } from "./lists.js";
 import { LOAD_SPAN } from "./network.js";
-import { isBeforeStart } from "./peers.js";
 
 const FAULT_MARKS = [
   ["down", "✕ down"],
@@ -45,7 +44,7 @@ export class Legend extends Panel {
 }
 
 function explanations({ model, operation, progress }) {
-  const has = (kind) => model.faults.where("kind", kind).rows.some((row) => !isBeforeStart(row));
+  const has = (kind) => model.faults.where("kind", kind).rows.length > 0;
   const [countdown] = model.countdowns.rows;
   const [strip] = model.strips.rows;
   const texts = [

@@ -50,7 +50,7 @@ export class AlertsPanel extends Panel {
     const broken = model.notes.where("kind", "violation").latest(cursor, 1);
     const faults = model.faults
       .at(cursor)
-      .filter((row) => row.kind !== "down")
+      .filter((row) => row.kind !== "down" && row.kind !== "unstarted")
       .slice(-3);
     this.update([...broken, ...faults], () => [
       broken.map((note) => element("p.violation", `✕ ${note.text}`)),

@@ -19,18 +19,12 @@ export const CONDITIONS = new Map([
 const ROOMY = 25;
 const LABELLED = 10;
 
-/** Returns whether `fault` only says that a peer has not started yet. */
-export function isBeforeStart(fault) {
-  return fault.kind === "down" && fault.start === 0 && fault.record === 0;
-}
-
 /** Returns the kinds of fault, out of `CONDITIONS`, that each affected peer has at the cursor. */
 export function conditionsAt({ model, cursor }) {
   const conditions = new Map();
   for (const fault of model.faults.at(cursor).filter((row) => CONDITIONS.has(row.kind))) {
-    const kind = isBeforeStart(fault) ? "unstarted" : fault.kind;
     for (const peer of fault.peers) {
-      conditions.set(peer, [...new Set(conditions.get(peer)).add(kind)]);
+      conditions.set(peer, [...new Set(conditions.get(peer)).add(fault.kind)]);
     }
   }
   return conditions;

@@ -3,7 +3,6 @@
 import { Watch, element } from "./dom.js";
 import { seconds } from "./format.js";
 import { ACCENT, ALARM, FAINT, INK } from "./palette.js";
-import { isBeforeStart } from "./peers.js";
 import { Surface } from "./surface.js";
 
 const FAULT_BAND = 14;
@@ -64,7 +63,7 @@ function drawVolume(surface, view, x) {
 
 function drawFaults(surface, { model }, x) {
   let [shaded, written] = [-Infinity, -Infinity];
-  for (const fault of model.faults.rows.filter((row) => !isBeforeStart(row))) {
+  for (const fault of model.faults.rows.filter((row) => row.kind !== "unstarted")) {
     const left = Math.max(0, x(fault.start));
     const right = Math.max(left + 2, x(fault.end ?? model.header.end));
     const from = Math.max(left, shaded);

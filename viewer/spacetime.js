@@ -3,7 +3,7 @@
 
 import { clamp, rounded } from "./format.js";
 import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER, PLAIN, SPIKES } from "./palette.js";
-import { CONDITIONS, isBeforeStart } from "./peers.js";
+import { CONDITIONS } from "./peers.js";
 import { Surface, between } from "./surface.js";
 import { LOST_AT, isSampled, landing } from "./traffic.js";
 
@@ -94,7 +94,7 @@ function drawLifelines({ surface, view: { model }, from, to, gap, ys, x, span })
     }
   }
   for (const fault of model.faults.during(from, to).filter((row) => CONDITIONS.has(row.kind))) {
-    if (isBeforeStart(fault)) continue;
+    if (fault.kind === "unstarted") continue;
     const [left, right] = span(fault);
     for (const y of fault.peers.filter((peer) => ys.has(peer)).map((peer) => ys.get(peer))) {
       if (fault.kind === "down") surface.box(left, y - 4, right - left, 8, PAPER);

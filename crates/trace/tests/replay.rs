@@ -339,7 +339,7 @@ fn faults_last_from_their_record_to_their_end() {
             &["kind", "start", "end", "peers", "sides", "direction"]
         ),
         json!([
-            ["down", 0.0, 0.5, [1], null, null],
+            ["unstarted", 0.0, 0.5, [1], null, null],
             [
                 "partition",
                 1.0,

@@ -185,7 +185,7 @@ pub(crate) struct Timer {
 /// A fault, while it is in effect.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Fault {
-    /// `down`, `paused`, `byzantine`, `partition`, or the fault's own name.
+    /// `unstarted`, `down`, `paused`, `byzantine`, `partition`, or the fault's own name.
     pub(crate) kind: &'static str,
     pub(crate) peers: Vec<u32>,
     pub(crate) sides: Option<Vec<Vec<u32>>>,

@@ -143,6 +143,15 @@ fn troubled() -> Run {
 }
 
 #[test]
+fn a_peer_that_joins_late_is_not_drawn_as_crashed() {
+    let mut run = Run::of(2);
+    run.add(1000, 2, None, "up", "");
+    let early = frame(&run.0, 0.5);
+    assert!(early.contains("not started") && !early.contains("down"));
+    assert!(!frame(&run.0, 1.0).contains("not started"));
+}
+
+#[test]
 fn a_frame_says_in_words_what_holds_at_its_time() {
     let run = troubled();
     let (before, during) = (frame(&run.0, 0.5), frame(&run.0, 2.05));

@@ -4,6 +4,7 @@
 //!
 //! | record | row |
 //! |---|---|
+//! | a peer's first `up` ends it | `unstarted` |
 //! | `down`, until `up` | `down` |
 //! | `freeze`: "it stands still for 2s" | `paused` |
 //! | `byzantine`, `slow`, `clock`, `access`, `disk`, until the next of that name | the same name |
@@ -97,11 +98,11 @@ impl Faults {
         rest.for_each(|row| store.keep(row));
     }
 
-    /// A simulated peer that joins late counts as down until then.
+    /// A simulated peer that joins late is `unstarted` until then.
     fn up(&mut self, peer: Peer, now: Cursor, store: &mut Store) {
         self.end(peer, "down", now, store);
         if self.started.insert(peer) && now.time > 0.0 && !store.is_real() {
-            let fault = of_peer("down", peer, format!("{peer} has not started yet"));
+            let fault = of_peer("unstarted", peer, format!("{peer} has not started yet"));
             let mut row = Row::open(Cursor::new(0.0, Some(0)), fault).closed(now);
             row.id = now.record;
             store.put(row);

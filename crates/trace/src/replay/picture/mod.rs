@@ -112,11 +112,6 @@ fn distinct<'a>(words: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
 }
 
 impl Row<Fault> {
-    /// Whether it only says that a peer has not started yet: such a row begins with the run.
-    fn is_late_start(&self) -> bool {
-        self.kind == "down" && self.record == 0
-    }
-
     /// The sides of a partition. Other link faults have sides too, but those are not shaded.
     fn partition(&self) -> Option<&[Vec<u32>]> {
         self.sides.as_deref().filter(|_| self.kind == "partition")

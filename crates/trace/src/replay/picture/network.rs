@@ -201,6 +201,9 @@ fn disc(scene: &Scene<'_>, figure: &Figure<'_>, svg: &mut Svg) {
             Pen::new(INK, 1.5),
         );
     }
+    if figure.is("unstarted") {
+        return svg.circle(figure.at, radius, "white", Pen::new(FAINT, 1.0));
+    }
     if figure.is("down") {
         svg.circle(
             figure.at,
@@ -270,6 +273,7 @@ fn captions(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
     if scene.radius < ROOMY {
         legend.push((None, format!("{} peers", scene.peers.len())));
         legend.extend(counts.into_iter().take(10).map(|(word, count)| match word {
+            "not started" => (None, format!("○ not started: {count}")),
             "down" => (None, format!("× down: {count}")),
             "paused" => (None, format!("□ paused: {count}")),
             "Byzantine" => (None, format!("◇ Byzantine: {count}")),

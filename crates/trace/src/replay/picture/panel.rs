@@ -104,7 +104,7 @@ fn summary(figure: &Figure<'_>) -> String {
 
 fn faults(scene: &Scene<'_>, panel: &mut Panel<'_>) {
     let mut faults = scene.frame.faults.clone();
-    faults.retain(|fault| !fault.is_late_start());
+    faults.retain(|fault| fault.kind != "unstarted");
     if !faults.is_empty() {
         panel.heading(&format!("faults in effect: {}", faults.len()));
     }

@@ -42,7 +42,7 @@ pub(super) struct Figure<'a> {
     pub(super) at: Point,
     /// In the order in which the peer first showed them.
     pub(super) states: Vec<&'a State>,
-    /// The kinds of its faults that show on the peer: `down`, `paused`, `byzantine`.
+    /// The kinds of its faults that show on the peer: `unstarted`, `down`, `paused`, `byzantine`.
     faults: Vec<&'a str>,
 }
 
@@ -101,6 +101,7 @@ impl<'a> Figure<'a> {
     /// Its faults as words.
     pub(super) fn conditions(&self) -> impl Iterator<Item = &'static str> {
         let all = [
+            ("unstarted", "not started"),
             ("down", "down"),
             ("paused", "paused"),
             ("byzantine", "Byzantine"),

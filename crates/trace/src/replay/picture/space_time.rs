@@ -168,7 +168,6 @@ impl<'a> Diagram<'a> {
         }
         for fault in &self.replay.faults {
             let (pen, word) = match fault.kind {
-                "down" if fault.is_late_start() => continue,
                 "down" => (Pen::new("white", 9.0), ("down", BAD)),
                 "paused" => (Pen::new(INK, 4.0).dashed(true), ("paused", BAD)),
                 "byzantine" => (Pen::new(BYZANTINE, 3.0), ("Byzantine", BYZANTINE)),
