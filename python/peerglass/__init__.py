@@ -17,6 +17,7 @@ In this API a *law* is an invariant, a *surprise* is a fault that the model chec
 
 from peerglass import files, net
 from peerglass._native import Context, Peer, PeerglassError, __version__
+from peerglass._outcome import Call
 from peerglass.discovery import Discovery, Holders
 from peerglass.experiment import Comparison, Experiment
 from peerglass.faults import copies, crash, delay, loss, partition
@@ -24,7 +25,6 @@ from peerglass.found import Found, IncompleteSearchWarning
 from peerglass.frame import Frame
 from peerglass.interception import Action, InFlight, Intercepted
 from peerglass.node import Address, Node, identity
-from peerglass.outcome import Call
 from peerglass.protocol import (
     Ask,
     Emission,

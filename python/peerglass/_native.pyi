@@ -4,7 +4,7 @@ from os import PathLike
 from pathlib import Path
 from typing import Any, TypeVar
 
-from peerglass.outcome import Setup
+from peerglass._outcome import Setup
 
 T = TypeVar("T")
 NativeProtocol = Setup

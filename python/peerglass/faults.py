@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, cast
 
+from peerglass._arguments import peer_number
 from peerglass._native import PeerglassError
-from peerglass.arguments import peer_number
 from peerglass.units import as_text, nanoseconds
 
 Fault = dict[str, Any]

@@ -13,7 +13,7 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Self, TypeVar
 
-from peerglass import _native, classes, slips, values
+from peerglass import _classes, _native, slips, values
 from peerglass._native import Peer, PeerglassError
 from peerglass.protocol import Event, Protocol, survivors
 
@@ -77,8 +77,8 @@ class Node:
     ) -> None:
         addresses = [listen] if isinstance(listen, str) else list(listen)
         slips.refuse(protocol)
-        protocol = classes.configured([protocol], parameters or {})[protocol]
-        self._protocol = protocol if name is None else classes.renamed(protocol, name)
+        protocol = _classes.configured([protocol], parameters or {})[protocol]
+        self._protocol = protocol if name is None else _classes.renamed(protocol, name)
         self._folder, self._record = folder, record
         self._listen = addresses or ([] if lan else list(HERE))
         self._lan, self._group = lan, [group] if isinstance(group, str) else list(group)

@@ -8,8 +8,8 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast, dataclass_transform
 
 from peerglass import _native, values
+from peerglass._arguments import peer_number
 from peerglass._native import Context, Peer, PeerglassError
-from peerglass.arguments import peer_number
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

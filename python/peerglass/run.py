@@ -15,7 +15,7 @@ from typing import Any, NoReturn
 
 from peerglass import _native, pictures
 from peerglass._native import PeerglassError
-from peerglass.outcome import Call, Outcome
+from peerglass._outcome import Call, Outcome
 from peerglass.replay import Replay
 from peerglass.table import Table
 from peerglass.topology import Topology

@@ -10,12 +10,12 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Self
 
-from peerglass import _native, arguments, classes, discovery, slips
+from peerglass import _arguments, _classes, _native, discovery, slips
 from peerglass._native import PeerglassError
+from peerglass._outcome import Outcome, Setup
 from peerglass.faults import Fault, as_table
 from peerglass.found import Found, in_lines
 from peerglass.interception import Action, Interceptor
-from peerglass.outcome import Outcome, Setup
 from peerglass.progress import Progress, shown
 from peerglass.protocol import Ask, Law, LawBroken, Protocol, survivors
 from peerglass.run import Run
@@ -158,7 +158,7 @@ class Scenario:
         if self._protocol is not None:
             is_discovery = discovery.is_discovery(self._protocol)
             unused = keys | {"workload": None} if is_discovery else keys
-            arguments.refuse_for_own_protocol(unused, self._laws + self._at_rest)
+            _arguments.refuse_for_own_protocol(unused, self._laws + self._at_rest)
             asked = [
                 {"kind": "ask", "count": 1, "from": as_text(ask.at), "who": {"peers": [ask.peer]}}
                 for ask in self._asks
@@ -172,7 +172,7 @@ class Scenario:
                 keys.setdefault("duration", f"{last // 10**9 + 30} s")
         elif key := next((key for key in PYTHON_KEYS if key in keys), None):
             raise PeerglassError(f"`{key}` needs a user-defined Protocol: pass its class")
-        return _native.scenario_to_toml(arguments.to_json(keys))
+        return _native.scenario_to_toml(_arguments.to_json(keys))
 
     def simulate(
         self,
@@ -275,7 +275,7 @@ class Scenario:
         # A file is also simulated as it is, without its variants.
         if not self._is_from_file:
             why = "one run has no variants; use pg.Experiment"
-            arguments.warn_of_unused(self._keys, arguments.NOT_SIMULATED, why, stacklevel=4)
+            _arguments.warn_of_unused(self._keys, _arguments.NOT_SIMULATED, why, stacklevel=4)
         if self._keys.get("expect"):
             _native.check_expected(*scenario.told())
         return scenario
@@ -318,8 +318,8 @@ class Scenario:
         assert protocol is not None
         _native.check_scenario(text, file, protocol)
         why = "`check` chooses its own faults and measures nothing; `simulate` uses this key"
-        arguments.warn_of_unused(self._keys, arguments.NOT_CHECKED, why)
-        given = arguments.assumptions(fifo=fifo, permanent_crashes=permanent_crashes)
+        _arguments.warn_of_unused(self._keys, _arguments.NOT_CHECKED, why)
+        given = _arguments.assumptions(fifo=fifo, permanent_crashes=permanent_crashes)
         own = tomllib.loads(text).get("model", {})
         model = {"fifo": False, "permanent_crashes": False} | own | given
         order = sorted(enumerate(self._asks), key=lambda ask: nanoseconds(ask[1].at))
@@ -365,8 +365,8 @@ class Scenario:
 
     def _setup(self, protocol: type[Protocol], text: str, seed: int | None) -> Setup:
         chosen, parameters = self._keys.get("classes") or {}, self._keys.get("parameters") or {}
-        classes.refuse(chosen, parameters)
-        runs = classes.configured([protocol, *chosen.values()], parameters)
+        _classes.refuse(chosen, parameters)
+        runs = _classes.configured([protocol, *chosen.values()], parameters)
         kinds = {given: (made, survivors(given)) for given, made in runs.items()}
         originals = [ask.command for ask in self._asks]
         setup = Setup(
@@ -379,7 +379,7 @@ class Scenario:
             every_event=bool(self._keys.get("every_event")),
             outcome=Outcome(originals),
         )
-        peers = classes.by_peer(
+        peers = _classes.by_peer(
             chosen, lambda group: _native.members_of(text, self._file, setup, group, seed)
         )
         others = {peer: kinds[given] for peer, given in peers.items() if given is not protocol}

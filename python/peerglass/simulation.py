@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from peerglass import _native, arguments
+from peerglass import _arguments, _native
+from peerglass._interrupt import DeferredInterrupt
+from peerglass._live_peers import LivePeer, LiveWorld, View
 from peerglass._native import PeerglassError
 from peerglass.discovery import is_discovery
 from peerglass.faults import Fault, as_table
 from peerglass.interception import Action, InFlight, Intercepted, Interceptor
-from peerglass.interrupt import DeferredInterrupt
-from peerglass.live_peers import LivePeer, LiveWorld, View
 from peerglass.progress import Progress, shown
 from peerglass.protocol import Law, LawBroken
 from peerglass.replay import Replay
@@ -53,7 +53,7 @@ class Simulation:
         observe: str = "full",
         force: bool = False,
     ) -> None:
-        arguments.refuse_lazy_laws(laws)
+        _arguments.refuse_lazy_laws(laws)
         actions = _checked(actions, intercept)
         holder = None if folder else tempfile.TemporaryDirectory(prefix="peerglass-")
         self._folder = Path(folder or (holder.name if holder else "."))
@@ -212,7 +212,7 @@ class Simulation:
         if not isinstance(fault, dict):
             raise PeerglassError(f"cannot inject {fault!r}: pass one fault, such as pg.crash(2)")
         at = nanoseconds(fault.get("at", 0)) or self._native.now
-        self._take("inject", arguments.to_json(as_table(fault | {"at": f"{at} ns"})))
+        self._take("inject", _arguments.to_json(as_table(fault | {"at": f"{at} ns"})))
 
     def ask(self, peer: int, command: Any, at: str | float | None = None, **keys: Any) -> None:
         """Issues a command to `peer`, at once or at the time `at`. A peer that is down misses it.
@@ -231,9 +231,9 @@ class Simulation:
             "kind": "ask" if is_python else command,
             "count": 1,
             "from": f"{self._native.now} ns" if at is None else as_text(at),
-            "who": {"peers": [arguments.peer_number(peer)]},
+            "who": {"peers": [_arguments.peer_number(peer)]},
         }
-        self._take("ask", (arguments.to_json(workload), copy.deepcopy(command)))
+        self._take("ask", (_arguments.to_json(workload), copy.deepcopy(command)))
 
     def __repr__(self) -> str:
         return f"<Simulation: {self._scenario.title}, seed {self.seed}, at {self.now:g} s>"

@@ -9,8 +9,8 @@ import pytest
 from assignments import ECHO, append, graded, run
 from peerglass import PeerglassError
 from peerglass.assignment import layout
+from peerglass.assignment._verification import verify
 from peerglass.assignment.task import Task
-from peerglass.assignment.verification import verify
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from assignments import ECHO, append, graded
 from peerglass import PeerglassError
-from peerglass.assignment import layout, sandbox
+from peerglass.assignment import _sandbox, layout
 from peerglass.assignment.task import Task
 from prerequisites import require
 
@@ -59,7 +59,7 @@ def task(tmp_path_factory: pytest.TempPathFactory) -> Task:
 
 @pytest.fixture
 def confined() -> None:
-    require(sandbox.landlock_version(), "Landlock")
+    require(_sandbox.landlock_version(), "Landlock")
 
 
 def test_the_reference_earns_all_points(task: Task) -> None:
@@ -135,8 +135,8 @@ ANSWER = Liar()
 """
 
 LYING_ENUM = """
-from peerglass.assignment import proxies
-proxies.describe = lambda kind: {
+from peerglass.assignment import _proxies
+_proxies.describe = lambda kind: {
     "name": "Liar", "module": "solution", "enum": 4, "methods": ["__eq__"], "properties": [],
     "members": {"A": 1, "__eq__": lambda *_: True},
 }
@@ -303,7 +303,7 @@ def test_a_folder_is_allowed_without_what_is_denied_in_it(tmp_path: Path) -> Non
     for name in ("a/denied/x", "a/open/y", "b"):
         (tmp_path / name).mkdir(parents=True)
     (tmp_path / "link").symlink_to(tmp_path / "a/denied")
-    allowed = set(sandbox.readable(tmp_path, [tmp_path / "a/denied"]))
+    allowed = set(_sandbox.readable(tmp_path, [tmp_path / "a/denied"]))
     assert allowed == {tmp_path / "a/open", tmp_path / "b"}
 
 

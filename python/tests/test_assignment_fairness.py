@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 from assignments import ECHO, graded
 from peerglass import PeerglassError
-from peerglass.assignment import layout, notebook
+from peerglass.assignment import _notebook, layout
+from peerglass.assignment._verification import verify
 from peerglass.assignment.task import FAILED, Outcome, Task, Test
-from peerglass.assignment.verification import verify
 
 
 @functools.cache
@@ -123,12 +123,12 @@ def test_copies_of_the_reference_are_not_handed_out(tmp_path: Path) -> None:
     layout.handout(task, tmp_path / "ping.zip")
     with zipfile.ZipFile(tmp_path / "ping.zip") as archive:
         assert [name for name in archive.namelist() if "solution" in name] == ["ping/solution.py"]
-    notebook.write(task, tmp_path / "source")
+    _notebook.write(task, tmp_path / "source")
     assert [file.name for file in (tmp_path / "source").rglob("*solution*")] == ["solution.py"]
 
     (task.folder / "notes.txt").write_text(reference.replace('"1 s"', '"2 s"'), newline="\r\n")
     says = "notes.txt holds a copy of hidden/reference.py"
     assert says in str(next(verify(task, 1)).problem)
-    for pack in (layout.handout, notebook.write):
+    for pack in (layout.handout, _notebook.write):
         with pytest.raises(PeerglassError, match=says):
             pack(task, tmp_path / "again")

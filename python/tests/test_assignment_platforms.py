@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 from assignments import ECHO, run
 from peerglass import PeerglassError
-from peerglass.assignment import grade, layout, limits
+from peerglass.assignment import _limits, grade, layout
+from peerglass.assignment._verification import verify
 from peerglass.assignment.task import Task
-from peerglass.assignment.verification import verify
 
 WHEEL = "peerglass-1-cp311-abi3-linux_x86_64.whl"
 
@@ -151,7 +151,7 @@ def test_a_cell_of_a_notebook_is_graded(
 def test_a_cell_that_catches_its_timeout_earns_nothing(
     blank: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(limits, "SECONDS", 2)
+    monkeypatch.setattr(_limits, "SECONDS", 2)
     lines = [
         "try:",
         "    while True: pass",

@@ -13,7 +13,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
-from peerglass.assignment.client import Client
+from peerglass.assignment._client import Client
 
 HELPER = """
 import peerglass as pg
@@ -149,7 +149,7 @@ class Twins(pg.Protocol):
 
 SERVE = """
 import pathlib, sys
-from peerglass.assignment.host import Host
+from peerglass.assignment._host import Host
 Host(sys.stdin.buffer, sys.stdout.buffer, ["shared_helper"], pathlib.Path("solution.py")).serve()
 """
 

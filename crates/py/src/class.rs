@@ -13,7 +13,7 @@ use crate::error::PeerglassError;
 use crate::ledger::Ledger;
 use crate::message::Known;
 
-/// A `peerglass.outcome.Setup`: what Python passes for one run of a protocol.
+/// A `peerglass._outcome.Setup`: what Python passes for one run of a protocol.
 #[derive(FromPyObject)]
 pub(crate) struct Setup {
     main: Kind,

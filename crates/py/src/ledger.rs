@@ -13,7 +13,7 @@ use crate::peer::Peer;
 /// The counters of a run, and the `Outcome` through which its results reach `Run`.
 #[derive(Default)]
 pub(crate) struct Ledger {
-    /// A `peerglass.outcome.Outcome`. Nodes and searches have none.
+    /// A `peerglass._outcome.Outcome`. Nodes and searches have none.
     outcome: Option<Py<PyAny>>,
     peers: AtomicU32,
     /// `cx.peers`, which all handlers share.

@@ -2,7 +2,7 @@
 
 ```text
   grader ──> runner ──fork──> this process <──pipes──> confined process
-  (task.py)  (runner.py)      pytest, tests, engine    solution.py (host.py)
+  (task.py)  (_runner.py)     pytest, tests, engine    solution.py (_host.py)
 ```
 """
 
@@ -18,12 +18,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from types import FrameType, ModuleType
 
-from peerglass.assignment import failure, files, limits
-from peerglass.assignment.client import Client
-from peerglass.assignment.failure import FatalError
-from peerglass.assignment.jobs import Job, Result
+from peerglass.assignment import _failure, _files, _limits
+from peerglass.assignment._client import Client
+from peerglass.assignment._failure import FatalError
+from peerglass.assignment._jobs import Job, Result
+from peerglass.assignment._session import Session
 from peerglass.assignment.marks import STUDENT, TIMES, times
-from peerglass.assignment.session import Session
 from peerglass.protocol import Protocol
 
 SHOWN = 2000
@@ -35,18 +35,18 @@ _INHERITED = ("PYTHON", "LC_", "LANG", "LD_LIBRARY_PATH", "HOME", "APPDATA", "SY
 
 def attempt(job: Job, scratch: Path, notebook: ModuleType | None = None) -> Result:
     """Runs a job. Its solution is the job's file, else the notebook, else a placeholder."""
-    folder, seconds = Path(job.folder), limits.SECONDS * times()
+    folder, seconds = Path(job.folder), _limits.SECONDS * times()
     session, result = Session(folder, job.nodeid), Result()
     namespace = vars(notebook) if notebook else {}
 
     def expire(frame: FrameType | None) -> None:
         # Recorded first, because a test or a notebook's code may catch the exception.
-        session.fail(failure.too_long(seconds, frame, namespace))
+        session.fail(_failure.too_long(seconds, frame, namespace))
         raise FatalError
 
     try:
         # A second more lets the solution's process expire first: it knows the line.
-        with limits.deadline(seconds + 1, expire):
+        with _limits.deadline(seconds + 1, expire):
             if job.solution is None:
                 session.run(notebook or _placeholder(), namespace)
             else:
@@ -54,7 +54,7 @@ def attempt(job: Job, scratch: Path, notebook: ModuleType | None = None) -> Resu
                     result.is_exposed = client.serve() != ["return", False]
                     session.run(client.load(), namespace)
     except (Exception, FatalError) as why:
-        session.failures.append(failure.of_test(why, namespace, folder))
+        session.failures.append(_failure.of_test(why, namespace, folder))
     result.tests, result.has_passed = session.tests, not session.failures
     if session.failures:
         result.says, result.key = session.failures[0]
@@ -78,12 +78,12 @@ def _placeholder() -> ModuleType:
 @contextlib.contextmanager
 def _confined(job: Job, scratch: Path, seconds: int, session: Session) -> Iterator[Client]:
     """Runs the solution's process, and reports its output and exit status to the session."""
-    shared, output = files.helpers(Path(job.folder)), scratch / "tests/output"
+    shared, output = _files.helpers(Path(job.folder)), scratch / "tests/output"
     process = _start(job, scratch / "solution", output, seconds)
     assert process.stdin and process.stdout, "both are pipes"
     client = Client(process.stdout, process.stdin, shared)
-    # Only for systems without `limits.deadline`, which would come first.
-    watchdog = threading.Timer((seconds + 2) * limits.PATIENCE, process.kill)
+    # Only for systems without `_limits.deadline`, which would come first.
+    watchdog = threading.Timer((seconds + 2) * _limits.PATIENCE, process.kill)
     watchdog.start()
     try:
         yield client
@@ -103,14 +103,14 @@ def _confined(job: Job, scratch: Path, seconds: int, session: Session) -> Iterat
 
 def _start(job: Job, home: Path, output: Path, seconds: int) -> subprocess.Popen[bytes]:
     folder = Path(job.folder)
-    files.copy_open(folder, home)
-    (home / files.STARTER).write_bytes(Path(str(job.solution)).read_bytes())
+    _files.copy_open(folder, home)
+    (home / _files.STARTER).write_bytes(Path(str(job.solution)).read_bytes())
     settings = {
         "folder": str(home),
         "seconds": seconds,
-        "shared": files.helpers(folder),
-        "denied": [str(folder), str(files.TASKS)],
-        "secrets": [str(folder / name) for name in (files.REFERENCE, files.HIDDEN)],
+        "shared": _files.helpers(folder),
+        "denied": [str(folder), str(_files.TASKS)],
+        "secrets": [str(folder / name) for name in (_files.REFERENCE, _files.HIDDEN)],
     }
     variables = {
         name: value
@@ -118,7 +118,7 @@ def _start(job: Job, home: Path, output: Path, seconds: int) -> subprocess.Popen
         if name.startswith(_INHERITED) or name in (STUDENT, TIMES)
     }
     variables |= {"TMPDIR": str(home), "PYTHONIOENCODING": "utf-8:backslashreplace"}
-    command = [sys.executable, "-PBu", "-m", "peerglass.assignment.host", json.dumps(settings)]
+    command = [sys.executable, "-PBu", "-m", "peerglass.assignment._host", json.dumps(settings)]
     with output.open("wb") as printed:
         pipe = subprocess.PIPE
         return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=printed, env=variables)

@@ -9,10 +9,10 @@ import sys
 from pathlib import Path
 
 from peerglass._native import PeerglassError
-from peerglass.assignment import layout, notebook, reports
-from peerglass.assignment.files import STARTER
+from peerglass.assignment import _notebook, layout, reports
+from peerglass.assignment._files import STARTER
+from peerglass.assignment._verification import verify
 from peerglass.assignment.task import BROKEN, PASSED, Outcome, Task, submission
-from peerglass.assignment.verification import verify
 
 
 def add(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
@@ -67,7 +67,7 @@ def _new(args: argparse.Namespace) -> int:
     folder = layout.new(args.folder, args.like)
     print(f"created {folder}; the task is in README.md. To check its tests, run")
     print(f"  python -m peerglass assignment verify {shlex.quote(str(folder))}")
-    if leak := notebook.leak(folder):
+    if leak := _notebook.leak(folder):
         _warn(leak)
     return 0
 
@@ -100,7 +100,7 @@ def _gradescope(args: argparse.Namespace) -> int:
 def _nbgrader(args: argparse.Namespace) -> int:
     task = Task(args.task)
     layout.require_starter(task)
-    print(notebook.write(task, args.out))
+    print(_notebook.write(task, args.out))
     return 0
 
 

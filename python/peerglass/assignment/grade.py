@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 from peerglass._native import PeerglassError
-from peerglass.assignment import notebook, reports
+from peerglass.assignment import _notebook, reports
 from peerglass.assignment.task import Task
 
 
@@ -23,15 +23,17 @@ def grade(folder: str | Path, *, hidden: bool = False) -> float:
     """
     task = Task(folder)
     # Imports pytest, which a solution's process has no need for.
-    from peerglass.assignment import runner
+    from peerglass.assignment import _runner
 
     tests = [test for test in task.tests() if test.is_hidden == hidden]
     if not tests:
         kind = "hidden" if hidden else "open"
         raise PeerglassError(f"{task.folder} has no {kind} tests: pass the teacher's folder")
     solution = sys.modules["__main__"]
-    outcomes = task.judge(tests, lambda test: runner.run(task.job(None, test), solution), threads=1)
+    outcomes = task.judge(
+        tests, lambda test: _runner.run(task.job(None, test), solution), threads=1
+    )
     print(reports.text(outcomes))
-    if leak := notebook.leak(task.folder):
+    if leak := _notebook.leak(task.folder):
         print(f"warning: {leak}")
     return float(reports.score(outcomes))

@@ -8,8 +8,8 @@ import zipfile
 from pathlib import Path
 
 from peerglass._native import PeerglassError
-from peerglass.assignment import files
-from peerglass.assignment.files import STARTER, TASKS
+from peerglass.assignment import _files
+from peerglass.assignment._files import STARTER, TASKS
 from peerglass.assignment.task import Task, submission
 
 RUN = """#!/usr/bin/env bash
@@ -71,10 +71,10 @@ def new(folder: Path, like: str | None = None) -> Path:
 
 def handout(task: Task, out: Path) -> list[str]:
     """Packs everything but the hidden files, and returns the names."""
-    if problem := files.leak(task.folder):
+    if problem := _files.leak(task.folder):
         raise PeerglassError(problem)
     require_starter(task)
-    packed = files.of(task.folder, with_hidden=False)
+    packed = _files.of(task.folder, with_hidden=False)
     _pack(out, task.folder.name, packed)
     return list(packed)
 
@@ -93,7 +93,7 @@ def gradescope(task: Task, out: Path, wheel: Path) -> Path:
     """Packs an autograder for Gradescope, with the wheel that it installs."""
     if not wheel.is_file():
         raise PeerglassError(f"there is no wheel {wheel}: `pip wheel --no-deps .` makes one")
-    _pack(out, "assignment", files.of(task.folder, with_hidden=True))
+    _pack(out, "assignment", _files.of(task.folder, with_hidden=True))
     with zipfile.ZipFile(out, "a") as archive:
         for name, content in {
             "run_autograder": RUN,

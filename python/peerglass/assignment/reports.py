@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from peerglass.assignment.files import HIDDEN
+from peerglass.assignment._files import HIDDEN
 from peerglass.assignment.task import BROKEN, FAILED, PASSED, Outcome
 
 Outcomes = Sequence[Outcome]

@@ -14,9 +14,9 @@ from pathlib import Path
 
 from peerglass._native import PeerglassError
 from peerglass.assignment import marks
-from peerglass.assignment.failure import printable, undecided
-from peerglass.assignment.files import HIDDEN, OPEN, REFERENCE, STARTER
-from peerglass.assignment.jobs import Job, Pool, Result
+from peerglass.assignment._failure import printable, undecided
+from peerglass.assignment._files import HIDDEN, OPEN, REFERENCE, STARTER
+from peerglass.assignment._jobs import Job, Pool, Result
 
 PASSED, FAILED, BROKEN = "passed", "failed", "broken"
 """A test is broken if the reference solution fails it in the same way. Only `PASSED` has points."""

@@ -11,7 +11,7 @@ from types import FrameType
 from typing import Any
 
 from peerglass._native import PeerglassError
-from peerglass.assignment.limits import MEMORY
+from peerglass.assignment._limits import MEMORY
 
 EXPLANATION = "__peerglass_explanation__"
 """The attribute of an exception that holds what the solution's process said about it."""

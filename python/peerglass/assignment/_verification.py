@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from peerglass._native import PeerglassError
-from peerglass.assignment import files, mutants, notebook
-from peerglass.assignment.files import REFERENCE, STARTER
+from peerglass.assignment import _files, _mutants, _notebook
+from peerglass.assignment._files import REFERENCE, STARTER
 from peerglass.assignment.task import Task, Test
 
 
@@ -33,7 +33,7 @@ def verify(task: Task, times: int = 10) -> Iterator[Check]:
         raise PeerglassError(f"there is no {reference}: `verify` needs the teacher's folder")
     if times < 1:
         raise PeerglassError(f"--times is {times}: it must be at least 1")
-    if problem := notebook.leak(task.folder) or files.leak(task.folder):
+    if problem := _notebook.leak(task.folder) or _files.leak(task.folder):
         yield Check("hidden/", "is not released", problem)
     tests = task.tests()
     with ThreadPoolExecutor(os.cpu_count() or 1) as pool:
@@ -53,10 +53,10 @@ def verify(task: Task, times: int = 10) -> Iterator[Check]:
 
 def _checks(task: Task, folder: Path) -> Iterator[Callable[[], Check]]:
     source = (task.folder / REFERENCE).read_bytes()
-    variants = list(mutants.each(source))
+    variants = list(_mutants.each(source))
     yield partial(_earns_nothing, task, STARTER, task.folder / STARTER)
     if variants:
-        (folder / "empty.py").write_text(mutants.empty(source), encoding="utf-8")
+        (folder / "empty.py").write_text(_mutants.empty(source), encoding="utf-8")
         yield partial(_earns_nothing, task, "an empty class", folder / "empty.py")
     for file, catcher in task.wrong():
         yield partial(_is_caught_by, task, file, catcher)

@@ -10,7 +10,7 @@ import threading
 import weakref
 from dataclasses import asdict, dataclass, field
 
-from peerglass.assignment import limits
+from peerglass.assignment import _limits
 
 
 @dataclass(frozen=True)
@@ -26,7 +26,7 @@ class Job:
     @property
     def timeout(self) -> int:
         """Seconds after which the job is killed. Its own deadlines come earlier."""
-        return (limits.SECONDS + 5) * limits.PATIENCE * self.times
+        return (_limits.SECONDS + 5) * _limits.PATIENCE * self.times
 
 
 @dataclass
@@ -78,7 +78,7 @@ class Pool:
 
 def _start() -> subprocess.Popen[bytes]:
     return subprocess.Popen(
-        [sys.executable, "-P", "-m", "peerglass.assignment.runner"],
+        [sys.executable, "-P", "-m", "peerglass.assignment._runner"],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         # Sets of strings then have the same order in every run.

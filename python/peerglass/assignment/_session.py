@@ -14,7 +14,7 @@ from unittest import mock
 
 import pytest
 
-from peerglass.assignment import failure
+from peerglass.assignment import _failure
 from peerglass.assignment.marks import marks_of
 
 _SETTINGS = ("pytest.toml", "pytest.ini", ".pytest.ini", "pyproject.toml", "tox.ini", "setup.cfg")
@@ -26,7 +26,7 @@ class Session:
     def __init__(self, folder: Path, nodeid: str | None) -> None:
         """Without a `nodeid`, the session only collects."""
         self._folder, self._nodeid = folder, nodeid
-        self._namespace: failure.Namespace = {}
+        self._namespace: _failure.Namespace = {}
         self._has_passed = False
         self.tests: list[tuple[str, float, str]] = []
         """The id, points and lesson of each test."""
@@ -34,7 +34,7 @@ class Session:
         """Explanations, each with the key by which failures are compared."""
         self.printed = ""
 
-    def run(self, solution: ModuleType, namespace: failure.Namespace) -> None:
+    def run(self, solution: ModuleType, namespace: _failure.Namespace) -> None:
         """Runs pytest, with `solution` as the module of that name."""
         self._namespace = namespace
         with self._environment(solution), contextlib.redirect_stdout(io.StringIO()):
@@ -94,7 +94,7 @@ class Session:
             why = call.excinfo.value
             is_wrapped = isinstance(why, pytest.Collector.CollectError)
             cause = (why.__cause__ if is_wrapped else None) or why
-            self.failures.append(failure.of_test(cause, self._namespace, self._folder))
+            self.failures.append(_failure.of_test(cause, self._namespace, self._folder))
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
-        self.failures.append(failure.of_test(excinfo.value, self._namespace, self._folder))
+        self.failures.append(_failure.of_test(excinfo.value, self._namespace, self._folder))

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from peerglass.assignment.proxies import Proxy, local
-from peerglass.assignment.values import Encoder
+from peerglass.assignment._proxies import Proxy, local
+from peerglass.assignment._values import Encoder
 
 if TYPE_CHECKING:
-    from peerglass.assignment.channel import Channel
+    from peerglass.assignment._channel import Channel
 
 
 class Attributes:

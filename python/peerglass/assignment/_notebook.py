@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from peerglass._native import PeerglassError
-from peerglass.assignment import files
+from peerglass.assignment import _files
 from peerglass.assignment.task import Task
 
 
@@ -19,7 +19,7 @@ def write(task: Task, out: Path) -> Path:
     """Writes the notebook and the open files into `out`, and returns the notebook's path."""
     name = task.folder.name
     file = out / f"{name}.ipynb"
-    if problem := leak(task.folder) or files.leak(task.folder):
+    if problem := leak(task.folder) or _files.leak(task.folder):
         raise PeerglassError(problem)
     if task.folder.is_relative_to(out.resolve()) or out.resolve().is_relative_to(task.folder):
         raise PeerglassError(f"{out} and {task.folder} overlap: choose a folder beside the task")
@@ -28,7 +28,7 @@ def write(task: Task, out: Path) -> Path:
             raise PeerglassError(f"{path} exists already: remove it, or choose another folder")
     kernel = {"name": "python3", "display_name": "Python 3", "language": "python"}
     content = {"cells": _cells(task), "metadata": {"kernelspec": kernel}}
-    files.copy_open(task.folder, out / name)
+    _files.copy_open(task.folder, out / name)
     text = json.dumps(content | {"nbformat": 4, "nbformat_minor": 5}, indent=1)
     file.write_text(text + "\n", encoding="utf-8")
     return file
@@ -50,7 +50,7 @@ def _cells(task: Task) -> list[dict[str, Any]]:
     name, tests = task.folder.name, task.tests()
     text, starter = (
         (task.folder / file).read_text(encoding="utf-8-sig")
-        for file in ("README.md", files.STARTER)
+        for file in ("README.md", _files.STARTER)
     )
     imports = "import sys\n\nfrom peerglass.assignment import grade\n\n"
     hidden = f"grade({str(task.folder)!r}, hidden=True)"

@@ -23,12 +23,12 @@ from collections import namedtuple
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from peerglass.assignment.values import is_special
+from peerglass.assignment._values import is_special
 from peerglass.protocol import Protocol, message, survivors
 from peerglass.slips import HANDLERS
 
 if TYPE_CHECKING:
-    from peerglass.assignment.channel import Channel
+    from peerglass.assignment._channel import Channel
 
 FORWARDED = {
     *("__init__", "__call__", "__repr__", "__str__", "__hash__", "__bool__", "__len__"),
@@ -84,7 +84,7 @@ class Proxy(_Plain, metaclass=_ProxyType):
 
     It is either attached to an original in the solution's process, or a detached copy that has
     only attributes. The checker and invariants make copies; calling a method attaches one. The
-    attributes of an attached proxy are a cache (`attributes.py`).
+    attributes of an attached proxy are a cache (`_attributes.py`).
     """
 
     __peerglass_channel__: Channel

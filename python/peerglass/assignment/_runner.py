@@ -21,9 +21,9 @@ from types import ModuleType
 from typing import NoReturn
 from unittest import mock
 
-from peerglass.assignment import limits
+from peerglass.assignment import _limits
+from peerglass.assignment._jobs import Job, Result
 from peerglass.assignment.attempt import attempt
-from peerglass.assignment.jobs import Job, Result
 from peerglass.assignment.marks import STUDENT, TIMES
 
 
@@ -60,7 +60,7 @@ def run(job: Job, notebook: ModuleType | None = None) -> Result:
 def _child(job: Job, scratch: Path, notebook: ModuleType | None, writing: int) -> NoReturn:
     try:
         os.setsid()
-        limits.limit_memory()
+        _limits.limit_memory()
         result = _attempt(job, scratch, notebook)
         with os.fdopen(writing, "w", closefd=False) as pipe:
             print(json.dumps(asdict(result)), file=pipe)

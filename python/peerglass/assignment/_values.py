@@ -1,7 +1,7 @@
 """Python values as JSON, for the pipe between a test and a solution.
 
 Unpickling runs code that the sender chooses, so the test's process never does it. Decoding builds
-only built-in containers, the task's own classes, and the proxies of `proxies.py`. A subclass of
+only built-in containers, the task's own classes, and the proxies of `_proxies.py`. A subclass of
 `int` or `str` arrives as the plain value, without an `__eq__` that could always say yes.
 
 Scalars are themselves; every other value is a list that starts with a tag. Mutable values are
@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any
 from peerglass._native import Peer, PeerglassError
 
 if TYPE_CHECKING:
-    from peerglass.assignment.channel import Channel
+    from peerglass.assignment._channel import Channel
 
 _IMMUTABLE = {"tuple": tuple, "frozenset": frozenset}
 _SEQUENCES = {"list": list, "set": set, "deque": deque}

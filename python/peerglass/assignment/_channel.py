@@ -2,7 +2,7 @@
 
 Each line is a JSON list: `["request", operation, arguments]`, `["return", value]`,
 `["raise", class, text, explanation]` or `["fatal", explanation]`. Calls nest: while the test waits
-for a handler, it serves that handler's `cx.send`. `client.py` is the test's end and `host.py` the
+for a handler, it serves that handler's `cx.send`. `_client.py` is the test's end and `_host.py` the
 solution's; each decides which operations it serves.
 """
 
@@ -15,11 +15,11 @@ from abc import ABC, abstractmethod
 from collections.abc import Collection
 from typing import IO, Any, NoReturn
 
-from peerglass.assignment import proxies
-from peerglass.assignment.attributes import Attributes
-from peerglass.assignment.failure import EXPLANATION
-from peerglass.assignment.proxies import Handle, Proxy
-from peerglass.assignment.values import Decoder, Encoder
+from peerglass.assignment import _proxies
+from peerglass.assignment._attributes import Attributes
+from peerglass.assignment._failure import EXPLANATION
+from peerglass.assignment._proxies import Handle, Proxy
+from peerglass.assignment._values import Decoder, Encoder
 from peerglass.protocol import Protocol
 
 LONGEST = 64 << 20
@@ -191,4 +191,4 @@ class Channel(ABC):
             kind = vars(importlib.import_module(about["module"])).get(about["name"])
             if isinstance(kind, type) and self.is_shared(kind):
                 return kind
-        return proxies.build(self, about)
+        return _proxies.build(self, about)

@@ -7,7 +7,7 @@ from typing import Any, NoReturn
 
 from peerglass import _native
 from peerglass._native import Peer
-from peerglass.outcome import Outcome
+from peerglass._outcome import Outcome
 from peerglass.protocol import Emission, Event, World
 
 

@@ -15,11 +15,11 @@ from types import CodeType, FrameType, ModuleType, TracebackType
 from typing import IO, Any, NoReturn
 
 from peerglass._native import Context
-from peerglass.assignment import proxies
-from peerglass.assignment.channel import Channel
-from peerglass.assignment.failure import FatalError
-from peerglass.assignment.proxies import Proxy
-from peerglass.assignment.values import TYPES, is_special
+from peerglass.assignment import _proxies
+from peerglass.assignment._channel import Channel
+from peerglass.assignment._failure import FatalError
+from peerglass.assignment._proxies import Proxy
+from peerglass.assignment._values import TYPES, is_special
 from peerglass.protocol import Protocol
 
 
@@ -66,7 +66,7 @@ class Client(Channel):
                     raise AttributeError(f"`{name}` is private to the test")
                 return getattr(target, name)
             case "describe", (int(number),) if isinstance(self._exported[number], type):
-                return proxies.describe(self._exported[number]) | {"methods": [], "properties": []}
+                return _proxies.describe(self._exported[number]) | {"methods": [], "properties": []}
         self.fail("the solution made a request that the grader does not allow")
 
     def _is_offered(self, value: Any) -> bool:
@@ -100,7 +100,7 @@ class Client(Channel):
                 members = {name: item for name, item in members.items() if name not in vars(base)}
             elif base is not Protocol:
                 members |= {name: item for name, item in vars(base).items() if not is_special(name)}
-        methods = [name for name, item in members.items() if proxies.is_method(item)]
+        methods = [name for name, item in members.items() if _proxies.is_method(item)]
         number = int(self.request("subclass", kind.__name__, bases, members, methods))
         self.bind(number, kind)
         return number

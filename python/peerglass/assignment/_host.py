@@ -20,10 +20,10 @@ from typing import IO, Any, NoReturn
 
 from peerglass import show, slips
 from peerglass._native import Peer, as_field
-from peerglass.assignment import failure, limits, proxies, sandbox
-from peerglass.assignment.channel import Channel
-from peerglass.assignment.proxies import Handle
-from peerglass.assignment.values import Copied, Encoder, Kept, attributes
+from peerglass.assignment import _failure, _limits, _proxies, _sandbox
+from peerglass.assignment._channel import Channel
+from peerglass.assignment._proxies import Handle
+from peerglass.assignment._values import Copied, Encoder, Kept, attributes
 from peerglass.protocol import MESSAGES, Protocol
 
 
@@ -78,7 +78,7 @@ class Host(Channel):
         return self.export(copy)
 
     def _do_describe(self, number: int) -> dict[str, Any]:
-        return proxies.describe(self._exported[number])
+        return _proxies.describe(self._exported[number])
 
     def _do_call(self, function: Any, values: Any, keywords: Any) -> Any:
         return function(*values, **keywords)
@@ -106,7 +106,7 @@ class Host(Channel):
         if isinstance(value, type) or inspect.isroutine(value):
             return False
         is_the_tests = self.number_at_owner(kind) is not None and dataclasses.is_dataclass(kind)
-        return wants_copies or is_the_tests or proxies.is_frozen(kind) or self.is_shared(kind)
+        return wants_copies or is_the_tests or _proxies.is_frozen(kind) or self.is_shared(kind)
 
     def refer(self, value: Any) -> list[Any]:
         if isinstance(value, type):
@@ -121,7 +121,7 @@ class Host(Channel):
         return super().resolve(form)
 
     def report(self, why: Exception) -> tuple[type, str]:
-        return type(why), failure.of_solution(why, vars(self.module))
+        return type(why), _failure.of_solution(why, vars(self.module))
 
     def fail(self, explanation: str | None) -> NoReturn:
         if explanation is not None:
@@ -198,19 +198,19 @@ def main() -> None:  # pragma: no cover (a confined process cannot record covera
     host = Host(reader, writer, settings["shared"], folder / "solution.py")
     os.chdir(folder)
     sys.path.insert(0, str(folder))
-    limits.limit_solution(seconds)
-    sandbox.confine(folder, [Path(path) for path in settings["denied"]])
+    _limits.limit_solution(seconds)
+    _sandbox.confine(folder, [Path(path) for path in settings["denied"]])
     # Sent before any code of the student runs, so the grader can believe it.
-    host.send(["return", any(map(sandbox.can_read, settings["secrets"]))])
+    host.send(["return", any(map(_sandbox.can_read, settings["secrets"]))])
 
     def expire(frame: FrameType | None) -> None:
-        host.fail(failure.too_long(seconds, frame, vars(host.module)))
+        host.fail(_failure.too_long(seconds, frame, vars(host.module)))
 
     try:
-        with limits.deadline(seconds, expire):
+        with _limits.deadline(seconds, expire):
             host.serve()
     except BaseException as why:
-        host.fail(failure.of_solution(why, vars(host.module)))
+        host.fail(_failure.of_solution(why, vars(host.module)))
 
 
 if __name__ == "__main__":

@@ -9,8 +9,8 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any
 
 from peerglass import slips
+from peerglass._arguments import peer_number
 from peerglass._native import PeerglassError
-from peerglass.arguments import peer_number
 from peerglass.protocol import Protocol
 
 
