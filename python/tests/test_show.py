@@ -193,5 +193,8 @@ def test_a_step_takes_any_value_and_changes_nothing_else() -> None:
     lab = pg.Scenario(Explains, peers=2)
     run = lab.simulate()
     assert next(run.rows("type == vote"))["fields"] == fields
-    assert "it is first" in str(run.operation("p0:Explains#1"))
+    assert "it is first" in str(run.operation("p0:Explains#0"))
+    replay = run.replay()
+    assert replay.operations.dicts() == []
+    assert ", because it is first" in replay.at(0).notes[0]["text"]
     assert lab.simulate(capture="off").states[1].draw == run.states[1].draw

@@ -119,17 +119,6 @@ impl<'a> RowRef<'a> {
     #[must_use]
     pub fn to_row(&self) -> Row {
         Row {
-            seq: self.seq(),
-            time: self.time(),
-            peer: self.peer(),
-            cause: self.cause(),
-            kind: self.kind().to_owned(),
-            other: self.other(),
-            protocol: self.protocol_name().map(str::to_owned),
-            name: self.name_text().map(str::to_owned),
-            bytes: self.bytes(),
-            why: self.why_text().map(str::to_owned),
-            operation: self.operation().map(Cow::into_owned),
             fields: self.json().and_then(fields_from_json).unwrap_or_default(),
             wire: self
                 .batch
@@ -137,6 +126,7 @@ impl<'a> RowRef<'a> {
                 .as_ref()
                 .filter(|column| column.is_valid(self.row))
                 .map(|column| column.value(self.row).to_vec()),
+            ..self.bare_row()
         }
     }
 
@@ -252,6 +242,12 @@ impl Look for RowRef<'_> {
     }
     fn fields(&self, see: &mut dyn FnMut(&str, &Value) -> bool) -> bool {
         self.contents().iter().any(|(name, value)| see(name, value))
+    }
+    fn operation_number(&self) -> Option<u32> {
+        RowRef::operation_number(self)
+    }
+    fn fields_json(&self) -> Option<&str> {
+        Some(self.json().unwrap_or("{}"))
     }
     fn as_row(&self) -> Cow<'_, Row> {
         Cow::Owned(self.to_row())

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError, RwLock};
 
 use peerglass_core::Operation;
+use peerglass_core::show::STATE;
 use pyo3::exceptions::PyException;
 use pyo3::prelude::*;
 
@@ -219,11 +220,13 @@ impl Class {
         })
     }
 
-    /// The operation that a peer's `cx.step` calls belong to.
+    /// What a peer's `cx.step` calls are recorded under. Number 0 says that they are no operation of
+    /// their own, so replays give them to the ask that caused them.
     pub(crate) fn steps(&self) -> Operation {
+        let name = Some(self.name()).filter(|name| *name != STATE.protocol);
         Operation {
-            protocol: self.name(),
-            number: 1,
+            protocol: name.unwrap_or("python"),
+            number: 0,
         }
     }
 

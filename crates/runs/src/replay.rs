@@ -83,8 +83,9 @@ impl ViolationRecord {
             found,
             ..
         } = violation;
-        let detail =
-            format!("the law `{law}` is broken: {says}. Expected {expected}; found {found}");
+        let detail = format!(
+            "the invariant `{law}` is violated: {says}. Expected {expected}; found {found}"
+        );
         self.record.get_or_init(|| Record {
             seq: 0,
             time: violation.time,

@@ -5,7 +5,7 @@ use std::path::Path;
 use peerglass_archive::Recorded;
 use peerglass_lab::Scenario;
 use peerglass_runs::{Options, Outcome, replay_of, run};
-use peerglass_trace::replay::{Cursor, Replay, Selection};
+use peerglass_trace::replay::{Builder, Cursor, Replay, Selection};
 use serde_json::{Value, json};
 
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../released/5675c0d");
@@ -25,12 +25,20 @@ fault = [
 ]
 "#;
 
+const SWARM: &str = include_str!("../../cli/src/commands/demo/swarm.toml");
+
+/// Also checks that reading the files in place gives the same replay as parsing every record.
 fn replayed(text: &str, options: Options, selection: Selection) -> (Outcome, Replay) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let out = Some(dir.path().to_owned());
     let scenario = Scenario::parse(text, "test.toml".as_ref()).expect("a valid scenario");
     let outcome = run(scenario, &Options { out, ..options }, |_| {}).expect("it runs");
     let recorded = Recorded::open(dir.path()).expect("it was recorded");
+    let mut parsing = Builder::new(recorded.header(), selection.clone());
+    for row in recorded.rows(None).expect("it was recorded") {
+        parsing.add(&row.expect("a record")).expect("a small run");
+    }
+    assert!(parsing.finish().ok() == recorded.replay(selection.clone()).ok());
     (
         outcome,
         replay_of(&recorded, selection).expect("a small run"),
@@ -108,7 +116,8 @@ fn a_violation_is_the_last_note() {
     assert_eq!(last[1], violation.time.as_nanos() as f64 / 1e9);
     let text = last[2].as_str().unwrap();
     assert!(
-        text.contains(violation.law) && text.contains(&violation.found),
+        text.starts_with(&format!("the invariant `{}` is violated", violation.law))
+            && text.contains(&violation.found),
         "{text}"
     );
 }
@@ -127,4 +136,29 @@ fn a_chord_lookup_has_a_request_and_a_response_for_each_hop() {
     let progress = columns(&replay, "progress", &["distance", "states"]);
     assert_eq!(progress[hops + 1][1], "a".repeat(hops));
     assert!(progress[hops][0].as_f64() < progress[0][0].as_f64());
+}
+
+#[test]
+fn the_decisions_of_a_swarm_are_about_its_downloads() {
+    let replay = replayed(SWARM, Options::default(), Selection::default()).1;
+    let notes = columns(&replay, "notes", &["kind", "text"]);
+    let shown = notes.iter().filter(|row| row[0] != "step");
+    let shown: Vec<_> = shown.filter_map(|row| row[1].as_str()).collect();
+    let count = |words: &str| shown.iter().filter(|text| text.contains(words)).count();
+    assert_eq!(count("completes its download"), 9);
+    assert!(count("gets block") >= 9 * 12);
+    assert_eq!(count("lookup"), 0);
+}
+
+#[test]
+fn the_result_of_a_term_says_whether_its_candidate_won() {
+    let replay = replayed(RAFT, Options::default(), Selection::default()).1;
+    let mut outcomes = std::collections::BTreeSet::new();
+    for term in columns(&replay, "operations", &["call", "result"]) {
+        let result = term[1].as_str();
+        assert_eq!(term[0] == "campaign", result.is_some(), "{term}");
+        outcomes.extend(result.map(|result| result.contains("becomes leader")));
+        assert!(result.is_none_or(|text| text == "got no lead" || text.contains("becomes leader")));
+    }
+    assert_eq!(outcomes.len(), 2);
 }

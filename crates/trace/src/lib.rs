@@ -39,6 +39,7 @@ pub mod export;
 pub mod filter;
 mod fingerprint;
 pub mod follow;
+mod link_rule;
 pub mod merge;
 pub mod outline;
 pub mod pairs;

@@ -74,7 +74,7 @@ impl Outline {
         };
         // What stands behind the aim explains the step.
         let things = first.fields.iter().take_while(|(name, _)| name != "aim");
-        let things = things.filter(|(name, _)| name != "job");
+        let things = things.filter(|(name, _)| name != "job" && name != "why");
         Self {
             what,
             // A join is told as the search for oneself.

@@ -10,12 +10,13 @@ mod tests;
 
 use peerglass_core::Value;
 use peerglass_core::plain::one_line;
-use peerglass_core::show::STATE;
 use peerglass_record::line::Shortened;
 
 use self::templates::Template;
+use crate::filter::Look;
+use crate::link_rule::LinkRule;
 use crate::replay::{COUNTEREXAMPLE, LAW_BROKEN};
-use crate::{Kind, Record, Row};
+use crate::{Kind, Row};
 
 /// The maximum number of list items that a sentence names.
 const LISTED: usize = 6;
@@ -29,16 +30,10 @@ const MAX_REASON: usize = 200;
 /// Returns the sentence for a step, event, command, fault, start or stop, and `None` for any other
 /// record, including a state record.
 #[must_use]
-pub fn of(record: &Record) -> Option<String> {
-    of_row(&Row::from(record))
-}
-
-/// Returns the same as [`of`] for a stored record.
-#[must_use]
 pub fn of_row(row: &Row) -> Option<String> {
     let peer = row.peer;
     match row.which()? {
-        Kind::Step if row.protocol.as_deref() == Some(STATE.protocol) => None,
+        Kind::Step if row.is_state() => None,
         Kind::Step => Some(explained(row).unwrap_or_else(|| format!("{peer}: {}", call(row, &[])))),
         Kind::Event => Some(event(row)),
         Kind::Command => Some(command(row)),
@@ -53,12 +48,10 @@ pub fn of_row(row: &Row) -> Option<String> {
     }
 }
 
-/// Returns whether `row` is a step worth stopping at, as opposed to a routine one. A step without
+/// Returns whether `step` is worth stopping at, as opposed to a routine one. A step without
 /// a template is a decision if it explains itself with `why`.
-#[must_use]
-pub fn is_decision(row: &Row) -> bool {
-    row.is(Kind::Step)
-        && Template::of(row).map_or_else(|| row.field("why").is_some(), |found| found.is_decision)
+pub(crate) fn is_decision(step: &dyn Look) -> bool {
+    Template::of(step).map_or_else(|| step.field("why").is_some(), |found| found.is_decision)
 }
 
 /// Returns the sentence for a step that has a template or gives a reason.
@@ -66,9 +59,14 @@ pub(crate) fn explained(step: &Row) -> Option<String> {
     let Some(why) = step.field("why") else {
         return templated(step);
     };
-    let what = templated(step)
-        .unwrap_or_else(|| format!("{} decides on {}", step.peer, call(step, &["why"])));
-    Some(format!("{what}: {}", clipped(&why.to_string(), MAX_REASON)))
+    let why = clipped(&why.to_string(), MAX_REASON);
+    Some(match templated(step) {
+        Some(what) => format!("{what}: {why}"),
+        None => {
+            let why = why.strip_prefix("because ").unwrap_or(&why);
+            format!("{}: {}, because {why}", step.peer, call(step, &["why"]))
+        }
+    })
 }
 
 /// Returns at most `max` characters of `text` with control characters escaped, and "…" for the
@@ -169,15 +167,12 @@ fn fault(row: &Row) -> String {
 
 /// Rewrites the simulator's "cut from {p0} to {p1-p4}", which may end in " is over".
 fn link_fault(detail: &str) -> Option<String> {
-    let rule = detail.strip_suffix(" is over").unwrap_or(detail);
-    let (what, sides) = rule.split_once(" from ")?;
-    let (from, to) = sides.split_once(" to ")?;
-    let side = |side: &str| {
-        side.parse::<crate::Ranges>().ok()?;
-        Some(Shortened(&side.trim_matches(['{', '}']).replace(' ', ", ")).to_string())
-    };
-    let (from, to, what) = (side(from)?, side(to)?, Shortened(what));
-    Some(match (what.0, rule.len() < detail.len()) {
+    let rule = LinkRule::parse(detail);
+    let [from, to] = rule
+        .sides?
+        .map(|(side, _)| Shortened(&side.trim_matches(['{', '}']).replace(' ', ", ")).to_string());
+    let what = Shortened(rule.effect);
+    Some(match (what.0, rule.is_over) {
         ("cut", false) => format!("the network cuts the links from {from} to {to}"),
         ("cut", true) => format!("the links from {from} to {to} work again"),
         (_, false) => format!("{what} begins on the links from {from} to {to}"),

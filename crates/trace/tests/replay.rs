@@ -401,6 +401,52 @@ fn a_copy_is_its_own_row_and_an_ask_owns_what_follows_from_it() {
 }
 
 #[test]
+fn real_nodes_count_their_own_asks_and_matched_messages_need_no_warning() {
+    let ask = |name| {
+        let mut described = named(name);
+        described.fields.add("ask", 1u64);
+        described
+    };
+    let (_, records) = made_up(vec![
+        (1000, 0, None, What::Command(ask("get"))),
+        (2000, 1, None, What::Command(ask("get"))),
+        (2000, 1, Some(1), sent(0)),
+        (2500, 0, Some(2), received(1)),
+        (3000, 1, None, What::Event(ask("done"))),
+    ]);
+    let replay = whole(&(RunHeader::node("lan", 0), records));
+    assert_eq!(
+        columns(&rows(&replay, "operations"), &["name", "end"]),
+        json!([["p0:ask 1", null], ["p1:ask 1", 2.0]])
+    );
+    assert_eq!(rows(&replay, "messages")[0]["operation"], "p1:ask 1");
+    assert!(!replay.warnings().concat().contains("merge"));
+}
+
+#[test]
+fn a_message_that_is_one_value_does_not_repeat_its_name() {
+    let message = |name, value| {
+        let mut message = named(name);
+        message.fields.add("value", value);
+        let (to, bytes) = (Peer(1), 9);
+        (0, 0, None, What::Sent { to, message, bytes })
+    };
+    let run = made_up(vec![message("yes", "yes"), message("value", "[1 2]")]);
+    let fields = columns(&rows(&whole(&run), "messages"), &["fields"]);
+    assert_eq!(fields, json!([[""], ["[1 2]"]]));
+}
+
+#[test]
+fn too_many_routine_steps_are_all_omitted() {
+    for (count, kept) in [(50_000, 50_000), (50_001, 0)] {
+        let steps = (0..count).map(|_| (0, 0, None, step("own", 0, Step::new("tick"))));
+        let replay = whole(&made_up(steps.collect()));
+        assert_eq!(replay.to_json().matches("p0: tick").count(), kept);
+        assert_eq!(replay.warnings().concat().contains("omitted"), kept == 0);
+    }
+}
+
+#[test]
 fn too_many_messages_are_refused_early_but_a_window_or_filter_is_not() {
     let messages = (0..300_000).flat_map(|ms| {
         let to = 1 + (ms % 100) as u32;
@@ -430,7 +476,7 @@ fn a_window_or_operation_that_the_run_lacks_is_refused() {
         build(&run, late)
             .unwrap_err()
             .to_string()
-            .contains("starts at 9999 s")
+            .contains("starts at 9999 s, but nothing happens after")
     );
     let missing = Selection::default().operation(Some("p1:kad#1".to_owned()));
     assert!(

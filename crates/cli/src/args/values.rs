@@ -23,6 +23,12 @@ impl FromStr for OperationName {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        if text.contains("ask ") {
+            return Err(format!(
+                "an ask has no steps of its own: draw it with `peerglass inspect RUN --as html \
+                 --operation '{text}'`"
+            ));
+        }
         let wrong = || {
             format!(
                 "`{text}` is not an operation: write p12:kad#7 for one, p12 for all of a peer, \

@@ -41,6 +41,15 @@ pub(crate) fn run(args: &TraceArgs, output: Output) -> Result<(), Failure> {
     let wanted = args.operation.clone().unwrap_or_default();
     let found = wanted.among(&recorded)?;
     match &found[..] {
+        [] if args.operation.is_none() => {
+            let why = format!(
+                "no steps were recorded: the protocol takes none, or the run needs --capture full; \
+                 `{} --as html` shows its messages and asks",
+                Hint::new("inspect").arg(&args.run)
+            );
+            let doing = format!("list the operations in {}", name(&args.run));
+            return Err(Failure::new(Code::NotFound, doing, why));
+        }
         [] => {
             let why = format!(
                 "no step of it was recorded: `{}` lists those there are; runs recorded with \

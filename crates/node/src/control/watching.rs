@@ -189,9 +189,13 @@ impl Encoder {
                 }
             }
             Encoder::Replay(rows) => {
-                let is_full = rows.add(&record).is_err();
+                let added = rows.add(&record);
+                if added.is_err() {
+                    // The note is written although the limit is still exceeded.
+                    let _ = rows.add(&too_many_rows(&record));
+                }
                 lines.extend(rows.take());
-                if is_gap || is_full {
+                if is_gap || added.is_err() {
                     *self = Encoder::Ended;
                 }
             }
@@ -212,6 +216,20 @@ fn lost(records: u64, until: u64) -> Record {
         what: What::Fault {
             name: "records_lost",
             detail: detail.into(),
+        },
+    }
+}
+
+/// The record with which a replay ends after `last`, because too many of its rows are open.
+fn too_many_rows(last: &Record) -> Record {
+    Record {
+        seq: last.seq + 1,
+        time: last.time,
+        peer: ME,
+        cause: None,
+        what: What::Fault {
+            name: "replay_full",
+            detail: "the stream ends with too many open rows: connect again, with a filter".into(),
         },
     }
 }
@@ -311,5 +329,25 @@ mod tests {
             "{last}"
         );
         assert_eq!(piece(&mut records, &mut encoder).await, None);
+    }
+
+    #[test]
+    fn a_replay_ends_at_its_limit_of_rows_and_says_so() {
+        let rows = LiveRows::new(&RunHeader::node("n", 0), Selection::default());
+        let (mut encoder, mut lines) = (Encoder::Replay(Box::new(rows)), Vec::new());
+        for number in 0..200_000 {
+            let record = Record {
+                peer: peerglass_core::Peer(number),
+                what: What::Timer(peerglass_trace::Described::default()),
+                ..lost(0, number.into())
+            };
+            encoder.put(&mut lines, Watched::Record(Box::new(record)));
+        }
+        assert!(matches!(encoder, Encoder::Ended));
+        let last = str::from_utf8(&lines).unwrap().lines().last().unwrap();
+        assert!(
+            last.contains("notes") && last.contains("too many open rows"),
+            "{last}"
+        );
     }
 }

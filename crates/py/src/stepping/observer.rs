@@ -10,7 +10,6 @@ use std::io;
 use std::rc::Rc;
 
 use peerglass_core::describe::Step;
-use peerglass_core::show::STATE;
 use peerglass_core::{Fields, Peer, Time};
 use peerglass_lab::Runner;
 use peerglass_trace::{Capture, Record, Recorder, What, json};
@@ -178,7 +177,7 @@ impl Observed {
                 let event = Named::of(record, event.name, &event.fields);
                 self.events.push((record.peer, event));
             }
-            What::Step { operation, step } if *operation == STATE => self.show(record, step),
+            What::Step { step, .. } if record.is_state() => self.show(record, step),
             _ => return,
         }
         self.changes += 1;

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use peerglass_core::show::STATE;
 use peerglass_core::{Fields, Peer, Time, Value};
 
 use crate::{Kind, Row, View};
@@ -43,15 +44,35 @@ pub trait Look {
     /// Shows all fields to `see`, one after the other, until it says that it has seen enough;
     /// whether it said so.
     fn fields(&self, see: &mut dyn FnMut(&str, &Value) -> bool) -> bool;
+    /// The number in the name of its operation.
+    #[doc(hidden)]
+    fn operation_number(&self) -> Option<u32> {
+        self.operation()?.rsplit_once('#')?.1.parse().ok()
+    }
+    /// Whether it records a field of its peer's state.
+    #[doc(hidden)]
+    fn is_state(&self) -> bool {
+        self.protocol() == Some(STATE.protocol) && self.operation_number() == Some(STATE.number)
+    }
+    /// Its fields as JSON text, if that is how it holds them.
+    #[doc(hidden)]
+    fn fields_json(&self) -> Option<&str> {
+        None
+    }
     /// The record as a row, which may lack its bytes on the wire.
     #[doc(hidden)]
     fn as_row(&self) -> Cow<'_, Row> {
-        let mut fields = Vec::new();
+        let mut row = self.bare_row();
         self.fields(&mut |name, value| {
-            fields.push((name.to_owned(), value.clone()));
+            row.fields.push((name.to_owned(), value.clone()));
             false
         });
-        Cow::Owned(Row {
+        Cow::Owned(row)
+    }
+    /// The same without its fields.
+    #[doc(hidden)]
+    fn bare_row(&self) -> Row {
+        Row {
             seq: self.seq(),
             time: self.time(),
             peer: self.peer(),
@@ -63,9 +84,9 @@ pub trait Look {
             bytes: self.bytes(),
             why: self.why().map(str::to_owned),
             operation: self.operation().map(Cow::into_owned),
-            fields,
+            fields: Vec::new(),
             wire: None,
-        })
+        }
     }
 }
 

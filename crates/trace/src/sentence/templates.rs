@@ -10,7 +10,7 @@
 //! | `{#}` | the number of the operation, which in Raft is the term |
 //! | `[…]` | a part that is omitted if one of its fields is missing or empty |
 
-use crate::Row;
+use crate::filter::Look;
 
 /// The sentence for steps of one name.
 pub(super) struct Template {
@@ -21,8 +21,8 @@ pub(super) struct Template {
 
 impl Template {
     /// Returns the template of a step: its protocol's own, or else one that protocols share.
-    pub(super) fn of(step: &Row) -> Option<&'static Self> {
-        let own = match step.protocol.as_deref()? {
+    pub(super) fn of(step: &dyn Look) -> Option<&'static Self> {
+        let own = match step.protocol()? {
             "raft" => RAFT,
             "kad" => KAD,
             "chord" => CHORD,
@@ -31,7 +31,7 @@ impl Template {
             "transfer" => TRANSFER,
             _ => &[],
         };
-        let name = step.name.as_deref()?;
+        let name = step.name()?;
         own.iter().chain(SHARED).find(|found| found.name == name)
     }
 }
@@ -156,12 +156,13 @@ const PLUMTREE: &[Template] = &[
 const TRANSFER: &[Template] = &[
     decision("fetch", "starts to fetch {root}[ from {sources source}]"),
     routine("search", "searches for more sources"),
+    routine("sources", "learns of the sources {found}"),
     routine("links", "learns that block {cid} links to {links block}"),
     routine("probe", "asks {peer} whether it has block {cid}"),
     routine("have", "learns that {peer} has block {cid}"),
     routine("dont_have", "learns that {peer} lacks block {cid}"),
     routine("ask", "asks {peer} for block {cid}"),
-    routine("block", "gets block {cid} from {peer}"),
+    decision("block", "gets block {cid} from {peer}"),
     routine("duplicate", "gets block {cid} a second time, from {peer}"),
     routine(
         "unasked",

@@ -46,13 +46,16 @@ fn a_step_without_its_template_or_its_fields_is_given_as_recorded() {
     );
     assert_eq!(
         of_row(&own).unwrap(),
-        "p2 decides on enter (clock=4): all replied"
+        "p2: enter (clock=4), because all replied"
     );
     let bare = step("Lock", "admit", &[]);
     assert_eq!(of_row(&bare).unwrap(), "p2: admit");
     assert!(is_decision(&own) && !is_decision(&bare));
     assert!(is_decision(&step("swim", "evict", &[])) && !is_decision(&step("kad", "evict", &[])));
-    assert_eq!(of_row(&step("state", "role", &[])), None);
+    let mut state = step("state", "role", &[]);
+    assert_eq!(of_row(&state).unwrap(), "p2: role");
+    state.operation = Some("state#0".to_owned());
+    assert_eq!(of_row(&state), None);
 }
 
 #[test]

@@ -576,7 +576,9 @@ mod tests {
         ] {
             run.note("step", 1, None, (0, None), Some("role"));
             run.with("field", field).with("value", role);
-            run.rows.last_mut().unwrap().protocol = Some("state".to_owned());
+            let row = run.rows.last_mut().unwrap();
+            row.protocol = Some("state".to_owned());
+            row.operation = Some("state#0".to_owned());
         }
         for (peer, name, why) in [
             (1, "byzantine", "lie: its effects are changed from now on"),

@@ -48,7 +48,6 @@ pub mod partition;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use peerglass_core::show::STATE;
 use peerglass_core::{Peer, Time, Value};
 
 use crate::Kind;
@@ -293,7 +292,7 @@ impl Topology {
             return None;
         }
         match row.which() {
-            Some(Kind::Step) if row.protocol() == Some(STATE.protocol) => {
+            Some(Kind::Step) if row.is_state() => {
                 if row.name() == Some("role") {
                     self.see_role(peer, row.field("field")?.to_string(), &*row.field("value")?);
                 }

@@ -15,26 +15,22 @@ use std::collections::BTreeMap;
 use peerglass_core::Peer;
 use peerglass_record::Ranges;
 
+use crate::link_rule::LinkRule;
+
 /// The partitions that are in force.
 #[derive(Clone, Debug, Default)]
 pub struct Partitions(Vec<(Ranges, Ranges)>);
-
-/// At the end of what is recorded when a partition ends.
-const OVER: &str = " is over";
 
 impl Partitions {
     /// Takes up what the record of a cut says. One that does not name its peers, as those of earlier
     /// versions, tells nothing.
     pub(super) fn see(&mut self, says: &str) {
-        let rule = says.strip_suffix(OVER).unwrap_or(says);
-        let sides = rule
-            .strip_prefix("cut from ")
-            .and_then(|sides| sides.split_once(" to "));
-        let Some((Ok(from), Ok(to))) = sides.map(|(from, to)| (from.parse(), to.parse())) else {
+        let rule = LinkRule::parse(says);
+        let ("cut", Some([(_, from), (_, to)])) = (rule.effect, rule.sides) else {
             return;
         };
         let cut = (from, to);
-        if rule.len() == says.len() {
+        if !rule.is_over {
             self.0.push(cut);
         } else if let Some(at) = self.0.iter().position(|other| *other == cut) {
             self.0.remove(at);
@@ -85,9 +81,9 @@ mod tests {
         partitions.see(cut);
         assert!(parted(&partitions) && partitions.part(Peer(7), Peer(0)));
         assert!(!partitions.part(Peer(0), Peer(4)) && !partitions.part(Peer(0), Peer(10)));
-        partitions.see(&format!("{cut}{OVER}"));
+        partitions.see(&format!("{cut} is over"));
         assert!(parted(&partitions), "another is still in force");
-        partitions.see(&format!("{cut}{OVER}"));
+        partitions.see(&format!("{cut} is over"));
         assert!(!parted(&partitions) && partitions.count() == 0);
         for other in [
             "cut from 100 peers to 100 peers",

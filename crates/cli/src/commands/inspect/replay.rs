@@ -64,10 +64,13 @@ pub(super) fn export(
     })?;
     if let Some(path) = args.out.as_ref().filter(|path| path.is_file()) {
         let (start, end) = (replay.start(), replay.end());
-        output.say(format_args!(
-            "the replay from {start:.3} s to {end:.3} s is in {}",
-            name(path)
-        ));
+        let span = format!("from {start:.3} s to {end:.3} s");
+        let what = match format {
+            ReplayFormat::Frame => format!("frame at {at:.3} s"),
+            ReplayFormat::SpaceTime => format!("space-time diagram {span}"),
+            _ => format!("replay {span}"),
+        };
+        output.say(format_args!("the {what} is in {}", name(path)));
     }
     Ok(())
 }

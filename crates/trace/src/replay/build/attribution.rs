@@ -5,13 +5,15 @@
 //! belongs to the same operation, whether it is a response or a forwarded query. An ask has no
 //! steps, so everything that follows from its command belongs to it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt::Write as _;
 use std::sync::Arc;
 
-use peerglass_core::{Peer, Value};
+use peerglass_core::Peer;
 
+use super::fields::number;
+use crate::Kind;
 use crate::filter::Look;
-use crate::{Kind, Row};
 
 /// How many handlers are remembered. Only a merged run interleaves them.
 const HANDLERS: usize = 64;
@@ -36,8 +38,8 @@ struct Handler {
 
 #[derive(Debug, Default)]
 pub(super) struct Attribution {
-    /// By the record of their input.
-    handlers: BTreeMap<u64, Handler>,
+    /// With the record of their input, the latest first.
+    handlers: VecDeque<(u64, Handler)>,
     /// By their sent record.
     messages: BTreeMap<u64, Tag>,
 }
@@ -45,7 +47,7 @@ pub(super) struct Attribution {
 impl Attribution {
     /// Returns the operation of a sent record.
     pub(super) fn sent(&mut self, record: &dyn Look) -> Option<Arc<str>> {
-        let handler = self.handlers.get_mut(&record.cause()?)?;
+        let handler = self.handler_of(record)?;
         let inherited = handler.inherited.clone();
         let inherited = inherited.filter(|tag| tag.owner != Some(record.peer()));
         let mut announced = handler.announced.iter();
@@ -67,64 +69,94 @@ impl Attribution {
         }
     }
 
-    /// Returns the operation of a step, command, event or fault.
-    pub(super) fn other(&mut self, record: &Row) -> Option<Arc<str>> {
-        if record.is(Kind::Step) {
-            return self.step(record);
+    /// Returns the operation of a step, command, event or fault, given the one that it `names`.
+    pub(super) fn other(&mut self, record: &dyn Look, names: Option<&Name>) -> Option<Arc<str>> {
+        if record.which() == Some(Kind::Step) {
+            return self.step(record, names);
         }
-        let tag = ask(record).map(|name| Tag {
-            name: name.into(),
+        let tag = names.map(|ask| Tag {
+            name: Arc::clone(&ask.text),
             owner: None,
         });
         let tag = tag.or_else(|| {
-            let handler = self.handlers.get(&record.cause?)?;
+            let handler = self.handler_of(record)?;
             handler.inherited.clone().or(handler.claimed.clone())
         })?;
         let name = Arc::clone(&tag.name);
         // The application may answer an event with a command, as when it reads a block for a peer.
-        self.handler(record.seq).inherited = Some(tag);
+        self.handler(record.seq()).inherited = Some(tag);
         Some(name)
     }
 
-    fn step(&mut self, step: &Row) -> Option<Arc<str>> {
-        let Some(operation) = own_operation(step) else {
-            let inherited = self.handlers.get(&step.cause?)?.inherited.as_ref()?;
+    fn step(&mut self, step: &dyn Look, names: Option<&Name>) -> Option<Arc<str>> {
+        let Some(Name { text: name, .. }) = names else {
+            let inherited = self.handler_of(step)?.inherited.as_ref()?;
             return inherited
                 .owner
                 .is_none()
                 .then(|| Arc::clone(&inherited.name));
         };
-        let name: Arc<str> = format!("{}:{operation}", step.peer).into();
-        if let Some(cause) = step.cause {
-            let (name, owner) = (Arc::clone(&name), Some(step.peer));
+        if let Some(cause) = step.cause() {
+            let (name, owner) = (Arc::clone(name), Some(step.peer()));
             let handler = self.handler(cause);
-            match step.other {
+            match step.other() {
                 Some(to) => handler.announced.push((to, Tag { name, owner })),
                 None => handler.claimed = Some(Tag { name, owner }),
             }
         }
-        Some(name)
+        Some(Arc::clone(name))
+    }
+
+    /// The handler that made `record`, if anything is known of it.
+    fn handler_of(&mut self, record: &dyn Look) -> Option<&mut Handler> {
+        let at = self.position(record.cause()?)?;
+        Some(&mut self.handlers[at].1)
     }
 
     fn handler(&mut self, input: u64) -> &mut Handler {
-        if self.handlers.len() > HANDLERS {
-            self.handlers.pop_first();
-        }
-        self.handlers.entry(input).or_default()
+        let at = self.position(input).unwrap_or_else(|| {
+            self.handlers.truncate(HANDLERS);
+            self.handlers.push_front((input, Handler::default()));
+            0
+        });
+        &mut self.handlers[at].1
+    }
+
+    fn position(&self, input: u64) -> Option<usize> {
+        self.handlers.iter().position(|(own, _)| *own == input)
     }
 }
 
-/// The operation of a step, unless that is its peer's background maintenance.
-pub(super) fn own_operation(step: &Row) -> Option<&str> {
-    let operation = step.operation.as_deref();
-    operation.filter(|operation| !operation.ends_with("#0"))
+/// The name of an operation: `p7:kad#1`, `ask 3`, or on a real node `p7:ask 3`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Name {
+    /// The peer with which it ends. A simulated ask may end at any peer.
+    pub(super) peer: Option<Peer>,
+    pub(super) text: Arc<str>,
 }
 
-/// The name of the ask that a command begins or a `done` event ends.
-pub(super) fn ask(record: &Row) -> Option<String> {
-    let is_done = record.is(Kind::Event) && record.name.as_deref() == Some("done");
-    match record.field("ask")? {
-        Value::Number(ask) if is_done || record.is(Kind::Command) => Some(format!("ask {ask}")),
-        _ => None,
+impl Name {
+    /// The operation of a step, unless it belongs to none, or the ask that a command begins or a
+    /// `done` event ends.
+    pub(super) fn of(record: &dyn Look, kind: Kind, is_real: bool) -> Option<Self> {
+        let (mut peer, mut text) = (Some(record.peer()), String::with_capacity(32));
+        let written = match (kind, record.name()) {
+            (Kind::Step, _) => {
+                let number = record.operation_number().filter(|number| *number > 0)?;
+                write!(text, "p{}:{}#{number}", peer?.0, record.protocol()?)
+            }
+            (Kind::Command, _) | (Kind::Event, Some("done")) => {
+                let ask = number(record, "ask")?;
+                // Each real node counts its own asks.
+                peer = peer.filter(|_| is_real);
+                match peer {
+                    Some(peer) => write!(text, "{peer}:ask {ask}"),
+                    None => write!(text, "ask {ask}"),
+                }
+            }
+            _ => return None,
+        };
+        let text = written.ok().map(|()| text.into())?;
+        Some(Self { peer, text })
     }
 }

@@ -17,6 +17,7 @@ use peerglass_core::Peer;
 
 use super::peers::Peers;
 use super::store::Store;
+use crate::link_rule::LinkRule;
 use crate::replay::Cursor;
 use crate::replay::tables::{Direction, Fault, Row};
 use crate::{Kind, Ranges, sentence};
@@ -142,19 +143,21 @@ impl Faults {
     fn rule(
         &mut self,
         kind: &'static str,
-        rule: &str,
+        detail: &str,
         now: Cursor,
         peers: &Peers,
         store: &mut Store,
     ) {
-        if let Some(rule) = rule.strip_suffix(" is over") {
+        let LinkRule {
+            text: rule,
+            is_over,
+            sides,
+            ..
+        } = LinkRule::parse(detail);
+        if is_over {
             return self.lift(rule, now, store);
         }
-        // The first release gave only the sizes of the sides.
-        let sides = rule.split_once(" from ").and_then(|(_, sides)| {
-            let (from, to) = sides.split_once(" to ")?;
-            Some([members(from, peers)?, members(to, peers)?])
-        });
+        let sides = sides.map(|sides| sides.map(|(text, ranges)| members(text, &ranges, peers)));
         let joined = self.of_links.iter().position(|other| {
             let shares = |side| other.row.sides.iter().flatten().any(|own| own == side);
             (kind, other.row.kind, other.row.start) == ("partition", kind, now.time)
@@ -244,14 +247,14 @@ fn of_peer(kind: &'static str, peer: Peer, text: String) -> Fault {
 }
 
 /// The peers of a side such as `{p0-p4 p7}`. `all` means those known so far.
-fn members(side: &str, peers: &Peers) -> Option<Vec<u32>> {
-    let ranges: Ranges = side.parse().ok()?;
-    if ranges == Ranges::all() {
-        return Some(peers.ids().collect());
+fn members(text: &str, ranges: &Ranges, peers: &Peers) -> Vec<u32> {
+    if *ranges == Ranges::all() {
+        return peers.ids().collect();
     }
-    let last = side.trim_end_matches('}').rsplit('p').next()?;
-    let candidates = 0..=last.parse().unwrap_or(0).min(LAST_PEER);
-    Some(candidates.filter(|id| ranges.contains(Peer(*id))).collect())
+    let last = text.trim_end_matches('}').rsplit('p').next();
+    let last = last.and_then(|last| last.parse().ok()).unwrap_or(0);
+    let candidates = 0..=LAST_PEER.min(last);
+    candidates.filter(|id| ranges.contains(Peer(*id))).collect()
 }
 
 /// The seconds of a duration in its `Debug` form, such as `1.5s` or `300ms`.

@@ -43,10 +43,10 @@ impl Links {
         }
     }
 
-    pub(super) fn add(&mut self, record: &crate::Row, now: Cursor, store: &mut Store) {
-        let me = record.peer;
+    pub(super) fn add(&mut self, record: &dyn Look, now: Cursor, store: &mut Store) {
+        let me = record.peer();
         let pair = |other: Peer| (LinkKind::Connection, me.min(other).0, me.max(other).0);
-        match (record.which(), record.name.as_deref(), record.other) {
+        match (record.which(), record.name(), record.other()) {
             (Some(Kind::Up), ..) => {
                 self.forget_restarted(store);
                 self.restarted = Some((me, now));

@@ -5,9 +5,9 @@
 
 use peerglass_core::{Key, Peer, Value};
 
+use super::fields::{number, peers, text};
 use super::operations::Step;
 use super::peers::{position, rounded};
-use super::states::{number, peers, text};
 use super::store::Store;
 use crate::filter::Look;
 use crate::replay::Cursor;
@@ -50,32 +50,30 @@ impl Lookup {
     }
 
     pub(super) fn advance(&mut self, name: &str, step: &Step<'_>, store: &mut Store) {
-        let mut next = self.current.as_ref().map_or_else(
-            || Progress {
-                operation: name.to_owned(),
-                hop: 0,
-                distance: None,
-                shortlist: Vec::new(),
-                states: String::new(),
-            },
-            |row| row.data.clone(),
-        );
-        if self.is_chord {
-            self.chord(&mut next, step);
-        } else {
-            self.kademlia(&mut next, step);
-        }
-        let row = match self.current.take() {
+        let mut row = match self.current.take() {
             // The queries that follow a step are part of it.
-            Some(row) if step.record.name() == Some("query") && row.start == step.now.time => {
-                Row { data: next, ..row }
-            }
+            Some(row) if step.record.name() == Some("query") && row.start == step.now.time => row,
             Some(row) => {
+                let next = Row::open(step.now, row.data.clone());
                 store.put(row.closed(step.now));
-                Row::open(step.now, next)
+                next
             }
-            None => Row::open(step.now, next),
+            None => Row::open(
+                step.now,
+                Progress {
+                    operation: name.to_owned(),
+                    hop: 0,
+                    distance: None,
+                    shortlist: Vec::new(),
+                    states: String::new(),
+                },
+            ),
         };
+        if self.is_chord {
+            self.chord(&mut row, step);
+        } else {
+            self.kademlia(&mut row, step);
+        }
         store.show(&row);
         self.current = Some(row);
     }
@@ -92,13 +90,14 @@ impl Lookup {
     fn kademlia(&mut self, progress: &mut Progress, step: &Step<'_>) {
         let record = step.record;
         let place = |peer: u32| progress.shortlist.iter().position(|own| *own == peer);
-        let about = record.other.and_then(|peer| place(peer.0));
-        let Some(states) = text(record, "states") else {
-            if let (Some("query"), Some(at)) = (record.name(), about) {
-                let states = progress.states.chars().enumerate();
-                let states = states.map(|(own, state)| if own == at { 'w' } else { state });
-                progress.states = states.collect();
+        let about = record.other().and_then(|peer| place(peer.0));
+        if record.name() == Some("query") {
+            if let Some(at) = about.filter(|at| progress.states.get(*at..=*at).is_some()) {
+                progress.states.replace_range(at..=at, "w");
             }
+            return;
+        }
+        let Some(states) = text(record, "states") else {
             return;
         };
         let hop = about.map_or(progress.hop, |at| self.depths[at]);
@@ -127,13 +126,13 @@ impl Lookup {
                 .replace_range(..1, if failed { "f" } else { "a" });
         }
         progress.hop = hops.unwrap_or(progress.hop);
-        if let Some(asked) = record.other {
+        if let Some(asked) = record.other() {
             progress.shortlist.insert(0, asked.0);
             progress.shortlist.truncate(PATH);
             progress.states.insert(0, 'w');
             progress.states.truncate(PATH);
         }
-        if let Some(key) = step.peers.key(record.other.unwrap_or(record.peer)) {
+        if let Some(key) = step.peers.key(record.other().unwrap_or(record.peer())) {
             // Chord approaches clockwise, and its last hop passes the key.
             let ahead = self.target.high().wrapping_sub(key.high());
             let distance = bits(ahead);

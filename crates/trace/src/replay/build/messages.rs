@@ -5,8 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use peerglass_record::line::Shortened;
-
+use super::fields;
 use super::store::Store;
 use crate::filter::Look;
 use crate::replay::Cursor;
@@ -25,6 +24,8 @@ const REMEMBERED: usize = 1 << 15;
 #[derive(Debug)]
 pub(super) struct Messages {
     is_real: bool,
+    /// Whether a selected message arrived whose sending is not recorded.
+    has_unsent: bool,
     /// By their sent record, like `ended`.
     flying: BTreeMap<u64, Box<Row<Message>>>,
     ended: BTreeMap<u64, Box<Row<Message>>>,
@@ -34,6 +35,7 @@ impl Messages {
     pub(super) fn new(is_real: bool) -> Self {
         Self {
             is_real,
+            has_unsent: false,
             flying: BTreeMap::new(),
             ended: BTreeMap::new(),
         }
@@ -90,6 +92,7 @@ impl Messages {
 
     /// Takes the outcome of a message whose sending is not recorded.
     pub(super) fn arrived_unsent(&mut self, record: &dyn Look, now: Cursor, store: &mut Store) {
+        self.has_unsent |= !store.is_before(now.time) && !store.is_after(now.time - NOMINAL);
         let start = Cursor::new((now.time - NOMINAL).max(0.0), Some(now.record));
         let mut row = Row::open(start, message(record));
         if record.which() == Some(Kind::Received) {
@@ -99,9 +102,12 @@ impl Messages {
         store.put(row);
     }
 
-    pub(super) fn finish(self, store: &mut Store) {
+    /// Returns whether the replay has a message with a nominal flight time.
+    pub(super) fn finish(self, store: &mut Store) -> bool {
         let rest = self.ended.into_values().chain(self.flying.into_values());
         rest.for_each(|row| store.keep(*row));
+        let mut rows = store.replay.messages.iter();
+        self.is_real && (self.has_unsent || rows.any(|row| row.fate == Fate::InFlight))
     }
 
     fn make_room(&mut self, store: &mut Store) {
@@ -122,7 +128,7 @@ fn message(record: &dyn Look) -> Message {
         fate: Fate::InFlight,
         reason: None,
         duplicate: false,
-        fields: contents(&record.as_row(), &[]),
+        fields: contents(record),
         cause: None,
         operation: None,
     }
@@ -141,10 +147,12 @@ fn settle(row: &mut Row<Message>, outcome: &dyn Look, now: Cursor) {
     };
 }
 
-/// A record's fields as one line, except those named.
-pub(super) fn contents(record: &crate::Row, except: &[&str]) -> String {
-    let name = Shortened(record.name.as_deref().unwrap_or(&record.kind)).to_string();
-    let mut line = record.words(except).to_string();
-    line.drain(..line.len().min(name.len() + 1));
-    line
+/// A Python message that is a string or a tuple has one field, whose name says nothing.
+fn contents(record: &dyn Look) -> String {
+    let line = fields::line(record);
+    match line.strip_prefix("value=") {
+        Some(value) if Some(value) == record.name() => String::new(),
+        Some(value) if record.as_row().fields.len() == 1 => value.to_owned(),
+        _ => line,
+    }
 }

@@ -11,6 +11,7 @@
 
 mod attribution;
 mod faults;
+mod fields;
 mod links;
 mod lookup;
 mod messages;
@@ -23,11 +24,10 @@ mod store;
 mod timers;
 
 use peerglass_core::Time;
-use peerglass_core::show::STATE;
 
 pub use selection::{ReplayError, Selection};
 
-use self::attribution::Attribution;
+use self::attribution::{Attribution, Name};
 use self::faults::Faults;
 use self::links::Links;
 use self::messages::Messages;
@@ -41,7 +41,7 @@ use self::timers::Timers;
 use super::tables::{NoteKind, StateValue};
 use super::{COUNTEREXAMPLE, Cursor, Layout, Replay, Source};
 use crate::filter::Look;
-use crate::{Kind, Record, Row, RunHeader};
+use crate::{Kind, Record, RunHeader};
 
 /// How many records are read after the window, to learn when its rows end.
 const LOOKAHEAD: u32 = 500_000;
@@ -148,9 +148,11 @@ impl Builder {
     ///
     /// When the selection exceeds a limit, or names a window or operation that the run lacks.
     pub fn finish(mut self) -> Result<Replay, ReplayError> {
-        let warnings = self.warnings();
+        let mut warnings = self.warnings();
         let store = &mut self.store;
-        self.messages.finish(store);
+        if self.messages.finish(store) {
+            warnings.push(messages::ONE_ENDED.to_owned());
+        }
         self.states.finish(store);
         self.links.finish(store);
         self.faults.finish(store);
@@ -183,8 +185,8 @@ impl Builder {
             Kind::Received | Kind::Dropped => self.arrived(record),
             Kind::Timer => self.timer(record),
             Kind::Unreachable => {}
-            Kind::Step if record.protocol() == Some(STATE.protocol) => self.state(record),
-            _ => self.other(kind, &record.as_row()),
+            Kind::Step if record.is_state() => self.state(record),
+            _ => self.other(kind, record),
         }
         if !matches!(kind, Kind::Sent | Kind::Dropped | Kind::Step) {
             self.timers.input(self.now, &self.store);
@@ -193,9 +195,11 @@ impl Builder {
 
     fn sent(&mut self, record: &dyn Look) {
         self.see_message(record);
+        if self.store.is_after(self.now.time) {
+            return;
+        }
         let operation = self.attribution.sent(record);
-        if !self.store.is_after(self.now.time) && self.selection.wants(record, operation.as_deref())
-        {
+        if self.selection.wants(record, operation.as_deref()) {
             let store = &mut self.store;
             self.messages
                 .sent(record, self.now, operation.as_deref(), store);
@@ -252,28 +256,38 @@ impl Builder {
     }
 
     /// Takes a record that may become a note.
-    fn other(&mut self, kind: Kind, record: &Row) {
-        let (now, store) = (self.now, &mut self.store);
+    fn other(&mut self, kind: Kind, record: &dyn Look) {
+        let (now, store, peer) = (self.now, &mut self.store, record.peer());
         self.seen.contents |= kind == Kind::Step;
-        self.peers.learn(record, store);
-        if kind == Kind::Fault && record.name.as_deref() == Some(COUNTEREXAMPLE) {
+        let is_restart = kind == Kind::Up && self.faults.is_down(peer);
+        let is_alone = self.selection.operation.is_some();
+        let note = self.notes.kind(record, is_restart, is_alone);
+        // Most records here are steps, and of those only a lookup's first can state a key.
+        if kind != Kind::Step || record.name() == Some("begin") {
+            let row = record.as_row();
+            self.peers.learn(&row, store);
+            self.faults.add(&row, now, &self.peers, store);
+        }
+        if kind == Kind::Fault && record.name() == Some(COUNTEREXAMPLE) {
             store.replay.source = Source::Counterexample;
         }
-        let note = notes::kind(record, self.faults.is_down(record.peer));
-        self.faults.add(record, now, &self.peers, store);
-        if self.selection.details(record.peer, self.peers.len()) {
+        if self.selection.details(peer, self.peers.len()) {
             self.links.add(record, now, store);
         }
-        let operation = self.attribution.other(record);
+        let name = Name::of(record, kind, store.is_real());
+        let operation = self.attribution.other(record, name.as_ref());
         let is_wanted = self.selection.wants(record, operation.as_deref());
-        if is_wanted && self.selection.operation.is_some() {
+        if is_wanted && is_alone {
             store.operation_runs(now.time);
         }
-        let peers = &self.peers;
-        let ended = self
-            .operations
-            .add(&Step { record, now, peers }, is_wanted, store);
-        if ended && self.selection.operation.is_some() {
+        let step = Step {
+            record,
+            name: name.as_ref(),
+            now,
+            peers: &self.peers,
+        };
+        let ended = self.operations.add(&step, is_wanted, store);
+        if ended && is_alone {
             store.end_by(now.time + LATE_RESPONSES);
         }
         let is_always_shown = |note| matches!(note, NoteKind::Fault | NoteKind::Violation);
@@ -300,7 +314,6 @@ impl Builder {
                 "The run has no peer state: an older release recorded it, or its protocol shows \
                  no fields.",
             ),
-            (self.store.is_real(), messages::ONE_ENDED),
             (self.notes.omits_steps(), notes::OMITTED),
         ];
         let applying = warnings.into_iter().filter(|(applies, _)| *applies);

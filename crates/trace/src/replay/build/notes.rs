@@ -2,7 +2,9 @@
 
 use std::collections::VecDeque;
 
+use super::fields::{self, Unparsed};
 use super::store::Store;
+use crate::filter::Look;
 use crate::replay::tables::{Note, NoteKind, Row};
 use crate::replay::{COUNTEREXAMPLE, Cursor, LATEST_NOTES, LAW_BROKEN};
 use crate::{Kind, sentence};
@@ -18,78 +20,114 @@ pub(super) const OMITTED: &str = "Routine steps are omitted because there are mo
 pub(super) struct Notes {
     /// The last notes before the window, which its first frames show.
     earlier: VecDeque<Row<Note>>,
-    steps: usize,
+    /// The routine steps, whose sentences are made once it is known that they are not too many.
+    steps: Vec<(Unparsed, Option<String>, Cursor)>,
+    omits_steps: bool,
+    has_downloads: bool,
 }
 
 impl Notes {
     pub(super) fn omits_steps(&self) -> bool {
-        self.steps > MAX_STEPS
+        self.omits_steps
+    }
+
+    /// Returns the kind of note that a record makes, if any. `is_restart` says whether an `up`
+    /// follows a crash, and `is_alone` whether the replay is of one operation.
+    pub(super) fn kind(
+        &mut self,
+        record: &dyn Look,
+        is_restart: bool,
+        is_alone: bool,
+    ) -> Option<NoteKind> {
+        let kind = record.which()?;
+        self.has_downloads |= kind == Kind::Step && record.protocol() == Some("transfer");
+        Some(match (kind, record.name().unwrap_or_default()) {
+            (Kind::Step, _)
+                if sentence::is_decision(record) && (is_alone || !self.serves_others(record)) =>
+            {
+                NoteKind::Decision
+            }
+            (Kind::Up, _) if is_restart => NoteKind::Fault,
+            (Kind::Step | Kind::Up, _) => NoteKind::Step,
+            // A peer and its block store exchange these for every block.
+            (Kind::Event, "lookup" | "arrived") | (Kind::Command, "local")
+                if self.has_downloads =>
+            {
+                NoteKind::Step
+            }
+            (Kind::Event, _) => NoteKind::Event,
+            (Kind::Command, _) => NoteKind::Command,
+            (Kind::Fault, LAW_BROKEN | COUNTEREXAMPLE) => NoteKind::Violation,
+            (Kind::Fault | Kind::Down, _) => NoteKind::Fault,
+            _ => return None,
+        })
     }
 
     pub(super) fn add(
         &mut self,
-        record: &crate::Row,
+        record: &dyn Look,
         kind: NoteKind,
         operation: Option<&str>,
         now: Cursor,
         store: &mut Store,
     ) {
         let is_before = store.is_before(now.time);
-        if store.is_after(now.time) || (kind == NoteKind::Step && (is_before || !self.step(store)))
-        {
+        let is_routine = kind == NoteKind::Step;
+        if store.is_after(now.time) || (is_routine && (is_before || self.omits_steps)) {
             return;
         }
-        let Some(text) = sentence::of_row(record) else {
-            return;
-        };
-        let note = Note {
-            peer: Some(record.peer.0).filter(|_| has_peer(record, kind)),
-            kind,
-            text,
-            cause: record.cause,
-            operation: operation.map(str::to_owned),
-        };
-        let row = Row::open(now, note).closed(now);
-        if !is_before {
-            return store.put(row);
+        let operation = operation.map(str::to_owned);
+        if is_routine && !store.is_live() {
+            self.steps.push((Unparsed::new(record), operation, now));
+            if self.steps.len() > MAX_STEPS {
+                (self.steps, self.omits_steps) = (Vec::new(), true);
+            }
+        } else if let Some(row) = note(&record.as_row(), kind, operation, now) {
+            if !is_before {
+                return store.put(row);
+            }
+            if self.earlier.len() == LATEST_NOTES {
+                self.earlier.pop_front();
+            }
+            self.earlier.push_back(row);
         }
-        if self.earlier.len() == LATEST_NOTES {
-            self.earlier.pop_front();
-        }
-        self.earlier.push_back(row);
     }
 
     pub(super) fn finish(self, store: &mut Store) {
+        let steps = self
+            .steps
+            .into_iter()
+            .filter_map(|(step, operation, at)| note(&step.parse(), NoteKind::Step, operation, at));
+        steps.for_each(|row| store.keep(row));
         store.replay.notes.extend(self.earlier);
     }
 
-    /// Counts a routine step, and returns whether it is kept.
-    fn step(&mut self, store: &mut Store) -> bool {
-        self.steps += usize::from(!store.is_live());
-        if self.steps == MAX_STEPS + 1 {
-            store
-                .replay
-                .notes
-                .retain(|note| note.kind != NoteKind::Step);
-        }
-        !self.omits_steps()
+    /// Whether `step` is of a lookup that only serves maintenance or a download.
+    fn serves_others(&self, step: &dyn Look) -> bool {
+        step.protocol() == Some("kad")
+            && match fields::text(step, "job").as_deref() {
+                Some("join" | "refresh" | "sweep" | "provide") => true,
+                // Steps between a lookup's first and last do not say what it is for.
+                Some("find providers") | None => self.has_downloads,
+                Some(_) => false,
+            }
     }
 }
 
-/// The kind of note that a record makes, if any. `is_restart` says whether an `up` follows a crash.
-pub(super) fn kind(record: &crate::Row, is_restart: bool) -> Option<NoteKind> {
-    Some(match record.which()? {
-        Kind::Step if sentence::is_decision(record) => NoteKind::Decision,
-        Kind::Up if is_restart => NoteKind::Fault,
-        Kind::Step | Kind::Up => NoteKind::Step,
-        Kind::Event => NoteKind::Event,
-        Kind::Command => NoteKind::Command,
-        Kind::Fault if matches!(record.name.as_deref(), Some(LAW_BROKEN | COUNTEREXAMPLE)) => {
-            NoteKind::Violation
-        }
-        Kind::Fault | Kind::Down => NoteKind::Fault,
-        _ => return None,
-    })
+fn note(
+    record: &crate::Row,
+    kind: NoteKind,
+    operation: Option<String>,
+    at: Cursor,
+) -> Option<Row<Note>> {
+    let note = Note {
+        peer: Some(record.peer.0).filter(|_| has_peer(record, kind)),
+        kind,
+        text: sentence::of_row(record)?,
+        cause: record.cause,
+        operation,
+    };
+    Some(Row::open(at, note).closed(at))
 }
 
 /// Every record has a peer, but that of a link rule is arbitrary.

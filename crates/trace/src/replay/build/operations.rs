@@ -1,19 +1,19 @@
 //! The table `operations`: the steps of each operation, and each ask with its result.
 //!
 //! Lookups, searches and downloads record their end. Other operations, such as a term of Raft, do
-//! not, so their row ends with their latest step.
+//! not, so their row ends with their latest step, and has a result only if they state an aim.
 
 use std::collections::BTreeMap;
 
 use peerglass_core::Peer;
 
-use super::attribution::{ask, own_operation};
+use super::attribution::Name;
+use super::fields::{line_except, text};
 use super::lookup::Lookup;
-use super::messages::contents;
 use super::peers::Peers;
-use super::states::text;
 use super::store::Store;
 use crate::filter::Look;
+use crate::outline::LAST;
 use crate::replay::Cursor;
 use crate::replay::tables::{Operation, Row};
 use crate::{Kind, Outline, sentence};
@@ -25,8 +25,7 @@ const SWEEP: usize = 4096;
 
 #[derive(Debug, Default)]
 pub(super) struct Operations {
-    /// By their peer and its name for them. An ask may end at any peer, so it has none.
-    known: BTreeMap<(Option<Peer>, String), Box<Known>>,
+    known: BTreeMap<Name, Box<Known>>,
     begun: usize,
 }
 
@@ -34,6 +33,9 @@ pub(super) struct Operations {
 struct Known {
     row: Row<Operation>,
     first: crate::Row,
+    /// The name of the step that means success.
+    aim: Option<String>,
+    records_its_end: bool,
     /// Whether its outcome is recorded, so that further steps change nothing.
     is_done: bool,
     lookup: Option<Lookup>,
@@ -41,7 +43,9 @@ struct Known {
 
 /// A record of an operation, and its surroundings.
 pub(super) struct Step<'a> {
-    pub(super) record: &'a crate::Row,
+    pub(super) record: &'a dyn Look,
+    /// The operation that it names.
+    pub(super) name: Option<&'a Name>,
     pub(super) now: Cursor,
     pub(super) peers: &'a Peers,
 }
@@ -54,22 +58,21 @@ impl Operations {
     /// Takes any record. If it `is_wanted`, it may begin an operation. Returns whether it ends one.
     pub(super) fn add(&mut self, step: &Step<'_>, is_wanted: bool, store: &mut Store) -> bool {
         let record = step.record;
-        let key = match (own_operation(record), ask(record)) {
-            (Some(operation), _) => (Some(record.peer), operation.to_owned()),
-            (_, Some(ask)) => (None, ask),
-            _ => return record.is(Kind::Down) && self.abandon(record.peer, step.now, store),
+        let Some(name) = step.name else {
+            let is_down = record.which() == Some(Kind::Down);
+            return is_down && self.abandon(record.peer(), step.now, store);
         };
-        if let Some(known) = self.known.get_mut(&key) {
+        if let Some(known) = self.known.get_mut(name) {
             return known.advance(step, store);
         }
-        if !is_wanted || record.is(Kind::Event) || store.is_after(step.now.time) {
+        if !is_wanted || record.which() == Some(Kind::Event) || store.is_after(step.now.time) {
             return false;
         }
         self.sweep(step.now, store);
-        let mut known = Known::new(&key.1, step);
+        let mut known = Known::new(&name.text, step);
         store.show(&known.row);
         let ends = known.advance(step, store);
-        self.known.insert(key, Box::new(known));
+        self.known.insert(name.clone(), Box::new(known));
         ends
     }
 
@@ -79,14 +82,19 @@ impl Operations {
 
     /// Ends the operations of a peer that went down: it may use their numbers again.
     fn abandon(&mut self, peer: Peer, now: Cursor, store: &mut Store) -> bool {
-        let own = self.known.range((Some(peer), String::new())..);
+        let own = self.known.range(
+            Name {
+                peer: Some(peer),
+                text: "".into(),
+            }..,
+        );
         let own = own
             .map(|(key, _)| key)
-            .take_while(|key| key.0 == Some(peer));
+            .take_while(|key| key.peer == Some(peer));
         let own: Vec<_> = own.cloned().collect();
         for mut known in own.iter().filter_map(|key| self.known.remove(key)) {
             if known.row.end.is_none() {
-                known.end(format!("{peer} went down"), now, store);
+                known.end(Some(format!("{peer} went down")), now, store);
             }
             known.keep(store);
         }
@@ -105,25 +113,22 @@ impl Operations {
 
 impl Known {
     fn new(name: &str, step: &Step<'_>) -> Self {
-        let first = step.record;
-        let lookup = Lookup::new(first);
-        let (name, call) = if first.is(Kind::Command) {
+        let first = step.record.as_row().into_owned();
+        let lookup = Lookup::new(&first);
+        let call = if first.is(Kind::Command) {
             let call = first.name.as_deref().unwrap_or_default();
             // The command of a Python protocol is one value, under a name that says nothing.
-            let call = text(first, "command")
-                .unwrap_or_else(|| format!("{call} {}", contents(first, &["ask"])));
-            (name.to_owned(), call.trim_end().to_owned())
+            let call = text(&first, "command")
+                .unwrap_or_else(|| format!("{call} {}", line_except(&first, &["ask"])));
+            call.trim_end().to_owned()
         } else {
-            let Outline { what, of, .. } = Outline::of(first, first, None);
+            let Outline { what, of, .. } = Outline::of(&first, &first, None);
             let of = of.map(|of| format!(" {of}")).unwrap_or_default();
-            (
-                format!("{}:{name}", first.peer),
-                what.replace('_', " ") + &of,
-            )
+            what.replace('_', " ") + &of
         };
         let operation = Operation {
             peer: first.peer.0,
-            name,
+            name: name.to_owned(),
             call,
             result: None,
             target: lookup.as_ref().map(Lookup::position),
@@ -131,7 +136,10 @@ impl Known {
         };
         Self {
             row: Row::open(step.now, operation),
-            first: first.clone(),
+            aim: Outline::aim(&first).map(str::to_owned),
+            records_its_end: first.field("job").is_some()
+                || matches!(first.name(), Some("find" | "fetch")),
+            first,
             is_done: false,
             lookup,
         }
@@ -140,35 +148,37 @@ impl Known {
     /// Takes a record of the operation, and returns whether that is its recorded end.
     fn advance(&mut self, step: &Step<'_>, store: &mut Store) -> bool {
         let record = step.record;
-        if self.is_done || record.is(Kind::Command) {
+        if self.is_done || record.which() == Some(Kind::Command) {
             return false;
         }
         if let Some(lookup) = &mut self.lookup {
             lookup.advance(&self.row.name, step, store);
         }
-        let has_aim = Outline::aim(&self.first).is_some_and(|aim| record.name() == Some(aim));
-        self.is_done = Outline::ends_with(record) || has_aim;
-        if record.is(Kind::Event) {
-            self.end(text(record, "result").unwrap_or_default(), step.now, store);
-        } else if !self.records_its_end() {
-            self.end(
-                sentence::of_row(record).unwrap_or_default(),
-                step.now,
-                store,
-            );
-        } else if self.is_done {
-            self.end(Outline::of(&self.first, record, None).end, step.now, store);
+        let has_aim = self.aim.is_some() && record.name() == self.aim.as_deref();
+        self.is_done = has_aim || record.name().is_some_and(|name| LAST.contains(&name));
+        if self.is_done || !self.records_its_end {
+            self.end(self.result(record), step.now, store);
         }
         // An operation that reached its aim goes on: a candidate that won now leads.
         self.is_done && !has_aim
     }
 
-    fn records_its_end(&self) -> bool {
-        self.first.field("job").is_some() || matches!(self.first.name(), Some("find" | "fetch"))
+    /// The result if `last` remains its last record.
+    fn result(&self, last: &dyn Look) -> Option<String> {
+        if last.which() == Some(Kind::Event) {
+            Some(text(last, "result").unwrap_or_default())
+        } else if self.records_its_end {
+            Some(Outline::of(&self.first, &last.as_row(), None).end)
+        } else if self.is_done {
+            sentence::of_row(&last.as_row())
+        } else {
+            let aim = self.aim.as_ref()?;
+            Some(format!("got no {aim}"))
+        }
     }
 
-    fn end(&mut self, result: String, now: Cursor, store: &mut Store) {
-        self.row.result = Some(result);
+    fn end(&mut self, result: Option<String>, now: Cursor, store: &mut Store) {
+        self.row.result = result;
         self.row.close(now);
         store.show(&self.row);
         if let Some(lookup) = self.lookup.take() {

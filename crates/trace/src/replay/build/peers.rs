@@ -28,6 +28,8 @@ const RADIUS: f64 = 0.45;
 pub(super) struct Peers {
     seed: Option<KeySeed>,
     ids: BTreeSet<u32>,
+    /// Every number below it is in `ids`, which saves two searches for most records.
+    dense: u32,
     /// The keys that records state: those of real peers, and those that Sybils chose.
     keys: BTreeMap<Peer, Key>,
     identities: Identities,
@@ -41,6 +43,7 @@ impl Peers {
         Self {
             seed: seed.map(KeySeed::new),
             ids: BTreeSet::new(),
+            dense: 0,
             keys: BTreeMap::new(),
             identities: Identities::default(),
             first: None,
@@ -69,7 +72,13 @@ impl Peers {
         }
         self.is_dht = self.is_dht || matches!(record.protocol(), Some("kad" | "chord"));
         for peer in [peer].into_iter().chain(record.other()) {
-            if self.ids.insert(peer.0) && store.is_live() {
+            if peer.0 < self.dense || !self.ids.insert(peer.0) {
+                continue;
+            }
+            while self.ids.contains(&self.dense) {
+                self.dense += 1;
+            }
+            if store.is_live() {
                 store.show(&self.on_ring(peer.0));
             }
         }

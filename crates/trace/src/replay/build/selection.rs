@@ -87,14 +87,16 @@ pub(super) enum Problem {
          or one operation"
     )]
     TooLarge { what: &'static str, limit: usize },
-    #[error(
-        "the window starts at {start} s, after its own end or the run's at {end} s: choose an \
-         earlier start"
-    )]
+    #[error("the window starts at {start} s, after its end at {end} s: choose an earlier start")]
     EmptyWindow { start: f64, end: f64 },
     #[error(
+        "the window starts at {start} s, but nothing happens after the last record at {last} s: \
+         choose an earlier start"
+    )]
+    LateWindow { start: f64, last: f64 },
+    #[error(
         "the selected records have no operation `{}`: write its name like p7:kad#1 or `ask 3`; \
-         `peerglass trace RUN` lists the operations",
+         the replay's table `operations` lists them",
         Shortened(.0)
     )]
     NoOperation(String),

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use peerglass_core::Value;
 
+use super::fields::{list, number, peers, plain, text};
 use super::store::{Store, seconds};
 use crate::filter::Look;
 use crate::replay::Cursor;
@@ -86,36 +87,4 @@ fn value(record: &dyn Look, now: f64) -> Option<StateValue> {
         },
         _ => return None,
     })
-}
-
-fn plain(value: &Value) -> String {
-    match value {
-        Value::Text(text) => text.clone(),
-        other => other.to_string(),
-    }
-}
-
-pub(super) fn text(record: &dyn Look, field: &str) -> Option<String> {
-    record.field(field).map(|value| plain(&value))
-}
-
-pub(super) fn number(record: &dyn Look, field: &str) -> Option<u64> {
-    match *record.field(field)? {
-        Value::Number(number) => Some(number),
-        _ => None,
-    }
-}
-
-pub(super) fn peers(record: &dyn Look, field: &str) -> Vec<u32> {
-    list(record, field, |item| match item {
-        Value::Peer(peer) => Some(peer.0),
-        _ => None,
-    })
-}
-
-fn list<T>(record: &dyn Look, field: &str, item: impl Fn(&Value) -> Option<T>) -> Vec<T> {
-    match record.field(field).as_deref() {
-        Some(Value::List(items)) => items.iter().filter_map(item).collect(),
-        _ => Vec::new(),
-    }
 }

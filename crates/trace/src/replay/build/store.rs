@@ -18,7 +18,7 @@ const MAX_OPEN: usize = 2_000_000;
 const MAX_OPEN_LIVE: usize = 100_000;
 
 pub(super) fn seconds(duration: Duration) -> f64 {
-    duration.as_nanos() as f64 / 1e9
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX) as f64 / 1e9
 }
 
 impl<T> Row<T> {
@@ -62,10 +62,9 @@ macro_rules! tables {
         })+
 
         fn sort(replay: &mut Replay) {
-            $(replay.$field.sort_by(|one, other| {
-                let by_start = one.start.total_cmp(&other.start);
-                by_start.then((one.record, one.id).cmp(&(other.record, other.id)))
-            });)+
+            // Times are not negative, so their bits are in the same order. Rows are large: sorting
+            // their keys moves each only once.
+            $(replay.$field.sort_by_cached_key(|row| (row.start.to_bits(), row.record, row.id));)+
         }
 
         fn drop_after(replay: &mut Replay, end: f64) {
@@ -173,10 +172,12 @@ impl Store {
         } else {
             MAX_OPEN
         };
+        if open <= limit && self.exceeded.is_none() {
+            return Ok(());
+        }
         let what = "rows at one time";
-        let too_many = (open > limit).then_some(Problem::TooLarge { what, limit });
-        let problem = self.exceeded.clone().or(too_many);
-        problem.map_or(Ok(()), |problem| Err(problem.into()))
+        let problem = self.exceeded.clone();
+        Err(problem.unwrap_or(Problem::TooLarge { what, limit }).into())
     }
 
     /// Ends the window with the operation and its last message. `None` if it was not found.
@@ -198,8 +199,11 @@ impl Store {
     pub(super) fn finish(mut self, last: f64) -> Result<Replay, ReplayError> {
         self.check(0)?;
         let (start, end) = (self.window.0, self.window.1.min(last));
-        if start > end {
+        if start > self.window.1 {
+            let end = self.window.1;
             return Err(Problem::EmptyWindow { start, end }.into());
+        } else if start > last {
+            return Err(Problem::LateWindow { start, last }.into());
         }
         (self.replay.start, self.replay.end) = (start, end);
         sort(&mut self.replay);

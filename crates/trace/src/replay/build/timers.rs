@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::states::text;
+use super::fields::text;
 use super::store::Store;
 use crate::filter::Look;
 use crate::replay::Cursor;
