@@ -232,6 +232,15 @@ fn warnings_say_what_a_run_lacks() {
 }
 
 #[test]
+fn a_filter_that_nothing_passes_gets_a_warning() {
+    let run = made_up(vec![(0, 0, None, What::Up), (0, 0, None, sent(1))]);
+    for (filter, warns) in [("type == PNIG", true), ("type == PING", false)] {
+        let replay = build(&run, Selection::default().filter(filter.parse().ok())).unwrap();
+        assert_eq!(replay.warnings().concat().contains("filter"), warns);
+    }
+}
+
+#[test]
 fn a_real_peers_place_on_the_ring_is_the_key_that_it_looks_up_to_join() {
     let (header, mut records) = sample("3337040/runs/merged.jsonl");
     let mut joins = rows(&whole(&(header.clone(), records.clone())), "operations");

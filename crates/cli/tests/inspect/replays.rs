@@ -29,7 +29,7 @@ fn a_selection_that_cannot_be_replayed_is_refused_and_leaves_no_file() {
     let home = Home::new();
     for (arguments, says) in [
         (&["html", "--start", "9 h"][..], "earlier start"),
-        (&["html", "--operation", "p1:kad#999"], "peerglass trace"),
+        (&["html", "--operation", "p1:kad#999"], "`operations`"),
         (&["html", "--limit", "3"], "--start"),
         (&["frame", "--end", "2 s", "--at", "3 s"], "--at"),
         (&["csv", "--start", "1 s"], "--filter"),
@@ -38,4 +38,27 @@ fn a_selection_that_cannot_be_replayed_is_refused_and_leaves_no_file() {
             .fails(2, &[says]);
         assert!(!home.has("out"));
     }
+}
+
+#[test]
+fn a_frame_says_its_time_and_is_not_written_under_another_formats_name() {
+    let home = Home::new();
+    let frame = |at, out| home.run(&["inspect", RUN, "--as", "frame", "--at", at, "-o", out]);
+    let within = frame("2 s", "early.svg").fine();
+    assert!(format!("{}{}", within.out, within.err).contains("the frame at 2.000 s is in"));
+    assert!(!within.err.contains("last record"));
+    assert!(frame("9 h", "late.svg").fine().err.contains("last record"));
+    frame("2 s", "frame.PNG").fails(2, &["SVG"]);
+    assert!(!home.has("frame.PNG"));
+    frame("25", "frame.svg").fails(2, &["`25` has no unit"]);
+}
+
+#[test]
+fn trace_says_where_to_see_asks() {
+    let home = Home::new();
+    home.run(&["trace", RUN, "ask 1"])
+        .fails(2, &["--operation 'ask 1'"]);
+    let without_steps = RUN.replace("sim-full", "sim-summary.jsonl");
+    home.run(&["trace", &without_steps])
+        .fails(3, &["--capture full", "--as html"]);
 }

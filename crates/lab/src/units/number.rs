@@ -33,7 +33,9 @@ impl Scaled {
         let product = quantity.times(factor.unwrap_or(1));
         let (number, product) = quantity.real().zip(product).ok_or_else(invalid)?;
         let factor = factor.ok_or_else(|| {
-            if unit.starts_with(',') {
+            if unit.is_empty() {
+                return format!("`{text}` has no unit: add one of {}", allowed());
+            } else if unit.starts_with(',') {
                 let right = text.replacen(',', ".", 1);
                 return format!("`{text}` has a decimal comma: write a decimal point, `{right}`");
             }

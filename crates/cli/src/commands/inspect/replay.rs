@@ -1,6 +1,7 @@
 //! `peerglass inspect --as replay`, and the formats that are drawn from a replay.
 
 use std::io::Write;
+use std::path::PathBuf;
 
 use peerglass_trace::export::ExportError;
 use peerglass_trace::replay::{Cursor, Replay, ReplayError, Selection};
@@ -35,6 +36,7 @@ pub(super) fn export(
     args: &InspectArgs,
     output: Output,
 ) -> Result<(), Failure> {
+    check_extension(args)?;
     let replay = build(recorded, format, args)?;
     let at = args
         .at
@@ -48,6 +50,12 @@ pub(super) fn export(
             Code::Usage,
             format!("draw the frame at {at} s"),
             why,
+        ));
+    }
+    if format == ReplayFormat::Frame && at > replay.end() {
+        let end = replay.end();
+        output::warn(format_args!(
+            "the last record is at {end} s, before --at {at} s"
         ));
     }
     replay.warnings().iter().for_each(output::warn);
@@ -73,6 +81,26 @@ pub(super) fn export(
         output.say(format_args!("the {what} is in {}", name(path)));
     }
     Ok(())
+}
+
+/// Refuses a file name that promises a format which is never written.
+fn check_extension(args: &InspectArgs) -> Result<(), Failure> {
+    const FOREIGN: [&str; 7] = ["png", "jpg", "jpeg", "gif", "webp", "pdf", "mp4"];
+    let is_foreign = |path: &&PathBuf| {
+        let extension = path.extension().unwrap_or_default();
+        FOREIGN
+            .iter()
+            .any(|other| extension.eq_ignore_ascii_case(other))
+    };
+    args.out.as_ref().filter(is_foreign).map_or(Ok(()), |path| {
+        let why = "pictures are written as SVG: name the file .svg, and convert it with another \
+                   program such as rsvg-convert";
+        Err(Failure::new(
+            Code::Usage,
+            format!("write {}", name(path)),
+            why,
+        ))
+    })
 }
 
 fn build(recorded: &Recorded, format: ReplayFormat, args: &InspectArgs) -> Result<Replay, Failure> {

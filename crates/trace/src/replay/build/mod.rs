@@ -93,6 +93,8 @@ struct Seen {
     messages: bool,
     contents: bool,
     states: bool,
+    /// Whether a record passed the filter.
+    passing: bool,
 }
 
 impl Builder {
@@ -178,6 +180,7 @@ impl Builder {
         let time = seconds(record.time().since(origin)).max(self.now.time);
         self.now = Cursor::new(time, Some(record.seq()));
         self.read_ahead += u32::from(self.store.is_after(time));
+        self.seen.passing = self.seen.passing || self.selection.passes(record);
         self.peers.see(record, &mut self.store);
         self.links.advance(self.now, &mut self.store);
         match kind {
@@ -313,6 +316,10 @@ impl Builder {
                 seen.contents && !seen.states,
                 "The run has no peer state: an older release recorded it, or its protocol shows \
                  no fields.",
+            ),
+            (
+                !seen.passing && self.selection.is_partial(),
+                "No record passes the filter: `peerglass inspect RUN --by type` lists the types.",
             ),
             (self.notes.omits_steps(), notes::OMITTED),
         ];
