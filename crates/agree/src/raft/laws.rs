@@ -9,7 +9,7 @@ use core::fmt;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use peerglass_core::Peer;
+use peerglass_core::{Peer, ValueRef};
 
 use super::{Entry, Event, Position, Raft};
 
@@ -159,8 +159,8 @@ impl Safety {
                     return Err(Broken {
                         property: Property::StateMachineSafety,
                         peer,
-                        expected: format!("{known:?} as command {index}, as elsewhere"),
-                        found: format!("{command:?}"),
+                        expected: format!("{} at index {index}, as elsewhere", named(known)),
+                        found: named(command),
                     });
                 }
             }
@@ -233,8 +233,8 @@ impl Safety {
                 return Err(Broken {
                     property: Property::StateMachineSafety,
                     peer,
-                    expected: format!("{known:?} as entry {index}, as elsewhere"),
-                    found: format!("{entry:?}"),
+                    expected: format!("{} at index {index}, as elsewhere", described(Some(known))),
+                    found: described(Some(entry)),
                 });
             }
         }
@@ -252,7 +252,7 @@ impl Safety {
                     property: Property::LeaderCompleteness,
                     peer,
                     expected: format!("the leader of term {} to have entry {index}", raft.term()),
-                    found: format!("{:?}", raft.log().get(*index)),
+                    found: described(raft.log().get(*index)),
                 });
             }
         }
@@ -272,10 +272,42 @@ fn match_logs(peer: Peer, raft: &Raft, other: &Raft) -> Result<(), Broken> {
             return Err(Broken {
                 property: Property::LogMatching,
                 peer,
-                expected: format!("{expected:?} as entry {index}, as in a log that agrees later"),
-                found: format!("{entry:?}"),
+                expected: format!(
+                    "{} at index {index}, as in a log that agrees later",
+                    described(expected)
+                ),
+                found: described(entry),
             });
         }
     }
     Ok(())
+}
+
+/// Returns an entry in words.
+fn described(entry: Option<&Entry>) -> String {
+    let Some(Entry { term, command }) = entry else {
+        return "no entry".to_owned();
+    };
+    let what = command
+        .as_deref()
+        .map_or_else(|| "a no-op".to_owned(), named);
+    format!("{what} of term {term}")
+}
+
+/// Returns a command in words, with its bytes in hexadecimal as in records.
+fn named(command: &[u8]) -> String {
+    format!("the command {}", ValueRef::Bytes(command))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn violations_name_entries_in_words() {
+        let entry = |command| described(Some(&Entry { term: 3, command }));
+        assert_eq!(entry(Some([0, 171].into())), "the command 00ab of term 3");
+        assert_eq!(entry(None), "a no-op of term 3");
+        assert_eq!(described(None), "no entry");
+    }
 }
