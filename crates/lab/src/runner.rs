@@ -69,6 +69,7 @@ pub trait AnyProtocol: Sync + RefUnwindSafe {
 
     /// Returns whether the protocol defines `behaviour`, one of the Byzantine behaviours that
     /// depend on the protocol ([`Subject::forgery`](crate::subject::Subject::forgery)).
+    #[doc(hidden)]
     fn defines(&self, _scenario: &Scenario, _behaviour: Behaviour) -> bool {
         self.shares_files()
     }

@@ -55,6 +55,7 @@ pub trait Discovery:
         clippy::type_complexity,
         reason = "a name would only hide the signature"
     )]
+    #[doc(hidden)]
     const FALSE_HOLDER: Option<fn(&mut Self::Message, Peer) -> bool> = None;
 
     /// What its messages are on the wire.

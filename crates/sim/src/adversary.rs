@@ -62,6 +62,7 @@ impl<P: Protocol> Altered<P> {
 
     /// Sends `message` now, in place of an honest one. A `fault` record named `altered` follows
     /// its `sent` record and quotes `how`, such as "the vote is granted".
+    #[doc(hidden)]
     pub fn send_altered(&mut self, to: Peer, message: P::Message, how: &'static str) {
         self.now.push((Effect::Send { to, message }, Some(how)));
     }

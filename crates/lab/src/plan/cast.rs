@@ -117,9 +117,7 @@ impl Scenario {
         let members = Casts::new(self, seed).groups.remove(group)?;
         Some(members.iter().collect())
     }
-}
 
-impl Scenario {
     /// Returns a function that gives the first `[[group]]` of which a peer is a member.
     #[doc(hidden)]
     pub fn group_of_peers(&self, seed: u64) -> impl Fn(Peer) -> Option<String> + use<> {

@@ -138,6 +138,7 @@ impl<C> Course<C> {
 }
 
 /// A plan in the making. It holds no commands, so that it is compiled once for all protocols.
+#[doc(hidden)]
 pub struct Planner<'a> {
     pub(crate) scenario: &'a Scenario,
     pub(crate) seed: u64,

@@ -373,6 +373,7 @@ impl fmt::Display for Found {
         for (turn, number) in self.order.iter().zip(1..) {
             write!(f, "\n{number:4}  {}", turn.says)?;
             let is_fault = matches!(turn.what, Happens::Crash | Happens::Loss | Happens::Copy);
+            // `Turn` is released and has no field for a cut-off, so its sentence has to tell.
             if is_fault && !turn.says.ends_with(CUT_OFF) {
                 f.write_str("   (a surprise)")?;
             }

@@ -15,6 +15,7 @@ use serde::Serialize;
 #[doc(hidden)]
 pub use build::LiveRows;
 pub use build::{Builder, ReplayError, Selection};
+#[doc(hidden)]
 pub use html::player_source;
 pub use tables::Cursor;
 use tables::{Fault, Link, Message, Note, NoteKind, Operation, Peer, Progress, Row, State, Timer};
