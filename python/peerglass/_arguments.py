@@ -30,7 +30,17 @@ def refuse_for_own_protocol(keys: Mapping[str, Any], laws: Iterable[Any]) -> Non
         raise PeerglassError(
             f"both a class and protocol={keys['protocol']!r} are given: remove one of them"
         )
+    for key in ("fifo", "permanent_crashes"):
+        if key in keys:
+            raise PeerglassError(f'`{key}` is a key of `model`: pass model={{"{key}": True}}')
     refuse_lazy_laws(laws)
+
+
+def refuse_other_asks(asks: Iterable[Any]) -> None:
+    """Raises if one of `asks` was not made by `pg.ask`."""
+    for ask in asks:
+        if not hasattr(ask, "at"):
+            raise PeerglassError(f"`asks` holds {ask!r}: write pg.ask(peer, command)")
 
 
 def refuse_lazy_laws(laws: Iterable[Any]) -> None:

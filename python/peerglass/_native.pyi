@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 from peerglass._outcome import Setup
 
 T = TypeVar("T")
-NativeProtocol = Setup
+NativeProtocol = tuple[type, list[Any], list[str], list[Callable[..., None]]]
 _Path = str | PathLike[str]
 _Done = Callable[..., object]
 
@@ -53,7 +53,7 @@ class Stepper:
         self,
         text: str,
         file: str | Path,
-        protocol: NativeProtocol | None,
+        protocol: Setup | None,
         *,
         folder: str | Path,
         seed: int | None,
@@ -121,7 +121,7 @@ class Experiment:
     def __init__(
         self,
         title: str,
-        variants: Sequence[tuple[str, list[tuple[str, str]], str, Path, NativeProtocol | None]],
+        variants: Sequence[tuple[str, list[tuple[str, str]], str, Path, Setup | None]],
         measures: list[tuple[str, str | None]],
         runs: int,
         seed: int,
@@ -226,7 +226,7 @@ class Message:
     def join(self, parts: tuple[Any, ...]) -> Any: ...
 
 def search(
-    protocol: NativeProtocol,
+    protocol: Setup,
     peers: int,
     asks: list[tuple[int, int]],
     surprises: int,
@@ -239,14 +239,14 @@ def search(
 ) -> dict[str, Any]: ...
 def as_text(value: object) -> str: ...
 def as_field(value: object) -> Any: ...
-def attributes_of(object: object) -> list[tuple[str, Any]]: ...
+def protocol_names() -> list[str]: ...
 def members_of(
-    text: str, file: str | Path, protocol: NativeProtocol, name: str, seed: int | None
+    text: str, file: str | Path, protocol: Setup, name: str, seed: int | None
 ) -> list[int] | None: ...
 def decode(bytes: bytes) -> str | None: ...
 def scenario_to_toml(json: str) -> str: ...
-def check_scenario(text: str, file: str | Path, protocol: NativeProtocol | None) -> None: ...
-def check_expected(text: str, file: str | Path, protocol: NativeProtocol | None) -> None: ...
+def check_scenario(text: str, file: str | Path, protocol: Setup | None) -> None: ...
+def check_expected(text: str, file: str | Path, protocol: Setup | None) -> None: ...
 def move_scenario(source: str | Path, to: str | Path, /) -> None: ...
 def simulate(
     text: str,
@@ -257,7 +257,7 @@ def simulate(
     capture: str = "full",
     force: bool = False,
     progress: Callable[[float], None] | None = None,
-    protocol: NativeProtocol | None = None,
+    protocol: Setup | None = None,
 ) -> str | None: ...
 def open_net(
     file: str | None,

@@ -92,4 +92,5 @@ class Setup(NamedTuple):
     laws: list[Law]
     at_rest: list[Law]
     every_event: bool
+    shows_attributes: bool
     outcome: Outcome

@@ -102,7 +102,7 @@ class Experiment:
             return _native.Experiment.load(self._file, measures, self._runs)
         variants, runs, seed, confidence = self._made
         told = [
-            (name, setting, *scenario.told())
+            (name, setting, *scenario._for_engine())
             for (name, setting), scenario in zip(variants, self._scenarios, strict=True)
         ]
         return _native.Experiment(self.title, told, measures, runs, seed, confidence)

@@ -44,7 +44,7 @@ def partition(*sides: Iterable[int], at: Time = 0, until: Time | None = None) ->
 
 def as_table(fault: Fault) -> Fault:
     """Returns a fault in the form of scenario files, with a duration instead of an end time."""
-    fault = {**fault, "at": as_text(fault["at"])}
+    fault = {**fault, "at": as_text(fault.get("at", 0))}
     if (until := fault.pop("until", None)) is not None:
         if "for" in fault:
             raise PeerglassError(f"{fault['kind']} fault has both `until` and `for`: remove one")

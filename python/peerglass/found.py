@@ -77,6 +77,8 @@ class Found:
         verdict = "no violation found; searched only" if self.gaps else "no law is broken in"
         lines = [f"{verdict} {covered}", f"assumed: {self.assumed}"]
         lines += [f"the search is incomplete: {gap}" for gap in self.gaps]
+        if not self._answer.get("has_laws", True):
+            lines.append("no laws were given: the search looked only for exceptions in handlers")
         if self._is_untried:
             lines.append("the `at_rest` laws were never evaluated: no run becomes quiescent")
         return "\n".join(lines)

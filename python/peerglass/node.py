@@ -13,7 +13,7 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Self, TypeVar
 
-from peerglass import _classes, _native, slips, values
+from peerglass import _classes, _native, _values, slips
 from peerglass._native import Peer, PeerglassError
 from peerglass.protocol import Event, Protocol, survivors
 
@@ -170,7 +170,7 @@ class Node:
         join: Callable[[Any], Any]
         if isinstance(value, enum.Enum):
             return value
-        if shape := values.shape_of(value.__class__):
+        if shape := _values.shape_of(value.__class__):
             try:
                 parts, join = shape.split(value), shape.join
             except ValueError:

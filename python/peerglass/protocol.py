@@ -7,7 +7,7 @@ import inspect
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast, dataclass_transform
 
-from peerglass import _native, values
+from peerglass import _native, _values
 from peerglass._arguments import peer_number
 from peerglass._native import Context, Peer, PeerglassError
 
@@ -37,7 +37,7 @@ def message(cls: type[T]) -> type[T]:
     parameters = inspect.signature(made).parameters.values()
     positional = tuple(p.name for p in parameters if p.kind is p.POSITIONAL_OR_KEYWORD)
     is_plain = positional == fields and not hasattr(made, "__post_init__")
-    codec = None if is_plain else values.MessageCodec(made, fields)
+    codec = None if is_plain else _values.MessageCodec(made, fields)
     made.__peerglass_message__ = _native.Message(made, fields, codec)
     MESSAGES[made.__name__] = made
     return made
@@ -48,7 +48,7 @@ def messages_of(protocol: type[Protocol]) -> list[_native.Message]:
 
     Only names are sent, and other protocols in this process may use the same ones.
     """
-    return values.visible_to(protocol, MESSAGES.values())
+    return _values.visible_to(protocol, MESSAGES.values())
 
 
 class Protocol:
@@ -117,7 +117,7 @@ class SeenPeer:
     """A peer as invariants see it.
 
     `state` is its protocol instance, `up` whether it is running, and `events` what it has emitted
-    so far.
+    so far. It prints and compares as its `Peer`.
     """
 
     def __init__(self, peer: Peer, state: Any, up: bool, events: Sequence[Event]) -> None:
@@ -125,6 +125,12 @@ class SeenPeer:
         self.state = state
         self.up = up
         self.events = events
+
+    def __eq__(self, other: object) -> bool:
+        return self.peer == other
+
+    def __hash__(self) -> int:
+        return hash(self.peer)
 
     def __repr__(self) -> str:
         return repr(self.peer)

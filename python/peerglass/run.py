@@ -74,7 +74,7 @@ class Run:
 
     @property
     def rested(self) -> bool | None:
-        """Whether the simulation ended at rest; `None` if it had no `at_rest` laws to evaluate."""
+        """Whether the simulation ended at rest; `None` unless it had to evaluate `at_rest` laws."""
         return self._outcome.rested
 
     @property

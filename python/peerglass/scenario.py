@@ -6,11 +6,12 @@ import copy
 import difflib
 import tempfile
 import tomllib
+import warnings
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Self
 
-from peerglass import _arguments, _classes, _native, discovery, slips
+from peerglass import _arguments, _classes, _native, discovery, show, slips
 from peerglass._native import PeerglassError
 from peerglass._outcome import Outcome, Setup
 from peerglass.faults import Fault, as_table
@@ -25,7 +26,7 @@ from peerglass.units import as_text, nanoseconds
 KINDS = ("lost", "copied", "crash", "early")
 """The faults that the model checker can inject."""
 
-PYTHON_KEYS = ("parameters", "classes", "every_event")
+PYTHON_KEYS = ("parameters", "classes", "every_event", "simulate_at_rest")
 """The keys that only a scenario about a `Protocol` class has, and no scenario file."""
 
 
@@ -34,12 +35,13 @@ class Scenario:
 
     Keyword arguments are the keys of a scenario file (docs/scenarios.md), with dicts for tables.
     `about` is a title, or a `Protocol` subclass for the peers to run. `laws` lists invariants.
-    With a class, `asks` schedules commands, and `at_rest` lists conditions that must hold once
-    the run is quiescent. These keys also need a class:
+    With a class, `asks` schedules commands, and `at_rest` lists conditions that `check` evaluates
+    once a run is quiescent. These keys also need a class:
 
     - `parameters` overrides its class attributes: `{"rounds": 2}`.
     - `classes` makes a peer, several peers or a group run another class: `{3: Traitor}`.
     - `every_event=True` makes simulations check `laws` after every event, not 21 times a run.
+    - `simulate_at_rest=True` makes simulations evaluate `at_rest` too, at their end.
 
     >>> base = Scenario(peers=20, duration="20 s", network={"loss": 0.0})
     >>> lossy = base.but({"network.loss": 0.2})
@@ -57,9 +59,14 @@ class Scenario:
         faults: Iterable[Fault] = (),
         **keys: Any,
     ) -> None:
-        if not isinstance(about, str):
-            slips.refuse(about)
         self._protocol = None if isinstance(about, str) else about
+        if isinstance(about, str) and isinstance(keys.get("protocol"), type):
+            self._protocol = keys.pop("protocol")
+        if self._protocol is not None:
+            slips.refuse(self._protocol)
+        elif "protocol" not in keys and about in _native.protocol_names():
+            text = f"{about!r} is only the title: pass protocol={about!r} to run that protocol"
+            warnings.warn(text, stacklevel=2)
         title = about if isinstance(about, str) else about.__name__
         self._keys: dict[str, Any] = {"title": title, **copy.deepcopy(keys)}
         if faults := _several(faults, dict):
@@ -159,6 +166,7 @@ class Scenario:
             is_discovery = discovery.is_discovery(self._protocol)
             unused = keys | {"workload": None} if is_discovery else keys
             _arguments.refuse_for_own_protocol(unused, self._laws + self._at_rest)
+            _arguments.refuse_other_asks(self._asks)
             asked = [
                 {"kind": "ask", "count": 1, "from": as_text(ask.at), "who": {"peers": [ask.peer]}}
                 for ask in self._asks
@@ -198,7 +206,7 @@ class Scenario:
 
         An exception in a handler ends the run and propagates with its traceback. An invariant
         violation raises `LawBroken`. An unmet expectation (`expect`) issues a warning, and is
-        listed in `Run.unmet`. A run with `at_rest` laws that does not end at rest also warns.
+        listed in `Run.unmet`. With `simulate_at_rest`, a run that does not end at rest also warns.
         """
         scenario = self._for_one_run(faults)
         if intercept is not None or self._native_laws:
@@ -215,7 +223,7 @@ class Scenario:
         holder = None if folder else tempfile.TemporaryDirectory(prefix="peerglass-")
         where = Path(folder) if folder else Path(holder.name if holder else ".")
         with shown("simulating", progress) as tell:
-            text, file, protocol = scenario.told(seed)
+            text, file, protocol = scenario._for_engine(seed)
             outcome = protocol.outcome if protocol else Outcome()
             try:
                 broken = _native.simulate(
@@ -277,7 +285,7 @@ class Scenario:
             why = "one run has no variants; use pg.Experiment"
             _arguments.warn_of_unused(self._keys, _arguments.NOT_SIMULATED, why, stacklevel=4)
         if self._keys.get("expect"):
-            _native.check_expected(*scenario.told())
+            _native.check_expected(*scenario._for_engine())
         return scenario
 
     @property
@@ -314,8 +322,9 @@ class Scenario:
             near = difflib.get_close_matches(unknown, KINDS, 1)
             hint = f"did you mean `{near[0]}`?" if near else f"choose from {', '.join(KINDS)}"
             raise PeerglassError(f"unknown fault kind `{unknown}`: {hint}")
-        text, file, protocol = self.told()
+        text, file, protocol = self._for_engine()
         assert protocol is not None
+        protocol = protocol._replace(at_rest=list(self._at_rest))
         _native.check_scenario(text, file, protocol)
         why = "`check` chooses its own faults and measures nothing; `simulate` uses this key"
         _arguments.warn_of_unused(self._keys, _arguments.NOT_CHECKED, why)
@@ -345,9 +354,12 @@ class Scenario:
             if isinstance(raised, Exception) and answer["path"]:  # not Ctrl-C
                 raised.add_note("\n".join(["after", *in_lines(answer["path"])]))
             has_crashed = any(event["what"] == "crash" for event in answer["path"])
-            if has_crashed and isinstance(raised, AttributeError):
+            notes = getattr(raised, "__notes__", ())
+            is_of_law = not any(note.startswith("raised in") for note in notes)
+            if has_crashed and is_of_law and isinstance(raised, AttributeError):
                 raised.add_note("a crashed peer keeps only `survives`: check `peer.up` in the law")
             raise raised
+        answer["has_laws"] = bool(self._laws or self._at_rest)
         return Found(answer, has_rest_laws=bool(self._at_rest))
 
     @property
@@ -355,7 +367,15 @@ class Scenario:
         """The user-defined protocol class, or `None` for a built-in protocol."""
         return self._protocol
 
-    def told(self, seed: int | None = None) -> tuple[str, Path, Setup | None]:
+    def told(self) -> tuple[str, Path, _native.NativeProtocol | None]:
+        """Returns the text, the file, and the class with its commands, `survives` and laws."""
+        if self._protocol is None:
+            return self.to_toml(), self._file, None
+        commands = [copy.deepcopy(ask.command) for ask in self._asks]
+        own = self._protocol, commands, survivors(self._protocol), list(self._laws)
+        return self.to_toml(), self._file, own
+
+    def _for_engine(self, seed: int | None = None) -> tuple[str, Path, Setup | None]:
         """Returns the engine's input for one run: the scenario's text, its file, and the protocol.
 
         `seed` decides who is in a random group; the default is the scenario's own.
@@ -375,8 +395,9 @@ class Scenario:
             # A handler may mutate a command, which must not affect other runs.
             commands=[copy.deepcopy(command) for command in originals],
             laws=list(self._laws),
-            at_rest=list(self._at_rest),
+            at_rest=list(self._at_rest) if self._keys.get("simulate_at_rest") else [],
             every_event=bool(self._keys.get("every_event")),
+            shows_attributes=show._shows_attributes,
             outcome=Outcome(originals),
         )
         peers = _classes.by_peer(

@@ -1,29 +1,27 @@
 """The fields of a peer's state that records keep and replays draw.
 
-A protocol shows its public attributes, unless one of its methods is marked with `@shows`. The mark
-is a decorator rather than a reserved name, so a protocol may call its own methods anything.
+A simulated protocol shows its public attributes, unless one of its methods is marked with `@shows`.
+The mark is a decorator rather than a reserved name, so a protocol may name its methods freely.
 """
 
 from __future__ import annotations
 
-import enum
 import functools
 import operator
 from collections.abc import Callable, Iterable
 from typing import Any, TypeVar, cast
 
-from peerglass._native import Peer, PeerglassError, as_text, attributes_of
+from peerglass._native import Peer, PeerglassError, as_text
+
+__all__ = ["Show", "shows"]
 
 Hook = TypeVar("Hook", bound=Callable[[Any, "Show"], None])
 
 Field = tuple[str, str, str, Any]
 """A field for the engine: its kind, name and part, and its contents."""
 
-MOST_ATTRIBUTES = 32
-"""How many attributes a protocol without a hook shows."""
-
-LONGEST_ROLE = 32
-"""Maximum characters of an attribute `role` that gives a peer its colour."""
+_shows_attributes = True
+"""Whether a protocol without `@shows` shows its attributes. The grader turns it off."""
 
 
 class Show:
@@ -49,6 +47,8 @@ class Show:
         `None` leaves a gap. The whole row is recorded when it changes, so show only the end of a
         long one.
         """
+        if isinstance(solid, Iterable):
+            raise PeerglassError(f"`solid` of `{name}` is {solid!r}: pass how many cells are solid")
         cells = [
             ("" if label is None else as_text(label), bool(solid is None or index < solid))
             for index, label in enumerate(labels)
@@ -69,9 +69,10 @@ class Show:
         above = None if parent is None else as_text(parent)
         self._add("tree", name, as_text(node), (above, as_text(node if label is None else label)))
 
-    def countdown(self, name: str, due: float) -> None:
-        """Shows a timer that fires at `due` on the peer's clock, as in `cx.now + 2`."""
-        self._add("countdown", name, "", float(due))
+    def countdown(self, name: str, due: float | None) -> None:
+        """Shows a timer that fires at `due` on the peer's clock: `cx.now + 2`, or `None` if off."""
+        if due is not None:
+            self._add("countdown", name, "", float(due))
 
     def _add(self, kind: str, name: str, part: str, contents: Any) -> None:
         name = as_text(name)
@@ -92,8 +93,6 @@ def shows(method: Hook) -> Hook:
     ...     @shows
     ...     def show(self, show):
     ...         show.value("term", self.term)
-    >>> fields_of(Server())
-    [('value', 'term', '', '3')]
     """
     return cast("Hook", _Marked(method))
 
@@ -112,18 +111,9 @@ class _Marked:
 
 def _call_hook(peer: object, name: str) -> list[Field]:
     show = Show()
-    getattr(peer, name)(show)
+    if getattr(peer, name)(show) is not None and not show._fields:
+        raise PeerglassError(
+            f"`{name}` is marked with @shows, but returns its fields: call methods of its "
+            'argument, as in show.value("term", self.term)'
+        )
     return list(show._fields.values())
-
-
-def fields_of(peer: Any) -> list[Field]:
-    """Returns the fields that a peer shows now."""
-    if hasattr(type(peer), "__peerglass_show__"):
-        return peer.__peerglass_show__()
-    fields: list[Field] = []
-    for name, value in attributes_of(peer)[:MOST_ATTRIBUTES]:
-        text = as_text(value)
-        is_word = name == "role" and isinstance(value, str | enum.Enum)
-        kind = "role" if is_word and 0 < len(text) <= LONGEST_ROLE else "value"
-        fields.append((kind, name, "", text))
-    return fields

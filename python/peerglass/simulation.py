@@ -57,7 +57,7 @@ class Simulation:
         actions = _checked(actions, intercept)
         holder = None if folder else tempfile.TemporaryDirectory(prefix="peerglass-")
         self._folder = Path(folder or (holder.name if holder else "."))
-        text, file, setup = scenario.told(seed)
+        text, file, setup = scenario._for_engine(seed)
         self._native = _native.Stepper(
             text,
             file,

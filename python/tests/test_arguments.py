@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import peerglass as pg
 import pytest
@@ -93,3 +94,26 @@ def test_only_the_scenario_of_an_earlier_run_is_replaced(tmp_path: Path) -> None
         pg.Scenario.from_file(file).simulate(folder=tmp_path)
     PINGS.simulate(folder=tmp_path)
     assert file.read_text() == own
+
+
+def test_the_name_of_a_protocol_as_a_title_is_warned_of() -> None:
+    with pytest.warns(UserWarning, match="only the title: pass protocol='raft'"):
+        pg.Scenario("raft", peers=5)
+
+
+def test_a_titled_scenario_takes_a_class() -> None:
+    lab = pg.Scenario("a title", protocol=pg.Protocol, peers=1, asks=pg.ask(0, "go"))
+    assert (lab.title, lab.protocol, len(lab.simulate().history)) == ("a title", pg.Protocol, 1)
+
+
+@pytest.mark.parametrize(
+    ("keys", "says"),
+    [
+        ({"asks": [(0, "x")]}, r"write pg\.ask"),
+        ({"fifo": True}, "`fifo` is a key of `model`"),
+        ({"duration": 5}, r"of `to_toml\(\)` is: duration = 5"),
+    ],
+)
+def test_a_mistake_names_the_argument(keys: dict[str, Any], says: str) -> None:
+    with pytest.raises(pg.PeerglassError, match=says):
+        pg.Scenario(pg.Protocol, peers=1, **keys).simulate()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import shutil
 import zipfile
 from pathlib import Path
 
@@ -132,3 +133,25 @@ def test_copies_of_the_reference_are_not_handed_out(tmp_path: Path) -> None:
     for pack in (layout.handout, _notebook.write):
         with pytest.raises(PeerglassError, match=says):
             pack(task, tmp_path / "again")
+
+
+def test_grading_records_no_attributes(tmp_path: Path) -> None:
+    folder = shutil.copytree(layout.TASKS / "blank", tmp_path / "blank")
+    (folder / "test_open.py").write_text(
+        """
+import peerglass as pg
+from solution import Echo
+
+class Own(pg.Protocol):
+    def start(self, cx): self.count = 0
+
+def test_records():
+    for protocol in (Echo, Own):
+        run = pg.Scenario(protocol, peers=1).simulate()
+        assert run.states[0].count == 0 and not run.count("kind == step")
+"""
+    )
+    task = Task(folder)
+    test = [test.name for test in task.tests()].index("test_records")
+    source = ECHO.format("pass") + "    def start(self, cx): self.count = 0"
+    assert graded(task, tmp_path, source, test).says == ""

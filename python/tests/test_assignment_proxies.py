@@ -162,6 +162,7 @@ def both(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Compare]:
     (tmp_path / "shared_helper.py").write_text(HELPER)
     (tmp_path / "solution.py").write_text(SOLUTION)
     monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr("peerglass.show._shows_attributes", False)  # as the grader does
     pipe = subprocess.PIPE
     serve = f"import os, sys; os.chdir({str(tmp_path)!r}); sys.path.insert(0, '.')" + SERVE
     with subprocess.Popen([sys.executable, "-c", serve], stdin=pipe, stdout=pipe) as process:
@@ -257,7 +258,7 @@ def test_homework_features_give_the_same_results(both: Compare) -> None:
 
         parameters = {"greeting": "HI", "spell": lambda text: text.lower()}
         lab = scenario(solution.Drawn, parameters=parameters, classes={2: Liar}, at_rest=[greeted])
-        run, found = lab.simulate(), lab.check(0)
+        run, found = lab.but(simulate_at_rest=True).simulate(), lab.check(0)
         assert run.rested and not found and run.history[0].result == (1, "hi")
         return [*run.rows(), found.states, list(run.states[1].table)]
 

@@ -26,12 +26,14 @@ from homework import (
 
 def mutex(protocol: type[Mutex], peers: int = 3, **more: Any) -> pg.Scenario:
     asks = [pg.ask(peer, "enter", at="1.2 s") for peer in range(peers)]
-    laws = {"laws": [at_most_one_inside], "at_rest": [all_served]}
+    laws = {"laws": [at_most_one_inside], "at_rest": [all_served], "simulate_at_rest": True}
     return pg.Scenario(protocol, peers=peers, asks=asks, **(laws | more))
 
 
 def generals(peers: int, **more: Any) -> pg.Scenario:
-    return pg.Scenario(General, peers=peers, asks=pg.ask(0, "attack"), **more)
+    return pg.Scenario(
+        General, peers=peers, asks=pg.ask(0, "attack"), simulate_at_rest=True, **more
+    )
 
 
 def traitors(run: pg.Run) -> set[int]:
@@ -113,8 +115,9 @@ def test_a_run_that_is_not_at_rest_says_so(changes: dict[str, Any], why: str) ->
 
 
 def test_the_timers_of_a_peer_that_stays_down_do_not_prevent_rest() -> None:
+    lab = mutex(Mutex, 2, parameters={"hold": 100}, model={"permanent_crashes": True})
     with pytest.raises(pg.LawBroken, match="p1 still waits"):
-        mutex(Mutex, 2, parameters={"hold": 100}).simulate(faults=[pg.crash(0, at="5 s")])
+        lab.simulate(faults=[pg.crash(0, at="5 s")])
 
 
 def test_asks_have_the_same_numbers_in_the_checker() -> None:
@@ -122,7 +125,7 @@ def test_asks_have_the_same_numbers_in_the_checker() -> None:
         assert [peer.events[-1].ask for peer in world.peers] == [2, 1]
 
     asks = [pg.ask(1, "enter", at="9 s"), pg.ask(0, "enter", at="1 s")]
-    lab = pg.Scenario(Mutex, peers=2, asks=asks, at_rest=[numbered])
+    lab = pg.Scenario(Mutex, peers=2, asks=asks, at_rest=[numbered], simulate_at_rest=True)
     assert lab.simulate().rested and not lab.check(0)
 
 
@@ -221,10 +224,8 @@ def test_a_group_has_the_same_members_for_classes_and_faults() -> None:
     lab = generals(9, group=[{"name": "bad", "count": 3}], classes={"bad": Traitor})
     run = lab.simulate(5, faults=[{"kind": "crash", "at": "20 s", "who": "bad"}])
     assert traitors(run) == {row["peer"] for row in run.rows("kind == down")}
-    shown = [row for row in run.rows("kind == step") if row["fields"]["field"] == "class"]
-    assert {(row["peer"], row["fields"]["value"]) for row in shown} == {
-        (peer, "Traitor") for peer in traitors(run)
-    }
+    shown = [row for row in run.rows("type == role") if row["fields"]["field"] == "class"]
+    assert {row["peer"] for row in shown} == traitors(run)
 
 
 def test_the_checker_tries_every_lie() -> None:

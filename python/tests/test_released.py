@@ -157,3 +157,18 @@ def test_stored_assignments_grade_as_they_did(task: str, solution: str, tmp_path
     released = json.loads((SAMPLES / f"assignments/{task}.json").read_text())["tests"]
     assert [test["nodeid"] for test in tests] == [test["nodeid"] for test in released]
     assert all(test["outcome"] == "passed" for test in tests) == (solution != "solution.py")
+
+
+def test_told_gives_the_class_with_its_commands_survivors_and_laws() -> None:
+    class Keeps(pg.Protocol):
+        survives = ("log",)
+
+        def start(self, cx: pg.Context) -> None:
+            self.log = 0
+
+    def law(world: pg.World) -> None:
+        assert world.peers
+
+    lab = pg.Scenario(Keeps, peers=1, asks=[pg.ask(0, "go")], laws=[law])
+    assert lab.told() == (lab.to_toml(), Path("scenario.toml"), (Keeps, ["go"], ["log"], [law]))
+    assert pg.Scenario(peers=2).told()[2] is None

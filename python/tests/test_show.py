@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import dataclasses
 import enum
 import os
@@ -11,6 +12,7 @@ import threading
 import traceback
 from collections import Counter, deque
 from fractions import Fraction
+from pathlib import Path
 from typing import Any, NamedTuple
 
 import peerglass as pg
@@ -124,6 +126,7 @@ class Server(pg.Protocol):
         show.bucket("table", 0, {pg.Peer(8), 1}, capacity=3)
         show.tree_node("chain", "b", parent="a")
         show.countdown("timeout", self.due)
+        show.countdown("stopped", None)
 
 
 def test_a_hook_shows_six_kinds_and_only_changes_are_recorded() -> None:
@@ -173,6 +176,8 @@ def test_the_hook_is_not_called_unless_contents_are_recorded(capture: str) -> No
     [
         (lambda self, show: [show.value("a", 1), show.role("a", "b")], "`a` is shown twice"),
         (lambda self, show: show.countdown("a", -1), "countdown `a` is due at -1"),
+        (lambda self, show: show.cells("a", [1], solid=[True]), "pass how many cells"),
+        (lambda self, show: {"a": 1}, "returns its fields"),
     ],
 )
 def test_an_invalid_field_is_refused(draw: Any, says: str) -> None:
@@ -198,3 +203,84 @@ def test_a_step_takes_any_value_and_changes_nothing_else() -> None:
     assert replay.operations.dicts() == []
     assert ", because it is first" in replay.at(0).notes[0]["text"]
     assert lab.simulate(capture="off").states[1].draw == run.states[1].draw
+
+
+def test_a_change_inside_an_unchanged_attribute_is_recorded() -> None:
+    class Changes(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            self.log: list[int] = []
+            self.fixed, self.pair, self.flag = (1, "a"), (0, self.log), 1
+
+        def on_command(self, command: None, cx: pg.Context) -> None:
+            self.log.append(7)
+            self.flag = True
+
+    later = [field["value"] for _, field in shown(Changes, asks=pg.ask(0, None))[4:]]
+    assert later == ["[7]", "(0, [7])", "True"]
+
+
+def test_what_lies_beyond_the_end_of_the_line_is_not_visited() -> None:
+    visited: list[object] = []
+
+    class Counted:
+        def __index__(self) -> int:
+            visited.append(self)
+            return 10**15
+
+    table = {key: [Counted() for _ in range(8)] for key in range(60)}
+    [(_, field)] = shown(holding(table=table))
+    assert len(field["value"]) == 201 and visited == table[0] + table[1]
+
+
+def test_keys_with_the_same_text_are_shown_in_one_order() -> None:
+    one, other = ({object(): value for value in order} for order in ([1, 2], [2, 1]))
+    assert shown(holding(x=one)) == shown(holding(x=other))
+
+
+def test_a_node_records_only_what_a_hook_lists(tmp_path: Path) -> None:
+    async def fields(protocol: type[pg.Protocol]) -> set[str]:
+        class Started(protocol):
+            def on_command(self, command: None, cx: pg.Context) -> None:
+                self.key = "secret"
+                cx.emit("ready")
+
+        async with pg.Node(Started, record=tmp_path / protocol.__name__) as node:
+            await node.ask(None)
+            await anext(node.events())
+        rows = list(pg.open(tmp_path / protocol.__name__).rows())
+        assert "ready" in str(rows) and "secret" not in str(rows)
+        return {row.get("fields", {}).get("field") for row in rows} - {None}
+
+    assert asyncio.run(fields(pg.Protocol)) == set()
+    assert "log" in asyncio.run(fields(Server))
+
+
+@pytest.mark.parametrize(
+    ("other", "caption"),
+    [(holding(), "Holds"), (holding(role="idle"), "Holds: idle"), (Server, "Server: LEADER")],
+)
+def test_a_peer_of_another_class_is_captioned_with_it(other: Any, caption: str) -> None:
+    run = pg.Scenario(holding(role="idle"), peers=2, classes={1: other}).simulate()
+    roles = list(run.rows("type == role"))
+    first = {row["peer"]: row["fields"]["value"] for row in reversed(roles)}
+    assert first == {0: "idle", 1: caption}
+
+
+def test_a_short_immutable_timer_is_recorded_with_its_value() -> None:
+    class Timers(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            for delay, timer in enumerate(["retry", ("ping", 2), None, [1], "é" * 14], 1):
+                cx.wake_in(delay, timer)
+
+    rows = pg.Scenario(Timers, peers=1).simulate().rows("kind == timer")
+    values = [row.get("fields", {}).get("value") for row in rows]
+    assert values == ["retry", "('ping', 2)", None, None, None]
+
+
+def test_a_nested_message_is_recorded_with_the_names_of_its_fields() -> None:
+    class Tells(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            cx.emit("found", result=pg.Holders([cx.me], 4))
+
+    [row] = pg.Scenario(Tells, peers=1).simulate().rows("kind == event")
+    assert row["fields"] == {"result": "Holders(peers=[p0], hops=4)"}

@@ -250,7 +250,9 @@ def test_a_refused_call_leaves_the_run_unchanged(act: Any, says: str) -> None:
 
 
 def test_a_refused_python_ask_takes_no_number() -> None:
-    sim = pg.Scenario(PingPong, peers=2, at_rest=[lambda world: None]).start()
+    sim = pg.Scenario(
+        PingPong, peers=2, at_rest=[lambda world: None], simulate_at_rest=True
+    ).start()
     with pytest.raises(pg.PeerglassError, match="peer 5"):
         sim.ask(5, pg.Peer(0))
     sim.ask(0, pg.Peer(1))

@@ -15,9 +15,9 @@ pub struct Model {
     /// Whether the messages from one peer to another arrive in the order of sending. They can still
     /// be lost or duplicated; a duplicate follows its original directly.
     pub fifo: bool,
-    /// Whether a crashed peer stays down (crash-stop). A search also lets its messages in flight be
-    /// lost without a further surprise, as if it had crashed before it sent them: any of them, or
-    /// on a FIFO link the last ones.
+    /// Whether a crashed peer stays down (crash-stop). A search then takes links to be reliable only
+    /// between correct peers: whichever handler sent them, any of a crashed peer's messages in flight
+    /// can be lost without a further surprise, or with `fifo` the last ones of each link.
     pub permanent_crashes: bool,
 }
 

@@ -375,10 +375,13 @@ impl<S: System> Search<'_, '_, S> {
         number: u32,
         next: &mut Vec<Waiting>,
     ) -> Result<Option<String>, S::Error> {
-        if self.judged.insert(row.peers_key())
-            && let Some(says) = (self.always)(&self.world.views(row))?
-        {
-            return Ok(Some(says));
+        if self.judged.insert(row.peers_key()) {
+            let (world, views) = (&self.world, self.world.views(row));
+            let asked = |peer: usize| world.local(row.peers[peer]).asked;
+            world.system.check_answers(&views, &asked)?;
+            if let Some(says) = (self.always)(&views)? {
+                return Ok(Some(says));
+            }
         }
         if let Some(gap) = self.world.excess(row) {
             self.world.gaps.insert(gap);

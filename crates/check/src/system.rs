@@ -80,6 +80,17 @@ pub trait System {
         }])
     }
 
+    /// Fails if a peer has answered an ask that was not made. `asked` returns how many asks a
+    /// peer's application has made, which a handler of another peer cannot know.
+    #[doc(hidden)]
+    fn check_answers(
+        &self,
+        _peers: &[View<'_, Self>],
+        _asked: &dyn Fn(usize) -> usize,
+    ) -> Result<(), Self::Error> {
+        Ok(())
+    }
+
     /// What is left of `state` after a crash.
     fn survivor(
         &self,

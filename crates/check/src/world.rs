@@ -211,10 +211,14 @@ impl<'s, S: System> World<'s, S> {
             .collect()
     }
 
-    /// Returns whether a peer has missed an ask while it was down.
+    /// Returns whether a peer has missed an ask while it was down, or has crashed for good before
+    /// its last one.
     pub(crate) fn has_missed_ask(&self, row: &Row) -> bool {
-        let mut locals = row.peers.iter().map(|number| self.local(*number));
-        locals.any(|local| local.has_missed_ask)
+        row.peers.iter().enumerate().any(|(peer, number)| {
+            let local = self.local(*number);
+            let is_gone = self.model.permanent_crashes && !local.up;
+            local.has_missed_ask || (is_gone && local.asked < self.system.asks(peer))
+        })
     }
 
     /// Returns the size limit that a state exceeds, if any.
@@ -308,7 +312,7 @@ impl<'s, S: System> World<'s, S> {
         all
     }
 
-    /// Returns whether a packet may never have left its sender, which has crashed for good.
+    /// Returns whether a packet may be lost with its sender, which has crashed for good.
     fn can_be_cut_off(&self, row: &Row, number: u32) -> bool {
         self.model.permanent_crashes && {
             let packet = self.packet(number);

@@ -3,7 +3,7 @@
 mod handlers;
 mod probes;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -31,6 +31,8 @@ pub(crate) struct Students {
     reads_clock: bool,
     /// Whether the class overrides `on_unreachable`.
     handles_unreachable: bool,
+    /// Whether a handler has called `cx.done`. Otherwise an event `done` is the protocol's own.
+    has_ended_asks: Cell<bool>,
     /// The gaps that only Python code can have, in words.
     gaps: RefCell<BTreeSet<String>>,
 }
@@ -87,6 +89,7 @@ pub(crate) fn search<'py>(
         shown: RefCell::new(Some(Shown::new())),
         reads_clock: false,
         handles_unreachable: class.classes(py).iter().any(overrides),
+        has_ended_asks: Cell::new(false),
         gaps: RefCell::default(),
     };
     let mut limits = Limits {

@@ -23,6 +23,7 @@ pub(crate) struct Setup {
     laws: Vec<Py<PyAny>>,
     at_rest: Vec<Py<PyAny>>,
     every_event: bool,
+    shows_attributes: bool,
     outcome: Option<Py<PyAny>>,
 }
 
@@ -45,6 +46,8 @@ pub(crate) struct Class {
     pub(crate) at_rest: Vec<Py<PyAny>>,
     /// Whether a simulation checks `laws` after every event.
     pub(crate) every_event: bool,
+    /// Whether a class without `@shows` shows its attributes. On a node they may hold secrets.
+    pub(crate) shows_attributes: bool,
     pub(crate) ledger: Ledger,
     /// What names of messages mean in it.
     pub(crate) messages: Known,
@@ -99,6 +102,7 @@ impl Class {
             laws: setup.laws,
             at_rest: setup.at_rest,
             every_event: setup.every_event,
+            shows_attributes: setup.shows_attributes,
             ..Self::bare(setup.main, messages)
         }))
     }
@@ -133,6 +137,7 @@ impl Class {
             laws: Vec::new(),
             at_rest: Vec::new(),
             every_event: false,
+            shows_attributes: false,
             ledger: Ledger::default(),
             messages,
             raised: Mutex::new(None),
@@ -199,10 +204,22 @@ impl Class {
         self.added.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns whether a handler may end the ask with this number. A node cannot know: the ask may
-    /// have been made on another node, or before a restart.
+    /// Returns whether the run has an ask with this number. A node cannot know: the ask may have
+    /// been made on another node, or before a restart.
     pub(crate) fn is_ask(&self, number: u32) -> bool {
         self.real.is_some() || self.ledger.is_ask(number)
+    }
+
+    /// Notes that the ask with this number has reached a handler.
+    pub(crate) fn note_issued(&self, number: u32) {
+        if self.real.is_none() {
+            self.ledger.issued().insert(number);
+        }
+    }
+
+    /// Returns whether the ask with this number may have reached a handler.
+    pub(crate) fn is_issued(&self, number: u32) -> bool {
+        self.real.is_some() || self.ledger.issued().contains(&number)
     }
 
     /// The class with this number, if its scenario still runs.

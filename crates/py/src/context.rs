@@ -191,6 +191,10 @@ impl Context {
                 "{ask:?} is not the number of an ask: pass what `cx.ask` was in on_command"
             )));
         };
+        // A search runs each handler once for many states, so it tests this in the states.
+        if matches!(self.dice, Dice::Thrown(_)) && !self.class.is_issued(number) {
+            return Err(not_issued(number));
+        }
         let result = result.map_or(Ok(Data::None), |result| Data::of(&result, "the result"))?;
         self.note(Deed::Done(number, result))
     }
@@ -237,6 +241,13 @@ impl Context {
             }
         }
     }
+}
+
+/// Returns the error for `cx.done` of an ask that the scenario has, but no peer has got.
+pub(crate) fn not_issued(ask: u32) -> PyErr {
+    PeerglassError::new_err(format!(
+        "ask {ask} cannot end before it has reached a peer: pass what `cx.ask` was in on_command"
+    ))
 }
 
 /// Lists the options of a choice. A set is sorted, because its own order differs between processes.

@@ -205,7 +205,7 @@ impl Data {
         };
         if !form.what.is_empty() {
             static WARN: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-            let warn = WARN.import(value.py(), "peerglass.values", "warn_of_base")?;
+            let warn = WARN.import(value.py(), "peerglass._values", "warn_of_base")?;
             warn.call1((value, form.what, base))?;
         }
         Ok(Some(data))
@@ -298,8 +298,12 @@ impl Data {
                 (Style::Member, [Data::Text(member)]) => format!("{}.{member}", shape.name),
                 (Style::Member, [Data::Int(flags)]) => format!("{}({flags})", shape.name),
                 _ => {
-                    let parts: Vec<Value> = parts.iter().map(Data::to_value).collect();
-                    format!("{}{parts:?}", shape.name)
+                    let fields = shape.fields.iter().zip(parts);
+                    let fields = fields.map(|(name, part)| match part {
+                        Data::Text(text) => format!("{name}='{text}'"),
+                        other => format!("{name}={}", other.to_value()),
+                    });
+                    format!("{}({})", shape.name, fields.collect::<Vec<_>>().join(", "))
                 }
             }),
             Data::Named(named) => Value::Text(named.name.clone()),

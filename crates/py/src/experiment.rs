@@ -17,9 +17,9 @@ use peerglass_lab::formula::Formula;
 use peerglass_lab::memory;
 use pyo3::prelude::*;
 
-use crate::class::{Class, Registered};
+use crate::class::{Class, Registered, Setup};
 use crate::error::{PeerglassError, raise};
-use crate::simulate::{PATIENCE, PythonProtocol, class_of, read};
+use crate::simulate::{PATIENCE, read};
 use crate::table::{Table, columns};
 
 /// A variant: its name, what was swept over, the scenario's text and file, and whose protocol.
@@ -28,7 +28,7 @@ type Told = (
     Vec<(String, String)>,
     String,
     PathBuf,
-    Option<PythonProtocol>,
+    Option<Setup>,
 );
 
 /// An experiment whose scenarios are read.
@@ -53,7 +53,7 @@ impl Experiment {
     ) -> PyResult<Self> {
         let (mut all, mut classes) = (Vec::new(), Vec::new());
         for (name, setting, text, file, protocol) in variants {
-            let class = protocol.map(class_of).transpose()?;
+            let class = protocol.map(Class::new).transpose()?;
             let (scenario, registered) = read(text, &file, class.as_ref())?;
             classes.extend(registered);
             all.push(Variant {

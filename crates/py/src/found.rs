@@ -18,6 +18,7 @@ use crate::class::Class;
 use crate::data::Data;
 use crate::error::raise;
 use crate::protocol::{Asked, Said, Told};
+use crate::show::{self, Attributes};
 use crate::subject::Wire;
 
 /// Between two events. The checker knows their order, and no times.
@@ -180,7 +181,7 @@ impl Run {
         let fields = |show: &mut Show<'_>| {
             listed = Python::attach(|py| {
                 let object = class.object(py, me.0, moment.after.as_ref())?;
-                crate::show::list(class, &object, show)
+                show::list(class, &object, &mut Attributes::default(), show)
             });
         };
         let record = |mut told| self.journal.note_step(now, me, cause, &mut told);

@@ -7,30 +7,34 @@ use peerglass_sim::laws::{Breach, Law, Verdict, View};
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
-use pyo3::types::{PyBool, PyList, PyTuple};
+use pyo3::types::{PyList, PyTuple};
 
 use crate::class::Class;
-use crate::data::Data;
+use crate::data::{Data, lasting};
 use crate::peer::Peer;
 use crate::protocol::{Student, Told};
+use crate::rest::{survivor, unrest};
+use crate::simulate::warn;
 
-type Simulated<'a> = View<'a, Student, Heard<Student>>;
+pub(crate) type Simulated<'a> = View<'a, Student, Heard<Student>>;
 
 /// A broken law: its name, and what it says.
 type Broken = Option<(String, String)>;
 
-/// The name of all functions together, as one law of the simulator.
-pub(crate) const NAME: &str = "python";
-/// What that law says.
-pub(crate) const SAYS: &str = "every function given as a law holds";
+/// What a violation says of a function in `laws`, and of one in `at_rest`.
+pub(crate) const ALWAYS: &str = "it must hold in every state";
+const AT_REST: &str = "it must hold once the run is at rest";
 
 /// Returns the breach of the function `law`, which says what is wrong.
 pub(crate) fn breach(law: &str, says: String) -> Breach {
     Breach::new(format!("`{law}` holds"), says)
 }
 
-/// The functions that a person gave as laws.
+/// The functions that a person gave as laws, which are one law of the simulator.
 pub(crate) struct Functions {
+    /// The name of the function that is broken, once one is, and what is said of it.
+    name: &'static str,
+    says: &'static str,
     every_event: bool,
     /// Each event as a `peerglass.Emission`, by its place in the run. Without this cache, checking
     /// after every event would convert each event once for every later one.
@@ -39,11 +43,11 @@ pub(crate) struct Functions {
 
 impl Law<Student, Heard<Student>> for Functions {
     fn name(&self) -> &'static str {
-        NAME
+        self.name
     }
 
     fn says(&self) -> &'static str {
-        SAYS
+        self.says
     }
 
     fn looks_after_every_event(&self) -> bool {
@@ -57,7 +61,10 @@ impl Law<Student, Heard<Student>> for Functions {
         }
         match Python::attach(|py| self.check(py, view)) {
             Ok(None) => Ok(()),
-            Ok(Some((law, says))) => Err(breach(&law, says)),
+            Ok(Some((law, says))) => {
+                self.name = lasting(&law);
+                Err(breach(&law, says))
+            }
             Err(error) => {
                 class.raise(error, || "in a law".to_owned());
                 Ok(())
@@ -69,27 +76,36 @@ impl Law<Student, Heard<Student>> for Functions {
 impl Functions {
     pub(crate) fn of(class: &Class) -> Self {
         Self {
+            name: "python",
+            says: ALWAYS,
             every_event: class.every_event,
             emissions: Vec::new(),
         }
     }
 
     fn check(&mut self, py: Python<'_>, view: &Simulated<'_>) -> PyResult<Broken> {
-        let (class, world) = (view.config(), self.world(py, view)?);
+        let (class, world) = (view.config(), self.world(py, view, false)?);
         let broken = judge(&class.laws, &world, &mut |_| ())?;
         if broken.is_some() || !view.is_end() || class.at_rest.is_empty() {
             return Ok(broken);
         }
-        let unrest = unrest(view);
+        let unrest = unrest(py, view);
         class.ledger.note_unrest(py, unrest.as_deref())?;
-        match unrest {
-            Some(_) => Ok(None),
-            None => judge(&class.at_rest, &world, &mut |_| ()),
+        if unrest.is_some() {
+            return Ok(None);
         }
+        self.says = AT_REST;
+        judge(&class.at_rest, &self.world(py, view, true)?, &mut |_| ())
     }
 
-    /// Returns the `World` of a simulation, which has a time and a timeline.
-    fn world<'py>(&mut self, py: Python<'py>, view: &Simulated<'_>) -> PyResult<Bound<'py, PyAny>> {
+    /// Returns the `World` of a simulation, which has a time and a timeline. If it `forgets`, a
+    /// peer that is down has only what survives, as in the model checker.
+    fn world<'py>(
+        &mut self,
+        py: Python<'py>,
+        view: &Simulated<'_>,
+        forgets: bool,
+    ) -> PyResult<Bound<'py, PyAny>> {
         let (mut peers, mut timeline) = (Vec::new(), Vec::new());
         for (peer, student) in view.peers() {
             let mut events = Vec::new();
@@ -98,8 +114,13 @@ impl Functions {
                 events.push(emission.getattr(intern!(py, "event"))?);
                 timeline.push((told.order, emission));
             }
-            let object = student.object();
-            let state = object.map(|object| copy(view.config(), peer.0, object.bind(py)));
+            let object = match student.object().map(|object| object.bind(py)) {
+                Some(object) if forgets && !view.alive(peer) => {
+                    Some(survivor(view.config(), peer.0, object)?)
+                }
+                object => object.cloned(),
+            };
+            let state = object.map(|object| copy(view.config(), peer.0, &object));
             peers.push(seen(py, peer.0, state, view.alive(peer), events)?);
         }
         timeline.sort_by_key(|(order, _)| *order);
@@ -135,35 +156,16 @@ impl Functions {
     }
 }
 
-/// Returns why a run that is over is not at rest, if it is not.
-fn unrest(view: &Simulated<'_>) -> Option<String> {
-    let class = view.config();
-    let missed = class.ledger.missed();
-    if missed > 0 {
-        return Some(format!(
-            "{missed} of its asks never reached a running peer: check their times"
-        ));
-    }
-    let longer = "raise `duration`, or let the protocol stop";
-    if view.in_flight() > 0 {
-        return Some(format!("a message is still in flight: {longer}"));
-    }
-    view.peers().find_map(|(peer, student)| {
-        if !view.has_joined(peer) {
-            return Some(format!("{peer} has not started yet: raise `duration`"));
-        }
-        let is_waiting = view.alive(peer) && student.has_timers();
-        is_waiting.then(|| format!("{peer} still has a timer: {longer}"))
-    })
-}
-
 /// A peer's object for laws to look at: what they do to it (`log.sort()`) must not reach the run.
 /// One that cannot be copied, because it holds a lock or a file, is shown as it is.
 fn copy(class: &Class, peer: u32, object: &Bound<'_, PyAny>) -> Py<PyAny> {
-    let attributes = object.getattr("__dict__");
-    let state = attributes.and_then(|attributes| Data::of_state(&attributes, "the state"));
-    let copy = state.and_then(|state| class.object(object.py(), peer, Some(&state)));
+    let copy = state_of(object).and_then(|state| class.object(object.py(), peer, Some(&state)));
     copy.unwrap_or_else(|_| object.clone()).unbind()
+}
+
+/// Returns the attributes of a peer's object, if they can be copied.
+pub(crate) fn state_of(object: &Bound<'_, PyAny>) -> PyResult<Data> {
+    Data::of_state(&object.getattr("__dict__")?, "the state")
 }
 
 /// A peer as laws in Python see it.
@@ -208,7 +210,7 @@ pub(crate) fn judge(
         if world.getattr(lacked)?.is_truthy()? {
             world.setattr(lacked, false)?;
             untimed(&name()?);
-        } else if let Some(says) = complaint(py, answer)? {
+        } else if let Some(says) = complaint(py, answer, &name)? {
             return Ok(Some((name()?, says)));
         }
     }
@@ -216,13 +218,23 @@ pub(crate) fn judge(
 }
 
 /// Returns what a law that answered so says is wrong, if anything.
-fn complaint(py: Python<'_>, answer: PyResult<Bound<'_, PyAny>>) -> PyResult<Option<String>> {
+fn complaint(
+    py: Python<'_>,
+    answer: PyResult<Bound<'_, PyAny>>,
+    name: &dyn Fn() -> PyResult<String>,
+) -> PyResult<Option<String>> {
     match answer {
-        // Who writes `return` for `assert` means the same.
-        Ok(answer) => {
-            let is_false = answer.cast::<PyBool>().is_ok_and(|held| !held.is_true());
-            Ok(is_false.then(|| "it returned False".to_owned()))
-        }
+        Ok(answer) if answer.is_none() => Ok(None),
+        // `return` in place of `assert` means the same, also with NumPy's booleans.
+        Ok(answer) => match answer.extract::<bool>() {
+            Ok(holds) => Ok((!holds).then(|| "it returned False".to_owned())),
+            // Not an error, because laws with such results have always passed.
+            Err(_) => {
+                let (name, kind) = (name()?, answer.get_type().name()?);
+                let why = "which counts as holding: use `assert`, or return True or False";
+                warn(&format!("the law `{name}` returned a `{kind}`, {why}")).map(|()| None)
+            }
+        },
         Err(error) if error.is_instance_of::<pyo3::exceptions::PyAssertionError>(py) => {
             let says = error.value(py).str()?.extract::<String>()?;
             Ok(Some(match says.is_empty() {

@@ -1,7 +1,8 @@
 //! [`Ledger`]: what one run of a Python protocol keeps across peers and their crashes.
 
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, PoisonError};
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -13,15 +14,17 @@ use crate::peer::Peer;
 /// The counters of a run, and the `Outcome` through which its results reach `Run`.
 #[derive(Default)]
 pub(crate) struct Ledger {
-    /// A `peerglass._outcome.Outcome`. Nodes and searches have none.
+    /// A `peerglass._outcome.Outcome`. Nodes have none.
     outcome: Option<Py<PyAny>>,
     peers: AtomicU32,
     /// `cx.peers`, which all handlers share.
     listed: Mutex<Option<Py<PyTuple>>>,
     /// The highest number that an ask has.
     asks: AtomicU32,
-    /// How many of the scenario's asks reached a handler.
-    handled: AtomicU32,
+    /// The asks of a simulation that have reached a handler.
+    issued: Mutex<BTreeSet<u32>>,
+    /// Whether a simulation's model has permanent crashes.
+    has_permanent_crashes: AtomicBool,
     events: AtomicU64,
 }
 
@@ -37,6 +40,14 @@ impl Ledger {
 
     pub(crate) fn set_peers(&self, count: u32) {
         self.peers.store(count, Relaxed);
+    }
+
+    pub(crate) fn set_permanent_crashes(&self, are_permanent: bool) {
+        self.has_permanent_crashes.store(are_permanent, Relaxed);
+    }
+
+    pub(crate) fn has_permanent_crashes(&self) -> bool {
+        self.has_permanent_crashes.load(Relaxed)
     }
 
     /// Returns all peers of the run.
@@ -71,14 +82,15 @@ impl Ledger {
         (1..=self.asks.load(Relaxed)).contains(&number)
     }
 
-    pub(crate) fn note_handled(&self) {
-        self.handled.fetch_add(1, Relaxed);
+    /// Returns the asks of a simulation that have reached a handler.
+    pub(crate) fn issued(&self) -> MutexGuard<'_, BTreeSet<u32>> {
+        self.issued.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns how many of a simulation's asks have not reached a handler.
     pub(crate) fn missed(&self) -> u32 {
-        let (asks, handled) = (self.asks.load(Relaxed), self.handled.load(Relaxed));
-        asks.saturating_sub(handled)
+        let asks = self.asks.load(Relaxed);
+        asks.saturating_sub(self.issued().len() as u32)
     }
 
     /// Returns the place of a new event in the order of all peers' events.

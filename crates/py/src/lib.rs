@@ -25,6 +25,7 @@ mod peer;
 mod protocol;
 mod recorded;
 mod replay;
+mod rest;
 mod runtime;
 mod scenario_file;
 mod show;
@@ -73,7 +74,9 @@ mod _native {
     #[pymodule_export]
     use super::scenario_file::move_scenario;
     #[pymodule_export]
-    use super::simulate::{check_expected, check_scenario, decode, scenario_to_toml, simulate};
+    use super::simulate::{
+        check_expected, check_scenario, decode, protocol_names, scenario_to_toml, simulate,
+    };
     #[pymodule_export]
     use super::stepping::{Packet, Stepper};
     #[pymodule_export]
@@ -81,7 +84,7 @@ mod _native {
     #[pymodule_export]
     use super::table::Table;
     #[pymodule_export]
-    use super::text::{as_field, as_text, attributes_of};
+    use super::text::{as_field, as_text};
     #[pymodule_export]
     use super::world::NetWorld;
 

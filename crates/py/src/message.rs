@@ -2,7 +2,7 @@
 //! names on the wire can mean.
 //!
 //! A class made with `@message` is the common case and needs no call into the package. Enums,
-//! dataclasses, named tuples and containers bring a codec from `peerglass/values.py`.
+//! dataclasses, named tuples and containers bring a codec from `peerglass/_values.py`.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -44,7 +44,7 @@ impl Shape {
     /// Returns the shape of `value`'s class, if it has one.
     pub(crate) fn of(value: &Bound<'_, PyAny>) -> PyResult<Option<Arc<Self>>> {
         static SHAPE_OF: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-        let shape_of = SHAPE_OF.import(value.py(), "peerglass.values", "shape_of")?;
+        let shape_of = SHAPE_OF.import(value.py(), "peerglass._values", "shape_of")?;
         let shape = shape_of.call1((value.get_type(),))?;
         let shape = shape.cast::<Message>().ok();
         Ok(shape.map(|shape| Arc::clone(&shape.get().0)))

@@ -5,7 +5,7 @@
 //! wants it. What a message says is copied on its way: peers share nothing.
 
 use std::collections::HashSet;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use peerglass_core::{Cx, Describe, Fields, Peer as Handle, Protocol, Rng, Saved, Show, Value};
@@ -20,7 +20,8 @@ use crate::data::{Data, lasting};
 use crate::error::raise;
 use crate::message::Style;
 use crate::peer::Peer;
-use crate::text::as_value;
+use crate::show::{self, Attributes};
+use crate::text::{Label, as_value, is_immutable};
 
 /// One peer of such a protocol.
 pub(crate) struct Student {
@@ -30,6 +31,7 @@ pub(crate) struct Student {
     free: Vec<u32>,
     /// What is on disk of each attribute that survives.
     saved: Vec<Vec<u8>>,
+    attributes: Mutex<Attributes>,
 }
 
 /// What one peer says to another.
@@ -41,8 +43,9 @@ pub(crate) struct Said {
     whole: Option<Arc<Py<PyAny>>>,
 }
 
+/// A timer's number, and its value if records show it.
 #[derive(Clone, Copy)]
-pub(crate) struct Timer(u32);
+pub(crate) struct Timer(u32, Option<Label>);
 
 /// Something that an application asks for.
 pub(crate) enum Asked {
@@ -97,6 +100,7 @@ impl Student {
             timers: Vec::new(),
             free: Vec::new(),
             saved: Vec::new(),
+            attributes: Mutex::default(),
         }
     }
 
@@ -104,9 +108,9 @@ impl Student {
         self.object.as_ref()
     }
 
-    /// Returns whether a timer that it set is still to fire.
-    pub(crate) fn has_timers(&self) -> bool {
-        self.timers.len() > self.free.len()
+    /// Returns the timers that are still to fire.
+    pub(crate) fn timers(&self) -> impl Iterator<Item = &Py<PyAny>> {
+        self.timers.iter().flatten()
     }
 
     /// Calls a handler and hands on what it wants done.
@@ -194,14 +198,23 @@ impl Student {
                     self.timers.push(None);
                     self.timers.len() as u32 - 1
                 });
+                let shown = cx.watched().then(|| label(&timer)).flatten();
                 self.timers[number as usize] = Some(timer);
-                cx.wake_in(delay, Timer(number));
+                cx.wake_in(delay, Timer(number, shown));
             }
             Deed::Tell(name, fields) => emit(Told::of(&name, fields), cx),
             Deed::Done(ask, result) => emit(Told::done(ask, result), cx),
             Deed::Step(step) => cx.step(cx.config().steps(), |_| step),
         }
     }
+}
+
+/// Returns a timer as records show it. A mutable one may be another by the time it fires.
+fn label(timer: &Py<PyAny>) -> Option<Label> {
+    Python::attach(|py| {
+        let timer = timer.bind(py);
+        (!timer.is_none() && is_immutable(timer)).then(|| Label::of(timer))?
+    })
 }
 
 fn emit(told: Told, cx: &mut Cx<'_, Student>) {
@@ -285,7 +298,7 @@ impl Protocol for Student {
         self.call(Input::Message(from, message), cx);
     }
 
-    fn on_timer(&mut self, Timer(number): Timer, cx: &mut Cx<'_, Self>) {
+    fn on_timer(&mut self, Timer(number, _): Timer, cx: &mut Cx<'_, Self>) {
         let timer = self.timers.get_mut(number as usize).and_then(Option::take);
         if let Some(timer) = timer {
             self.free.push(number);
@@ -296,7 +309,7 @@ impl Protocol for Student {
     fn on_command(&mut self, asked: Asked, cx: &mut Cx<'_, Self>) {
         let class = Arc::clone(cx.config());
         if asked.number() != JOIN {
-            class.ledger.note_handled();
+            class.note_issued(asked.number());
         }
         let command = Python::attach(|py| match &asked {
             Asked::Planned(index, _) => class.command(py, *index as usize),
@@ -315,14 +328,19 @@ impl Protocol for Student {
         let Some(object) = self.object.as_ref().filter(|_| !class.has_raised()) else {
             return;
         };
-        if let Err(error) = Python::attach(|py| crate::show::list(class, object.bind(py), show)) {
+        let mut last = self
+            .attributes
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let listed = Python::attach(|py| show::list(class, object.bind(py), &mut last, show));
+        if let Err(error) = listed {
             class.raise(error, || format!("while {} showed its state", show.me()));
         }
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Handle)) {
         Python::attach(|py| {
-            let held = self.object.iter().chain(self.timers.iter().flatten());
+            let held = self.object.iter().chain(self.timers());
             peers_in(held.map(|held| held.bind(py).clone()).collect(), visit);
         });
     }
@@ -407,6 +425,12 @@ impl Describe for Said {
 impl Describe for Timer {
     fn name(&self) -> &'static str {
         "timer"
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        if let Some(label) = &self.1 {
+            fields.add("value", label.as_str());
+        }
     }
 }
 

@@ -1,26 +1,105 @@
-//! The fields that a peer written in Python shows in replays. `peerglass.show` lists them.
+//! The fields that a peer written in Python shows in replays: those that its `@shows` method
+//! lists (`peerglass.show`), or else its attributes.
 
 use std::time::Duration;
 
 use peerglass_core::{Peer, Show, Time};
+use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::sync::PyOnceLock;
+use pyo3::types::PyString;
 
 use crate::class::Class;
 use crate::error::PeerglassError;
+use crate::text::{as_text, attributes_of, is_enum_member, is_immutable};
+
+/// How many attributes a protocol without `@shows` shows.
+const MOST_ATTRIBUTES: usize = 32;
+/// Maximum characters of an attribute `role` that gives a peer its colour.
+const LONGEST_ROLE: usize = 32;
 
 /// A field as Python lists it: its kind, name and part, and its contents.
 type Field<'py> = (String, String, String, Bound<'py, PyAny>);
 
-/// Lists the fields of `object`, a peer of `class`.
-pub(crate) fn list(class: &Class, object: &Bound<'_, PyAny>, show: &mut Show<'_>) -> PyResult<()> {
-    static FIELDS_OF: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-    let fields_of = FIELDS_OF.import(object.py(), "peerglass.show", "fields_of")?;
-    let fields: Vec<Field<'_>> = fields_of.call1((object,))?.extract()?;
-    if class.runs_another(show.me().0) {
-        show.value("class", object.get_type().name()?.to_str()?);
+/// Lists the fields of `object`, a peer of `class`. `attributes` are those of the last call.
+pub(crate) fn list(
+    class: &Class,
+    object: &Bound<'_, PyAny>,
+    attributes: &mut Attributes,
+    show: &mut Show<'_>,
+) -> PyResult<()> {
+    let hook = intern!(object.py(), "__peerglass_show__");
+    let mut fields: Vec<Field<'_>> = Vec::new();
+    if object.get_type().hasattr(hook)? {
+        fields = object.call_method0(hook)?.extract()?;
+    } else if class.shows_attributes {
+        attributes.update(object);
     }
+    if class.runs_another(show.me().0) {
+        // As the first role, it gives the peer its own colour and caption in every renderer.
+        let listed = fields.iter().find(|(kind, ..)| kind == "role");
+        let role = listed
+            .map(|(.., role)| as_text(role))
+            .or_else(|| attributes.role());
+        let role = role.map(|role| format!(": {role}")).unwrap_or_default();
+        show.role("class", &format!("{}{role}", object.get_type().name()?));
+    }
+    attributes.show(show);
     fields.into_iter().try_for_each(|field| add(field, show))
+}
+
+/// The public attributes of a peer, as text.
+#[derive(Default)]
+pub(crate) struct Attributes(Vec<Attribute>);
+
+struct Attribute {
+    name: String,
+    text: String,
+    is_role: bool,
+    /// The value, if it cannot change: while the attribute holds it, the text stays.
+    immutable: Option<Py<PyAny>>,
+}
+
+impl Attributes {
+    fn update(&mut self, object: &Bound<'_, PyAny>) {
+        let mut before = std::mem::take(&mut self.0).into_iter();
+        for (name, value) in attributes_of(object).into_iter().take(MOST_ATTRIBUTES) {
+            let is_same = |old: &Attribute| {
+                old.name == name && old.immutable.as_ref().is_some_and(|old| old.is(&value))
+            };
+            let kept = before.next().filter(is_same);
+            self.0
+                .push(kept.unwrap_or_else(|| Attribute::new(name, value)));
+        }
+    }
+
+    fn role(&self) -> Option<String> {
+        let role = self.0.iter().find(|attribute| attribute.is_role);
+        role.map(|role| role.text.clone())
+    }
+
+    fn show(&self, show: &mut Show<'_>) {
+        for attribute in &self.0 {
+            match attribute.is_role {
+                true => show.role(&attribute.name, &attribute.text),
+                false => show.value(&attribute.name, attribute.text.as_str()),
+            }
+        }
+    }
+}
+
+impl Attribute {
+    fn new(name: String, value: Bound<'_, PyAny>) -> Self {
+        let text = as_text(&value);
+        let is_role = name == "role"
+            && (value.is_instance_of::<PyString>() || is_enum_member(&value))
+            && (1..=LONGEST_ROLE).contains(&text.chars().count());
+        Self {
+            name,
+            text,
+            is_role,
+            immutable: is_immutable(&value).then(|| value.unbind()),
+        }
+    }
 }
 
 fn add((kind, name, part, contents): Field<'_>, show: &mut Show<'_>) -> PyResult<()> {

@@ -8,6 +8,7 @@ use peerglass_archive::Recording;
 use peerglass_core::Key;
 use peerglass_lab::expect::{Expectation, Unmet};
 use peerglass_lab::laws::Laws;
+use peerglass_lab::scenario::ScenarioError;
 use peerglass_lab::subject::{Subject, row};
 use peerglass_lab::{Findings, Runner, Scenario, memory};
 use peerglass_runs::ViolationRecord;
@@ -37,11 +38,11 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<String> {
     peerglass_core::text::decode(bytes)
 }
 
-/// A protocol written in Python, as the package passes it.
-pub(crate) type PythonProtocol = Setup;
-
-pub(crate) fn class_of(protocol: PythonProtocol) -> PyResult<Arc<Class>> {
-    Class::new(protocol)
+/// Returns the names of the built-in protocols, without the one that is the default.
+#[pyfunction]
+pub(crate) fn protocol_names() -> Vec<&'static str> {
+    let protocols = peerglass_catalog::protocols().iter().skip(1);
+    protocols.map(|protocol| protocol.name()).collect()
 }
 
 /// The scenario that a text says. If it is about a class, this can be run as long as what comes
@@ -58,31 +59,40 @@ pub(crate) fn read(
     };
     let mut protocols = peerglass_catalog::protocols().to_vec();
     protocols.push(row::<Students>());
-    let scenario = Scenario::parse_about(&text, file, &protocols)
-        .map_err(|why| raise("use the scenario", &why))?;
+    let scenario =
+        Scenario::parse_about(&text, file, &protocols).map_err(|why| invalid(&why, &text))?;
     Ok((scenario, registered))
+}
+
+/// Returns the exception for a mistake in `text`. A scenario that was made of arguments has no file
+/// in which to look the line up, so the line is quoted.
+fn invalid(why: &ScenarioError, text: &str) -> PyErr {
+    let (file, line) = match why {
+        ScenarioError::Syntax { file, line, .. } => (file, *line),
+        // The first line also stands for a key that is not written.
+        ScenarioError::Meaning { file, line, .. } if *line > 1 => (file, *line),
+        _ => return raise("use the scenario", why),
+    };
+    match text.lines().nth(line.saturating_sub(1)) {
+        Some(quoted) if file == Path::new("scenario.toml") => PeerglassError::new_err(format!(
+            "cannot use the scenario: {why}\nline {line} of `to_toml()` is: {quoted}"
+        )),
+        _ => raise("use the scenario", why),
+    }
 }
 
 /// Whether the text of a scenario can be understood.
 #[pyfunction]
-pub(crate) fn check_scenario(
-    text: String,
-    file: PathBuf,
-    protocol: Option<PythonProtocol>,
-) -> PyResult<()> {
-    let class = protocol.map(class_of).transpose()?;
+pub(crate) fn check_scenario(text: String, file: PathBuf, protocol: Option<Setup>) -> PyResult<()> {
+    let class = protocol.map(Class::new).transpose()?;
     read(text, &file, class.as_ref()).map(drop)
 }
 
 /// Checks that runs of a scenario will have the numbers that it expects something of. This may
 /// simulate a few peers, so `protocol` must not be the one that is given to [`simulate`].
 #[pyfunction]
-pub(crate) fn check_expected(
-    text: String,
-    file: PathBuf,
-    protocol: Option<PythonProtocol>,
-) -> PyResult<()> {
-    let class = protocol.map(class_of).transpose()?;
+pub(crate) fn check_expected(text: String, file: PathBuf, protocol: Option<Setup>) -> PyResult<()> {
+    let class = protocol.map(Class::new).transpose()?;
     let (scenario, _registered) = read(text, &file, class.as_ref())?;
     let checked = scenario.check_expected();
     // A handler's own exception is left to the real run, which tells its place and seed.
@@ -107,10 +117,10 @@ pub(crate) fn simulate(
     capture: &str,
     force: bool,
     progress: Option<Py<PyAny>>,
-    protocol: Option<PythonProtocol>,
+    protocol: Option<Setup>,
 ) -> PyResult<Option<String>> {
     let capture = level(capture)?;
-    let class = protocol.map(class_of).transpose()?;
+    let class = protocol.map(Class::new).transpose()?;
     let holds_python = class.is_some();
     let simulated = || {
         let (scenario, _registered) = read(text, &file, class.as_ref())?;
@@ -306,7 +316,7 @@ fn summarise(findings: Findings, expected: &[Expectation], folder: &Path) -> PyR
 }
 
 /// Issues a Python warning at the line that called `Scenario.simulate`.
-fn warn(text: &str) -> PyResult<()> {
+pub(crate) fn warn(text: &str) -> PyResult<()> {
     Python::attach(|py| {
         let warnings = py.import("warnings")?;
         let category = py.get_type::<PyUserWarning>();

@@ -23,13 +23,14 @@ use peerglass_trace::{Capture, RunHeader};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-use crate::class::{Class, Registered};
+use crate::class::{Class, Registered, Setup};
+use crate::data::lasting;
 use crate::error::PeerglassError;
 use crate::laws;
 use crate::protocol::Student;
 use crate::replay::Replay;
 use crate::scenario_file::ScenarioFile;
-use crate::simulate::{self, Begun, PATIENCE, PythonProtocol};
+use crate::simulate::{self, Begun, PATIENCE};
 use intercept::Hook;
 use observer::{Observed, Observer};
 pub(crate) use packet::Packet;
@@ -66,7 +67,7 @@ impl Stepper {
     fn new(
         text: String,
         file: PathBuf,
-        protocol: Option<PythonProtocol>,
+        protocol: Option<Setup>,
         folder: PathBuf,
         seed: Option<u64>,
         capture: &str,
@@ -74,7 +75,7 @@ impl Stepper {
         force: bool,
     ) -> PyResult<Self> {
         let (capture, observe) = (simulate::level(capture)?, simulate::level(observe)?);
-        let class = protocol.map(simulate::class_of).transpose()?;
+        let class = protocol.map(Class::new).transpose()?;
         let (scenario, registered) = simulate::read(text, &file, class.as_ref())?;
         simulate::admit(&scenario, force)?;
         let seed = seed.unwrap_or(scenario.seed);
@@ -238,8 +239,8 @@ impl Stepper {
         };
         let breach = laws::breach(&law, says);
         let violation = Violation {
-            law: laws::NAME,
-            says: laws::SAYS,
+            law: lasting(&law),
+            says: laws::ALWAYS,
             seed: self.seed,
             time: Time::from_nanos(self.now()),
             record: self.records().checked_sub(1),

@@ -14,12 +14,12 @@ use peerglass_sim::Frames;
 use peerglass_sim::laws::Law;
 use pyo3::prelude::*;
 
-use crate::class::Class;
+use crate::class::{Class, Setup};
 use crate::data::Data;
 use crate::discovery;
 use crate::laws::Functions;
 use crate::protocol::{Asked, Said, Student, Told};
-use crate::simulate::{PythonProtocol, read};
+use crate::simulate::read;
 
 /// Messages as bytes: the form that [`Data`] has.
 pub(crate) struct Wire {
@@ -101,6 +101,8 @@ impl Subject for Students {
     fn config(&self, scenario: &Scenario) -> Arc<Class> {
         let class = Class::numbered(self.class).unwrap_or_else(Class::none);
         class.ledger.set_peers(scenario.peers);
+        let are_permanent = scenario.model().permanent_crashes;
+        class.ledger.set_permanent_crashes(are_permanent);
         class
     }
 
@@ -156,7 +158,7 @@ impl Subject for Students {
 pub(crate) fn members_of(
     text: String,
     file: PathBuf,
-    protocol: PythonProtocol,
+    protocol: Setup,
     name: &str,
     seed: Option<u64>,
 ) -> PyResult<Option<Vec<u32>>> {

@@ -3,7 +3,8 @@
 //! `repr` will not do: it may hold a memory address, lists sets in an order that differs between
 //! processes, takes time in proportion to the value, and runs the user's code. Here each value has
 //! a *budget* of parts that it may visit, which it shares equally among its own parts. The result
-//! is therefore independent of the order of the visit, and cycles end.
+//! is therefore independent of the order of the visit, and cycles end. The parts that would lie
+//! beyond the end of the line are not visited at all.
 
 use peerglass_core::Value;
 use pyo3::intern;
@@ -18,6 +19,8 @@ use crate::peer::Peer;
 
 /// Maximum characters of a text.
 const LONGEST: usize = 200;
+/// Maximum bytes of a [`Label`].
+const LABEL: usize = 26;
 /// Maximum items that are shown of a container.
 const ITEMS: usize = 16;
 /// Maximum parts that are visited for one text.
@@ -41,7 +44,6 @@ pub(crate) fn as_text(value: &Bound<'_, PyAny>) -> String {
 }
 
 /// Returns the public attributes of an object, in the order of their first assignment.
-#[pyfunction]
 pub(crate) fn attributes_of<'py>(object: &Bound<'py, PyAny>) -> Vec<(String, Bound<'py, PyAny>)> {
     let py = object.py();
     // Bypasses a `__getattr__` of the user's.
@@ -66,6 +68,60 @@ pub(crate) fn attributes_of<'py>(object: &Bound<'py, PyAny>) -> Vec<(String, Bou
         .into_iter()
         .filter_map(|(name, value)| Some((name.extract::<String>().ok()?, value)));
     named.filter(|(name, _)| !name.starts_with('_')).collect()
+}
+
+/// A short text that is `Copy`, as timers must be.
+#[derive(Clone, Copy)]
+pub(crate) struct Label {
+    bytes: [u8; LABEL],
+    len: u8,
+}
+
+impl Label {
+    /// Returns the text of `value`, if it fits.
+    pub(crate) fn of(value: &Bound<'_, PyAny>) -> Option<Self> {
+        let (text, mut bytes) = (as_text(value), [0; LABEL]);
+        bytes
+            .get_mut(..text.len())?
+            .copy_from_slice(text.as_bytes());
+        let len = text.len() as u8;
+        Some(Self { bytes, len })
+    }
+
+    pub(crate) fn as_str(&self) -> &str {
+        str::from_utf8(&self.bytes[..self.len.into()]).unwrap_or_default()
+    }
+}
+
+/// Returns whether the text of `value` can never change. It may say no of a large or deep value.
+pub(crate) fn is_immutable(value: &Bound<'_, PyAny>) -> bool {
+    is_immutable_within(value, BUDGET)
+}
+
+fn is_immutable_within(value: &Object<'_>, budget: usize) -> bool {
+    if let Ok(tuple) = value.cast::<PyTuple>() {
+        let each = share(budget, tuple.len());
+        each.is_some_and(|each| tuple.iter().all(|item| is_immutable_within(&item, each)))
+    } else if let Ok(set) = value.cast::<PyFrozenSet>() {
+        let each = share(budget, set.len());
+        each.is_some_and(|each| set.iter().all(|item| is_immutable_within(&item, each)))
+    } else {
+        value.is_none()
+            || value.is_instance_of::<PyBool>()
+            || value.is_exact_instance_of::<PyInt>()
+            || value.is_instance_of::<PyString>()
+            || value.is_instance_of::<PyFloat>()
+            || value.is_instance_of::<PyBytes>()
+            || value.is_instance_of::<Peer>()
+            || is_enum_member(value)
+    }
+}
+
+pub(crate) fn is_enum_member(value: &Bound<'_, PyAny>) -> bool {
+    static ENUM: PyOnceLock<Py<PyType>> = PyOnceLock::new();
+    let base = ENUM.import(value.py(), "enum", "Enum");
+    base.and_then(|base| value.get_type().is_subclass(base.as_any()))
+        .unwrap_or(false)
 }
 
 /// Returns `value` as a field of a record: numbers, peers, text and flat collections of them keep
@@ -107,11 +163,14 @@ fn within(value: &Object<'_>, budget: usize) -> String {
 
 fn scalar(value: &Object<'_>) -> Option<String> {
     let repr = |value: &Object<'_>| value.repr().ok().map(|text| start_of(&text));
-    let is_builtin = value.is_none()
-        || value.is_instance_of::<PyBool>()
-        || value.is_exact_instance_of::<PyInt>()
-        || value.is_instance_of::<Peer>();
-    if is_builtin {
+    if let Ok(peer) = value.cast::<Peer>() {
+        Some(format!("p{}", peer.get().0))
+    } else if value.is_exact_instance_of::<PyInt>() {
+        let small = value.extract::<i64>().ok();
+        small
+            .map(|number| number.to_string())
+            .or_else(|| repr(value))
+    } else if value.is_none() || value.is_instance_of::<PyBool>() {
         repr(value)
     } else if let Ok(text) = value.cast::<PyString>() {
         Some(format!("'{}'", start_of(text)))
@@ -134,9 +193,9 @@ fn compound(value: &Object<'_>, budget: usize) -> PyResult<String> {
     static DEQUE: PyOnceLock<Py<PyType>> = PyOnceLock::new();
     let deque = DEQUE.import(value.py(), "collections", "deque")?;
     Ok(if let Ok(list) = value.cast::<PyList>() {
-        format!("[{}]", sequence(list.len(), |i| list.get_item(i), budget)?)
+        format!("[{}]", sequence(list.len(), |i| list.get_item(i), budget))
     } else if let Ok(tuple) = value.cast::<PyTuple>() {
-        let items = sequence(tuple.len(), |i| tuple.get_item(i), budget)?;
+        let items = sequence(tuple.len(), |i| tuple.get_item(i), budget);
         match value.is_exact_instance_of::<PyTuple>() {
             true => format!("({items})"),
             false => format!("{}({items})", value.get_type().name()?),
@@ -150,7 +209,7 @@ fn compound(value: &Object<'_>, budget: usize) -> PyResult<String> {
     } else if let Ok(set) = value.cast::<PyFrozenSet>() {
         sorted(set.len(), set.iter().map(|item| (item, None)), budget)
     } else if value.get_type().is(deque) {
-        let items = sequence(value.len()?, |i| value.get_item(i), budget)?;
+        let items = sequence(value.len()?, |i| value.get_item(i), budget);
         format!("[{items}]")
     } else {
         instance(value, budget)?
@@ -167,14 +226,30 @@ fn sequence<'py>(
     len: usize,
     item: impl Fn(usize) -> PyResult<Object<'py>>,
     budget: usize,
-) -> PyResult<String> {
+) -> String {
     let each = share(budget, len.min(ITEMS));
     let first = each.map_or(len, |_| len.saturating_sub(ITEMS));
-    let mut parts = Vec::from_iter((first > 0).then(|| format!("… {first} more")));
-    for index in first..len {
-        parts.push(within(&item(index)?, each.unwrap_or_default()));
+    let more = (first > 0).then(|| format!("… {first} more"));
+    let items = (first..len).map_while(|index| item(index).ok());
+    let shown = items.map(|item| within(&item, each.unwrap_or_default()));
+    joined(more.into_iter().chain(shown))
+}
+
+/// Joins `parts`, and takes no more of them once the text will be cut anyway.
+fn joined(parts: impl Iterator<Item = String>) -> String {
+    let (mut text, mut characters) = (String::new(), 0);
+    for part in parts {
+        if characters > 0 {
+            text.push_str(", ");
+            characters += 2;
+        }
+        text.push_str(&part);
+        characters += part.chars().count();
+        if characters > LONGEST {
+            break;
+        }
     }
-    Ok(parts.join(", "))
+    text
 }
 
 /// Shows the members of a set, or the entries of a dict.
@@ -189,32 +264,36 @@ fn sorted<'py>(
             _ => format!("{{… {len} more}}"),
         };
     };
-    let entry = |(key, value): (Object<'py>, Option<Object<'py>>)| {
-        let key = within(&key, each);
-        // Shorter first, so that p2 comes before p10; words are in alphabetical order.
-        let rank = if key.starts_with('\'') { 0 } else { key.len() };
-        match value {
-            Some(value) => (rank, format!("{key}: {}", within(&value, each))),
-            None => (rank, key),
-        }
+    let keyed = entries.map(|(key, value)| (within(&key, each), value));
+    let mut keyed: Vec<_> = keyed.collect();
+    // Shorter first, so that p2 comes before p10; words are in alphabetical order.
+    let rank = |key: &str| if key.starts_with('\'') { 0 } else { key.len() };
+    keyed.sort_unstable_by(|(one, _), (other, _)| (rank(one), one).cmp(&(rank(other), other)));
+    let entry = |(key, value): &(String, Option<Object<'py>>)| match value {
+        Some(value) => format!("{key}: {}", within(value, each)),
+        None => key.clone(),
     };
-    let mut ranked: Vec<_> = entries.map(entry).collect();
-    ranked.sort_unstable();
-    let shown = ranked.into_iter().take(ITEMS).map(|(_, text)| text);
+    // Different keys can have the same text, and their order must not show either.
+    let shown = keyed
+        .chunk_by(|one, other| one.0 == other.0)
+        .flat_map(|equal| {
+            let mut texts: Vec<_> = equal.iter().map(entry).collect();
+            texts.sort_unstable();
+            texts
+        });
     let more = (len > ITEMS).then(|| format!("… {} more", len - ITEMS));
-    format!("{{{}}}", shown.chain(more).collect::<Vec<_>>().join(", "))
+    format!("{{{}}}", joined(shown.take(ITEMS).chain(more)))
 }
 
 /// Shows an object by its class and attributes. Those of the standard library (locks, loggers,
 /// threads) hold identifiers of the process, so only their class is shown.
 fn instance(value: &Object<'_>, budget: usize) -> PyResult<String> {
-    static ENUM: PyOnceLock<Py<PyType>> = PyOnceLock::new();
     static STANDARD: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
     let (py, class) = (value.py(), value.get_type());
     if let Ok(class) = value.cast::<PyType>() {
         return Ok(class.name()?.to_string());
     }
-    if class.is_subclass(ENUM.import(py, "enum", "Enum")?.as_any())? {
+    if is_enum_member(value) {
         return Ok(as_text(&value.getattr(intern!(py, "_name_"))?));
     }
     let (name, module) = (class.name()?.to_string(), class.module()?.to_string());
@@ -238,5 +317,5 @@ fn instance(value: &Object<'_>, budget: usize) -> PyResult<String> {
     };
     let shown = attributes.iter().take(ITEMS);
     let parts = shown.map(|(name, value)| format!("{name}={}", within(value, each)));
-    Ok(format!("{name}({})", parts.collect::<Vec<_>>().join(", ")))
+    Ok(format!("{name}({})", joined(parts)))
 }

@@ -18,7 +18,7 @@ from pathlib import Path
 from types import FrameType, ModuleType
 from typing import IO, Any, NoReturn
 
-from peerglass import show, slips
+from peerglass import slips
 from peerglass._native import Peer, as_field
 from peerglass.assignment import _failure, _limits, _proxies, _sandbox
 from peerglass.assignment._channel import Channel
@@ -72,7 +72,7 @@ class Host(Channel):
 
     def _do_show(self, target: Any) -> str:
         # One string crosses much faster than its parts, and this follows every handler call.
-        return json.dumps(show.fields_of(target))
+        return json.dumps(target.__peerglass_show__())
 
     def _do_attach(self, copy: Any) -> int:
         return self.export(copy)

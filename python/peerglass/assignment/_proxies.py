@@ -123,6 +123,7 @@ def describe(kind: type) -> dict[str, Any]:
         about["exception"] = [base for base in kind.__bases__ if issubclass(base, Exception)]
     elif issubclass(kind, Protocol):
         about["survives"] = survivors(kind)
+        about["shows"] = hasattr(kind, "__peerglass_show__")
         if kind.on_unreachable is Protocol.on_unreachable:
             # The checker explores this event only for a class that handles it.
             about["methods"].remove("on_unreachable")
@@ -179,7 +180,8 @@ def _proxy_class(name: str, about: dict[str, Any]) -> type:
     if "survives" in about:
         bases.append(Protocol)
         body["survives"] = tuple(map(str, about["survives"]))
-        body["__peerglass_show__"] = _fields
+        if about.get("shows"):
+            body["__peerglass_show__"] = _fields
     kind = _ProxyType(name, tuple(bases), body)
     if "fields" in about:
         # Borrowed, because `dataclass` would ask the solution for a default of each field.

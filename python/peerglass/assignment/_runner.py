@@ -69,7 +69,12 @@ def _child(job: Job, scratch: Path, notebook: ModuleType | None, writing: int) -
 
 
 def _attempt(job: Job, scratch: Path, notebook: ModuleType | None) -> Result:
-    with mock.patch.dict(os.environ), mock.patch("tempfile.tempdir", str(scratch / "tests")):
+    with (
+        mock.patch.dict(os.environ),
+        mock.patch("tempfile.tempdir", str(scratch / "tests")),
+        # Showing attributes would take a round trip after every handler, out of the time limit.
+        mock.patch("peerglass.show._shows_attributes", False),
+    ):
         os.environ[TIMES] = str(job.times)
         os.environ.pop(STUDENT, None)
         if job.student:

@@ -5,14 +5,14 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use peerglass_check::path::{Detail, What};
-use peerglass_check::{Event, Gap, Gaps, Moment, Outcome, System};
+use peerglass_check::{Event, Gap, Gaps, Moment, Outcome, System, View};
 use peerglass_core::Rng;
 use peerglass_core::describe::Step;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
 use super::{Students, probes};
-use crate::context::{Context, Deed, Dice};
+use crate::context::{Context, Deed, Dice, not_issued};
 use crate::data::Data;
 use crate::error::PeerglassError;
 use crate::peer::Peer;
@@ -226,7 +226,10 @@ impl Students {
                     outcome.timers.push((delay, data));
                 }
                 Deed::Tell(name, fields) => outcome.told.push((name, fields)),
-                Deed::Done(ask, result) => outcome.told.push(done_event(ask, result)),
+                Deed::Done(ask, result) => {
+                    self.has_ended_asks.set(true);
+                    outcome.told.push(done_event(ask, result));
+                }
                 Deed::Step(step) => steps.push(step),
             }
         }
@@ -360,6 +363,29 @@ impl System for Students {
             gaps: RefCell::new(gaps),
             steps: None,
         })
+    }
+
+    fn check_answers(
+        &self,
+        peers: &[View<'_, Self>],
+        asked: &dyn Fn(usize) -> usize,
+    ) -> PyResult<()> {
+        if !self.has_ended_asks.get() {
+            return Ok(());
+        }
+        for (peer, asks) in self.asks.iter().enumerate() {
+            for number in asks[asked(peer)..].iter().map(|index| *index as u32 + 1) {
+                let (name, fields) = done_event(number, Data::None);
+                let ends = |told: &Said| told.0 == name && told.1.first() == fields.first();
+                if let Some(by) = peers.iter().position(|view| view.told.iter().any(ends)) {
+                    let why = not_issued(number);
+                    let note = format!("raised in cx.done of p{by}");
+                    Python::attach(|py| why.value(py).call_method1("add_note", (note,)).map(drop))?;
+                    return Err(why);
+                }
+            }
+        }
+        Ok(())
     }
 
     fn survivor(&self, peer: usize, state: &Data) -> PyResult<Option<Data>> {

@@ -3,7 +3,7 @@
 use peerglass_core::{Key, Peer, Protocol, Time};
 use peerglass_record::Totals;
 
-use crate::shard::{self, Shard};
+use crate::shard::{self, Input, Pending, Shard};
 use crate::slot::{Slot, State};
 use crate::world::World;
 
@@ -142,6 +142,35 @@ impl<P: Protocol, H> View<'_, P, H> {
     #[must_use]
     pub fn in_flight(&self) -> u64 {
         u64::try_from(shard::counts(self.shards).in_flight).unwrap_or_default()
+    }
+
+    /// Whether something that [`View::in_flight`] does not count is still to be delivered: a
+    /// message that a Byzantine peer holds back, or a notice that a peer is unreachable.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_delayed_deliveries(&self) -> bool {
+        let mut has_any = false;
+        let mut look = |peer: u32, pending: &Pending<P, H>| {
+            let slot = self.slot(Peer(peer)).filter(|slot| slot.state == State::Up);
+            has_any |= slot.is_some_and(|slot| match pending.input {
+                Input::Held { life, .. } => life == slot.life,
+                Input::Unreachable { .. } => true,
+                _ => false,
+            });
+        };
+        for shard in self.shards {
+            shard
+                .queue
+                .visit(&mut |stamp, pending| look(stamp.dest, pending));
+            let conditions = shard
+                .slots
+                .iter()
+                .filter_map(|slot| slot.condition.as_ref());
+            for (stamp, pending) in conditions.flat_map(|condition| condition.waiting()) {
+                look(stamp.dest, pending);
+            }
+        }
+        has_any
     }
 
     /// Messages that the network has doubled.

@@ -1,0 +1,91 @@
+//! Whether a simulation has ended at rest, in the sense of the model checker: every peer has got its
+//! asks and is up, unless crashes are permanent; nothing is in flight; and no timer has an effect.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use peerglass_core::Rng;
+use pyo3::prelude::*;
+
+use crate::class::Class;
+use crate::context::{Context, Deed, Dice};
+use crate::data::Data;
+use crate::laws::{Simulated, state_of};
+
+/// Returns why a run that is over is not at rest, if it is not.
+pub(crate) fn unrest(py: Python<'_>, view: &Simulated<'_>) -> Option<String> {
+    let class = view.config();
+    let missed = class.ledger.missed();
+    if missed > 0 {
+        return Some(format!(
+            "{missed} of its asks never reached a running peer: check their times"
+        ));
+    }
+    let longer = "raise `duration`, or let the protocol stop";
+    if view.in_flight() > 0 || view.has_delayed_deliveries() {
+        return Some(format!("a message is still in flight: {longer}"));
+    }
+    view.peers().find_map(|(peer, student)| {
+        if !view.has_joined(peer) {
+            return Some(format!("{peer} has not started yet: raise `duration`"));
+        }
+        if !view.alive(peer) {
+            let remedy = r#"restart it in time, or pass model={"permanent_crashes": True}"#;
+            let may_restart = !class.ledger.has_permanent_crashes();
+            return may_restart.then(|| format!("{peer} is down: {remedy}"));
+        }
+        let object = student.object()?.bind(py);
+        let is_idle =
+            |timer: &Py<PyAny>| is_idle(class, peer.0, object, timer.bind(py)).unwrap_or(false);
+        let has_effect = !student.timers().all(is_idle);
+        has_effect.then(|| format!("{peer} still has a timer with an effect: {longer}"))
+    })
+}
+
+/// Fires `timer` on a copy of a peer, and returns whether it does nothing but, at most, set itself
+/// again. A handler that reads the clock or draws may do more the next time.
+fn is_idle(
+    class: &Arc<Class>,
+    peer: u32,
+    object: &Bound<'_, PyAny>,
+    timer: &Bound<'_, PyAny>,
+) -> PyResult<bool> {
+    let (py, state) = (object.py(), state_of(object)?);
+    let (copy, timer) = (
+        class.object(py, peer, Some(&state))?,
+        Data::of_state(timer, "")?,
+    );
+    let dice = Dice::Tried {
+        plan: Vec::new(),
+        among: Vec::new(),
+        rest: Rng::new(0),
+        has_thrown: false,
+    };
+    let cx = Bound::new(py, Context::new(class, peer, Duration::ZERO, dice))?;
+    copy.call_method1("on_timer", (timer.to_python(py)?, &cx))?;
+    let is_unchanged = state_of(&copy)? == state;
+    let cx = cx.borrow();
+    let does_nothing = match &cx.deeds[..] {
+        [] => true,
+        [Deed::Wake(_, again)] => Data::of_state(again.bind(py), "")? == timer,
+        _ => false,
+    };
+    let is_certain =
+        matches!(&cx.dice, Dice::Tried { among, has_thrown: false, .. } if among.is_empty());
+    Ok(is_unchanged && does_nothing && is_certain && !cx.has_read_clock)
+}
+
+/// Returns an object with only those attributes of a peer that survive a crash.
+pub(crate) fn survivor<'py>(
+    class: &Class,
+    peer: u32,
+    object: &Bound<'py, PyAny>,
+) -> PyResult<Bound<'py, PyAny>> {
+    let survivor = class.object(object.py(), peer, Some(&Data::Map(Vec::new())))?;
+    for name in class.survives(peer) {
+        if let Ok(value) = object.getattr(name.as_str()) {
+            survivor.setattr(name.as_str(), value)?;
+        }
+    }
+    Ok(survivor)
+}
