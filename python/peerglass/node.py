@@ -116,9 +116,11 @@ class Node:
     async def __aexit__(self, *_: object) -> None:
         _RUNNING.discard(self)
         try:
-            await asyncio.to_thread(self._running.stop)
+            # The native node holds the lock on the folder until it is dropped. Given its bound
+            # method, the worker thread could still refer to it after this call has returned.
+            last = [self._running]
+            await asyncio.to_thread(lambda: last.pop().stop())
         finally:
-            # The native node holds the lock on the folder until it is dropped.
             self._native, self._has_stopped = None, True
         if self._holder is not None:
             self._holder.cleanup()
