@@ -1,11 +1,13 @@
 // Rows of cells, such as logs and the blocks of a file: solid or dashed, coloured by label.
 
 import { element } from "./dom.js";
+import { clamp } from "./format.js";
 import { MUTED, PAPER } from "./palette.js";
 import { Surface } from "./surface.js";
 
 /** The field whose row is read whole. Any other is a log, which is read at its end. */
 const WHOLE = "blocks";
+const NARROWEST = 22;
 const STRIP = { x: 0.5, y: 0.5, width: 239, height: 9 };
 
 /** Aligns the rows of one field, in at most `most` columns or else as strips without labels. */
@@ -13,7 +15,10 @@ export class CellColumns {
   constructor(field, values, most) {
     this.range = cellRange(values);
     this.isStrip = field === WHOLE && this.range.end - this.range.first > most;
-    this.numbers = this.isStrip ? [] : lastNumbers(values, most);
+    const longest = (known, label) => Math.max(known, label.length);
+    const letters = values.flatMap((value) => value.labels).reduce(longest, 0);
+    this.width = clamp(7 * letters + 2, NARROWEST, 3 * NARROWEST);
+    this.numbers = this.isStrip ? [] : lastNumbers(values, (most * NARROWEST) / this.width);
   }
 
   heading() {
@@ -42,7 +47,9 @@ export class CellColumns {
   #boxes(boxOf) {
     const skips = (number, i) => i > 0 && number > this.numbers[i - 1] + 1;
     const boxes = this.numbers.map((number, i) => [skips(number, i) && "…", boxOf(number)]);
-    return element("span.cells", boxes);
+    const node = element("span.cells", boxes);
+    node.style.setProperty("--width", `${this.width}px`);
+    return node;
   }
 }
 

@@ -1,7 +1,7 @@
 // Buttons, menus and keys. Each command has one row, which gives its button, its key and its help.
 
 import { Panel, button, element, labelled, setText } from "./dom.js";
-import { duration, shortened } from "./format.js";
+import { shortened } from "./format.js";
 
 const MOST_OPTIONS = 2000;
 
@@ -57,7 +57,7 @@ export class Controls {
   draw(view, playback) {
     const { model, operation } = view;
     setText(this.playButton, playback.isPlaying ? "Pause" : "Play");
-    setText(this.#speed, `${duration(playback.speed)} per second`);
+    setText(this.#speed, `${model.clock.length(playback.speed)} per second`);
     this.#operations.update([model, operation], () => {
       const listed = new Set(model.operations.rows.slice(0, MOST_OPTIONS));
       const option = ({ name, call }) => new Option(shortened(`${name} ${call}`, 60), name);

@@ -1,7 +1,7 @@
 // The panel of what was clicked: a message's fields and causes, or a peer's links and timers.
 
 import { Panel, button, element } from "./dom.js";
-import { rate, seconds } from "./format.js";
+import { rate } from "./format.js";
 import { peerLinks } from "./state.js";
 import { endOf, groupBy, startOf } from "./table.js";
 import { linksOf } from "./traffic.js";
@@ -28,7 +28,7 @@ export class DetailsPanel extends Panel {
       facts([
         ["group", model.peers.get(peer).group],
         ...linkFacts(view, links),
-        ["timers", timers.length > 0 && timers.map(timerLine)],
+        ["timers", timers.length > 0 && timers.map((row) => timerLine(model, row))],
         ["operations", operations.length > 0 && operations.map((row) => operationLink(view, row))],
       ]),
     ]);
@@ -61,8 +61,8 @@ function linkFacts(view, links) {
   ]);
 }
 
-function timerLine({ name, end }) {
-  return element("div", name, end !== null && `, fires at ${seconds(end)}`);
+function timerLine(model, { name, end }) {
+  return element("div", name, end !== null && `, fires at ${model.clock.moment(end)}`);
 }
 
 function operationLink(view, { name, call }) {
@@ -76,13 +76,13 @@ function operationLink(view, { name, call }) {
 function messageDetails(view, message) {
   const { model } = view;
   const fates = {
-    received: () => `received at ${seconds(message.end)}`,
-    dropped: () => `lost at ${seconds(message.end)}: ${model.loss(message)}`,
+    received: () => `received at ${model.clock.moment(message.end)}`,
+    dropped: () => `lost at ${model.clock.moment(message.end)}: ${model.loss(message)}`,
     in_flight: () => "still in flight when the replay ends",
   };
   const [operation] = model.operations.where("name", message.operation).rows;
   const chain = causes(model, message).map(({ cursor, text }) => {
-    const time = element("span.time", seconds(cursor.time));
+    const time = element("span.time", model.clock.moment(cursor.time));
     return button("button.line", () => view.visit(cursor), time, text);
   });
   return [
@@ -90,7 +90,7 @@ function messageDetails(view, message) {
     facts([
       ["fields", message.fields],
       ["altered", model.tampering(message)?.text],
-      ["sent", `${seconds(message.start)}, ${message.bytes} bytes`],
+      ["sent", `${model.clock.moment(message.start)}, ${message.bytes} bytes`],
       ["fate", fates[message.fate]() + (message.duplicate ? " (a duplicate)" : "")],
       ["operation", operation && operationLink(view, operation)],
     ]),

@@ -1,7 +1,7 @@
 // The key to the network picture. Its message types are also the filter.
 
 import { Panel, element } from "./dom.js";
-import { duration, rate } from "./format.js";
+import { rate } from "./format.js";
 import { swatch } from "./lists.js";
 import { LOAD_SPAN } from "./network.js";
 
@@ -52,11 +52,18 @@ function explanations({ model, operation, progress }) {
     operation && "thick ring: runs the operation",
     progress.rows.length > 0 && "dashed ring: closest so far",
     has("partition") && "shaded: sides of the partition",
+    !operation &&
+      !model.isCrowd &&
+      model.links.rows.some((link) => link.kind !== "transfer") &&
+      "grey lines: links",
+    !operation &&
+      model.states.where("kind", "buckets").rows.length > 0 &&
+      "click a peer to see its tables",
     countdown && !model.isCrowd && `arc: time left of ${countdown.field}`,
     strip && !model.isCrowd && `${strip.field}: solid is final, dashed is pending`,
     model.transfers.rows.length > 0 && `arrows: transfers, the widest ${rate(model.topRate)}`,
     model.isCrowd &&
-      `grey bars: messages per peer in the last ${duration(LOAD_SPAN * model.latency)}`,
+      `grey bars: messages per peer in the last ${model.clock.length(LOAD_SPAN * model.latency)}`,
   ];
   return texts.filter(Boolean).map((text) => element("span", text));
 }

@@ -1,7 +1,6 @@
 // The lists beside the picture: the latest decisions, and the messages in flight.
 
 import { Panel, button, element } from "./dom.js";
-import { seconds } from "./format.js";
 import { startOf } from "./table.js";
 
 const LATEST_NOTES = 5;
@@ -18,7 +17,7 @@ export class NotesPanel extends Panel {
     this.update(notes, () => {
       const lines = notes.map((note) => {
         const isAlarm = note.kind === "violation" || note.kind === "fault";
-        const time = element("span.time", seconds(note.start));
+        const time = element("span.time", view.model.clock.moment(note.start));
         const text = element(isAlarm ? "span.alarm" : "span", note.text);
         text.title = note.text;
         return button("button.line", () => view.visit(startOf(note)), time, text);
@@ -40,7 +39,7 @@ function notesOf({ model, operation, notes }) {
     : model.headlines;
 }
 
-/** Shows what lasts: a broken law and the faults that the pictures do not name. */
+/** Shows what lasts: an invariant violation and the faults that the pictures do not name. */
 export class AlertsPanel extends Panel {
   constructor() {
     super("section.alerts");
@@ -54,7 +53,9 @@ export class AlertsPanel extends Panel {
       .slice(-3);
     this.update([...broken, ...faults], () => [
       broken.map((note) => element("p.violation", `✕ ${note.text}`)),
-      faults.map((fault) => element("p.alarm", `Since ${seconds(fault.start)}: ${fault.text}`)),
+      faults.map((fault) =>
+        element("p.alarm", `Since ${model.clock.moment(fault.start)}: ${fault.text}`),
+      ),
     ]);
   }
 }

@@ -1,6 +1,7 @@
 // A replay document (docs/replay.md) as indexed tables. A model never changes: appending rows
 // gives a new one, so whatever is derived from a model can be cached by its identity.
 
+import { EVENTS, SECONDS } from "./format.js";
 import { cellStyles, roleStyles, typeStyles } from "./palette.js";
 import { Table, byStart, endOf, groupBy } from "./table.js";
 
@@ -34,6 +35,7 @@ export class Model {
   constructor(header, rows) {
     this.header = header;
     this.rows = rows;
+    this.clock = header.source === "counterexample" ? EVENTS : SECONDS;
     this.peers = new Map(rows.peers.map((peer) => [peer.id, peer]));
     this.isCrowd = this.peers.size > CROWD;
     this.hasShapes = this.peers.size > WORDLESS;
@@ -41,10 +43,11 @@ export class Model {
     this.headlines = this.notes.filter((note) => note.kind !== "step");
     this.decisions = this.notes.filter((note) => DECISIVE.includes(note.kind));
     this.transfers = this.links.filter((link) => link.kind === "transfer");
+    this.partitions = this.faults.filter((fault) => fault.kind === "partition" && fault.sides);
     this.topRate = this.transfers.rows.reduce((top, link) => Math.max(top, link.rate), 1);
     this.latency = medianLatency(rows.messages) ?? ((header.end - header.start) / 100 || 1);
     /** The seconds of the run that one second of playback covers at first. */
-    this.pace = this.latency;
+    this.pace = this.clock.finest || this.latency;
     if (this.transfers.rows.length > 0)
       this.pace = Math.max(this.pace, (header.end - header.start) / TRANSFER_RUN);
     // The fields that are drawn on the peers themselves.
@@ -110,9 +113,13 @@ export class Model {
   /** Returns why `message` was lost. The records call a partition a fault like any other. */
   loss(message) {
     const sideOf = (sides, peer) => sides.findIndex((side) => side.includes(peer));
-    const cuts = ({ sides }) => sides && sideOf(sides, message.from) !== sideOf(sides, message.to);
-    const faults = message.reason === "fault" ? this.faults.at(endOf(message)) : [];
-    return faults.find(cuts)?.kind ?? message.reason ?? "unknown";
+    const cuts = ({ sides, direction }) => {
+      const [from, to] = [sideOf(sides, message.from), sideOf(sides, message.to)];
+      return from >= 0 && to >= 0 && (direction === "one_way" ? from < to : from !== to);
+    };
+    if (message.reason === "fault" && this.partitions.at(endOf(message)).some(cuts))
+      return "partition";
+    return message.reason?.replaceAll("_", " ") ?? "unknown";
   }
 
   label(peer) {

@@ -1,7 +1,7 @@
 // The network picture: partitions and load at the back, then links, peers and messages.
 
 import { Watch } from "./dom.js";
-import { ALARM, FAINT, INK, PAPER, SHAPES, sideColour, sideName } from "./palette.js";
+import { ALARM, FAINT, INK, PAPER, SHAPES, sideColour } from "./palette.js";
 import { Crowd, drawPeers, pulledSoFar } from "./peers.js";
 import { Placement } from "./placement.js";
 import { SHORTLIST } from "./operation.js";
@@ -22,7 +22,7 @@ export class Network {
     surface.clear();
     if (view.model.header.layout === "ring")
       surface.shape(places.centre, places.reach).stroke(FAINT);
-    const partitions = view.model.faults.at(view.cursor).filter((fault) => fault.sides);
+    const partitions = view.model.partitions.at(view.cursor);
     for (const fault of partitions) drawSides(surface, fault, places, view.model.isCrowd);
     if (view.model.isCrowd) drawLoad(surface, view, places);
     drawLinks(surface, view, places);
@@ -69,7 +69,7 @@ function drawSideNames(surface, fault, places) {
   fault.sides.forEach((peers, side) => {
     for (const { x, y } of peers.map((peer) => places.of(peer))) {
       const away = 0.75 * places.radius + 7;
-      drawBadge(surface, { x: x - away, y: y - away }, sideName(side), sideColour(side));
+      drawBadge(surface, { x: x - away, y: y - away }, `${side + 1}`, sideColour(side));
     }
   });
 }

@@ -1,7 +1,6 @@
 // The panel of one operation. For a lookup it shows the distance at each hop, and the shortlist.
 
 import { Panel, button, element } from "./dom.js";
-import { duration } from "./format.js";
 import { ACCENT, ALARM, MUTED } from "./palette.js";
 import { peerLink } from "./state.js";
 import { groupBy, hasEnded } from "./table.js";
@@ -30,16 +29,16 @@ export class OperationPanel extends Panel {
       return [
         element("h2", `Operation ${operation.name}`, close),
         element("p", element("b", model.label(operation.peer)), `: ${operation.call}`),
-        isOver && outcome(operation),
+        isOver && outcome(model, operation),
         steps.length > 0 && [distances(view, steps), shortlist(view, steps.at(-1))],
       ];
     });
   }
 }
 
-function outcome({ start, end, result, impossible }) {
+function outcome({ clock }, { start, end, result, impossible }) {
   const verdict = impossible && element("b.alarm", " ✕ impossible");
-  return element("p", `Ended after ${duration(end - start)}`, result && `: ${result}`, verdict);
+  return element("p", `Ended after ${clock.length(end - start)}`, result && `: ${result}`, verdict);
 }
 
 function distances(view, steps) {

@@ -10,7 +10,15 @@ export const ACCENT = "#0072b2";
 
 const STRONG = ["#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00", "#333333"];
 // Tints on which black text is readable.
-const ROLES = ["#dde3ec", "#f0e442", "#66c5ab", "#9ad2f2", "#e0afca", "#f0c566"];
+const NEUTRAL = "#dde3ec";
+const ROLES = ["#f3bd6a", "#7cc4ee", "#e3a9cb", "#c3b8f0"];
+const KNOWN_ROLES = new Map([
+  ["leader", "#7fd1a8"],
+  ["seeder", "#7fd1a8"],
+  ["candidate", "#e8df6b"],
+  ["follower", NEUTRAL],
+  ["leecher", NEUTRAL],
+]);
 const CELLS = ["#7fc6ee", "#f0b840", "#66c5ab", "#e0afca", "#f0e442", "#e69e66"];
 
 // Corners of each shape, for a radius of 1. A circle has none.
@@ -48,31 +56,32 @@ const GLYPHS = ["●", "◆", "■", "▲", "▼"];
 
 /** Gives each name a style in order of first appearance, so appended rows change no style. */
 export class Styles extends Map {
-  constructor(colours) {
+  constructor(colourOf) {
     super();
-    this.colours = colours;
+    this.colourOf = colourOf;
   }
 
   of(name) {
     if (!this.has(name)) {
-      const [colour, shape] = [this.size % this.colours.length, this.size % SHAPES.length];
-      this.set(name, { colour: this.colours[colour], shape: SHAPES[shape], glyph: GLYPHS[shape] });
+      const [colour, shape] = [this.colourOf(this.size, name), this.size % SHAPES.length];
+      this.set(name, { colour, shape: SHAPES[shape], glyph: GLYPHS[shape] });
     }
     return this.get(name);
   }
 }
 
-export const typeStyles = () => new Styles(STRONG);
-export const roleStyles = () => new Styles(ROLES);
-export const cellStyles = () => new Styles(CELLS);
+export const typeStyles = () => new Styles((index) => STRONG[index % STRONG.length]);
+export const roleStyles = () => new Styles(roleColour);
+export const cellStyles = () => new Styles((index) => CELLS[index % CELLS.length]);
+
+/** The same colours as in still pictures (crates/trace/src/colours.rs). */
+function roleColour(index, role) {
+  return KNOWN_ROLES.get(role) ?? (index === 0 ? NEUTRAL : ROLES[(index - 1) % ROLES.length]);
+}
 
 /** The style of a peer without a role. */
-export const PLAIN = { colour: ROLES[0], shape: null };
+export const PLAIN = { colour: NEUTRAL, shape: null };
 
 export function sideColour(side) {
   return STRONG[(5 + 2 * side) % STRONG.length];
-}
-
-export function sideName(side) {
-  return side < 26 ? String.fromCharCode(65 + side) : String(side + 1);
 }

@@ -140,7 +140,9 @@ function drawWords(surface, label, caption, { point: { x, y }, radius, role, fau
   const colour = faults.includes("down") ? MUTED : INK;
   let below = y + radius + (faults.includes("byzantine") ? radius * 0.3 : 2) + 9;
   if (radius >= ROOMY) {
-    const lines = [role, caption].filter(Boolean);
+    // A caption that is cut short loses its value, which the state panel has in full.
+    const fits = caption && surface.measureText(caption, 10.5) <= (role ? 1.75 : 2) * radius;
+    const lines = [role, fits && caption].filter(Boolean);
     const top = y - 6.5 * lines.length;
     surface.text(label, x, top, { size: 14, bold: true, colour, room: 1.6 * radius });
     lines.forEach((line, i) => {

@@ -121,7 +121,8 @@ export class Placement {
       return [rim + 16, rim].map((away) => ({ x: from.x + away * 0.7, y: from.y - away * 0.7 }));
     }
     const [dx, dy] = [(to.x - from.x) / length, (to.y - from.y) / length];
-    const inset = (peer) => Math.min(this.radiusOf(peer) + 2, length / 2);
+    // The gap keeps the mark of a message that was just sent off its peer's label.
+    const inset = (peer) => Math.min(this.radiusOf(peer) + 6, length / 2);
     return [inset(fromPeer), length - inset(toPeer)].map((along) => ({
       x: from.x + dx * along - dy * shift,
       y: from.y + dy * along + dx * shift,

@@ -4,7 +4,6 @@
 import { Controls } from "./controls.js";
 import { DetailsPanel } from "./details.js";
 import { Panel, element } from "./dom.js";
-import { seconds } from "./format.js";
 import { readFragment, writeFragment } from "./fragment.js";
 import { Legend } from "./legend.js";
 import { AlertsPanel, FlightsPanel, NotesPanel } from "./lists.js";
@@ -174,7 +173,7 @@ class Player {
       element("h1", title),
       warnings.map((warning) => element("p.alarm", warning)),
     ]);
-    this.#clock.textContent = seconds(view.cursor.time);
+    this.#clock.textContent = view.model.clock.moment(view.cursor.time);
     this.#root.style.setProperty(
       "--diagram",
       `min(${SpaceTime.height(view.model)}px, max(150px, 28vh))`,

@@ -1,11 +1,11 @@
-// The bar of the whole run: traffic, faults, decisions and the broken law. Dragging it seeks.
+// The bar of the whole run: traffic, faults, decisions and invariant violations. Dragging it seeks.
 
 import { Watch, element } from "./dom.js";
-import { seconds } from "./format.js";
 import { ACCENT, ALARM, FAINT, INK } from "./palette.js";
 import { Surface } from "./surface.js";
 
 const FAULT_BAND = 14;
+const LABEL_WIDTH = 110;
 
 export class RunBar {
   surface = new Surface("canvas", "Traffic, faults and decisions of the whole run");
@@ -41,7 +41,7 @@ export class RunBar {
     }
     this.#thumb.style.transform = `translateX(${x(view.cursor.time)}px)`;
     this.node.setAttribute("aria-valuenow", view.cursor.time);
-    this.node.setAttribute("aria-valuetext", seconds(view.cursor.time));
+    this.node.setAttribute("aria-valuetext", view.model.clock.moment(view.cursor.time));
   }
 }
 
@@ -62,25 +62,46 @@ function drawVolume(surface, view, x) {
 }
 
 function drawFaults(surface, { model }, x) {
-  let [shaded, written] = [-Infinity, -Infinity];
-  for (const fault of model.faults.rows.filter((row) => row.kind !== "unstarted")) {
-    const left = Math.max(0, x(fault.start));
-    const right = Math.max(left + 2, x(fault.end ?? model.header.end));
-    const from = Math.max(left, shaded);
+  const faults = model.faults.rows.filter((row) => row.kind !== "unstarted");
+  const leftOf = (fault) => Math.max(0, x(fault.start));
+  let shaded = -Infinity;
+  for (const fault of faults) {
+    const right = Math.max(leftOf(fault) + 2, x(fault.end ?? model.header.end));
+    const from = Math.max(leftOf(fault), shaded);
     if (right > from) surface.box(from, 0, right - from, FAULT_BAND, "#f6cfca");
     shaded = Math.max(shaded, right);
-    surface.box(left, 0, 1, FAULT_BAND, ALARM);
-    if (left < written) continue;
-    const isOne = !fault.sides && fault.peers.length === 1;
-    const text = isOne ? `${model.label(fault.peers[0])} ${fault.kind}` : fault.kind;
-    surface.text(text, left + 4, FAULT_BAND / 2, {
-      size: 10,
-      colour: ALARM,
-      align: "left",
-      room: 90,
-    });
-    written = left + 8 + Math.min(90, surface.pen.measureText(text).width);
+    surface.box(leftOf(fault), 0, 1, FAULT_BAND, ALARM);
   }
+  let written = -Infinity;
+  for (const group of simultaneous(faults, leftOf)) {
+    const [left, text] = [leftOf(group[0]), faultLabel(model, group)];
+    if (left < written) continue;
+    const look = { size: 10, colour: ALARM, align: "left", room: LABEL_WIDTH };
+    surface.text(text, left + 4, FAULT_BAND / 2, look);
+    written = left + 8 + Math.min(LABEL_WIDTH, surface.measureText(text, look.size));
+  }
+}
+
+/** Groups the faults of one kind that hold together and begin too close for a label each. */
+function simultaneous(faults, leftOf) {
+  const [groups, latest] = [[], new Map()];
+  for (const fault of faults) {
+    let group = latest.get(fault.kind);
+    if (!group || fault.start >= group.end || leftOf(fault) > group.left + LABEL_WIDTH / 2) {
+      groups.push((group = { left: leftOf(fault), end: Infinity, rows: [] }));
+      latest.set(fault.kind, group);
+    }
+    group.end = Math.min(group.end, fault.end ?? Infinity);
+    group.rows.push(fault);
+  }
+  return groups.map((group) => group.rows);
+}
+
+function faultLabel(model, group) {
+  const [{ kind, sides }, peers] = [group[0], group.flatMap((fault) => fault.peers)];
+  if (sides || peers.length === 0) return kind;
+  if (peers.length > 3) return `${peers.length} peers ${kind}`;
+  return `${peers.map((peer) => model.label(peer)).join(", ")} ${kind}`;
 }
 
 function drawNotes(surface, view, x) {
@@ -90,9 +111,9 @@ function drawNotes(surface, view, x) {
   }
   view.model.notes.where("kind", "violation").rows.forEach((note, i) => {
     const left = x(note.start);
-    const [align, aside] = left > 100 ? ["right", -6] : ["left", 6];
+    const [align, aside] = left > 150 ? ["right", -6] : ["left", 6];
     surface.box(left - 2, 0, 4, surface.height, ALARM);
     const look = { colour: ALARM, bold: true, halo: true, align };
-    if (i === 0) surface.text("✕ law broken", left + aside, FAULT_BAND + 6, look);
+    if (i === 0) surface.text("✕ invariant violated", left + aside, FAULT_BAND + 6, look);
   });
 }

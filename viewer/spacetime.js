@@ -48,7 +48,7 @@ export class SpaceTime {
     else
       surface.faded(clamp(OPAQUE_ARROWS / arrows.length, 0.35, 1), () => drawArrows(grid, arrows));
     drawMarks(grid);
-    const now = x(view.cursor.time);
+    const now = clamp(x(view.cursor.time), -2, surface.width + 2);
     surface.faded(0.6, () => surface.box(now, 0, surface.width - now, surface.height, PAPER));
     surface
       .path([
@@ -166,14 +166,18 @@ function drawTransferArrows({ surface, view, ys, x }, transfers) {
   surface.text(hint, surface.width / 3, 6, { size: 10, colour: MUTED, halo: true });
 }
 
-/** Marks decisions and broken laws on the lines. */
+/** Marks decisions and invariant violations on the lines. */
 function drawMarks({ surface, view, from, to, gap, ys, x }) {
   const notes = (view.operation ? view.notes : view.model.decisions).during(from, to);
   for (const note of notes) {
     const [left, y] = [x(note.start), ys.get(note.peer)];
     if (note.kind === "violation") {
       surface.box(left - 1.5, 0, 3, surface.height - BOTTOM, ALARM);
-      surface.text("law broken", left - 5, 7, { colour: ALARM, bold: true, align: "right" });
+      surface.text("invariant violated", left - 5, 7, {
+        colour: ALARM,
+        bold: true,
+        align: "right",
+      });
     } else if (note.kind === "decision" && y !== undefined && notes.length <= MOST_RINGS) {
       surface
         .shape({ x: left, y }, Math.min(4, gap / 3))
@@ -194,9 +198,10 @@ function drawAxes({ surface, view, from, to, gap, ys, x }) {
   });
   const rough = ((to - from) * 110) / surface.width;
   const power = 10 ** Math.floor(Math.log10(rough));
-  const step = rounded(power * [1, 2, 5, 10].find((factor) => factor * power >= rough));
+  const round = rounded(power * [1, 2, 5, 10].find((factor) => factor * power >= rough));
+  const step = Math.max(round, view.model.clock.finest);
   for (let tick = Math.ceil(from / step); tick * step <= to; tick++) {
-    const label = `${Number((tick * step).toFixed(9))} s`;
+    const label = view.model.clock.tick(tick * step);
     surface.box(x(tick * step), surface.height - BOTTOM, 1, 4, MUTED);
     surface.text(label, x(tick * step), surface.height - 7, { size: 10, colour: MUTED });
   }

@@ -2,7 +2,7 @@
 
 import { CellColumns } from "./cells.js";
 import { Panel, button, element } from "./dom.js";
-import { clamp, seconds, shortened } from "./format.js";
+import { clamp, shortened } from "./format.js";
 import { CONDITIONS, conditionsAt } from "./peers.js";
 import { groupBy } from "./table.js";
 
@@ -88,21 +88,28 @@ function majority(states) {
   return groups.find(([, rows]) => rows.length > Math.max(2, states.length / 2))?.[0];
 }
 
-/** Shows a field in one line. Tables and trees in several parts are counted. */
+/** Shows a field in one line. Tables are cut short, and trees counted. */
 function summary({ view, cellsAcross }, rows, aligned) {
   const [{ field, kind, value }] = rows;
   if (kind === "cells")
     return (aligned || new CellColumns(field, [value], cellsAcross)).row(view.model, value);
   if (kind === "tree") return `${rows.length} nodes`;
   if (kind === "buckets") {
-    const peers = rows.flatMap((row) => row.value.peers);
-    if (peers.length > 5) return `${peers.length} peers`;
-    return peers.map((peer) => view.model.label(peer)).join(" ") || "none";
+    return firstPeers(view.model, members(rows)) || "none";
   }
   const text = element(`span.${kind === "role" ? "role" : "value"}`, value);
   text.title = value;
   if (kind === "role") text.style.background = view.model.styles.roles.of(value).colour;
   return text;
+}
+
+function members(buckets) {
+  return [...new Set(buckets.flatMap((row) => row.value.peers))];
+}
+
+function firstPeers(model, peers) {
+  const named = peers.slice(0, peers.length > 4 ? 3 : 4).map((peer) => model.label(peer));
+  return named.join(" ") + (peers.length > named.length ? ` +${peers.length - named.length}` : "");
 }
 
 function selectedParts(look, rows) {
@@ -137,16 +144,19 @@ function treeNodes(look, rows) {
   const ids = new Set(rows.map((row) => row.part));
   const children = groupBy(rows, ({ value }) => (ids.has(value.parent) ? value.parent : null));
   const [lines, pending] = [[], (children.get(null) ?? []).map((row) => [row, 0, "● "]).reverse()];
+  const listed = new Set();
   while (pending.length > 0) {
     const [row, depth, joint] = pending.pop();
     const line = marked(look, [row], "div", joint, row.value.label);
     line.style.paddingLeft = `${depth}em`;
     lines.push(line);
+    listed.add(row);
     const next = (row.part !== null && children.get(row.part)) || [];
     const place = next.length > 1 ? [depth + 1, "└ "] : [depth, "↓ "];
     pending.push(...next.map((child) => [child, ...place]).reverse());
   }
-  return lines;
+  const cyclic = rows.filter((row) => !listed.has(row));
+  return [lines, cyclic.map((row) => marked(look, [row], "div", `↻ ${row.value.label} (no root)`))];
 }
 
 function marked({ last }, rows, selector, ...children) {
@@ -159,13 +169,26 @@ function lastChange({ view: { model }, last }, table, rows) {
   const peer = rows.at(-1).peer;
   const changed = rows.filter((row) => row.start === last && row.peer === peer);
   const earlier = table.during(last, last).filter((row) => row.peer === peer && row.end === last);
-  const changes = [...groupBy(changed, (row) => row.field)].map(([field, [{ value }]]) => {
-    const before = earlier.find((row) => row.field === field)?.value;
+  const changes = [...groupBy(changed, (row) => row.field)].map(([field, now]) => {
+    const old = earlier.filter((row) => row.field === field && row.kind === now[0].kind);
+    if (now[0].kind === "buckets") return field + turnover(model, members(old), members(now));
+    const [before, value] = [old[0]?.value, now[0].value];
     if (typeof value !== "string" || typeof before !== "string") return field;
-    return `${field} ${shortened(before, 24)} → ${shortened(value, 24)}`;
+    return `${field} ${shortened(before, 48)} → ${shortened(value, 48)}`;
   });
-  const text = ` ${seconds(last)}, ${model.label(peer)}: ${changes.join(", ")}`;
+  const text = ` ${model.clock.moment(last)}, ${model.label(peer)}: ${changes.join(", ")}`;
   return element("p.muted", element("span.changed", "Last change"), text);
+}
+
+function turnover(model, before, after) {
+  const only = (word, peers, others) => {
+    const names = firstPeers(
+      model,
+      peers.filter((peer) => !others.includes(peer)),
+    );
+    return names && ` ${word} ${names}`;
+  };
+  return only("gains", after, before) + only("loses", before, after);
 }
 
 export function peerLink(view, peer) {

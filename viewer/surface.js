@@ -110,9 +110,7 @@ export class Surface {
   text(text, x, y, look = {}) {
     const { size = 11, colour = INK, align = "center", bold, halo, room, optional } = look;
     const pen = this.pen;
-    const font = `${bold ? "bold " : ""}${size}px system-ui, sans-serif`;
-    // Setting a font is the slowest call of a frame, even if it is the same font.
-    if (font !== this.#font) pen.font = this.#font = font;
+    this.#useFont(size, bold);
     Object.assign(pen, { textAlign: align, textBaseline: "middle", fillStyle: colour });
     const fitted = room === undefined ? text : this.#fit(text, room);
     const half = pen.measureText(fitted).width / 2;
@@ -129,6 +127,18 @@ export class Surface {
       pen.strokeText(fitted, x, y);
     }
     pen.fillText(fitted, x, y);
+  }
+
+  /** Returns the width of `text` in pixels. */
+  measureText(text, size) {
+    this.#useFont(size, false);
+    return this.pen.measureText(text).width;
+  }
+
+  #useFont(size, bold) {
+    const font = `${bold ? "bold " : ""}${size}px system-ui, sans-serif`;
+    // Setting a font is the slowest call of a frame, even if it is the same font.
+    if (font !== this.#font) this.pen.font = this.#font = font;
   }
 
   #fit(text, room) {

@@ -27,7 +27,7 @@ export class View {
     this.#filter();
   }
 
-  /** Chooses where a replay opens: on the broken law, or in a crowd on one operation. */
+  /** Chooses where a replay opens: on the invariant violation, or in a crowd on one operation. */
   open() {
     const violation = this.model.notes.where("kind", "violation").rows[0];
     if (violation) this.seek(violation.start);
@@ -115,15 +115,31 @@ export class View {
 
   /** The interval that the space-time diagram shows. */
   get window() {
-    const { start, end } = this.extent;
-    const margin = Math.max((end - start) / 40, this.model.latency / 4);
-    const whole = end - start + 2 * margin;
-    const isWhole = this.operation || this.messages.rows.length <= SHORT_RUN;
-    const span = Math.min(whole, (isWhole ? whole : SPAN * this.model.pace) / this.zoom);
+    const padded = ({ start, end }) => {
+      const margin = Math.max((end - start) / 40, this.model.latency / 4);
+      return { start: start - margin, end: end + margin };
+    };
+    const [{ start, end }, busy] = [padded(this.extent), this.#busy && padded(this.#busy)];
+    const usual = busy ? busy.end - busy.start : SPAN * this.model.pace;
+    const span = Math.min(end - start, usual / this.zoom);
     const time = this.cursor.time;
-    const first = time < start - margin || time > end + margin ? time - span / 2 : null;
-    const from = first ?? clamp(time - span * 0.6, start - margin, end + margin - span);
+    const wanted = busy && this.zoom <= 1 ? (busy.start + busy.end - span) / 2 : time - span * 0.6;
+    const from = time < start || time > end ? time - span / 2 : clamp(wanted, start, end - span);
     return { from, to: from + span };
+  }
+
+  /** The interval that the diagram fits at first, or null: a short run without its idle ends. */
+  get #busy() {
+    const { model, messages, extent } = this;
+    if (!this.operation && messages.rows.length > SHORT_RUN) return null;
+    if (this.operation || messages.rows.length === 0 || model.clock.finest) return extent;
+    const decisions = model.notes.where("kind", "decision").rows;
+    const rows = [...messages.rows, ...decisions.slice(0, 1), ...decisions.slice(-1)];
+    const times = rows.flatMap((row) => [row.start, row.end ?? row.start]);
+    return {
+      start: Math.max(extent.start, Math.min(...times) - model.latency / 2),
+      end: Math.min(extent.end, Math.max(...times) + model.latency),
+    };
   }
 }
 

@@ -47,6 +47,19 @@ class Page:
     def text(self, selector: str) -> str:
         return self.run(f"$({selector!r}).innerText")
 
+    def written(self) -> list[str]:
+        """Returns the texts on the canvases, by making the player draw them again."""
+        return self.run("""new Promise((done) => {
+            const [pen, texts] = [CanvasRenderingContext2D.prototype, []];
+            const fillText = pen.fillText;
+            pen.fillText = function (...given) {
+                texts.push(given[0]);
+                fillText.apply(this, given);
+            };
+            player.append([]);
+            requestAnimationFrame(() => { pen.fillText = fillText; done(texts); });
+        })""")
+
     def click(self, selector: str, x: float = 0.5, y: float = 0.5) -> None:
         """Clicks at a point of an element, given in shares of its width and height."""
         self.run(f"$({selector!r}).scrollIntoView({{ block: 'nearest' }})")
@@ -256,15 +269,58 @@ def test_a_byzantine_leaders_altered_messages_are_marked(page: Page) -> None:
     assert re.findall(r"p0 → (p\d) \w+ \(altered\)", page.text(".flights")) == ["p1", "p3"]
 
 
-def test_a_counterexample_opens_on_the_broken_law(page: Page) -> None:
+def test_a_counterexample_opens_on_the_violation_and_counts_events(page: Page) -> None:
     def unanswered(world: pg.World) -> None:
         assert not world.peers[0].events, "p0 got an answer"
 
     found = pg.Scenario(PingPong, peers=2, asks=pg.ask(0, pg.Peer(1)), laws=unanswered).check(0)
     page.open(found.replay())
     assert "p0 got an answer" in page.text(".violation")
+    assert page.text(".clock") == f"event {len(found.path)}"
+    assert not re.search(r"\d m?s\b", page.text(".player") + " ".join(page.written()))
+    assert "invariant violated" in page.written()
     page.press("Home")
     assert page.text(".alerts") == ""
+
+
+def test_the_bar_names_all_peers_that_are_down_and_loss_is_no_partition(page: Page) -> None:
+    faults = [pg.loss(0.5), pg.crash(0, 1, 2, at=1)]
+    page.open(
+        pg.Scenario(PingPong, peers=4, duration="2 s").simulate(faults=faults).replay(), "#t=1"
+    )
+    assert "p0, p1, p2 down" in page.written()
+    assert "1" not in page.written(), "no peer has the badge of a side"
+
+
+def test_the_diagram_of_a_short_run_leaves_out_its_idle_start(page: Page) -> None:
+    asks = [pg.ask(0, pg.Peer(1), at="9 s")]
+    page.open(pg.Scenario(PingPong, peers=2, asks=asks).simulate().replay())
+    ticks = [float(text[:-2]) for text in page.written() if text.endswith(" s")]
+    assert 8.9 < min(ticks) <= 9.05 < max(ticks)
+
+
+def test_roles_have_the_colours_of_the_still_picture(page: Page) -> None:
+    class Roles(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            self.role = ["chief", "idle", "leader", "idle", "spy"][cx.me]
+
+    replay = pg.Scenario(Roles, peers=5, duration="1 s").simulate().replay()
+    page.open(replay, "#t=1")
+    roles = "[...$('.state').querySelectorAll('.role')].map((role) => role.style.background)"
+    fills = re.findall(r'r="38.0" fill="#(\w+)"', replay.at(1).svg)
+    assert page.run(roles) == [f"rgb{tuple(bytes.fromhex(fill))}" for fill in fills]
+    assert len(set(fills)) == 4
+
+
+def test_a_tree_with_a_cycle_is_listed(page: Page) -> None:
+    class Cyclic(pg.Protocol):
+        @pg.shows
+        def show(self, show: pg.Show) -> None:
+            show.tree_node("tree", "hen", "egg")
+            show.tree_node("tree", "egg", "hen")
+
+    page.open(pg.Scenario(Cyclic, peers=1, duration="1 s").simulate().replay(), "#t=0&peer=0")
+    assert sorted(re.findall(r"(\w+) \(no root", page.text(".state"))) == ["egg", "hen"]
 
 
 def test_an_impossible_operation_is_marked(page: Page, lookups: pg.Replay) -> None:
