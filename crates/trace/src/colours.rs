@@ -19,7 +19,7 @@ pub(crate) fn strong(index: usize) -> &'static str {
 }
 
 /// Returns a fill behind dark text for the category number `index`.
-pub(crate) fn light(index: usize) -> &'static str {
+pub(crate) const fn light(index: usize) -> &'static str {
     const LIGHT: [&str; 6] = [
         "#7cc4ee", "#f3bd6a", "#7fd1a8", "#e3a9cb", "#c3b8f0", "#e8df6b",
     ];

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use peerglass_core::{Key, Peer, Value};
 use peerglass_trace::Row;
-use peerglass_trace::replay::{Builder, Cursor, LAW_BROKEN, Replay, Selection};
+use peerglass_trace::replay::{Builder, COUNTEREXAMPLE, Cursor, LAW_BROKEN, Replay, Selection};
 
 use super::outside::{self, skip};
 use super::samples::{header, made_up, nasty, row};
@@ -156,15 +156,15 @@ fn a_frame_says_in_words_what_holds_at_its_time() {
     let run = troubled();
     let (before, during) = (frame(&run.0, 0.5), frame(&run.0, 2.05));
     let later = [
-        "side 1",
-        "side 2",
+        "side 1 of the partition: 1 peer",
+        "side 2 of the partition: 4 peers",
         "down",
         "paused",
         "Byzantine",
         "p1 becomes leader of term 2",
         "p1 commits entry 19",
         "p1 → p4 APPEND n=7",
-        "p1 → p0 APPEND (lost to a fault) n=7",
+        "p1 → p0 APPEND (lost to the partition) n=7",
         // The indices at which the logs part.
         "30",
         "31",
@@ -261,10 +261,71 @@ fn a_diagram_shows_roles_faults_contents_losses_and_timers() {
         "down",
         "p2 crashes",
         "p1 → p4 APPEND n=7",
-        "p1 → p0, p4 APPEND (to p0: lost to a fault) n=7",
+        "p1 → p0, p4 APPEND (to p0: lost to the partition) n=7",
         "p1's timer heartbeat fires",
     ];
     assert_says(&replay(&run.0).space_time_svg(), &expected);
+}
+
+#[test]
+fn a_loss_is_blamed_on_a_partition_only_in_the_direction_that_it_cuts() {
+    let mut run = Run::of(3);
+    run.fault(1, 0, "cut", "cut from {p0} to {p1}");
+    for ends in [[0, 1], [1, 0], [0, 2]] {
+        let sent = run.send(2, ends, "PING");
+        let dropped = run.add(2, ends[0], Some(sent), "dropped", "PING");
+        (dropped.other, dropped.why) = (Some(Peer(ends[1])), Some("fault".to_owned()));
+    }
+    let expected = [
+        "p0 → p1 PING (lost to the partition) n=7",
+        "p1 → p0 PING (lost to a fault) n=7",
+        "p0 → p2 PING (lost to a fault) n=7",
+    ];
+    assert_says(&frame(&run.0, 0.002), &expected);
+}
+
+#[test]
+fn a_counterexample_counts_events_and_no_seconds() {
+    let mut run = Run::of(2);
+    let sent = run.send(3, [0, 1], "PING");
+    run.receive(29, sent);
+    run.fault(29, 0, COUNTEREXAMPLE, "two leaders");
+    for svg in [frame(&run.0, 0.029), replay(&run.0).space_time_svg()] {
+        assert_says(&svg, &["event 29"]);
+        assert!(!texts(&svg).iter().any(|text| text.contains("0.0")));
+    }
+}
+
+#[test]
+fn a_diagram_has_a_bar_for_each_ask_and_no_cross_for_a_restart() {
+    let mut run = Run::of(2);
+    for ask in [1u64, 2] {
+        run.add(ask, 0, None, "command", "ask").fields = vec![("ask".to_owned(), ask.into())];
+    }
+    run.add(3, 0, None, "event", "done").fields = vec![("ask".to_owned(), 1u64.into())];
+    run.add(4, 1, None, "down", "");
+    run.add(5, 1, None, "up", "");
+    let svg = replay(&run.0).space_time_svg();
+    let drawn = |pen: &str| -> Vec<bool> {
+        let lines = svg.lines().filter(|line| line.contains(pen));
+        lines.map(|line| line.contains("dasharray")).collect()
+    };
+    assert_eq!(
+        drawn(r##"stroke="#0072b2" stroke-width="3.0""##),
+        [false, true]
+    );
+    // A cross is two lines.
+    assert_eq!(drawn(r##"stroke="#b3261e" stroke-width="2.5""##).len(), 2);
+}
+
+#[test]
+fn a_frame_keeps_gaps_in_cells_and_marks_an_altered_message() {
+    let mut run = Run::of(2);
+    run.log((0, 0), &["a", "", "long label"]);
+    let sent = run.send(1, [0, 1], "PING");
+    run.add(1, 0, Some(sent), "fault", "altered").why = Some("PING: is false".to_owned());
+    let expected = ["1", "2", "3", "long label", "p0 → p1 PING (altered) n=7"];
+    assert_says(&frame(&run.0, 0.001), &expected);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! Otherwise each peer is a strip.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use super::distinct;
 use super::panel::{LEFT, MAX_SIDE_BY_SIDE, Panel, TEXT, WIDTH};
@@ -26,7 +27,7 @@ type Cell<'a> = (&'a str, bool);
 /// One field of all peers that have it.
 struct Grid<'a> {
     rows: Vec<(&'a str, BTreeMap<u64, Cell<'a>>)>,
-    /// The indices at which any row has a cell.
+    /// The indices at which any row has a cell or a gap.
     indices: Vec<u64>,
     /// The distinct labels, numbers in ascending order.
     labels: Vec<&'a str>,
@@ -73,10 +74,13 @@ impl<'a> Grid<'a> {
         let rows = states().map(|(peer, state)| (peer, cells(state)));
         let rows: Vec<_> = rows.take(MAX_STRIPS).collect();
         let all = || rows.iter().flat_map(|(_, cells)| cells);
-        let mut indices: BTreeSet<u64> = all().map(|(index, _)| *index).collect();
+        let mut indices: BTreeSet<u64> = states()
+            .take(MAX_STRIPS)
+            .flat_map(|(_, state)| numbers(state))
+            .collect();
         // Peers show only the end of a long log. What some no longer show must not look missing.
         let common = states()
-            .filter_map(|(_, state)| first(state))
+            .map(|(_, state)| numbers(state).start)
             .max()
             .unwrap_or(0);
         if rows
@@ -109,7 +113,7 @@ impl<'a> Grid<'a> {
     }
 
     fn boxes(&self, columns: &[Option<u64>], panel: &mut Panel<'_>) {
-        let pitch = ((WIDTH - INDENT) / columns.len() as f64).min(38.0);
+        let pitch = ((WIDTH - INDENT) / columns.len() as f64).min(self.widest());
         let left = |column: usize| LEFT + INDENT + pitch * column as f64;
         let (size, font) = ((pitch - 3.0, 22.0), Font::new(11.0).middle().within(pitch));
         panel.y += 15.0;
@@ -139,6 +143,15 @@ impl<'a> Grid<'a> {
             }
             panel.y = top + size.1;
         }
+    }
+
+    /// The width of a box that holds the longest label.
+    fn widest(&self) -> f64 {
+        let widths = self
+            .labels
+            .iter()
+            .map(|label| Font::new(11.0).within(100.0).width(label));
+        widths.fold(30.0, f64::max) + 8.0
     }
 
     fn strips(&self, panel: &mut Panel<'_>) {
@@ -199,10 +212,13 @@ impl<'a> Grid<'a> {
     }
 }
 
-fn first(state: &State) -> Option<u64> {
-    match state.value {
-        StateValue::Cells { first, .. } => Some(first),
-        _ => None,
+/// The indices of a field's cells and gaps.
+fn numbers(state: &State) -> Range<u64> {
+    match &state.value {
+        StateValue::Cells { first, labels, .. } => {
+            *first..first.saturating_add(labels.len() as u64)
+        }
+        _ => 0..0,
     }
 }
 

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use super::panel::{LEFT, Panel, TEXT, WIDTH};
 use super::scene::{CENTRE, REACH, Scene};
-use super::svg::{Font, Pen, Point, Svg, on_circle, towards};
-use crate::colours::{BAD, DATA, FAINT, INK, MUTED, NEUTRAL};
+use super::svg::{Font, Pen, Point, Svg, distance, on_circle, towards};
+use crate::colours::{BAD, DATA, FAINT, INK, MUTED, NEUTRAL, light};
 use crate::replay::tables::{Operation, Progress, Row};
 use crate::replay::{Frame, Layout, Replay, begun};
 
@@ -17,9 +17,9 @@ const MAX_REQUESTS: usize = 100;
 /// The letter of each state of a candidate, its meaning and its colour.
 const STATES: [(char, &str, &str); 5] = [
     ('h', "heard of", NEUTRAL),
-    ('w', "waiting", "#f3bd6a"),
-    ('s', "slow", "#e3a9cb"),
-    ('a', "answered", "#7fd1a8"),
+    ('w', "waiting", light(1)),
+    ('s', "slow", light(3)),
+    ('a', "answered", light(2)),
     ('f', "failed", "#f2a49e"),
 ];
 
@@ -86,7 +86,7 @@ impl<'a> Lookup<'a> {
         svg.circle(origin, radius + 3.0, "none", Pen::new(INK, 2.5));
         let font = TEXT.bold().middle().halo();
         let asker = format!("p{} asks", self.operation.peer);
-        svg.text(towards(origin, CENTRE, -radius - 36.0), &asker, font);
+        let mut place = towards(origin, CENTRE, -radius - 46.0);
         if let Some(target) = self
             .operation
             .target
@@ -94,8 +94,11 @@ impl<'a> Lookup<'a> {
         {
             let at = |gap: f64| on_circle(CENTRE, REACH + radius + gap, target);
             svg.arrow(at(26.0), at(2.0), Pen::new(BAD, 3.0));
-            svg.text((at(44.0).0, at(38.0).1 + 4.0), "target", font.colour(BAD));
+            let label = (at(44.0).0, at(38.0).1 + 4.0);
+            svg.text(label, "target", font.colour(BAD));
+            place = towards(label, place, distance(label, place).max(72.0));
         }
+        svg.text((place.0.max(42.0), place.1.max(54.0)), &asker, font);
     }
 
     /// Later hops land next to each other on the ring, so the path is drawn inside it, and each hop

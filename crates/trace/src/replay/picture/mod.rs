@@ -20,12 +20,13 @@ mod svg;
 mod timeline;
 mod vega;
 
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 use self::scene::Scene;
 use self::svg::{Font, Svg};
-use super::tables::{Fault, Message, Row, StateValue};
-use super::{Cursor, Replay};
+use super::tables::{Direction, Fault, Message, Row, StateValue};
+use super::{Cursor, Replay, Source};
 use crate::colours;
 
 const FRAME_WIDTH: f64 = 1140.0;
@@ -36,7 +37,7 @@ impl Replay {
     #[must_use]
     pub fn frame_svg(&self, cursor: Cursor) -> String {
         let (scene, mut svg) = (Scene::new(self, cursor), Svg::default());
-        let time = format!("{:.3} s", cursor.time.min(self.end));
+        let time = self.moment(cursor.time.min(self.end));
         svg.text(
             (20.0, 32.0),
             &self.title,
@@ -65,6 +66,28 @@ impl Replay {
         vega::specification(self)
     }
 
+    /// "1.500 s", or "event 3": a counterexample's nth event is recorded at n milliseconds.
+    fn moment(&self, time: f64) -> String {
+        match (self.source, (time * 1e3 + 1e-6).floor()) {
+            (Source::Counterexample, 0.0) => "start".to_owned(),
+            (Source::Counterexample, number) => format!("event {number}"),
+            _ => format!("{time:.3} s"),
+        }
+    }
+
+    /// Why `message` was dropped, in words. The records call a partition a fault like any other.
+    fn loss(&self, message: &Row<Message>) -> String {
+        let is_cut = |fault: &Row<Fault>| {
+            message.ends().is_some_and(|end| fault.is_active(end)) && fault.separates(message)
+        };
+        match message.reason.unwrap_or("loss") {
+            "loss" => "lost".to_owned(),
+            "fault" if self.faults.iter().any(is_cut) => "lost to the partition".to_owned(),
+            "fault" => "lost to a fault".to_owned(),
+            reason => format!("lost: {}", reason.replace('_', " ")),
+        }
+    }
+
     /// The median time that the first messages took, in seconds.
     fn typical_latency(&self) -> f64 {
         let latencies = self
@@ -85,13 +108,9 @@ struct Palette<'a> {
 
 impl<'a> Palette<'a> {
     fn of(replay: &'a Replay) -> Self {
-        let roles = replay.states.iter().filter_map(|row| match &row.value {
-            StateValue::Role(role) => Some(role.as_str()),
-            _ => None,
-        });
         Self {
             types: distinct(replay.messages.iter().map(|row| row.r#type.as_str())),
-            roles: distinct(roles),
+            roles: roles(replay),
         }
     }
 
@@ -105,6 +124,27 @@ impl<'a> Palette<'a> {
     }
 }
 
+/// The roles that colour peers, in the player's order: first the one that most peers begin with,
+/// which is drawn neutral, and then by appearance.
+fn roles(replay: &Replay) -> Vec<&str> {
+    let (mut fields, mut starters, mut all) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+    for state in &replay.states {
+        let StateValue::Role(role) = &state.value else {
+            continue;
+        };
+        let first = fields.entry(state.peer).or_insert_with(|| {
+            *starters.entry(role.as_str()).or_insert(0_usize) += 1;
+            &state.field
+        });
+        if **first == state.field {
+            all.push(role.as_str());
+        }
+    }
+    let all = distinct(all.into_iter());
+    let usual = all.iter().min_by_key(|role| Reverse(starters.get(*role)));
+    distinct(usual.into_iter().chain(&all).copied())
+}
+
 /// Each word once, in the order of first appearance.
 fn distinct<'a>(words: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
     let mut seen = BTreeSet::new();
@@ -116,20 +156,25 @@ impl Row<Fault> {
     fn partition(&self) -> Option<&[Vec<u32>]> {
         self.sides.as_deref().filter(|_| self.kind == "partition")
     }
+
+    /// Whether it is a partition that blocks the way of `message`.
+    fn separates(&self, message: &Message) -> bool {
+        let side = |peer| {
+            self.partition()?
+                .iter()
+                .position(|side| side.contains(&peer))
+        };
+        match (side(message.from), side(message.to), self.direction) {
+            (Some(from), Some(to), Some(Direction::OneWay)) => from < to,
+            (Some(from), Some(to), _) => from != to,
+            _ => false,
+        }
+    }
 }
 
 impl Message {
     /// "p0 → p1 APPEND".
     fn heading(&self) -> String {
         format!("p{} → p{} {}", self.from, self.to, self.r#type)
-    }
-
-    /// Why it was dropped, in words.
-    fn loss(&self) -> String {
-        match self.reason.unwrap_or("loss") {
-            "loss" => "lost".to_owned(),
-            "fault" => "lost to a fault".to_owned(),
-            reason => format!("lost: {}", reason.replace('_', " ")),
-        }
     }
 }

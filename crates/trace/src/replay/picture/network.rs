@@ -6,6 +6,7 @@ use super::distinct;
 use super::scene::{BUSY, CENTRE, Figure, REACH, Scene};
 use super::svg::{Font, Pen, Point, Svg, beside, between, towards};
 use crate::colours::{self, BAD, BYZANTINE, DATA, FAINT, INK, MUTED, NEUTRAL};
+use crate::replay::Layout;
 use crate::replay::tables::{LinkKind, Message, Row, StateValue};
 
 /// The maximum number of links or messages drawn. More would merge into a disc.
@@ -18,6 +19,9 @@ const ROOMY: f64 = 30.0;
 pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     let mut legend = Vec::new();
     sides(scene, svg, &mut legend);
+    if scene.replay.layout == Layout::Ring {
+        svg.circle(CENTRE, REACH, "none", Pen::new(FAINT, 1.5));
+    }
     if let Some(lookup) = &scene.lookup {
         lookup.draw_requests(scene, svg);
         legend.push((None, "grey lines: requests".to_owned()));
@@ -31,6 +35,7 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     for message in sample(&scene.messages) {
         flight(scene, message, svg);
     }
+    side_numbers(scene, svg);
     captions(scene, svg, &mut legend);
     if let Some(lookup) = &scene.lookup {
         lookup.draw_marks(scene, svg);
@@ -38,6 +43,13 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     let types = distinct(scene.messages.iter().map(|message| message.r#type.as_str()));
     let types = types.into_iter().take(8);
     legend.extend(types.map(|name| (Some(scene.palette.message(name)), name.to_owned())));
+    if scene
+        .messages
+        .iter()
+        .any(|row| scene.altered.contains(&row.record) && !scene.is_lost(row))
+    {
+        legend.push((None, "◇ around a message: altered".to_owned()));
+    }
     draw_legend(&legend, svg)
 }
 
@@ -48,34 +60,39 @@ fn sample<T>(all: &[T]) -> impl Iterator<Item = &T> {
     all.iter().step_by(all.len().div_ceil(MAX_LINES).max(1))
 }
 
-fn sides(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
-    let partitions = scene
+/// The sides of the partitions in effect, each with its index.
+fn each_side<'a>(scene: &'a Scene<'_>) -> impl Iterator<Item = (usize, Vec<Point>)> + 'a {
+    let sides = scene
         .frame
         .faults
         .iter()
         .filter_map(|fault| fault.partition());
-    for (index, side) in partitions.flatten().take(8).enumerate() {
-        let (fill, name) = (colours::side(index), format!("side {}", index + 1));
-        let mut places: Vec<Point> = side.iter().filter_map(|peer| scene.place(*peer)).collect();
-        if scene.radius < ROOMY {
+    let places = |side: &Vec<u32>| side.iter().filter_map(|peer| scene.place(*peer)).collect();
+    sides.flatten().take(8).map(places).enumerate()
+}
+
+fn sides(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
+    for (index, mut places) in each_side(scene) {
+        let (fill, count) = (colours::side(index), places.len());
+        legend.push((
+            Some(fill),
+            format!(
+                "side {} of the partition: {}",
+                index + 1,
+                counted(count, "peer")
+            ),
+        ));
+        if scene.radius < ROOMY || count == 1 {
             for place in &places {
-                svg.circle(*place, scene.radius + 6.0, fill, Pen::NONE);
+                let rim = if count == 1 { 13.0 } else { 6.0 };
+                svg.circle(*place, scene.radius + rim, fill, Pen::NONE);
             }
-            legend.push((
-                Some(fill),
-                format!("{name} of the partition: {}", side.len()),
-            ));
             continue;
         }
-        let count = places.len() as f64;
         let sum = places
             .iter()
             .fold((0.0, 0.0), |sum, at| (sum.0 + at.0, sum.1 + at.1));
-        let mut middle = (sum.0 / count, sum.1 / count);
-        if let [only] = places[..] {
-            svg.circle(only, scene.radius + 13.0, fill, Pen::NONE);
-            middle = towards(only, CENTRE, scene.radius + 34.0);
-        }
+        let middle = (sum.0 / count as f64, sum.1 / count as f64);
         let angle = |at: &Point| (at.1 - middle.1).atan2(at.0 - middle.0);
         places.sort_by(|a, b| angle(a).total_cmp(&angle(b)));
         svg.polygon(
@@ -83,8 +100,26 @@ fn sides(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
             fill,
             Pen::new(fill, 2.0 * scene.radius + 26.0).faded(0.8),
         );
-        svg.text(middle, &name, Font::new(13.0).bold().colour(BAD).middle());
     }
+}
+
+/// Writes each peer's side on its outer rim, where no message passes.
+fn side_numbers(scene: &Scene<'_>, svg: &mut Svg) {
+    let (away, font) = (
+        0.8 * scene.radius + 3.0,
+        Font::new(11.0).colour("white").bold().middle(),
+    );
+    for (index, places) in each_side(scene).filter(|_| scene.radius >= 12.0) {
+        for (x, y) in places {
+            let (x, y) = (x + away.copysign(x - CENTRE.0), y - away);
+            svg.circle((x, y), 8.0, BAD, Pen::new("white", 1.0));
+            svg.text((x, y + 4.0), &(index + 1).to_string(), font);
+        }
+    }
+}
+
+fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Draws the transfers or, if there are none, the contacts and connections.
@@ -121,17 +156,21 @@ fn links(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
                 .map(|to| (*id, to)),
         );
     }
+    pairs.sort_unstable();
+    pairs.dedup();
     for (from, to) in sample(&pairs) {
         if let Some((from, to)) = scene.place(*from).zip(scene.place(*to)) {
             svg.line(&[from, to], Pen::new(FAINT, 0.6).faded(0.6));
         }
     }
     if !pairs.is_empty() {
-        let drawn = sample(&pairs).count();
-        legend.push((
-            None,
-            format!("grey lines: {drawn} of {} links", pairs.len()),
-        ));
+        let (drawn, all) = (sample(&pairs).count(), counted(pairs.len(), "link"));
+        let text = if drawn < pairs.len() {
+            format!("{drawn} of {all}")
+        } else {
+            all
+        };
+        legend.push((None, format!("grey lines: {text}")));
     }
 }
 
@@ -159,7 +198,7 @@ fn flight(scene: &Scene<'_>, message: &Row<Message>, svg: &mut Svg) {
         if scene.messages.len() <= 12 {
             svg.text(
                 (end.0, end.1 + 18.0),
-                &message.loss(),
+                &scene.replay.loss(message),
                 Font::new(10.0).colour(BAD).middle().halo(),
             );
         }
@@ -172,6 +211,9 @@ fn flight(scene: &Scene<'_>, message: &Row<Message>, svg: &mut Svg) {
     let fraction = duration.map_or(0.5, |time| (scene.frame.cursor.time - message.start) / time);
     let at = between(from, to, fraction.clamp(0.12, 0.95));
     svg.line(&[from, at], trail);
+    if scene.altered.contains(&message.record) {
+        diamond(at, if is_busy { 2.5 } else { 6.0 }, svg);
+    }
     svg.circle(at, if is_busy { 2.5 } else { 6.0 }, colour, Pen::NONE);
 }
 
@@ -179,18 +221,7 @@ fn flight(scene: &Scene<'_>, message: &Row<Message>, svg: &mut Svg) {
 fn disc(scene: &Scene<'_>, figure: &Figure<'_>, svg: &mut Svg) {
     let ((x, y), radius) = (figure.at, scene.radius);
     if figure.is("byzantine") {
-        let reach = 1.45 * radius + 3.0;
-        let corners = [
-            (x, y - reach),
-            (x + reach, y),
-            (x, y + reach),
-            (x - reach, y),
-        ];
-        svg.polygon(
-            &corners,
-            "#ecdcf3",
-            Pen::new(BYZANTINE, (radius / 4.0).clamp(1.0, 2.0)),
-        );
+        diamond(figure.at, radius, svg);
     }
     if figure.is("paused") {
         let half = radius + 2.0;
@@ -222,16 +253,32 @@ fn disc(scene: &Scene<'_>, figure: &Figure<'_>, svg: &mut Svg) {
         NEUTRAL if radius < 3.0 => svg.circle(figure.at, radius, FAINT, Pen::NONE),
         _ => svg.circle(figure.at, radius, fill, Pen::new(MUTED, 0.5)),
     }
-    if let Some(left) = time_left(figure, scene.frame.cursor.time).filter(|_| radius >= 12.0) {
+    if let Some((_, left)) = time_left(figure, scene.frame.cursor.time).filter(|_| radius >= 12.0) {
         svg.arc(figure.at, radius + 2.0, left, Pen::new(MUTED, 3.5));
     }
 }
 
-/// The fraction of a peer's first countdown that is left.
-fn time_left(figure: &Figure<'_>, now: f64) -> Option<f64> {
+/// The mark of Byzantine behaviour, behind a disc of this radius.
+fn diamond((x, y): Point, radius: f64, svg: &mut Svg) {
+    let reach = 1.45 * radius + 3.0;
+    let corners = [
+        (x, y - reach),
+        (x + reach, y),
+        (x, y + reach),
+        (x - reach, y),
+    ];
+    svg.polygon(
+        &corners,
+        "#ecdcf3",
+        Pen::new(BYZANTINE, (radius / 4.0).clamp(1.0, 2.0)),
+    );
+}
+
+/// A peer's first running countdown, and the fraction of it that is left.
+fn time_left<'a>(figure: &Figure<'a>, now: f64) -> Option<(&'a str, f64)> {
     figure.states.iter().find_map(|state| match state.value {
         StateValue::Countdown { set, due } if due > now && due > set => {
-            Some((due - now) / (due - set))
+            Some((state.field.as_str(), (due - now) / (due - set)))
         }
         _ => None,
     })
@@ -258,16 +305,16 @@ fn captions(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
         } else if !words.is_empty() || scene.peers.len() <= 40 {
             words.insert(0, figure.label);
         }
-        if !words.is_empty() {
-            let at = match scene.radius {
-                12.0.. => (x, y + 6.0),
-                _ => towards(figure.at, CENTRE, -scene.radius - 18.0),
-            };
-            svg.text(
-                (at.0, at.1 + 4.0),
-                &words.join(" "),
-                font.halo().within(110.0),
-            );
+        let (text, font) = (words.join(" "), font.halo().within(110.0));
+        match scene.radius {
+            _ if text.is_empty() => {}
+            12.0.. => svg.text((x, y + 10.0), &text, font),
+            // Peers with close keys take turns outside and inside the ring.
+            radius => {
+                let places = [-radius - 14.0, radius + 14.0, -radius - 28.0, radius + 28.0];
+                let places = places.map(|inward| towards(figure.at, CENTRE, inward));
+                svg.label(&text, &places.map(|(x, y)| ((x, y + 4.0), font)));
+            }
         }
     }
     if scene.radius < ROOMY {
@@ -280,9 +327,10 @@ fn captions(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
             role => (Some(scene.palette.role(role)), format!("{role}: {count}")),
         }));
     }
-    let mut states = scene.frame.states.iter().filter(|_| scene.radius >= 12.0);
-    if let Some(timer) = states.find(|state| matches!(state.value, StateValue::Countdown { .. })) {
-        legend.push((None, format!("arc: time left on the {} timer", timer.field)));
+    let running = scene.peers.values().filter(|figure| !figure.is("down"));
+    let mut timers = running.filter_map(|figure| time_left(figure, scene.frame.cursor.time));
+    if let Some((field, _)) = timers.next().filter(|_| scene.radius >= 12.0) {
+        legend.push((None, format!("arc: time left on the {field} timer")));
     }
 }
 
@@ -300,11 +348,12 @@ fn inscribe(figure: &Figure<'_>, radius: f64, svg: &mut Svg) {
         .colour(colour)
         .middle()
         .within(2.0 * radius - 4.0);
+    // A value that is cut short says nothing, and the panel has it in full.
     let lines = figure
         .role()
         .map(str::to_owned)
         .into_iter()
-        .chain(figure.values());
+        .chain(figure.values().take(2).filter(|value| font.fits(value)));
     let lines: Vec<String> = lines.take(2).collect();
     let top = y + 5.0 - 7.0 * lines.len() as f64;
     svg.text(

@@ -46,7 +46,7 @@ impl Panel<'_> {
         let font = font.within(WIDTH - indent);
         for line in font.wrap(text, 3) {
             self.y += 17.0;
-            self.svg.text((LEFT + indent, self.y), line, font);
+            self.svg.text((LEFT + indent, self.y), &line, font);
         }
     }
 }
@@ -86,7 +86,9 @@ fn summary(figure: &Figure<'_>) -> String {
         match &state.value {
             StateValue::Role(role) => words.push(role.clone()),
             StateValue::Buckets { peers, .. } => {
-                items.extend(peers.iter().map(|id| format!("p{id}")))
+                items.extend(peers.iter().map(|id| format!("p{id}")));
+                // Several of Chord's fingers point to the same peer.
+                items.dedup();
             }
             StateValue::Tree { label, .. } => items.push(label.clone()),
             _ => {}
@@ -110,8 +112,8 @@ fn faults(scene: &Scene<'_>, panel: &mut Panel<'_>) {
     }
     for fault in &faults[faults.len().saturating_sub(MAX_LISTED)..] {
         panel.entry(
-            &format!("{:.3}", fault.start),
-            66.0,
+            &scene.replay.moment(fault.start),
+            76.0,
             &fault.text,
             TEXT.colour(BAD),
         );
@@ -129,7 +131,7 @@ fn decisions(scene: &Scene<'_>, panel: &mut Panel<'_>) {
             _ if age == 0 => TEXT.bold(),
             _ => TEXT,
         };
-        panel.entry(&format!("{:.3}", note.start), 66.0, &note.text, font);
+        panel.entry(&scene.replay.moment(note.start), 76.0, &note.text, font);
     }
 }
 
@@ -173,8 +175,9 @@ fn messages(scene: &Scene<'_>, panel: &mut Panel<'_>) {
     }
     for message in scene.messages.iter().take(MAX_LISTED) {
         let fate = match message.fate {
-            Fate::Dropped if scene.is_lost(message) => format!(" ({})", message.loss()),
+            Fate::Dropped if scene.is_lost(message) => format!(" ({})", scene.replay.loss(message)),
             Fate::Dropped => " (will be lost)".to_owned(),
+            _ if scene.altered.contains(&message.record) => " (altered)".to_owned(),
             _ if message.duplicate => " (duplicate)".to_owned(),
             _ => String::new(),
         };

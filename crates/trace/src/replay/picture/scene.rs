@@ -1,11 +1,11 @@
 //! [`Scene`]: a frame arranged by peer, with everything placed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Palette;
 use super::lookup::Lookup;
 use super::svg::{Point, distance, on_circle};
-use crate::replay::tables::{Fate, LinkKind, Message, Peer, Row, State, StateValue};
+use crate::replay::tables::{Fate, LinkKind, Message, NoteKind, Peer, Row, State, StateValue};
 use crate::replay::{Cursor, Frame, Layout, Replay};
 
 /// The centre of the square in which peers are drawn.
@@ -20,8 +20,15 @@ pub(super) const BUSY: usize = 40;
 /// The maximum number of peers that are drawn as discs rather than dots.
 const FEW: usize = 64;
 
-/// Lists of peers that are not links of the overlay.
-const NO_LINKS: [&str; 3] = ["shortlist", "suspected", "dead"];
+/// Lists of peers that are not links of the overlay, or only follow the ring and would hide Chord's
+/// fingers.
+const NO_LINKS: [&str; 5] = [
+    "shortlist",
+    "suspected",
+    "dead",
+    "successors",
+    "predecessor",
+];
 
 pub(super) struct Scene<'a> {
     pub(super) replay: &'a Replay,
@@ -33,6 +40,8 @@ pub(super) struct Scene<'a> {
     /// The messages in flight and those just lost: during a lookup only its own, and none if they
     /// would hide transfers.
     pub(super) messages: Vec<&'a Row<Message>>,
+    /// The records of the messages that a Byzantine peer or an interceptor has changed.
+    pub(super) altered: BTreeSet<u64>,
     pub(super) lookup: Option<Lookup<'a>>,
 }
 
@@ -40,7 +49,7 @@ pub(super) struct Scene<'a> {
 pub(super) struct Figure<'a> {
     pub(super) label: &'a str,
     pub(super) at: Point,
-    /// In the order in which the peer first showed them.
+    /// In the order in which the run first shows them.
     pub(super) states: Vec<&'a State>,
     /// The kinds of its faults that show on the peer: `unstarted`, `down`, `paused`, `byzantine`.
     faults: Vec<&'a str>,
@@ -65,8 +74,13 @@ impl<'a> Scene<'a> {
         if replay.layout == Layout::Ring && lookup.is_none() && peers.len() <= FEW {
             spread(&mut peers);
         }
+        let faults = replay
+            .notes
+            .iter()
+            .filter(|note| note.kind == NoteKind::Fault);
         Self {
             replay,
+            altered: faults.filter_map(|note| note.cause).collect(),
             palette: Palette::of(replay),
             radius: radius(replay.layout, &peers),
             frame,
@@ -166,7 +180,8 @@ fn figures<'a>(replay: &'a Replay, frame: &Frame<'a>) -> BTreeMap<u32, Figure<'a
         order.entry(state.field.as_str()).or_insert(position);
     }
     let mut states = frame.states.clone();
-    states.sort_by_cached_key(|state| order.get(state.field.as_str()));
+    // A peer that runs another class, such as a traitor, says so first.
+    states.sort_by_cached_key(|state| (state.field != "class", order.get(state.field.as_str())));
     for state in states {
         if let Some(figure) = figures.get_mut(&state.peer) {
             figure.states.push(&state.data);

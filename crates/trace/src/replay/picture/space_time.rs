@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use super::Palette;
 use super::svg::{Font, Pen, Point, Svg, between};
 use super::timeline::{Entry, Mark, Timeline, is_lost_at_once};
-use crate::colours::{self, BAD, BYZANTINE, FAINT, INK, MUTED};
+use crate::colours::{self, BAD, BYZANTINE, DATA, FAINT, INK, MUTED};
 use crate::replay::tables::{Fate, Message, NoteKind, Row, StateValue};
 use crate::replay::{Replay, Source};
 
@@ -47,6 +47,7 @@ pub(super) fn draw(replay: &Replay) -> String {
     diagram.partitions(&mut svg);
     diagram.guides(&mut svg);
     diagram.lifelines(&mut svg);
+    diagram.operations(&mut svg);
     for message in &diagram.timeline.messages {
         diagram.arrow(message, &mut svg);
     }
@@ -179,6 +180,26 @@ impl<'a> Diagram<'a> {
         }
     }
 
+    /// Draws the history: a bar beside a peer's line from each ask to its answer. Asks that overlap
+    /// stand side by side.
+    fn operations(&self, svg: &mut Svg) {
+        let mut lanes = BTreeMap::<u32, [f64; 3]>::new();
+        for ask in &self.replay.operations {
+            let is_history = ask.name.starts_with("ask ") || ask.impossible;
+            let place = self.x(ask.peer).filter(|_| is_history).zip(self.span(ask));
+            let Some((x, (top, bottom))) = place else {
+                continue;
+            };
+            let ends = lanes.entry(ask.peer).or_default();
+            let lane = ends.iter().position(|end| *end < top).unwrap_or(2);
+            ends[lane] = ends[lane].max(bottom);
+            let x = x + 9.0 + 5.0 * lane as f64;
+            let pen = Pen::new(if ask.impossible { BAD } else { DATA }, 3.0);
+            let is_open = ask.end.is_none_or(|end| end > self.replay.end);
+            svg.line(&[(x, top), (x, bottom)], pen.dashed(is_open).faded(0.55));
+        }
+    }
+
     /// Redraws a stretch of a peer's line, and names it.
     fn band<T>(
         &self,
@@ -195,15 +216,11 @@ impl<'a> Diagram<'a> {
         if self.pitch >= 70.0 {
             // Faults are named a line lower than roles, which may begin in the same row.
             let y = top + if colour == MUTED { 10.0 } else { 20.0 };
-            svg.text(
-                (x - 8.0, y),
-                word,
-                Font::new(10.0)
-                    .colour(colour)
-                    .end()
-                    .halo()
-                    .within((self.pitch / 2.0).max(56.0)),
-            );
+            let font = Font::new(10.0)
+                .colour(colour)
+                .halo()
+                .within((self.pitch / 2.0).max(56.0));
+            svg.label(word, &[((x - 8.0, y), font.end()), ((x + 8.0, y), font)]);
         }
     }
 
@@ -247,23 +264,21 @@ impl<'a> Diagram<'a> {
                 .colour(colour)
                 .halo()
                 .within(self.pitch - 10.0);
-            let (x, font) = if to_x < from_x {
-                (from_x - 8.0, font.end())
-            } else {
-                (from_x + 8.0, font)
-            };
-            svg.text((x, y - 2.0), &message.r#type, font);
+            let mut places = [
+                ((from_x + 8.0, y - 2.0), font),
+                ((from_x - 8.0, y - 2.0), font.end()),
+            ];
+            if to_x < from_x {
+                places.reverse();
+            }
+            svg.label(&message.r#type, &places);
         }
     }
 
     fn rows(&self, svg: &mut Svg) {
         let mut last_label = String::new();
         for (row, y) in self.timeline.rows.values().zip(self.heights.values()) {
-            let label = match self.replay.source {
-                // Its events are a millisecond apart, and its text numbers them from 1.
-                Source::Counterexample => format!("event {:.0}", row.time * 1e3),
-                _ => format!("{:.3} s", row.time),
-            };
+            let label = self.replay.moment(row.time);
             if label != last_label {
                 svg.text((LEFT - 6.0, y + 4.0), &label, TEXT.colour(MUTED).end());
                 last_label = label;
@@ -273,7 +288,7 @@ impl<'a> Diagram<'a> {
             }
             for (line, number) in margin_lines(row).into_iter().zip(0..) {
                 let at = (self.margin(), y + 4.0 + LINE * f64::from(number));
-                svg.text(at, line, margin_font(row));
+                svg.text(at, &line, margin_font(row));
             }
         }
     }
@@ -285,7 +300,7 @@ impl<'a> Diagram<'a> {
             let font = font.within(width - 24.0);
             for line in font.wrap(text, 4) {
                 y += LINE;
-                svg.text((12.0, y), line, font);
+                svg.text((12.0, y), &line, font);
             }
             y += 4.0;
         };
@@ -308,7 +323,8 @@ impl<'a> Diagram<'a> {
             );
         }
         let legend = "Time runs down. Arrows: × lost, dashed duplicate, ○ still in flight. \
-                      Lines: ◆ decision, ● event, □ timer, × fault.";
+                      Lines: ◆ decision, ● event, □ timer, × fault, ▼ restart. \
+                      Blue bars: from an ask to its answer, dashed if there is none.";
         write(legend, TEXT.colour(MUTED));
         y + 8.0
     }
@@ -316,14 +332,14 @@ impl<'a> Diagram<'a> {
 
 fn margin_font(row: &Entry) -> Font {
     let font = TEXT.colour(row.colour).within(MARGIN_WIDTH);
-    if matches!(row.mark, Mark::Decision | Mark::Fault) {
+    if matches!(row.mark, Mark::Decision | Mark::Fault | Mark::Restart) {
         font.bold()
     } else {
         font
     }
 }
 
-fn margin_lines(row: &Entry) -> Vec<&str> {
+fn margin_lines(row: &Entry) -> Vec<String> {
     margin_font(row).wrap(row.text.trim_end(), 2)
 }
 
@@ -333,6 +349,11 @@ fn mark(mark: Mark, (x, y): Point, svg: &mut Svg) {
         Mark::Note => svg.circle((x, y), 3.2, INK, Pen::NONE),
         Mark::Decision => svg.polygon(
             &[(x, y - 6.0), (x + 6.0, y), (x, y + 6.0), (x - 6.0, y)],
+            INK,
+            Pen::NONE,
+        ),
+        Mark::Restart => svg.polygon(
+            &[(x - 6.0, y - 5.0), (x + 6.0, y - 5.0), (x, y + 6.0)],
             INK,
             Pen::NONE,
         ),

@@ -1,5 +1,7 @@
 //! Writes SVG. All text passes through [`Svg::text`] or [`Svg::finish`], which escape it.
 
+use peerglass_core::plain::one_line;
+
 use crate::colours::INK;
 use crate::sentence::clipped;
 
@@ -105,17 +107,23 @@ impl Font {
         text.chars().take(self.capacity() + 1).count() as f64 * self.advance()
     }
 
+    /// Whether `text` is drawn whole.
+    pub(super) fn fits(self, text: &str) -> bool {
+        text.chars().nth(self.capacity()).is_none()
+    }
+
     /// Breaks `text` at spaces into at most `max` lines. The last holds all that is left.
-    pub(super) fn wrap(self, mut text: &str, max: usize) -> Vec<&str> {
-        let mut lines = Vec::new();
+    pub(super) fn wrap(self, text: &str, max: usize) -> Vec<String> {
+        let text = one_line(text).to_string();
+        let (mut text, mut lines) = (text.as_str(), Vec::new());
         while lines.len() + 1 < max
             && let Some((end, _)) = text.char_indices().nth(self.capacity())
         {
             let (line, rest) = text.split_at(text[..end].rfind(' ').unwrap_or(end));
-            lines.push(line);
+            lines.push(line.to_owned());
             text = rest.trim_start();
         }
-        lines.push(text);
+        lines.push(text.to_owned());
         lines
     }
 
@@ -130,7 +138,11 @@ impl Font {
 
 /// The elements of a picture, back to front.
 #[derive(Default)]
-pub(super) struct Svg(String);
+pub(super) struct Svg {
+    elements: String,
+    /// The left end of the baseline, and the width, of each [`Svg::label`].
+    labels: Vec<(Point, f64)>,
+}
 
 impl Svg {
     pub(super) fn finish(self, width: f64, height: f64, title: &str) -> String {
@@ -140,7 +152,7 @@ impl Svg {
              stroke-linejoin=\"round\" role=\"img\">\n<title>{}</title>\n\
              <rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n{}</svg>\n",
             escaped(title, 200),
-            self.0
+            self.elements
         )
     }
 
@@ -159,11 +171,36 @@ impl Svg {
         };
         let halo = " stroke=\"white\" stroke-width=\"3\" paint-order=\"stroke\"";
         let halo = if font.has_halo { halo } else { "" };
-        self.0 += &format!(
+        self.elements += &format!(
             "<text x=\"{x:.1}\" y=\"{y:.1}\" font-size=\"{size}\" fill=\"{colour}\" \
              text-anchor=\"{anchor}\"{weight}{halo}>{}</text>\n",
             escaped(text, font.capacity())
         );
+    }
+
+    /// Writes `text` at the first of `places` where it covers no other label, or else not at all.
+    pub(super) fn label(&mut self, text: &str, places: &[(Point, Font)]) {
+        for &((x, y), font) in places {
+            let width = font.width(text);
+            let left = match font.anchor {
+                "end" => x - width,
+                "middle" => x - width / 2.0,
+                _ => x,
+            };
+            let covers = |((other_left, other_y), other_width): &(Point, f64)| {
+                (y - other_y).abs() < font.size
+                    && left < other_left + other_width
+                    && *other_left < left + width
+            };
+            // The messages of a broadcast share one label.
+            if self.labels.contains(&((left, y), width)) {
+                return;
+            }
+            if !self.labels.iter().any(covers) {
+                self.labels.push(((left, y), width));
+                return self.text((x, y), text, font);
+            }
+        }
     }
 
     pub(super) fn circle(&mut self, (x, y): Point, radius: f64, fill: &'static str, pen: Pen) {
@@ -215,20 +252,20 @@ impl Svg {
     }
 
     fn shape(&mut self, shape: &str, fill: &str, pen: Pen) {
-        self.0 += &format!("<{shape} fill=\"{fill}\"");
+        self.elements += &format!("<{shape} fill=\"{fill}\"");
         if pen.width > 0.0 {
-            self.0 += &format!(
+            self.elements += &format!(
                 " stroke=\"{}\" stroke-width=\"{:.1}\"",
                 pen.colour, pen.width
             );
         }
         if pen.is_dashed {
-            self.0 += " stroke-dasharray=\"4 3\"";
+            self.elements += " stroke-dasharray=\"4 3\"";
         }
         if pen.opacity < 1.0 {
-            self.0 += &format!(" opacity=\"{:.2}\"", pen.opacity);
+            self.elements += &format!(" opacity=\"{:.2}\"", pen.opacity);
         }
-        self.0 += "/>\n";
+        self.elements += "/>\n";
     }
 }
 
@@ -241,7 +278,10 @@ fn listed(points: &[Point]) -> String {
 }
 
 fn escaped(text: &str, max: usize) -> String {
-    let text = clipped(text, max).replace('&', "&amp;");
+    // Escapes take room too, and so does the "…" of a text that is cut short.
+    let text = one_line(text).to_string();
+    let is_long = text.chars().nth(max).is_some();
+    let text = clipped(&text, max.saturating_sub(is_long.into()).max(1)).replace('&', "&amp;");
     let text = text.replace('<', "&lt;").replace('>', "&gt;");
     // XML has no way to write these two.
     text.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")

@@ -41,6 +41,7 @@ pub(super) enum Mark {
     Decision,
     Timer,
     Fault,
+    Restart,
 }
 
 impl<'a> Timeline<'a> {
@@ -53,8 +54,8 @@ impl<'a> Timeline<'a> {
         timeline
             .rows
             .retain(|record, _| cut.is_none_or(|cut| *record < cut));
-        timeline.add_sendings(palette);
-        timeline.add_outcomes(palette);
+        timeline.add_sendings(replay, palette);
+        timeline.add_outcomes(replay, palette);
         if let Some(cut) = timeline.rows.keys().nth(MAX_ROWS).copied() {
             timeline.rows.split_off(&cut);
             timeline.messages.retain(|message| message.record < cut);
@@ -128,6 +129,8 @@ impl<'a> Timeline<'a> {
     }
 
     fn add_notes(&mut self, replay: &Replay) {
+        let downtimes = replay.faults.iter().filter(|fault| fault.kind == "down");
+        let restarts: BTreeSet<u64> = downtimes.filter_map(|fault| fault.end_record).collect();
         for note in replay
             .notes
             .iter()
@@ -138,6 +141,7 @@ impl<'a> Timeline<'a> {
                 // It is drawn last, also when the diagram is cut short.
                 NoteKind::Violation => continue,
                 NoteKind::Decision => Mark::Decision,
+                NoteKind::Fault if restarts.contains(&note.record) => Mark::Restart,
                 NoteKind::Fault => Mark::Fault,
                 _ => Mark::Note,
             };
@@ -198,7 +202,7 @@ impl<'a> Timeline<'a> {
     }
 
     /// Adds a row for each sending; a broadcast is one.
-    fn add_sendings(&mut self, palette: &Palette<'_>) {
+    fn add_sendings(&mut self, replay: &Replay, palette: &Palette<'_>) {
         let mut originals = self.messages.clone();
         originals.retain(|message| !message.duplicate);
         let is_broadcast = |a: &&Row<Message>, b: &&Row<Message>| {
@@ -207,7 +211,7 @@ impl<'a> Timeline<'a> {
                 && a.to != b.to
         };
         for group in originals.chunk_by(is_broadcast) {
-            let (first, text) = (group[0], sending(group));
+            let (first, text) = (group[0], sending(replay, group));
             if let Some(row) = self.add(
                 (first.start, first.record),
                 Some(first.from),
@@ -219,13 +223,13 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    fn add_outcomes(&mut self, palette: &Palette<'_>) {
+    fn add_outcomes(&mut self, replay: &Replay, palette: &Palette<'_>) {
         for message in self.messages.clone() {
             let (peer, text, colour) = match message.fate {
                 _ if is_lost_at_once(message) => continue,
                 Fate::Dropped => (
                     None,
-                    format!("{} is {}", message.heading(), message.loss()),
+                    format!("{} is {}", message.heading(), replay.loss(message)),
                     BAD,
                 ),
                 _ => (
@@ -269,13 +273,13 @@ pub(super) fn is_lost_at_once(message: &Row<Message>) -> bool {
 }
 
 /// "p0 → p1, p2 APPEND (to p2: lost) term=1", for messages that differ only in their receivers.
-fn sending(group: &[&Row<Message>]) -> String {
+fn sending(replay: &Replay, group: &[&Row<Message>]) -> String {
     let (mut receivers, mut losses) = (Vec::new(), BTreeMap::<String, Vec<String>>::new());
     for message in group {
         receivers.push(format!("p{}", message.to));
         if is_lost_at_once(message) {
             losses
-                .entry(message.loss())
+                .entry(replay.loss(message))
                 .or_default()
                 .push(format!("p{}", message.to));
         }
