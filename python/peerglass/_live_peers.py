@@ -50,6 +50,16 @@ class LivePeer:
         """The events that the peer has emitted."""
         return self._view.events(self.peer.number)
 
+    def __index__(self) -> int:
+        return self.peer.number
+
+    def __eq__(self, other: object) -> bool:
+        """It prints as its `Peer`, so it must also compare as one."""
+        return self.peer == other
+
+    def __hash__(self) -> int:
+        return hash(self.peer)
+
     def __repr__(self) -> str:
         return repr(self.peer)
 

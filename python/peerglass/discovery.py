@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, ClassVar
 
@@ -15,7 +16,8 @@ WORKLOADS = ("announce", "copy", "find")
 class Holders:
     """The result of a search: the peers that have the item, and how many peers the query passed.
 
-    Without peers, the search has failed.
+    Without peers, the search has failed. It does not count as found either if it names a peer that
+    never announced the item.
     """
 
     peers: Collection[Peer] = ()
@@ -62,6 +64,17 @@ def finding(protocol: type[Protocol] | None) -> list[str] | None:
             "as in finding = (Query, Hit)"
         )
     return [kind if isinstance(kind, str) else kind.__name__ for kind in listed]
+
+
+def warn_of_unsent(protocol: type[Discovery], sent: list[str]) -> None:
+    """Called by the engine after a run. A misspelt name would count searches as upkeep."""
+    for name in protocol.finding or ():
+        if isinstance(name, str) and name not in sent:
+            warnings.warn(
+                f"`finding` of {protocol.__name__} lists {name!r}, but no such message was sent: "
+                f"the run has {', '.join(sent) or 'no messages'}",
+                stacklevel=2,
+            )
 
 
 def workload(protocol: type[Protocol], keys: Mapping[str, Any], asks: Sequence[Any]) -> list[Any]:

@@ -6,11 +6,11 @@ import copy
 import dataclasses
 from collections.abc import Callable
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, NoReturn
 
 from peerglass import _native
 from peerglass._native import Peer, PeerglassError
-from peerglass.units import nanoseconds
+from peerglass.units import nanoseconds, seconds
 
 LONGEST_DELAY = 2**62
 """In nanoseconds: the virtual clock has 64 bits."""
@@ -34,6 +34,17 @@ class Action(NamedTuple):
     time_ns: int
     value: Any = None
     fingerprint: int | None = None
+
+
+class _Fields(dict[str, Any]):
+    """A packet's fields. Assigning to one would not change the message."""
+
+    def __setitem__(self, name: str, value: Any) -> NoReturn:
+        raise PeerglassError(f"a packet is read-only: return packet.replace({name}={value!r})")
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A copy is an ordinary dict."""
+        return dict, (dict(self),)
 
 
 class Packet:
@@ -66,8 +77,9 @@ class Packet:
     def fields(self) -> dict[str, Any]:
         """The message's fields: those of its dataclass, or else those in the records."""
         if self._native.is_python and dataclasses.is_dataclass(message := self.message):
-            return {it.name: getattr(message, it.name) for it in dataclasses.fields(message)}
-        return self._native.fields()
+            names = [it.name for it in dataclasses.fields(message)]
+            return _Fields({name: getattr(message, name) for name in names})
+        return _Fields(self._native.fields())
 
     @cached_property
     def message(self) -> Any:
@@ -77,7 +89,7 @@ class Packet:
     @property
     def wire(self) -> dict[str, Any]:
         """The fields that `replace` can change. A built-in protocol's are its protobuf fields."""
-        return self.fields if self._native.is_python else self._native.wire()
+        return self.fields if self._native.is_python else _Fields(self._native.wire())
 
     def __repr__(self) -> str:
         fields = "".join(f" {name}={value!r}" for name, value in self.fields.items())
@@ -114,9 +126,9 @@ class Intercepted(Packet):
 
     def delay(self, time: str | float) -> Action:
         """Adds `time` (`"50 ms"`, or seconds) to the message's latency."""
-        if not 0 <= (extra := nanoseconds(time)) <= LONGEST_DELAY:
+        if not 0 <= seconds(time) <= LONGEST_DELAY / 1e9:
             raise PeerglassError(f"cannot delay a message by {time}: choose 0 s to 146 years")
-        return self._action("delay", extra)
+        return self._action("delay", nanoseconds(time))
 
     def duplicate(self) -> Action:
         """Delivers the message twice."""

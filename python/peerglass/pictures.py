@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import base64
 import html
+import json
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+
+from peerglass._native import PeerglassError
 
 if TYPE_CHECKING:
     from peerglass.topology import Topology
 
 PLAYER_HEIGHT = 820
+OTHER_FORMATS = (".png", ".jpg", ".jpeg", ".gif", ".webp", ".pdf")
 
 
 class Picture:
@@ -29,6 +33,8 @@ class Picture:
     def save(self, file: str | Path) -> Path:
         """Writes the SVG to `file`, and returns the path."""
         file = Path(file)
+        if file.suffix.lower() in OTHER_FORMATS:
+            raise PeerglassError(f"cannot save the picture as {file}: end the name in .svg")
         file.write_text(self.svg, encoding="utf-8")
         return file
 
@@ -46,6 +52,16 @@ class Chart:
         # Jupyter renders version 5, which has every feature used here.
         schema = str(spec.get("$schema", "")).replace("/v6.json", "/v5.json")
         self.spec = {**spec, "$schema": schema}
+
+    def save(self, file: str | Path) -> Path:
+        """Writes `spec` to `file` as JSON, and returns the path."""
+        file = Path(file)
+        if file.suffix.lower() != ".json":
+            raise PeerglassError(
+                f"cannot save the chart as {file}: end the name in .json. Vega's tools draw it"
+            )
+        file.write_text(json.dumps(self.spec), encoding="utf-8")
+        return file
 
     def _repr_mimebundle_(
         self, include: Iterable[str] | None = None, exclude: Iterable[str] | None = None

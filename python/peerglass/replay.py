@@ -6,7 +6,6 @@ docs/replay.md defines the tables. Times are seconds since the start of the run.
 from __future__ import annotations
 
 import json
-import math
 from collections.abc import Callable
 from functools import cached_property
 from pathlib import Path
@@ -26,10 +25,10 @@ class Replay:
     A notebook displays the player. An untrusted notebook, which runs no script, displays `still()`.
     """
 
-    def __init__(self, native: _native.Replay, _window_end: float | None = None) -> None:
+    def __init__(self, native: _native.Replay, _until: float = 0) -> None:
         self._native = native
-        # Without a window, frames after the last record are valid: nothing has changed since.
-        self._window_end = math.inf if _window_end is None else _window_end
+        # A run may go on after its last record. Those frames are valid: nothing has changed since.
+        self._until = _until
 
     @cached_property
     def _document(self) -> dict[str, Any]:
@@ -114,11 +113,11 @@ class Replay:
 
         `record` selects among the events of one instant: the frame is the one after that record.
         """
-        moment = seconds(time)
-        if not (math.isfinite(moment) and self.start <= moment <= self._window_end):
+        moment, last = seconds(time), max(self.end, self._until)
+        if not self.start <= moment <= last:
             raise PeerglassError(
                 f"the replay has no frame at {moment} s: choose a time from {self.start} s to "
-                f"{self.end} s"
+                f"{last} s"
             )
         return Frame(self._native, moment, record)
 

@@ -162,7 +162,9 @@ class Run:
         operation, such as `"p7:kad#1"`. A replay of more than 200,000 messages is refused.
         """
         first, last = (None if time is None else seconds(time) for time in (start, end))
-        replay = Replay(self._native.replay(first, last, filter, operation), _window_end=last)
+        duration: float = self.summary.get("seconds", 0)
+        until = duration if last is None else min(last, duration)
+        replay = Replay(self._native.replay(first, last, filter, operation), _until=until)
         if filter:
             self._warn_of_slips(filter, len(replay.messages))
         return replay

@@ -142,6 +142,10 @@ class Scenario:
                 slips.refuse(value)
                 new._protocol = value
                 new._keys.pop(key, None)
+            elif key == "protocol" and value != "python" and discovery.is_discovery(new._protocol):
+                new._protocol = None
+                new._keys = {name: it for name, it in new._keys.items() if name not in PYTHON_KEYS}
+                new._keys[key] = value
             elif key == "faults":
                 new._keys["fault"] = [*map(as_table, _several(value, dict))]
             else:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import copy
 import json
+import math
 import tempfile
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
+from numbers import Real
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, SupportsIndex, TypeVar
 
 from peerglass import _arguments, _native
 from peerglass._interrupt import DeferredInterrupt
@@ -21,7 +23,7 @@ from peerglass.progress import Progress, shown
 from peerglass.protocol import Law, LawBroken
 from peerglass.replay import Replay
 from peerglass.run import Row, Run
-from peerglass.units import as_text, nanoseconds
+from peerglass.units import as_text, nanoseconds, seconds
 
 if TYPE_CHECKING:
     from peerglass.scenario import Scenario
@@ -119,9 +121,18 @@ class Simulation:
         """The injections, asks and verdicts so far. `Scenario.start(actions=…)` repeats them."""
         return copy.deepcopy(self._done)
 
-    def replay(self) -> Replay:
-        """Returns the replay of the run so far."""
-        return Replay(self._native.replay())
+    def replay(
+        self,
+        start: str | float | None = None,
+        end: str | float | None = None,
+        *,
+        filter: str | None = None,
+        operation: str | None = None,
+    ) -> Replay:
+        """Returns the replay of the run so far. The arguments are those of `Run.replay`."""
+        first, last = (None if time is None else seconds(time) for time in (start, end))
+        native = self._native.replay(first, last, filter, operation)
+        return Replay(native, _until=self.now if last is None else min(last, self.now))
 
     # Advancing.
 
@@ -138,6 +149,10 @@ class Simulation:
         A predicate is called with the simulation, now and after every event. The result is false
         if the scenario ends before it holds.
         """
+        if not callable(goal) and (isinstance(goal, bool) or not isinstance(goal, str | Real)):
+            raise PeerglassError(
+                f"cannot run until {goal!r}: pass a time, or a function without calling it"
+            )
         predicate = goal if callable(goal) else None
         until = self._native.duration if callable(goal) else self._instant(goal)
         with DeferredInterrupt() as interrupt:
@@ -214,7 +229,9 @@ class Simulation:
         at = nanoseconds(fault.get("at", 0)) or self._native.now
         self._take("inject", _arguments.to_json(as_table(fault | {"at": f"{at} ns"})))
 
-    def ask(self, peer: int, command: Any, at: str | float | None = None, **keys: Any) -> None:
+    def ask(
+        self, peer: SupportsIndex, command: Any, at: str | float | None = None, **keys: Any
+    ) -> None:
         """Issues a command to `peer`, at once or at the time `at`. A peer that is down misses it.
 
         For a built-in protocol, `command` is the `kind` of a `[[workload]]`, and `keys` are the
@@ -358,9 +375,10 @@ class Simulation:
         return self._run
 
     def _instant(self, time: str | float) -> int:
-        if not self._native.now <= (instant := nanoseconds(time)) <= self._native.duration:
+        instant = nanoseconds(time) if math.isfinite(seconds(time)) else -1
+        if not self._native.now <= instant <= self._native.duration:
             raise PeerglassError(
-                f"cannot run until {instant / 1e9} s: choose a time from {self.now} s, which is "
+                f"cannot run until {seconds(time)} s: choose a time from {self.now} s, which is "
                 f"now, to the scenario's `duration` of {self.duration} s"
             )
         return instant

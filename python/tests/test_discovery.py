@@ -169,6 +169,29 @@ def test_a_search_that_names_a_wrong_holder_is_not_counted_as_found() -> None:
     assert summary["measures"]["found"] < 0.1
 
 
+def test_naming_every_peer_finds_nothing() -> None:
+    class Everyone(Flooding):
+        def find(self, item: bytes, cx: pg.Context) -> None:
+            cx.done(cx.ask, pg.Holders(cx.peers))
+
+    assert BASE.but(protocol=Everyone).simulate(capture="off").summary["measures"]["found"] == 0
+
+
+def test_a_misspelt_name_in_finding_warns() -> None:
+    class Misspelt(Flooding):
+        finding = ("query", "Hit")
+
+    with pytest.warns(UserWarning, match="lists 'query'.*Query") as caught:
+        BASE.but(protocol=Misspelt).simulate(capture="off")
+    assert not any("lists 'Hit'" in str(warning.message) for warning in caught)
+
+
+def test_a_built_in_protocol_replaces_a_class_and_its_parameters() -> None:
+    own = BASE.but(protocol=Flooding, parameters={"ttl": 1})
+    assert own.but(protocol="chord").to_toml() == BASE.but(protocol="chord").to_toml()
+    assert own.protocol is Flooding
+
+
 def test_the_manuals_example_finds_everything_with_two_messages() -> None:
     manual = (Path(__file__).parents[2] / "docs/experiments.md").read_text(encoding="utf-8")
     [code] = re.findall(r"```python\n(@pg.message\nclass Query.*?)```", manual, re.DOTALL)

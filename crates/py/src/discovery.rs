@@ -4,6 +4,8 @@
 //! It runs as any other Python protocol. Its commands are pairs of a method's name and its
 //! argument, and it ends a search with `cx.done(ask, Holders(…))`.
 
+use std::collections::HashSet;
+
 use peerglass_core::Peer as Handle;
 use peerglass_lab::subject::discovery::{self, ANNOUNCE, FIND, Located};
 use peerglass_lab::subject::{Ask, Seen};
@@ -100,7 +102,35 @@ pub(crate) fn measures(class: &Class, seen: &Seen<'_, Students>) -> Vec<Measure>
     };
     refuse_other_results(class, seen);
     let finding: Vec<&str> = finding.iter().map(String::as_str).collect();
-    discovery::measures(seen, &finding, &located)
+    warn_of_misspelling(class, seen);
+    // Unlike a built-in protocol, a class could name every peer without searching.
+    let announcements = seen.asked.iter().filter(|asked| asked.kind != FIND);
+    let announced: HashSet<(u64, Handle)> = announcements
+        .map(|asked| (asked.about.unwrap_or(asked.number), asked.peer))
+        .collect();
+    let truthful = |event: &Told| {
+        let found = located(event)?;
+        let item = seen.asked.get(found.number as usize - 1)?.about?;
+        let mut holders = found.holders.iter();
+        holders
+            .all(|peer| announced.contains(&(item, *peer)))
+            .then_some(found)
+    };
+    discovery::measures(seen, &finding, &truthful)
+}
+
+fn warn_of_misspelling(class: &Class, seen: &Seen<'_, Students>) {
+    if !seen.asked.iter().any(|asked| asked.kind == FIND) {
+        return;
+    }
+    let sent: Vec<&str> = seen.messages.keys().map(String::as_str).collect();
+    let warned = Python::attach(|py| {
+        let (module, classes) = (py.import("peerglass.discovery")?, class.classes(py));
+        module
+            .call_method1("warn_of_unsent", (classes.first(), sent))
+            .map(drop)
+    });
+    or_raise(class, warned);
 }
 
 /// Raises if a search ended with anything but `Holders`: it would silently count as not found.

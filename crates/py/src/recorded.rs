@@ -12,14 +12,13 @@ use peerglass_archive::{Batch, Run};
 use peerglass_core::{Key, KeySeed, Peer, Time};
 use peerglass_trace::export::{self, Format, Options};
 use peerglass_trace::filter::Look;
-use peerglass_trace::replay::Selection;
 use peerglass_trace::topology::Topology;
 use peerglass_trace::topology::draw::Drawing;
 use peerglass_trace::{Filter, follow};
 use pyo3::prelude::*;
 
 use crate::error::raise;
-use crate::replay::{Replay, window_end};
+use crate::replay::{Replay, selection};
 use crate::table::{Table, columns};
 
 /// A run on disk.
@@ -239,10 +238,7 @@ impl Recorded {
         filter: Option<&str>,
         operation: Option<String>,
     ) -> PyResult<Replay> {
-        let selection = Selection::default()
-            .window(window_end(start)?, window_end(end)?)
-            .filter(parse(filter)?)
-            .operation(operation);
+        let selection = selection(start, end, filter, operation)?;
         let replay = py.detach(|| peerglass_runs::replay_of(&self.kept(), selection));
         replay
             .map(Replay)
@@ -277,7 +273,7 @@ impl Recorded {
     }
 }
 
-fn parse(filter: Option<&str>) -> PyResult<Option<Filter>> {
+pub(crate) fn parse(filter: Option<&str>) -> PyResult<Option<Filter>> {
     filter
         .map(|text| {
             text.parse()

@@ -7,6 +7,7 @@ use peerglass_trace::{Record, RunHeader};
 use pyo3::prelude::*;
 
 use crate::error::{PeerglassError, raise};
+use crate::recorded::parse;
 
 /// The tables of `docs/replay.md`.
 #[pyclass(frozen, module = "peerglass._native")]
@@ -53,9 +54,10 @@ impl Replay {
     /// Builds the replay of a simulation in progress.
     pub(crate) fn of_records<'a>(
         header: &RunHeader,
+        selection: Selection,
         mut records: impl Iterator<Item = &'a Record>,
     ) -> PyResult<Self> {
-        let mut builder = Builder::new(header, Selection::default());
+        let mut builder = Builder::new(header, selection);
         let added = records.try_for_each(|record| builder.add(&record.view()));
         let built = added.and_then(|()| builder.finish());
         built
@@ -64,8 +66,18 @@ impl Replay {
     }
 }
 
-/// Converts one end of a window.
-pub(crate) fn window_end(seconds: Option<f64>) -> PyResult<Option<Duration>> {
+/// Converts the arguments that select a part of a run.
+pub(crate) fn selection(
+    start: Option<f64>,
+    end: Option<f64>,
+    filter: Option<&str>,
+    operation: Option<String>,
+) -> PyResult<Selection> {
+    let window = Selection::default().window(window_end(start)?, window_end(end)?);
+    Ok(window.filter(parse(filter)?).operation(operation))
+}
+
+fn window_end(seconds: Option<f64>) -> PyResult<Option<Duration>> {
     let convert = |seconds| {
         Duration::try_from_secs_f64(seconds).map_err(|_| {
             PeerglassError::new_err(format!(

@@ -28,7 +28,7 @@ use crate::data::lasting;
 use crate::error::PeerglassError;
 use crate::laws;
 use crate::protocol::Student;
-use crate::replay::Replay;
+use crate::replay::{Replay, selection};
 use crate::scenario_file::ScenarioFile;
 use crate::simulate::{self, Begun, PATIENCE};
 use intercept::Hook;
@@ -311,11 +311,19 @@ impl Stepper {
     }
 
     /// Returns the replay of all records so far.
-    fn replay(&self) -> PyResult<Replay> {
+    #[pyo3(signature = (start = None, end = None, filter = None, operation = None))]
+    fn replay(
+        &self,
+        start: Option<f64>,
+        end: Option<f64>,
+        filter: Option<&str>,
+        operation: Option<String>,
+    ) -> PyResult<Replay> {
+        let selection = selection(start, end, filter, operation)?;
         let observed = self.observed.borrow();
         let records = observed.history()?;
         let violation = self.violation.record(records.len() as u64);
-        Replay::of_records(&self.header, records.iter().chain(&violation))
+        Replay::of_records(&self.header, selection, records.iter().chain(&violation))
     }
 }
 
