@@ -231,6 +231,21 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         cause: Cause,
         run: impl FnOnce(&mut H, &mut HostCx<'_, P>),
     ) {
+        // Behind `dyn`, the rest is compiled once and not for each caller.
+        let mut run = Some(run);
+        self.call_host(peer, cause, &mut |host, world| {
+            if let Some(run) = run.take() {
+                run(host, world);
+            }
+        });
+    }
+
+    fn call_host(
+        &mut self,
+        peer: Peer,
+        cause: Cause,
+        run: &mut dyn FnMut(&mut H, &mut HostCx<'_, P>),
+    ) {
         let mut commands = take(&mut self.shard.commands);
         let (now, seed) = (self.shard.now, self.world.seed);
         let slot = self.shard.own(peer);

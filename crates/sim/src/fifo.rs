@@ -14,7 +14,7 @@
 //! that none is due before an earlier one. Each end belongs to the shard of its peer and only ever
 //! postpones a packet, which keeps the lookahead of [`crate::parallel`] valid.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::{Cause, Recorder};
@@ -39,10 +39,13 @@ pub(crate) struct Fifo<P: Protocol> {
 struct Outbound<P: Protocol> {
     /// When the last packet that has left arrives.
     last: Time,
-    /// The packets that have not left, by the sender's counter. `None` stands for one whose arrival
+    /// The packets that have not left, in the order of the sender's counter. `None` stands for one whose arrival
     /// time is not known yet, which holds up those behind it.
-    held: BTreeMap<u64, Option<(Stamp, Parcel<P>, Cause)>>,
+    held: VecDeque<(u64, Option<Departure<P>>)>,
 }
+
+/// A packet with its arrival.
+type Departure<P> = (Stamp, Parcel<P>, Cause);
 
 /// The receiver's end of a link: the last packet that had to wait there.
 #[derive(Clone, Copy)]
@@ -76,7 +79,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     pub(crate) fn take_place(&mut self, from: Peer, to: Peer, order: u64) {
         if self.world.fifo {
             self.shard.forget_idle_links();
-            self.shard.fifo.end(from, to).held.insert(order, None);
+            self.shard.fifo.end(from, to).hold(order, None);
         }
     }
 
@@ -88,15 +91,19 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             return self.shard.push(stamp, Pending { cause, input });
         }
         let (from, to) = link(stamp);
-        let held = &mut self.shard.fifo.end(from, to).held;
-        held.insert(stamp.order, Some((stamp, parcel, cause)));
+        let end = self.shard.fifo.end(from, to);
+        end.hold(stamp.order, Some((stamp, parcel, cause)));
         self.release(from, to);
     }
 
     /// Gives up the place of a packet that is lost.
     pub(crate) fn vacate(&mut self, from: Peer, to: Peer, order: u64) {
         if self.world.fifo {
-            self.shard.fifo.end(from, to).held.remove(&order);
+            self.shard
+                .fifo
+                .end(from, to)
+                .held
+                .retain(|(other, _)| *other != order);
             self.release(from, to);
         }
     }
@@ -171,7 +178,7 @@ impl<P: Protocol> Fifo<P> {
     /// Visits the packets that wait behind a flow.
     pub(crate) fn visit(&self, visit: &mut dyn FnMut(InFlight<'_, P::Message>)) {
         for ((from, to), end) in &self.outbound {
-            for (_, parcel, _) in end.held.values().flatten() {
+            for (_, parcel, _) in end.held.iter().flat_map(|(_, packet)| packet) {
                 visit(InFlight::of(*from, *to, parcel, None));
             }
         }
@@ -184,19 +191,24 @@ impl<P: Protocol> Fifo<P> {
     fn end(&mut self, from: Peer, to: Peer) -> &mut Outbound<P> {
         self.outbound.entry((from, to)).or_insert_with(|| Outbound {
             last: Time::ZERO,
-            held: BTreeMap::new(),
+            held: VecDeque::new(),
         })
     }
 }
 
 impl<P: Protocol> Outbound<P> {
+    /// Sets the place with this counter.
+    fn hold(&mut self, order: u64, packet: Option<Departure<P>>) {
+        match self.held.binary_search_by_key(&order, |(other, _)| *other) {
+            Ok(place) => self.held[place].1 = packet,
+            Err(place) => self.held.insert(place, (order, packet)),
+        }
+    }
+
     /// Takes the first packet if its arrival time is known, and postpones that as far as needed.
-    fn next(&mut self, now: Time) -> Option<(Stamp, Parcel<P>, Cause)> {
-        let first = self
-            .held
-            .first_entry()
-            .filter(|first| first.get().is_some());
-        let (mut stamp, parcel, cause) = first?.remove()?;
+    fn next(&mut self, now: Time) -> Option<Departure<P>> {
+        let (mut stamp, parcel, cause) = self.held.front_mut()?.1.take()?;
+        self.held.pop_front();
         self.last = self.last.max(stamp.time).max(now);
         stamp.time = self.last;
         Some((stamp, parcel, cause))

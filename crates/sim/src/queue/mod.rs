@@ -255,9 +255,15 @@ impl<T> Queue<T> {
             sorted.push((stamp.time.as_nanos() & mask) << 32 | u64::from(place))
         });
         self.sorted.sort_unstable();
+        let mut ties: Vec<(Stamp, u64)> = Vec::new();
         for run in self.sorted.chunk_by_mut(|a, b| a >> 32 == b >> 32) {
             if run.len() > 1 {
-                run.sort_unstable_by_key(|packed| chunks.entry(*packed as u32).stamp);
+                let stamped = |packed: &u64| (chunks.entry(*packed as u32).stamp, *packed);
+                ties.extend(run.iter().map(stamped));
+                ties.sort_unstable();
+                for (packed, (_, sorted)) in run.iter_mut().zip(ties.drain(..)) {
+                    *packed = sorted;
+                }
             }
         }
     }
