@@ -57,6 +57,7 @@ fn everything_that_a_scenario_asks_for_happens() {
         .collect();
     let expected = [
         "access",
+        "altered",
         "byzantine",
         "clock",
         "corrupt",

@@ -55,10 +55,11 @@ fn every_message_timer_and_step_of_the_stack_tells_its_protocol() {
     .collect();
     assert!(stray.is_empty(), "these tell no protocol: {stray:?}");
     let with = keep(&rows, "has proto").len();
-    let [kad, transfer] = ["proto == kad", "proto == transfer"].map(|text| keep(&rows, text).len());
+    let [kad, transfer, state] =
+        ["kad", "transfer", "state"].map(|name| keep(&rows, &format!("proto == {name}")).len());
     assert!(
-        kad > 1_000 && transfer > 100 && kad + transfer == with,
-        "{kad} and {transfer} of {with}"
+        kad > 1_000 && transfer > 100 && state > 100 && kad + transfer + state == with,
+        "{kad}, {transfer} and {state} of {with}"
     );
     assert_eq!(
         keep(&rows, "type ^= FIND_ && proto == kad").len(),
