@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import html
 import json
+import warnings
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -34,7 +35,7 @@ class Picture:
         """Writes the SVG to `file`, and returns the path."""
         file = Path(file)
         if file.suffix.lower() in OTHER_FORMATS:
-            raise PeerglassError(f"cannot save the picture as {file}: end the name in .svg")
+            warnings.warn(f"{file} will contain SVG: end the name in .svg", stacklevel=2)
         file.write_text(self.svg, encoding="utf-8")
         return file
 

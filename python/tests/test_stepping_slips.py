@@ -65,10 +65,13 @@ def test_a_simulations_replay_takes_the_selection_of_a_runs() -> None:
     assert paused == sim.finish().replay(1, 2, filter="type == APPEND").messages.to_arrow()
 
 
-def test_pictures_are_saved_only_under_a_name_of_their_format(tmp_path: Path) -> None:
+def test_a_name_of_another_format_is_pointed_out(tmp_path: Path) -> None:
     run = QUIET.simulate()
-    for picture in [run.replay().at(1), run.sequence(), run.chart()]:
-        with pytest.raises(pg.PeerglassError, match="end the name in"):
-            picture.save(tmp_path / "picture.png")
+    with pytest.raises(pg.PeerglassError, match="end the name in"):
+        run.chart().save(tmp_path / "chart.png")
     assert list(tmp_path.iterdir()) == []
+    # Released scripts may have saved pictures under such a name.
+    for picture in [run.replay().at(1), run.sequence()]:
+        with pytest.warns(UserWarning, match="end the name in"):
+            picture.save(tmp_path / "picture.png")
     assert json.loads(run.chart().save(tmp_path / "chart.json").read_bytes()) == run.chart().spec
