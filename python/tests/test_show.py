@@ -200,7 +200,7 @@ def test_a_step_takes_any_value_and_changes_nothing_else() -> None:
     assert next(run.rows("type == vote"))["fields"] == fields
     assert "it is first" in str(run.operation("p0:Explains#0"))
     replay = run.replay()
-    assert replay.operations.dicts() == []
+    assert len(replay.operations) == 0
     assert ", because it is first" in replay.at(0).notes[0]["text"]
     assert lab.simulate(capture="off").states[1].draw == run.states[1].draw
 
