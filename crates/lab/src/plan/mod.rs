@@ -28,6 +28,7 @@ mod tests;
 mod trace;
 mod workload;
 
+use std::marker::PhantomData;
 use std::time::Duration;
 
 use peerglass_core::{Key, Peer, Time};
@@ -138,8 +139,8 @@ impl<C> Course<C> {
 }
 
 /// A plan in the making. It holds no commands, so that it is compiled once for all protocols.
-#[doc(hidden)]
-pub struct Planner<'a> {
+/// `C` is unused: programs written against a release may name it.
+pub struct Planner<'a, C = ()> {
     pub(crate) scenario: &'a Scenario,
     pub(crate) seed: u64,
     pub(crate) casts: Casts,
@@ -150,6 +151,7 @@ pub struct Planner<'a> {
     strikes: Vec<(Time, Strike)>,
     /// How many rules there are: their numbers.
     rules: u32,
+    released: PhantomData<C>,
 }
 
 impl<'a> Planner<'a> {
@@ -164,6 +166,7 @@ impl<'a> Planner<'a> {
             spells: Vec::new(),
             strikes: Vec::new(),
             rules: 0,
+            released: PhantomData,
         }
     }
 
