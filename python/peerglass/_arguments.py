@@ -73,7 +73,11 @@ def peer_number(peer: Any) -> int:
     """Returns the number of a `Peer` or an integer, without rounding a fraction to one."""
     if hasattr(peer, "__index__"):
         return operator.index(peer)
-    if float(peer) != int(peer):
+    try:
+        is_whole = float(peer) == int(peer)
+    except (TypeError, ValueError):
+        is_whole = False
+    if not is_whole:
         raise PeerglassError(f"{peer!r} is not a peer: pass an integer or a Peer")
     return int(peer)
 

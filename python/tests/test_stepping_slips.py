@@ -75,3 +75,8 @@ def test_a_name_of_another_format_is_pointed_out(tmp_path: Path) -> None:
         with pytest.warns(UserWarning, match="end the name in"):
             picture.save(tmp_path / "picture.png")
     assert json.loads(run.chart().save(tmp_path / "chart.json").read_bytes()) == run.chart().spec
+
+
+def test_the_name_of_a_peer_is_answered_with_what_to_pass() -> None:
+    with pytest.raises(pg.PeerglassError, match="pass an integer or a Peer"):
+        pg.crash("p1")
