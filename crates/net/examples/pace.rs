@@ -1,8 +1,8 @@
 //! How fast messages are between two peers on the LAN of this machine. Run it where nobody else is:
 //!
 //! ```sh
-//! cargo build --release -p peerglass-net --example pace
-//! unshare -rn sh -c 'ip link set lo up; target/release/examples/pace FOLDER'
+//! cargo build --profile wheel -p peerglass-net --example pace
+//! unshare -rn sh -c 'ip link set lo up; target/wheel/examples/pace FOLDER'
 //! ```
 
 use std::error::Error;
