@@ -88,7 +88,7 @@ def all_served(world: pg.World) -> None:
 
 
 class Lamport(pg.Protocol):
-    """Lamport 1978. A command starts a token, which makes so many hops at random."""
+    """Lamport 1978. A command starts a token, which makes a given number of random hops."""
 
     takes_maximum = True
 

@@ -29,7 +29,7 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
-    /// A ledger for a scenario that schedules so many asks.
+    /// Creates a ledger for the given number of scheduled asks.
     pub(crate) fn new(asks: usize, outcome: Option<Py<PyAny>>) -> Self {
         Self {
             outcome,

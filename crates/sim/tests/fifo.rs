@@ -107,7 +107,7 @@ fn strike(sim: &mut Sim, trouble: Trouble, peer: Peer, from: Time, until: Time) 
     }
 }
 
-/// Random peers send each other the numbers from 0 up, so many in each millisecond.
+/// Random peers send each other the numbers from 0 up, at a given rate per millisecond.
 fn simulation(seed: u64, peers: u32, rate: u64, troubles: &[Trouble], fifo: bool) -> Sim {
     let start = Start {
         seed,
