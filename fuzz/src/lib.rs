@@ -15,11 +15,19 @@
 
 pub mod frugal;
 
+mod bundles;
+mod chat;
 mod codec;
+mod connect;
 mod core;
+mod credits;
+mod gateways;
 mod kad;
 mod lab;
+mod mail;
 mod node;
+mod payload;
+mod services;
 mod store;
 mod trace;
 mod transfer;
@@ -37,6 +45,16 @@ pub const TARGETS: &[Target] = &[
     ("core_frames", core::frames),
     ("kad_message", kad::message),
     ("lab_scenario", lab::scenario),
+    ("mail_bundle", bundles::bundle),
+    ("mail_detached", bundles::detached),
+    ("mail_frame", mail::frame),
+    ("mail_parcel", mail::parcel),
+    ("mail_route", gateways::route),
+    ("mail_service", services::service),
+    ("mail_ticket", credits::ticket),
+    ("net_address", connect::address),
+    ("net_chat", chat::chat),
+    ("net_payload", payload::payload),
     ("node_ticket", node::ticket),
     ("overlay_discovery", codec::discovery),
     ("overlay_swim", codec::swim),

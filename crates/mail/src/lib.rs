@@ -54,17 +54,33 @@
 //! | `requests` | requests and responses |
 
 mod arriving;
+#[doc(hidden)]
+pub mod bundles;
 mod calendar;
 pub mod card;
+mod control;
 mod couriers;
+#[doc(hidden)]
+pub mod credits;
+#[doc(hidden)]
+pub mod detached;
+#[doc(hidden)]
+pub mod dialling;
+#[doc(hidden)]
+pub mod endpoint;
 mod flight;
 mod forwarding;
 pub mod frame;
+#[doc(hidden)]
+pub mod gateways;
+mod headers;
 mod holding;
 mod inbox;
 mod keys;
 mod mail;
 mod outbox;
+#[doc(hidden)]
+pub mod pacing;
 mod parcel;
 mod paths;
 mod people;
@@ -73,6 +89,8 @@ mod receiving;
 mod requests;
 mod seal;
 mod sending;
+#[doc(hidden)]
+pub mod services;
 mod talk;
 
 pub use card::{Card, CardError, Hint};

@@ -9,7 +9,9 @@ use peerglass_core::{Cx, Key, Peer, Protocol, Save, Saved, Time};
 use crate::arriving::Arriving;
 use crate::calendar::Calendar;
 use crate::card::{Card, Hint};
+use crate::control::Control;
 use crate::frame::Message;
+use crate::headers::Headers;
 use crate::inbox::Inbox;
 use crate::keys::{Pool, Public, Ring, Secret};
 use crate::outbox::{Draft, Outbox};
@@ -57,6 +59,8 @@ pub struct Mail {
     pub(crate) upgraded: Option<Time>,
     /// When the next upkeep is due.
     upkeep: Option<Time>,
+    /// Control items for the layers above. `None`: there are no layers.
+    pub(crate) controls: Option<Vec<Control>>,
 }
 
 impl Mail {
@@ -103,6 +107,7 @@ impl Mail {
             next_broadcast: Time::ZERO,
             upgraded: None,
             upkeep: None,
+            controls: None,
         }
     }
 
@@ -321,6 +326,12 @@ impl Mail {
             }
         }
         cx.emit(Event::Told { tag, reached });
+    }
+
+    /// Executes a command whose body has headers.
+    pub(crate) fn execute(&mut self, command: Command, _: Headers, cx: &mut Cx<'_, Self>) {
+        // SKELETON
+        self.on_command(command, cx);
     }
 
     /// After a restart, what has not arrived is in line again.

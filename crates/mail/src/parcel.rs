@@ -12,6 +12,7 @@ use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_f
 use peerglass_core::{Key, Rng};
 
 use crate::card::Card;
+use crate::control::Channel;
 use crate::keys::Public;
 
 /// The name of a message: 16 random bytes, the same in every copy on every carrier.
@@ -168,6 +169,8 @@ pub(crate) enum Item {
     Later { id: Id },
     /// The sender has not added the receiver, and does not keep its card.
     NoContact,
+    /// Something for a layer above.
+    Control { channel: Channel, body: Bytes },
 }
 
 impl Item {
@@ -300,6 +303,11 @@ fn encode(item: &Item) -> Vec<u8> {
         }
         Item::Later { id } => put(6, id),
         Item::NoContact => put(7, &Id([0; 16])),
+        Item::Control { channel, body } => {
+            put(8, &Id([0; 16]));
+            put_varint_field(&mut out, 3, *channel as u64);
+            put_bytes_field(&mut out, 8, body);
+        }
     }
     out
 }
@@ -382,6 +390,10 @@ fn decode(bytes: &[u8]) -> Result<Option<Item>, WireError> {
         Some(5) => return Ok(Card::read(&body()).ok().map(Item::Card)),
         Some(6) => Item::Later { id },
         Some(7) => Item::NoContact,
+        Some(8) => {
+            let (channel, body) = (Channel::numbered(read.number), body());
+            return Ok(channel.map(|channel| Item::Control { channel, body }));
+        }
         _ => return Ok(None),
     }))
 }

@@ -16,6 +16,7 @@ use peerglass_core::{Cx, Peer};
 
 use crate::arriving::{Acks, Came};
 use crate::card::Card;
+use crate::control::Control;
 use crate::flight::{Flight, What};
 use crate::frame::{Frame, Message, units};
 use crate::keys::Public;
@@ -244,6 +245,18 @@ impl Mail {
             }
             Item::Later { id } => {
                 self.defer(who, id);
+                Taken::Nothing
+            }
+            Item::Control { channel, body } => {
+                if let Some(controls) = &mut self.controls {
+                    let (from, path) = (who, origin.path);
+                    controls.push(Control {
+                        from,
+                        path,
+                        channel,
+                        body,
+                    });
+                }
                 Taken::Nothing
             }
             Item::NoContact => {

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use peerglass_mail::endpoint::{self, Reply, Request, Tag};
 use peerglass_mail::{Card, Command, Contact, Draft, Event, Id, Public, State, Unanswered, Unsent};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -24,7 +25,9 @@ pub(crate) type Watched = (Id, watch::Receiver<State>);
 /// Something that a caller wants.
 #[derive(Debug)]
 pub(crate) enum Call {
-    Command(Command),
+    Command(endpoint::Command),
+    /// A request to a layer, and where its replies go.
+    Request(Tag, Request, mpsc::UnboundedSender<Reply>),
     Send {
         to: Public,
         draft: Draft,
@@ -66,7 +69,7 @@ pub(crate) enum Call {
 
 impl From<Command> for Call {
     fn from(command: Command) -> Self {
-        Self::Command(command)
+        Self::Command(command.into())
     }
 }
 
@@ -91,6 +94,7 @@ pub(crate) struct Desk {
     asks: BTreeMap<u64, oneshot::Sender<Result<Bytes, Unanswered>>>,
     casts: BTreeMap<u64, oneshot::Sender<usize>>,
     people: BTreeMap<u64, oneshot::Sender<Vec<Contact>>>,
+    replies: BTreeMap<Tag, mpsc::UnboundedSender<Reply>>,
     watched: BTreeMap<(Public, Id), watch::Sender<State>>,
     /// The new keys of contacts, by those under which messages were sent to them.
     replaced: BTreeMap<Public, Public>,
@@ -99,7 +103,7 @@ pub(crate) struct Desk {
 /// What a driver has to see to itself.
 #[derive(Debug)]
 pub(crate) enum Wanted {
-    Command(Command),
+    Command(endpoint::Command),
     Wake(Duration, oneshot::Sender<()>),
     Metrics(oneshot::Sender<String>),
     Failures(Public, oneshot::Sender<Vec<DialFailure>>),
@@ -123,6 +127,7 @@ impl Desk {
             asks: BTreeMap::new(),
             casts: BTreeMap::new(),
             people: BTreeMap::new(),
+            replies: BTreeMap::new(),
             watched: BTreeMap::new(),
             replaced: BTreeMap::new(),
         };
@@ -139,16 +144,25 @@ impl Desk {
     pub(crate) fn take(&mut self, call: Call) -> Wanted {
         self.tags += 1;
         let tag = self.tags;
-        Wanted::Command(match call {
-            Call::Command(Command::Replace { who, card }) => {
+        let command = match call {
+            Call::Command(endpoint::Command::Mail(Command::Replace { who, card }, _)) => {
                 self.follow(who, card.key);
                 Command::Replace { who, card }
             }
-            Call::Command(Command::Cancel { to, id }) => {
+            Call::Command(endpoint::Command::Mail(Command::Cancel { to, id }, _)) => {
                 let to = self.replaced.get(&to).copied().unwrap_or(to);
                 Command::Cancel { to, id }
             }
-            Call::Command(command) => command,
+            Call::Command(command) => {
+                if let endpoint::Command::Abandon(tag) = &command {
+                    self.replies.remove(tag);
+                }
+                return Wanted::Command(command);
+            }
+            Call::Request(tag, request, replies) => {
+                self.replies.insert(tag, replies);
+                return Wanted::Command(endpoint::Command::Request(tag, request));
+            }
             Call::Send { to, draft, reply } => {
                 self.sends.insert(tag, reply);
                 Command::Send { tag, to, draft }
@@ -183,11 +197,24 @@ impl Desk {
             Call::Metrics { reply } => return Wanted::Metrics(reply),
             Call::Failures { who, reply } => return Wanted::Failures(who, reply),
             Call::Stop => return Wanted::Stop,
-        })
+        };
+        Wanted::Command(command.into())
     }
 
     /// Hands an event to whoever waits for it. Whoever has stopped waiting need not be told.
-    pub(crate) fn tell(&mut self, event: Event) {
+    pub(crate) fn tell(&mut self, event: endpoint::Event) {
+        match event {
+            endpoint::Event::Mail(event, _) => self.tell_of_mail(event),
+            endpoint::Event::Reply(tag, reply) => {
+                if let Some(replies) = self.replies.get(&tag) {
+                    let _ = replies.send(reply);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn tell_of_mail(&mut self, event: Event) {
         match event {
             Event::Card(card) => drop(self.card.send(card)),
             Event::Queued { tag, to, id, state } => self.queued(tag, (to, id), state),

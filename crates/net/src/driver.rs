@@ -17,7 +17,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 
 use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Save, Saved};
-use peerglass_mail::{Command, Config, Event, Frame, Hint, Mail, Message, Path};
+use peerglass_mail::endpoint::{self, Endpoint, Event};
+use peerglass_mail::{Command, Config, Frame, Hint, Mail, Message, Path};
 use peerglass_record::{Cause, Described, DropCause, Journal, Recorder, What};
 use peerglass_store::{SavedError, SavedFile};
 use peerglass_wired::Timers;
@@ -53,7 +54,7 @@ enum Input {
 
 /// What a driver is made of.
 pub(crate) struct Parts {
-    pub(crate) runtime: Runtime<Mail>,
+    pub(crate) runtime: Runtime<Endpoint>,
     pub(crate) config: Config,
     pub(crate) table: Table,
     pub(crate) carriers: Vec<Box<dyn Carrier>>,
@@ -108,7 +109,7 @@ impl Driver {
                 mail.start(cx);
                 return true;
             }
-            Mail::restore(saved, cx)
+            Endpoint::restore(saved, cx)
                 .map(|restored| *mail = restored)
                 .is_some()
         });
@@ -187,9 +188,11 @@ impl Driver {
         .await
     }
 
-    fn take(&mut self, input: Input, batch: &mut Batch<Mail>) {
+    fn take(&mut self, input: Input, batch: &mut Batch<Endpoint>) {
         if let Some(step) = self.steps.detect(self.clock.now()) {
-            self.call(batch, Cause::NONE, |mail, cx| mail.clock_stepped(step, cx));
+            self.call(batch, Cause::NONE, |peer, cx| {
+                peer.with_mail(cx, |mail, cx| mail.clock_stepped(step, cx))
+            });
         }
         match input {
             Input::Call(call) => match self.parts.desk.take(call) {
@@ -204,9 +207,8 @@ impl Driver {
                     let announce = self.parts.config.announce;
                     let now = self.clock.now();
                     let people = self.mail().contacts(now, announce);
-                    let text = self
-                        .metrics
-                        .text(self.parts.runtime.protocol().waiting(), &people);
+                    let samples = self.parts.runtime.protocol().samples();
+                    let text = self.metrics.text(self.mail().waiting(), &people, &samples);
                     // Whoever asked may have gone.
                     let _ = reply.send(text);
                 }
@@ -229,14 +231,15 @@ impl Driver {
         }
     }
 
-    fn command(&mut self, command: Command, batch: &mut Batch<Mail>) {
+    fn command(&mut self, command: impl Into<endpoint::Command>, batch: &mut Batch<Endpoint>) {
+        let command = command.into();
         let what = |words: &mut peerglass_record::Words| What::Command(words.describe(&command));
         let cause = self.log.note(self.clock.now(), ME, Cause::NONE, what);
         self.call(batch, cause, |mail, cx| mail.on_command(command, cx));
     }
 
     /// Something happens at a carrier.
-    fn signal(&mut self, carrier: u8, signal: Signal, batch: &mut Batch<Mail>) {
+    fn signal(&mut self, carrier: u8, signal: Signal, batch: &mut Batch<Endpoint>) {
         if !matches!(signal, Signal::Lost(_)) {
             let is_up = !matches!(signal, Signal::Down(_));
             self.metrics.is_up(carrier, is_up);
@@ -278,7 +281,7 @@ impl Driver {
     }
 
     /// Handles a lost address, and reports why if dialling it failed.
-    fn lose(&mut self, carrier: u8, address: &Address, batch: &mut Batch<Mail>) {
+    fn lose(&mut self, carrier: u8, address: &Address, batch: &mut Batch<Endpoint>) {
         let link = self.parts.carriers.get_mut(usize::from(carrier));
         let failure = link.and_then(|link| link.take_failure(address));
         let Some(peer) = self.parts.table.handle(carrier, address) else {
@@ -304,7 +307,7 @@ impl Driver {
     }
 
     /// Others can reach this peer elsewhere at a carrier: it stands on the card.
-    fn set_hints(&mut self, carrier: u8, hints: Vec<String>, batch: &mut Batch<Mail>) {
+    fn set_hints(&mut self, carrier: u8, hints: Vec<String>, batch: &mut Batch<Endpoint>) {
         let Some(name) = self.parts.config.carriers.get(usize::from(carrier)) else {
             return;
         };
@@ -322,12 +325,14 @@ impl Driver {
     /// Forgets addresses of nobody, before there are too many.
     fn make_room(&mut self) {
         if self.parts.table.is_crowded() {
-            self.parts.table.sweep(&held_by(self.mail()));
+            self.parts
+                .table
+                .sweep(&held_by(self.parts.runtime.protocol()));
         }
     }
 
     /// Does what is due.
-    fn wake(&mut self, batch: &mut Batch<Mail>) {
+    fn wake(&mut self, batch: &mut Batch<Endpoint>) {
         let now = self.clock.now();
         while let Some((reply, _)) = self.wakes.due(now) {
             // Whoever waited may have gone.
@@ -344,15 +349,15 @@ impl Driver {
     }
 
     fn mail(&self) -> &Mail {
-        self.parts.runtime.protocol()
+        self.parts.runtime.protocol().mail()
     }
 
     /// Calls a handler. Its effects wait in `batch` until the saves are on disk.
     fn call<R>(
         &mut self,
-        batch: &mut Batch<Mail>,
+        batch: &mut Batch<Endpoint>,
         cause: Cause,
-        handler: impl FnOnce(&mut Mail, &mut Cx<'_, Mail>) -> R,
+        handler: impl FnOnce(&mut Endpoint, &mut Cx<'_, Endpoint>) -> R,
     ) -> R {
         let env = Environment {
             now: self.clock.now(),
@@ -367,7 +372,7 @@ impl Driver {
     }
 
     /// Writes the saves of a batch, then carries out its effects.
-    async fn carry_out(&mut self, mut batch: Batch<Mail>) -> Result<(), SavedError> {
+    async fn carry_out(&mut self, mut batch: Batch<Endpoint>) -> Result<(), SavedError> {
         if let Some(saves) = batch.take_saves() {
             let disk = Arc::clone(&self.parts.disk);
             peerglass_node::blocking(move || write(&disk, saves)).await?;

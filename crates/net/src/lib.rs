@@ -43,22 +43,33 @@
 //! | `metrics` | Prometheus metrics |
 //! | [`chat`] | the driver of `peerglass chat` |
 
+pub mod bundles;
 pub mod carrier;
 pub mod carriers;
 pub mod chat;
 mod clock;
+pub mod connect;
+pub mod credits;
 mod desk;
+pub mod detached;
+pub mod discovery;
 mod driver;
 mod failure;
+pub mod gateways;
 mod handles;
 mod log;
 mod message;
 mod metrics;
 mod net;
+pub mod payload;
 mod places;
 mod redact;
+mod replies;
+pub mod services;
 mod settings;
 mod steps;
+pub mod testing;
+pub mod topics;
 mod udp;
 mod world;
 
@@ -67,6 +78,8 @@ pub use driver::BoxedRecorder;
 pub use failure::DialFailure;
 pub use message::{Broadcast, Item, Message, Question, Received, Stranger};
 pub use net::{AskError, Net, ReachError, SendError, Sent, Stopped, Undelivered};
+pub use payload::Payload;
+pub use peerglass_mail::endpoint::Priority;
 pub use peerglass_mail::{
     Card, CardError, Carrier as About, Config, Contact, Hint, Id, Public, State, Strangers, Tier,
     Unanswered, Unsent,

@@ -1,5 +1,6 @@
 //! Prometheus metrics, in the OpenMetrics 1.0 text format.
 
+use peerglass_mail::endpoint::{self, Sample};
 use peerglass_mail::{Contact, Event, State};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
@@ -126,7 +127,10 @@ impl Metrics {
     }
 
     /// Counts what an event says about messages.
-    pub(crate) fn count(&self, event: &Event) {
+    pub(crate) fn count(&self, event: &endpoint::Event) {
+        let endpoint::Event::Mail(event, _) = event else {
+            return;
+        };
         match event {
             Event::Queued { state, .. } | Event::Progress { state, .. } => self.progress(*state),
             Event::Letter(_) => {
@@ -143,7 +147,8 @@ impl Metrics {
     }
 
     /// All of it, as text.
-    pub(crate) fn text(&self, waiting: usize, people: &[Contact]) -> String {
+    pub(crate) fn text(&self, waiting: usize, people: &[Contact], _: &[Sample]) -> String {
+        // SKELETON
         self.waiting.set(waiting as i64);
         let near = people.iter().filter(|contact| contact.is_here).count();
         self.near.set(near as i64);
@@ -164,7 +169,7 @@ mod tests {
         metrics.sent(0, 300);
         metrics.sent(9, 300);
         metrics.progress(State::Delivered);
-        let text = metrics.text(3, &[]);
+        let text = metrics.text(3, &[], &[]);
         for line in [
             "peerglass_net_frames_sent_total{carrier=\"lan\"} 1",
             "peerglass_net_frames_sent_bytes_total{carrier=\"lan\"} 300",

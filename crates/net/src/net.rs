@@ -1,10 +1,11 @@
 //! [`Net`]: the messaging API for applications.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use peerglass_mail::endpoint;
 use peerglass_mail::{Card, Command, Contact, Id, Public, Refusal, State, Unanswered, Unsent};
 use thiserror::Error;
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
@@ -22,7 +23,9 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// It is the same on real carriers ([`Net::open`]) and in a simulation ([`World`](crate::World)).
 #[derive(Clone)]
 pub struct Net {
-    calls: mpsc::UnboundedSender<Call>,
+    pub(crate) calls: mpsc::UnboundedSender<Call>,
+    /// The number of requests so far.
+    pub(crate) tags: Arc<AtomicU64>,
     items: Arc<Mutex<mpsc::UnboundedReceiver<Item>>>,
     waiting: Arc<AtomicUsize>,
     card: watch::Receiver<Card>,
@@ -143,6 +146,7 @@ impl Net {
         } = ends;
         Self {
             calls,
+            tags: Arc::default(),
             items: Arc::new(Mutex::new(items)),
             waiting,
             card,
@@ -342,16 +346,21 @@ impl Net {
         while self.card.changed().await.is_ok() {}
     }
 
-    fn tell(&self, command: Command) {
+    pub(crate) fn tell(&self, command: impl Into<endpoint::Command>) {
         // Whoever waits for something learns that the peer has stopped.
-        let _ = self.calls.send(command.into());
+        let _ = self.calls.send(Call::Command(command.into()));
+    }
+
+    /// Returns the error for a peer that has stopped.
+    pub(crate) fn stopped(&self) -> Stopped {
+        Stopped(self.end.get().cloned())
     }
 
     async fn call<T>(&self, make: impl FnOnce(oneshot::Sender<T>) -> Call) -> Result<T, Stopped> {
         let (reply, answer) = oneshot::channel();
         let sent = self.calls.send(make(reply)).is_ok();
         let answer = if sent { answer.await.ok() } else { None };
-        answer.ok_or_else(|| Stopped(self.end.get().cloned()))
+        answer.ok_or_else(|| self.stopped())
     }
 }
 

@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use peerglass_core::Rng;
+use peerglass_mail::endpoint::Endpoint;
 use peerglass_mail::{Config, Mail, Strangers};
 use peerglass_record::{Off, Tee};
 use peerglass_store::{SavedError, SavedFile};
@@ -129,6 +130,9 @@ struct Keys {
     held: Option<usize>,
     websocket: Option<WebSocketKeys>,
     libp2p: Option<Libp2pKeys>,
+    gateway: Option<crate::gateways::Keys>,
+    credits: Option<crate::credits::Keys>,
+    retry: Option<crate::services::RetryKeys>,
 }
 
 impl Settings {
@@ -349,7 +353,7 @@ impl Settings {
         let mail = Mail::new(&secret, name.as_deref().unwrap_or_default());
         let (desk, called, ends) = Desk::new(mail.card().clone());
         let mut driver = Driver::new(Parts {
-            runtime: Runtime::new(mail),
+            runtime: Runtime::new(Endpoint::new(mail)),
             config,
             table,
             carriers,

@@ -43,6 +43,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use peerglass_core::{Key, Peer, Time};
+use peerglass_mail::endpoint::{self, Endpoint};
 use peerglass_mail::{
     Card, Carrier as About, Command, Config, Event, Hint, Id, Mail, Path, Places, Public, State,
     Tier, Wire,
@@ -99,10 +100,10 @@ pub struct Stuck;
 
 /// Hears what a simulated peer tells, for whoever runs the world.
 #[derive(Clone, Default)]
-struct Outlet(Arc<Mutex<Vec<(Peer, Event)>>>);
+struct Outlet(Arc<Mutex<Vec<(Peer, endpoint::Event)>>>);
 
-impl Host<Mail> for Outlet {
-    fn on_event(&mut self, event: Event, world: &mut HostCx<'_, Mail>) {
+impl Host<Endpoint> for Outlet {
+    fn on_event(&mut self, event: endpoint::Event, world: &mut HostCx<'_, Endpoint>) {
         let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         told.push((world.me(), event));
     }
@@ -148,7 +149,7 @@ struct Program {
 
 /// A simulated network with applications on it.
 pub struct World {
-    sim: Simulation<Mail, Outlet, BoxedRecorder>,
+    sim: Simulation<Endpoint, Outlet, BoxedRecorder>,
     told: Outlet,
     counts: Counts,
     /// The interval between announcements.
@@ -246,7 +247,9 @@ impl World {
             }
             None => {
                 let mail = Mail::new(&Key::of(name.as_bytes()).to_bytes(), name);
-                let peer = self.sim.join_at(self.sim.now(), mail, self.told.clone());
+                let peer = self
+                    .sim
+                    .join_at(self.sim.now(), Endpoint::new(mail), self.told.clone());
                 self.names.insert(name.to_owned(), peer);
                 self.programs.push(Program {
                     app: None,
@@ -258,7 +261,7 @@ impl World {
             }
         };
         self.counts.reset(peer, &self.carriers);
-        let card = self.sim.peer(peer).map(|mail| mail.card().clone());
+        let card = self.sim.peer(peer).map(|peer| peer.mail().card().clone());
         let (desk, called, ends) = Desk::new(card.expect("the peer was added"));
         let program = &mut self.programs[peer.index()];
         program.desk = Some((desk, called));
@@ -313,7 +316,7 @@ impl World {
         self.strike(peer, PeerFault::Crash);
     }
 
-    fn strike(&mut self, peer: Peer, fault: PeerFault<Mail, Outlet>) {
+    fn strike(&mut self, peer: Peer, fault: PeerFault<Endpoint, Outlet>) {
         let known = self.sim.fault_now(peer, fault);
         debug_assert!(known.is_ok(), "names lead to peers of the simulation");
     }
@@ -322,15 +325,17 @@ impl World {
     pub fn introduce(&mut self, one: &str, other: &str) -> Card {
         let card = |this: &Self, name: &str| {
             let peer = this.names.get(name).and_then(|peer| this.sim.peer(*peer));
-            peer.map(|mail| mail.card().clone())
+            peer.map(|peer| peer.mail().card().clone())
                 .expect("both were opened")
         };
         let (one_card, other_card) = (card(self, one), card(self, other));
         let (is_friend, now) = (false, self.sim.now());
         for (name, card) in [(one, other_card.clone()), (other, one_card)] {
-            let known =
-                self.sim
-                    .command_at(now, self.names[name], Command::Add { card, is_friend });
+            let known = self.sim.command_at(
+                now,
+                self.names[name],
+                Command::Add { card, is_friend }.into(),
+            );
             debug_assert!(known.is_ok(), "names lead to peers of the simulation");
         }
         other_card
@@ -382,9 +387,9 @@ impl World {
         for peer in &at {
             for carrier in 0..self.carriers.len() as u8 {
                 let at = at.clone();
-                let known = self
-                    .sim
-                    .command_at(now, *peer, Command::Announce { carrier, at });
+                let known =
+                    self.sim
+                        .command_at(now, *peer, Command::Announce { carrier, at }.into());
                 debug_assert!(known.is_ok(), "names lead to peers of the simulation");
             }
         }
@@ -493,10 +498,11 @@ impl World {
                         self.wakes.insert((now + after, self.woken), reply);
                     }
                     Wanted::Metrics(reply) => {
-                        let text = self.sim.peer(peer).and_then(|mail| {
+                        let text = self.sim.peer(peer).and_then(|endpoint| {
+                            let (mail, samples) = (endpoint.mail(), endpoint.samples());
                             let people = mail.contacts(now, self.announce);
                             self.counts
-                                .of(peer, |all| all.text(mail.waiting(), &people))
+                                .of(peer, |all| all.text(mail.waiting(), &people, &samples))
                         });
                         drop(reply.send(text.unwrap_or_default()));
                     }
@@ -519,7 +525,7 @@ impl World {
         let mut told = self.told.0.lock().unwrap_or_else(PoisonError::into_inner);
         for (peer, event) in told.drain(..) {
             self.counts.of(peer, |metrics| metrics.count(&event));
-            if let Event::Progress { to, id, state } = &event
+            if let endpoint::Event::Mail(Event::Progress { to, id, state }, _) = &event
                 && *state == State::Delivered
             {
                 self.delivered.push((peer, *to, *id));
@@ -537,8 +543,8 @@ impl World {
     /// Names what is not.
     pub fn check(&self) -> Result<(), String> {
         for (peer, to, id) in &self.delivered {
-            let from = self.sim.peer(*peer).map(|mail| mail.card().key);
-            let mut others = self.sim.peers().map(|(_, mail)| mail);
+            let from = self.sim.peer(*peer).map(|peer| peer.mail().card().key);
+            let mut others = self.sim.peers().map(|(_, peer)| peer.mail());
             let other = others.find(|mail| mail.card().key == *to);
             if !other
                 .zip(from)

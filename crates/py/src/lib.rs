@@ -62,8 +62,6 @@ mod _native {
     #[pymodule_export]
     use super::message::Message;
     #[pymodule_export]
-    use super::net::{NetItem, NetPeer, NetSent, open_net};
-    #[pymodule_export]
     use super::node::{Node, identity_in};
     #[pymodule_export]
     use super::peer::Peer;
@@ -94,6 +92,7 @@ mod _native {
     fn init(module: &Bound<'_, PyModule>) -> PyResult<()> {
         super::runtime::reseed_after_forks(module.py())?;
         super::call::finish_callbacks_at_exit(module.py())?;
+        super::net::register(module)?;
         module.add("__version__", env!("CARGO_PKG_VERSION"))
     }
 }

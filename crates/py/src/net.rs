@@ -1,15 +1,19 @@
 //! Messages between programs, for `peerglass.net`.
 //!
 //! Nothing but starting and closing waits here: each call is given a function that gets the result,
-//! from another thread. `python/peerglass/net.py` makes awaitables of that.
+//! from another thread. `python/peerglass/net` makes awaitables of that.
 
-use std::path::PathBuf;
+mod credits;
+mod gateways;
+mod open;
+mod services;
+mod testing;
+
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use peerglass_net::{
-    AskError, Card, Item, Message, Net, Public, Question, Received, Sent, Settings, SettingsError,
-    Strangers, Unanswered,
+    AskError, Card, Item, Message, Net, Public, Question, Received, Sent, Unanswered,
 };
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
@@ -18,8 +22,20 @@ use crate::call::{Call, Done, Executor};
 use crate::error::{PeerglassError, raise};
 use crate::runtime::runtime;
 
+/// Adds the classes and functions of messaging to the module.
+pub(super) fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
+    module.add_class::<NetItem>()?;
+    module.add_class::<NetPeer>()?;
+    module.add_class::<NetSent>()?;
+    services::register(module)?;
+    gateways::register(module)?;
+    credits::register(module)?;
+    testing::register(module)?;
+    open::register(module)
+}
+
 /// Who somebody is, as text.
-fn read_key(text: &str) -> PyResult<Public> {
+pub(crate) fn read_key(text: &str) -> PyResult<Public> {
     let why = || PeerglassError::new_err(format!("{text:?} is not a key: use the one from `add`"));
     Public::parse(text).ok_or_else(why)
 }
@@ -38,56 +54,6 @@ async fn dial_failures(net: &Net, who: Public) -> String {
 /// A running peer.
 #[pyclass(frozen, module = "peerglass._native")]
 pub(crate) struct NetPeer(pub(crate) Net, pub(crate) Executor);
-
-/// Starts a peer with these settings.
-#[pyfunction]
-#[pyo3(signature = (file, *, settings, name, carriers, strangers, log))]
-pub(crate) fn open_net(
-    py: Python<'_>,
-    file: Option<PathBuf>,
-    settings: Option<PathBuf>,
-    name: Option<String>,
-    carriers: Option<Vec<String>>,
-    strangers: Option<&str>,
-    log: Option<PathBuf>,
-) -> PyResult<NetPeer> {
-    let wrong = |why: SettingsError| raise("use the settings", &why);
-    let mut wanted = match (file, settings) {
-        (Some(file), None) => Settings::new(file),
-        (None, Some(settings)) => Settings::read(&settings).map_err(wrong)?,
-        _ => {
-            return Err(PeerglassError::new_err(
-                "no database file: pass `file` or `settings`",
-            ));
-        }
-    };
-    wanted = wanted.environment().map_err(wrong)?;
-    if let Some(name) = name {
-        wanted = wanted.named(name);
-    }
-    if let Some(log) = log {
-        wanted = wanted.log(log);
-    }
-    if let Some(carriers) = carriers {
-        wanted = wanted.carriers(carriers).map_err(wrong)?;
-    }
-    wanted = match strangers {
-        None => wanted,
-        Some("ask") => wanted.strangers(Strangers::Ask),
-        Some("welcome") => wanted.strangers(Strangers::Welcome),
-        Some("ignore") => wanted.strangers(Strangers::Ignore),
-        Some(other) => {
-            let why = format!("strangers is {other:?}, and has to be ask, welcome or ignore");
-            return Err(PeerglassError::new_err(why));
-        }
-    };
-    py.detach(|| {
-        let started = runtime()?.block_on(wanted.start());
-        started
-            .map(|net| NetPeer(net, Executor::Runtime))
-            .map_err(|why| raise("start the peer", &why))
-    })
-}
 
 #[pymethods]
 impl NetPeer {

@@ -72,7 +72,7 @@ const TABLE: [Place; 29] = [
     place("cli", 6, &["runs", "net", "files", "catalog"]),
     place("py", 6, &["runs", "net", "files", "catalog"]),
     place("check", 1, &["core"]),
-    place("fuzz", 6, &["lab", "node"]),
+    place("fuzz", 6, &["lab", "net"]),
 ];
 
 /// The first rank that may know the real world.

@@ -21,7 +21,8 @@
 
 pub use peerglass_net::{
     About, Address, AskError, Broadcast, Card, CardError, Carrier, Config, Contact, DialFailure,
-    Hint, Id, Item, Message, Net, OpenError, Public, Question, ReachError, Received, SendError,
-    Sent, Settings, SettingsError, Signal, State, Stopped, Stranger, Strangers, Stuck, Tier,
-    Trouble, Unanswered, Undelivered, Unsent, World, carrier, carriers,
+    Hint, Id, Item, Message, Net, OpenError, Payload, Priority, Public, Question, ReachError,
+    Received, SendError, Sent, Settings, SettingsError, Signal, State, Stopped, Stranger,
+    Strangers, Stuck, Tier, Trouble, Unanswered, Undelivered, Unsent, World, bundles, carrier,
+    carriers, connect, credits, detached, discovery, gateways, payload, services, testing, topics,
 };

@@ -1,42 +1,21 @@
-"""Serverless, end-to-end encrypted messaging between programs, for asyncio.
-
-    async with peerglass.net.open("alice.db") as alice:
-        bob = alice.add(bobs_card)
-        sent = await alice.send(bob, "hello")          # stored locally: survives a crash
-        await sent.delivered()                         # stored on Bob's disk
-        answer = await alice.request(bob, "weather/1", "Oslo")
-        async for item in alice:
-            if isinstance(item, Message):
-                print(item.text)
-                item.accept()                          # removes it from the inbox
-
-A *card* (`alice.card`) is a signed contact record, encoded as one token; anyone who has it can send
-to that peer. A *carrier* is a transport, and a *stranger* is a peer that is not a contact.
-`peerglass.world` runs the same code on a simulated network.
-"""
+"""The messaging peer, and what it sends and receives."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, field
-from os import PathLike, fspath
 from typing import Any, Literal, Self
 
 from peerglass import _native
 from peerglass._native import PeerglassError
+from peerglass.net._base import _result
+from peerglass.net._connect import _Connect
+from peerglass.net._credits import _Credits
+from peerglass.net._gateways import _Gateways
+from peerglass.net._services import _Services
 
-__all__ = [
-    "Broadcast",
-    "Message",
-    "Net",
-    "Person",
-    "Question",
-    "Sent",
-    "Stranger",
-    "Unanswered",
-    "open",
-]
+__all__ = ["Broadcast", "Message", "Net", "Person", "Question", "Sent", "Stranger", "Unanswered"]
 
 Body = str | bytes
 
@@ -47,26 +26,6 @@ def _bytes(body: Body) -> bytes:
             f"cannot send a {type(body).__name__}: pass text or bytes, as json.dumps does"
         )
     return body.encode() if isinstance(body, str) else bytes(body)
-
-
-async def _result(call: Callable[..., _native.Call], *arguments: Any) -> Any:
-    """What a call of the glue leads to, which is told from another thread."""
-    loop = asyncio.get_running_loop()
-    future: asyncio.Future[Any] = loop.create_future()
-
-    def settle(value: Any, error: BaseException | None) -> None:
-        if future.done():
-            return
-        if error is None:
-            future.set_result(value)
-        else:
-            future.set_exception(error)
-
-    started = call(*arguments, lambda *result: loop.call_soon_threadsafe(settle, *result))
-    try:
-        return await future
-    finally:
-        started.cancel()
 
 
 @dataclass(frozen=True)
@@ -194,7 +153,7 @@ class Sent:
             raise TimeoutError(late + failures) from None
 
 
-class Net:
+class Net(_Connect, _Services, _Gateways, _Credits):
     """A messaging peer: an identity, contacts and messages. It runs inside `async with`."""
 
     def __init__(self, peer: _native.NetPeer | Callable[[], _native.NetPeer]) -> None:
@@ -202,12 +161,6 @@ class Net:
         self._started = None if callable(peer) else peer
         self._coming: asyncio.Future[Any] | None = None
         self._turn = asyncio.Lock()
-
-    @property
-    def _peer(self) -> _native.NetPeer:
-        if self._started is None:
-            raise PeerglassError("the peer is not started: use `async with open(…) as net`")
-        return self._started
 
     async def __aenter__(self) -> Self:
         if self._start is None or self._started is not None:
@@ -296,11 +249,6 @@ class Net:
             raise Unanswered(became, why)
         return answer
 
-    async def connect(self, to: str, *, timeout: float = 10) -> None:
-        """Checks that a peer is reachable now. Raises `Unanswered` otherwise."""
-        # An empty topic is answered by the peer itself.
-        await self.request(to, "", timeout=timeout, repeatable=True)
-
     async def broadcast(self, topic: str, body: Body) -> int:
         """Sends to all online contacts, and returns their number."""
         reached: int = await _result(self._peer.broadcast, topic, _bytes(body))
@@ -325,32 +273,3 @@ class Net:
             raise StopAsyncIteration
         kind, *fields = item
         return _ITEMS[kind](*fields)
-
-
-def open(
-    file: str | PathLike[str] | None = None,
-    *,
-    name: str | None = None,
-    carriers: Sequence[str] | None = None,
-    strangers: Literal["ask", "welcome", "ignore"] | None = None,
-    settings: str | PathLike[str] | None = None,
-    log: str | PathLike[str] | None = None,
-) -> Net:
-    """Returns a peer that stores its identity and messages in `file`, or as `settings` specifies.
-
-    `settings` is the path of a configuration file. `name` is the display name. `carriers` are
-    `lan`, `libp2p` and `websocket`, in order of preference; the default is `lan`. `strangers`
-    selects whether unknown senders are reported (`ask`), added (`welcome`) or ignored (`ignore`).
-    `log` is a file that gets one line of JSON per event.
-    """
-    carriers = [carriers] if isinstance(carriers, str) else carriers
-    return Net(
-        lambda: _native.open_net(
-            None if file is None else fspath(file),
-            settings=None if settings is None else fspath(settings),
-            name=name,
-            carriers=None if carriers is None else list(carriers),
-            strangers=strangers,
-            log=None if log is None else fspath(log),
-        )
-    )

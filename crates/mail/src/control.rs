@@ -1,0 +1,63 @@
+//! Control items: what the layers of an [`Endpoint`](crate::endpoint::Endpoint) send each other.
+//!
+//! They are encrypted and authenticated like messages, but neither stored nor acknowledged. They may
+//! be lost, duplicated, reordered and replayed.
+
+use bytes::Bytes;
+use peerglass_core::Cx;
+
+use crate::keys::Public;
+use crate::mail::Mail;
+use crate::parcel::Item;
+use crate::paths::{Path, Wish};
+
+/// The layer that a control item is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Channel {
+    Services = 0,
+    Gateways = 1,
+    Credits = 2,
+}
+
+impl Channel {
+    /// `None`: a layer of a later version.
+    pub(crate) fn numbered(number: u64) -> Option<Self> {
+        let mut all = [Self::Services, Self::Gateways, Self::Credits].into_iter();
+        all.find(|channel| *channel as u64 == number)
+    }
+}
+
+/// A control item from a contact.
+#[derive(Clone, Debug)]
+pub(crate) struct Control {
+    pub(crate) from: Public,
+    /// The path that it came by. `None`: a friend has brought it.
+    pub(crate) path: Option<Path>,
+    pub(crate) channel: Channel,
+    pub(crate) body: Bytes,
+}
+
+impl Mail {
+    /// Sends a control item to a contact by the best path. False if there is none.
+    pub(crate) fn send_control(
+        &mut self,
+        to: Public,
+        channel: Channel,
+        body: Bytes,
+        cx: &mut Cx<'_, Self>,
+    ) -> bool {
+        let Some(path) = self.path_to(to, Wish::default(), cx) else {
+            return false;
+        };
+        self.post(to, vec![Item::Control { channel, body }], path, cx);
+        true
+    }
+
+    /// Removes and returns the control items that have arrived.
+    pub(crate) fn take_controls(&mut self) -> Vec<Control> {
+        self.controls
+            .as_mut()
+            .map(core::mem::take)
+            .unwrap_or_default()
+    }
+}

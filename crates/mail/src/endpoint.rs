@@ -1,0 +1,228 @@
+//! [`Endpoint`]: [`Mail`] together with the layers that build on it.
+//!
+//! ```text
+//!   dialling    services and calls    credits    bundles      commands, replies, timers of their own
+//!   ───────────────────── Mail ─────────────────────────      delivery and encryption
+//!   gateways                                                  one more carrier
+//! ```
+//!
+//! The commands, events and timers of [`Mail`] are released enums that cannot grow, so the layers
+//! have theirs here. They talk to the same layers of other peers in control items, which are
+//! encrypted like messages and which older peers skip.
+//!
+//! This module is the unstable interface to `peerglass-net`. Applications use that crate.
+
+mod talk;
+
+use peerglass_core::{Cx, Effect, Peer, Protocol, Save, Saved, Sink};
+
+pub use self::talk::{Command, Event, Reply, Request, Sample, Tag, Timer};
+use crate::control::{Channel, Control};
+use crate::credits::Credits;
+use crate::dialling::Dialling;
+use crate::frame::Message;
+use crate::gateways::Gateways;
+pub use crate::headers::{Headers, Priority};
+use crate::mail::Mail;
+use crate::services::Services;
+use crate::talk::Config;
+
+/// One peer's messaging stack.
+#[derive(Clone, Debug)]
+pub struct Endpoint {
+    pub(crate) mail: Mail,
+    pub(crate) dialling: Dialling,
+    pub(crate) services: Services,
+    pub(crate) gateways: Gateways,
+    pub(crate) credits: Credits,
+}
+
+impl Endpoint {
+    /// Adds the layers to `mail`.
+    #[must_use]
+    pub fn new(mut mail: Mail) -> Self {
+        mail.controls = Some(Vec::new());
+        Self {
+            mail,
+            dialling: Dialling::default(),
+            services: Services::default(),
+            gateways: Gateways::default(),
+            credits: Credits::default(),
+        }
+    }
+
+    /// Returns the delivery layer.
+    #[must_use]
+    pub fn mail(&self) -> &Mail {
+        &self.mail
+    }
+
+    /// Returns the current values of the layers' metrics.
+    #[must_use]
+    pub fn samples(&self) -> Vec<Sample> {
+        let mut samples = Vec::new();
+        self.services.sample(&mut samples);
+        self.gateways.sample(&mut samples);
+        self.credits.sample(&mut samples);
+        samples
+    }
+
+    /// Calls into the delivery layer, and passes its effects through the other layers.
+    pub fn with_mail<R>(
+        &mut self,
+        cx: &mut Cx<'_, Self>,
+        handler: impl FnOnce(&mut Mail, &mut Cx<'_, Mail>) -> R,
+    ) -> R {
+        let (result, effects) = collect(cx, |cx| handler(&mut self.mail, cx));
+        self.carry_out(effects, cx);
+        result
+    }
+
+    fn carry_out(&mut self, effects: Vec<Effect<Mail>>, cx: &mut Cx<'_, Self>) {
+        let controls = self.mail.take_controls();
+        for effect in effects {
+            match effect {
+                Effect::Send { to, message } => self.route(to, message, cx),
+                Effect::Wake { delay, timer } => cx.wake_in(delay, Timer::Mail(timer)),
+                Effect::Event(event) => self.on_mail_event(*event, Headers::default(), cx),
+                Effect::Step(told) => cx.step(told.operation, |_| told.step),
+            }
+        }
+        for control in controls {
+            self.on_control(control, cx);
+        }
+    }
+
+    fn on_mail_event(&mut self, event: crate::Event, headers: Headers, cx: &mut Cx<'_, Self>) {
+        if let Some((event, headers)) = self.intercept_for_services(event, headers, cx) {
+            cx.emit(Event::Mail(event, headers));
+        }
+    }
+
+    fn on_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {
+        match control.channel {
+            Channel::Services => self.on_services_control(control, cx),
+            Channel::Gateways => self.on_gateways_control(control, cx),
+            Channel::Credits => self.on_credits_control(control, cx),
+        }
+    }
+
+    fn on_request(&mut self, tag: Tag, request: Request, cx: &mut Cx<'_, Self>) {
+        match request {
+            Request::Dialling(request) => self.on_dialling_request(tag, request, cx),
+            Request::Services(request) => self.on_services_request(tag, request, cx),
+            Request::Gateways(request) => self.on_gateways_request(tag, request, cx),
+            Request::Credits(request) => self.on_credits_request(tag, request, cx),
+            Request::Bundles(request) => self.on_bundles_request(tag, request, cx),
+            Request::Detached(request) => self.on_detached_request(tag, request, cx),
+        }
+    }
+
+    fn start_layers(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {
+        self.start_dialling(saved, cx);
+        self.start_credits(saved, cx);
+        self.start_gateways(saved, cx);
+        self.start_services(saved, cx);
+    }
+}
+
+impl Protocol for Endpoint {
+    type Config = Config;
+    type Message = Message;
+    type Timer = Timer;
+    type Command = Command;
+    type Event = Event;
+
+    fn start(&mut self, cx: &mut Cx<'_, Self>) {
+        self.with_mail(cx, Mail::start);
+        self.start_layers(&Saved::default(), cx);
+    }
+
+    fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
+        let (mail, effects) = collect(cx, |cx| Mail::restore(saved, cx));
+        let mut endpoint = Self::new(mail?);
+        endpoint.carry_out(effects, cx);
+        endpoint.start_layers(saved, cx);
+        Some(endpoint)
+    }
+
+    fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
+        if let Some(message) = self.intercept_for_dialling(from, message, cx) {
+            self.with_mail(cx, |mail, cx| mail.on_message(from, message, cx));
+        }
+    }
+
+    fn on_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
+        match timer {
+            Timer::Mail(timer) => self.with_mail(cx, |mail, cx| mail.on_timer(timer, cx)),
+            Timer::Dialling(timer) => self.on_dialling_timer(timer, cx),
+            Timer::Services(timer) => self.on_services_timer(timer, cx),
+            Timer::Gateways(timer) => self.on_gateways_timer(timer, cx),
+            Timer::Credits(timer) => self.on_credits_timer(timer, cx),
+        }
+    }
+
+    fn on_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
+        match command {
+            Command::Mail(command, headers) => {
+                self.with_mail(cx, |mail, cx| mail.execute(command, headers, cx));
+            }
+            Command::Link(report) => self.with_mail(cx, |mail, cx| mail.on_link(report, cx)),
+            Command::Request(tag, request) => self.on_request(tag, request, cx),
+            Command::Abandon(tag) => self.abandon_for_services(tag, cx),
+        }
+    }
+
+    fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
+        self.with_mail(cx, |mail, cx| mail.on_unreachable(peer, cx));
+        self.unreachable_for_dialling(peer, cx);
+    }
+
+    fn peers(&self, visit: &mut dyn FnMut(Peer)) {
+        self.mail.peers(visit);
+        self.dialling.peers(visit);
+    }
+}
+
+/// Runs a handler of [`Mail`]. Its saves go to `cx`, and its effects are returned.
+///
+/// [`Cx::child`] does not serve, because gateways have to see what the handler sends.
+fn collect<R>(
+    cx: &mut Cx<'_, Endpoint>,
+    handler: impl FnOnce(&mut Cx<'_, Mail>) -> R,
+) -> (R, Vec<Effect<Mail>>) {
+    let mut sink = Collected {
+        saves: Vec::new(),
+        effects: Vec::new(),
+        is_watched: cx.watched(),
+    };
+    let (now, me, config, peers) = (cx.now(), cx.me(), cx.config(), cx.acquaintances());
+    let result = handler(&mut Cx::new(now, me, config, peers, cx.rng(), &mut sink));
+    for Save { name, value } in sink.saves {
+        match value {
+            Some(value) => cx.save(name, value),
+            None => cx.unsave(name),
+        }
+    }
+    (result, sink.effects)
+}
+
+struct Collected {
+    saves: Vec<Save>,
+    effects: Vec<Effect<Mail>>,
+    is_watched: bool,
+}
+
+impl Sink<Mail> for Collected {
+    fn push(&mut self, effect: Effect<Mail>) {
+        self.effects.push(effect);
+    }
+
+    fn save(&mut self, save: Save) {
+        self.saves.push(save);
+    }
+
+    fn watched(&self) -> bool {
+        self.is_watched
+    }
+}

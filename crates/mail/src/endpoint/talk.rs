@@ -1,0 +1,213 @@
+//! The commands, events and timers of an [`Endpoint`](super::Endpoint).
+
+use peerglass_core::{Describe, Fields};
+
+use crate::headers::Headers;
+use crate::{bundles, credits, detached, dialling, gateways, pacing, services};
+
+/// Matches replies to their request. The driver chooses it, and never repeats one.
+pub type Tag = u64;
+
+/// What the application or the driver asks for.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Command {
+    /// A command for the delivery layer.
+    Mail(crate::Command, Headers),
+    /// What a carrier reports about its rate and its queue.
+    Link(pacing::Report),
+    /// A request to another layer, which may cause any number of [`Event::Reply`].
+    Request(Tag, Request),
+    /// The application wants no further replies to this request.
+    Abandon(Tag),
+}
+
+impl From<crate::Command> for Command {
+    fn from(command: crate::Command) -> Self {
+        Self::Mail(command, Headers::default())
+    }
+}
+
+/// What the application is told.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Event {
+    /// An event of the delivery layer.
+    Mail(crate::Event, Headers),
+    /// A reply to a [`Command::Request`].
+    Reply(Tag, Reply),
+}
+
+/// A request, by layer.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Request {
+    /// For [`dialling`].
+    Dialling(dialling::Request),
+    /// For [`services`].
+    Services(services::Request),
+    /// For [`gateways`].
+    Gateways(gateways::Request),
+    /// For [`credits`].
+    Credits(credits::Request),
+    /// For [`bundles`].
+    Bundles(bundles::Request),
+    /// For [`detached`].
+    Detached(detached::Request),
+}
+
+/// A reply, by layer.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Reply {
+    /// From [`dialling`].
+    Dialling(dialling::Reply),
+    /// From [`services`].
+    Services(services::Reply),
+    /// From [`gateways`].
+    Gateways(gateways::Reply),
+    /// From [`credits`].
+    Credits(credits::Reply),
+    /// From [`bundles`].
+    Bundles(bundles::Reply),
+    /// From [`detached`].
+    Detached(detached::Reply),
+}
+
+/// A timer, by layer.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Timer {
+    /// Of the delivery layer.
+    Mail(crate::Timer),
+    /// Of [`dialling`].
+    Dialling(dialling::Timer),
+    /// Of [`services`].
+    Services(services::Timer),
+    /// Of [`gateways`].
+    Gateways(gateways::Timer),
+    /// Of [`credits`].
+    Credits(credits::Timer),
+}
+
+/// One value of a metric.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Sample {
+    /// The metric's name, without prefix and without `_total`.
+    pub name: &'static str,
+    /// What it measures, for the `HELP` line.
+    pub help: &'static str,
+    /// Whether it is a counter rather than a gauge.
+    pub is_counter: bool,
+    /// The labels, whose values may be any text.
+    pub labels: Vec<(&'static str, String)>,
+    /// The value.
+    pub value: f64,
+}
+
+impl Describe for Command {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Mail(inner, _) => inner.name(),
+            Self::Link(inner) => inner.name(),
+            Self::Request(_, inner) => inner.name(),
+            Self::Abandon(_) => "abandon",
+        }
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        match self {
+            Self::Mail(inner, _) => inner.fields(fields),
+            Self::Link(inner) => inner.fields(fields),
+            Self::Request(_, inner) => inner.fields(fields),
+            Self::Abandon(_) => {}
+        }
+    }
+}
+
+impl Describe for Event {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Mail(inner, _) => inner.name(),
+            Self::Reply(_, inner) => inner.name(),
+        }
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        match self {
+            Self::Mail(inner, _) => inner.fields(fields),
+            Self::Reply(_, inner) => inner.fields(fields),
+        }
+    }
+}
+
+impl Describe for Request {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Dialling(inner) => inner.name(),
+            Self::Services(inner) => inner.name(),
+            Self::Gateways(inner) => inner.name(),
+            Self::Credits(inner) => inner.name(),
+            Self::Bundles(inner) => inner.name(),
+            Self::Detached(inner) => inner.name(),
+        }
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        match self {
+            Self::Dialling(inner) => inner.fields(fields),
+            Self::Services(inner) => inner.fields(fields),
+            Self::Gateways(inner) => inner.fields(fields),
+            Self::Credits(inner) => inner.fields(fields),
+            Self::Bundles(inner) => inner.fields(fields),
+            Self::Detached(inner) => inner.fields(fields),
+        }
+    }
+}
+
+impl Describe for Reply {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Dialling(inner) => inner.name(),
+            Self::Services(inner) => inner.name(),
+            Self::Gateways(inner) => inner.name(),
+            Self::Credits(inner) => inner.name(),
+            Self::Bundles(inner) => inner.name(),
+            Self::Detached(inner) => inner.name(),
+        }
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        match self {
+            Self::Dialling(inner) => inner.fields(fields),
+            Self::Services(inner) => inner.fields(fields),
+            Self::Gateways(inner) => inner.fields(fields),
+            Self::Credits(inner) => inner.fields(fields),
+            Self::Bundles(inner) => inner.fields(fields),
+            Self::Detached(inner) => inner.fields(fields),
+        }
+    }
+}
+
+impl Describe for Timer {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Mail(inner) => inner.name(),
+            Self::Dialling(inner) => inner.name(),
+            Self::Services(inner) => inner.name(),
+            Self::Gateways(inner) => inner.name(),
+            Self::Credits(inner) => inner.name(),
+        }
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        match self {
+            Self::Mail(inner) => inner.fields(fields),
+            Self::Dialling(inner) => inner.fields(fields),
+            Self::Services(inner) => inner.fields(fields),
+            Self::Gateways(inner) => inner.fields(fields),
+            Self::Credits(inner) => inner.fields(fields),
+        }
+    }
+}

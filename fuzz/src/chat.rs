@@ -1,0 +1,3 @@
+//! SKELETON.
+
+pub(crate) fn chat(_: &[u8]) {}

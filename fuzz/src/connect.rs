@@ -1,0 +1,3 @@
+//! SKELETON.
+
+pub(crate) fn address(_: &[u8]) {}

@@ -1,0 +1,3 @@
+//! SKELETON.
+
+pub(crate) fn ticket(_: &[u8]) {}

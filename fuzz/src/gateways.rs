@@ -1,0 +1,3 @@
+//! SKELETON.
+
+pub(crate) fn route(_: &[u8]) {}

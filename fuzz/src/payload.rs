@@ -1,0 +1,3 @@
+//! SKELETON.
+
+pub(crate) fn payload(_: &[u8]) {}

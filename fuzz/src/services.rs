@@ -1,0 +1,3 @@
+//! SKELETON.
+
+pub(crate) fn service(_: &[u8]) {}

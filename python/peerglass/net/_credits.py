@@ -1,0 +1,11 @@
+"""SKELETON."""
+
+from __future__ import annotations
+
+from peerglass.net._base import _Base
+
+__all__ = []
+
+
+class _Credits(_Base):
+    pass
