@@ -73,6 +73,18 @@ impl Public {
         };
         check().is_some()
     }
+
+    /// Returns whether `signature` is what [`Secret::sign_in`] gives for this key.
+    pub(crate) fn has_signed_in(&self, domain: &str, bytes: &[u8], signature: &[u8]) -> bool {
+        self.has_signed(&labelled(domain, bytes), signature)
+    }
+}
+
+/// Returns what a signature covers. No label contains the NUL that ends it, so bytes that are
+/// signed under one label are never those of another.
+fn labelled(domain: &str, bytes: &[u8]) -> Vec<u8> {
+    debug_assert!(!domain.contains('\0'));
+    [domain.as_bytes(), b"\0", bytes].concat()
 }
 
 impl fmt::Display for Public {
@@ -112,6 +124,12 @@ impl Secret {
 
     pub(crate) fn sign(&self, bytes: &[u8]) -> [u8; 64] {
         self.0.sign(bytes).to_bytes()
+    }
+
+    /// Signs `bytes` under a domain-separation label, such as `mail-card-v1`. Each format has a
+    /// label of its own, so that its signatures are valid for no other.
+    pub(crate) fn sign_in(&self, domain: &str, bytes: &[u8]) -> [u8; 64] {
+        self.sign(&labelled(domain, bytes))
     }
 
     /// The other half of [`Public::agreement`].
