@@ -8,6 +8,7 @@ use peerglass_core::Cx;
 
 use crate::card::Card;
 use crate::flight::What;
+use crate::headers::Headers;
 use crate::holding::hold_id;
 use crate::keys::Public;
 use crate::mail::Mail;
@@ -109,6 +110,7 @@ impl Mail {
                 to: Some(origin.who),
                 topic: String::new(),
                 body: sealed.into(),
+                headers: Headers::default(),
             });
         }
         reply

@@ -22,6 +22,7 @@ use crate::credits::Credits;
 use crate::dialling::Dialling;
 use crate::frame::Message;
 use crate::gateways::Gateways;
+use crate::headers::headers_of;
 pub use crate::headers::{Headers, Priority};
 use crate::mail::Mail;
 use crate::services::Services;
@@ -42,6 +43,7 @@ impl Endpoint {
     #[must_use]
     pub fn new(mut mail: Mail) -> Self {
         mail.controls = Some(Vec::new());
+        mail.headers.get_or_insert_default();
         Self {
             mail,
             dialling: Dialling::default(),
@@ -80,11 +82,16 @@ impl Endpoint {
 
     fn carry_out(&mut self, effects: Vec<Effect<Mail>>, cx: &mut Cx<'_, Self>) {
         let controls = self.mail.take_controls();
+        let headers = self.mail.headers.as_mut().map(core::mem::take);
+        let mut headers = headers.into_iter().flatten();
         for effect in effects {
             match effect {
                 Effect::Send { to, message } => self.route(to, message, cx),
                 Effect::Wake { delay, timer } => cx.wake_in(delay, Timer::Mail(timer)),
-                Effect::Event(event) => self.on_mail_event(*event, Headers::default(), cx),
+                Effect::Event(event) => {
+                    let headers = headers_of(&event, &mut headers);
+                    self.on_mail_event(*event, headers, cx);
+                }
                 Effect::Step(told) => cx.step(told.operation, |_| told.step),
             }
         }
@@ -139,7 +146,7 @@ impl Protocol for Endpoint {
     }
 
     fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
-        let (mail, effects) = collect(cx, |cx| Mail::restore(saved, cx));
+        let (mail, effects) = collect(cx, |cx| Mail::restore_for(true, saved, cx));
         let mut endpoint = Self::new(mail?);
         endpoint.carry_out(effects, cx);
         endpoint.start_layers(saved, cx);

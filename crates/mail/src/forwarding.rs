@@ -13,6 +13,7 @@ use bytes::Bytes;
 use peerglass_core::Cx;
 
 use crate::flight::What;
+use crate::headers::Priority;
 use crate::keys::Public;
 use crate::mail::Mail;
 use crate::outbox::Draft;
@@ -33,7 +34,7 @@ impl Mail {
         from: Public,
         (id, to): (Id, Option<Public>),
         left: Duration,
-        body: Bytes,
+        (body, priority): (Bytes, Priority),
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), Refusal> {
         let config = cx.config();
@@ -74,6 +75,7 @@ impl Mail {
             is_private: false,
             state: State::Queued,
             about: Some((from, None)),
+            headers: priority.into(),
         };
         self.add_draft(draft, cx);
         self.hurry(to, cx);

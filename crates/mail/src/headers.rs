@@ -1,15 +1,93 @@
 //! [`Headers`]: what accompanies a body besides its topic.
+//!
+//! Headers are optional fields of the items in a parcel and of stored messages. Older versions skip
+//! them, and read as having the defaults.
+
+use peerglass_core::Cx;
+use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
+
+use crate::mail::Mail;
+use crate::parcel::Id;
+use crate::talk::Event;
 
 /// The metadata of a message, request, answer or broadcast.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Headers {
-    /// The media type of the body, such as `application/json`. `None`: not stated.
+    /// The media type of the body, such as `application/json`. `None`: not stated. At most
+    /// [`Self::MAX_CONTENT_TYPE`] bytes.
     pub content_type: Option<String>,
-    /// The sender's priority.
+    /// The sender's priority. An answer has that of its request.
     pub priority: Priority,
     /// The id of the message, request or broadcast. Set in events, and ignored in commands.
-    pub id: Option<crate::Id>,
+    pub id: Option<Id>,
+}
+
+impl Headers {
+    /// The maximum length of a content type, in bytes.
+    pub const MAX_CONTENT_TYPE: usize = 255;
+
+    /// Returns headers for a command.
+    #[must_use]
+    pub const fn new(content_type: Option<String>, priority: Priority) -> Self {
+        Self {
+            content_type,
+            priority,
+            id: None,
+        }
+    }
+
+    /// Returns the length of the content type, if it exceeds the maximum.
+    pub(crate) fn oversize(&self) -> Option<usize> {
+        let length = self.content_type.as_ref().map(String::len);
+        length.filter(|length| *length > Self::MAX_CONTENT_TYPE)
+    }
+
+    /// Appends the headers as one field, unless they are the defaults.
+    pub(crate) fn put(&self, field: u32, out: &mut Vec<u8>) {
+        let mut fields = Vec::new();
+        if let Some(content_type) = &self.content_type {
+            put_bytes_field(&mut fields, 1, content_type.as_bytes());
+        }
+        match self.priority {
+            Priority::Normal => {}
+            Priority::Urgent => put_varint_field(&mut fields, 2, 1),
+            Priority::Bulk => put_varint_field(&mut fields, 2, 2),
+        }
+        if !fields.is_empty() {
+            put_bytes_field(out, field, &fields);
+        }
+    }
+
+    /// Reads what [`Self::put`] wrote. A priority of a later version counts as normal.
+    pub(crate) fn read(bytes: &[u8]) -> Result<Self, WireError> {
+        let (mut headers, mut fields) = (Self::default(), FieldReader::new(bytes));
+        while let Some((field, value)) = fields.next()? {
+            match field {
+                1 => {
+                    let text = core::str::from_utf8(value.bytes()?).ok();
+                    let text = text.filter(|text| text.len() <= Self::MAX_CONTENT_TYPE);
+                    let why = WireError::Invalid("a content type is too long or not UTF-8");
+                    headers.content_type = Some(text.ok_or(why)?.to_owned());
+                }
+                2 => {
+                    headers.priority = match value.varint()? {
+                        1 => Priority::Urgent,
+                        2 => Priority::Bulk,
+                        _ => Priority::Normal,
+                    };
+                }
+                _ => {}
+            }
+        }
+        Ok(headers)
+    }
+}
+
+impl From<Priority> for Headers {
+    fn from(priority: Priority) -> Self {
+        Self::new(None, priority)
+    }
 }
 
 /// How urgent a message is.
@@ -23,4 +101,61 @@ pub enum Priority {
     Normal,
     /// Yields to other traffic, but is never starved.
     Bulk,
+}
+
+impl Priority {
+    /// All priorities, the highest first.
+    pub const ALL: [Self; 3] = [Self::Urgent, Self::Normal, Self::Bulk];
+
+    /// Returns `urgent`, `normal` or `bulk`.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Urgent => "urgent",
+            Self::Normal => "normal",
+            Self::Bulk => "bulk",
+        }
+    }
+}
+
+impl Mail {
+    /// Emits an event for which [`has_headers`] holds. [`Event`] is released and cannot carry the
+    /// headers, so they wait in a queue of their own for the endpoint.
+    pub(crate) fn emit_with(
+        &mut self,
+        event: Event,
+        id: Id,
+        mut headers: Headers,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        debug_assert!(has_headers(&event));
+        if let Some(queue) = &mut self.headers {
+            headers.id = Some(id);
+            queue.push_back(headers);
+        }
+        cx.emit(event);
+    }
+}
+
+/// Returns the headers of the next event, given the queue that [`Mail::emit_with`] has filled.
+pub(crate) fn headers_of(event: &Event, queue: &mut impl Iterator<Item = Headers>) -> Headers {
+    match event {
+        Event::Queued { id, .. } | Event::Progress { id, .. } => Headers {
+            id: Some(*id),
+            ..Headers::default()
+        },
+        _ if has_headers(event) => queue.next().unwrap_or_default(),
+        _ => Headers::default(),
+    }
+}
+
+const fn has_headers(event: &Event) -> bool {
+    matches!(
+        event,
+        Event::Letter(_)
+            | Event::Asked { .. }
+            | Event::Answered { .. }
+            | Event::Heard { .. }
+            | Event::Told { .. }
+    )
 }

@@ -179,6 +179,8 @@ impl Mail {
         if self.outbox.is_open(friend, id) {
             return;
         }
+        // The friend learns the priority, which it needs, but not the content type.
+        let priority = items.iter().find_map(Item::headers).map(|it| it.priority);
         let Some(sealed) = self.seal(about.0, items, cx) else {
             return;
         };
@@ -192,6 +194,7 @@ impl Mail {
             is_private: false,
             state: State::Queued,
             about: Some(about),
+            headers: priority.unwrap_or_default().into(),
         };
         self.add_draft(draft, cx);
         self.pump(friend, cx);

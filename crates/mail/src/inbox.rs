@@ -17,6 +17,7 @@ use bytes::Bytes;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 use peerglass_core::{Cx, Saved, Time};
 
+use crate::headers::Headers;
 use crate::keys::Public;
 use crate::mail::Mail;
 use crate::parcel::Id;
@@ -37,8 +38,8 @@ struct Came {
     /// When its life is over at every peer.
     until: Time,
     after: Option<Id>,
-    /// Topic and body. `None`: it was accepted.
-    says: Option<(String, Bytes)>,
+    /// Topic, body and headers. `None`: it was accepted.
+    says: Option<(String, Bytes, Headers)>,
 }
 
 /// All messages that came, by their numbers.
@@ -82,7 +83,7 @@ impl Inbox {
 
     fn put(&mut self, number: u64, came: Came) {
         self.ids.insert((came.from, came.id), number);
-        self.bytes += came.says.as_ref().map_or(0, |(_, body)| body.len());
+        self.bytes += came.says.as_ref().map_or(0, |(_, body, _)| body.len());
         let is_open = came.says.is_some();
         let stage = if is_open {
             Stage::Waiting
@@ -160,7 +161,7 @@ impl Mail {
         &mut self,
         (from, id, after): (Public, Id, Option<Id>),
         left: Duration,
-        says: (String, Bytes),
+        says: (String, Bytes, Headers),
         cx: &mut Cx<'_, Self>,
     ) {
         // Its sender may encrypt it again for any later key, until its life is over.
@@ -221,15 +222,16 @@ impl Mail {
             }
             *stage = Stage::Handed;
             let (from, id) = (came.from, came.id);
-            if let Some((topic, body)) = came.says.clone() {
-                cx.emit(Event::Letter(Letter {
+            if let Some((topic, body, headers)) = came.says.clone() {
+                let letter = Letter {
                     number,
                     id,
                     from,
                     topic,
                     body,
                     is_again: number < old,
-                }));
+                };
+                self.emit_with(Event::Letter(letter), id, headers, cx);
             }
             if cx.config().accepts_at_once {
                 self.accept(number, cx);
@@ -244,7 +246,7 @@ impl Mail {
         let Some((came, stage)) = self.inbox.came.get_mut(&number) else {
             return;
         };
-        if let Some((_, body)) = came.says.take() {
+        if let Some((_, body, _)) = came.says.take() {
             *stage = Stage::Accepted;
             self.inbox.bytes -= body.len();
             cx.save((Inbox::ROW, number), came.save());
@@ -271,12 +273,13 @@ impl Came {
         put_bytes_field(&mut out, 1, &self.from.to_bytes());
         put_bytes_field(&mut out, 2, &self.id.0);
         put_varint_field(&mut out, 3, self.until.as_nanos());
-        if let Some((topic, body)) = &self.says {
+        if let Some((topic, body, headers)) = &self.says {
             if let Some(after) = &self.after {
                 put_bytes_field(&mut out, 4, &after.0);
             }
             put_bytes_field(&mut out, 5, topic.as_bytes());
             put_bytes_field(&mut out, 6, body);
+            headers.put(7, &mut out);
         }
         out
     }
@@ -284,6 +287,7 @@ impl Came {
     fn restore(row: &[u8]) -> Result<Self, WireError> {
         let (mut from, mut id, mut until, mut after) = (None, None, Time::ZERO, None);
         let (mut topic, mut body, mut fields) = ("", None, FieldReader::new(row));
+        let mut headers = Headers::default();
         while let Some((field, value)) = fields.next()? {
             match field {
                 1 => from = value.bytes()?.try_into().ok().map(Public::from_bytes),
@@ -292,6 +296,7 @@ impl Came {
                 4 => after = Some(Id::read(value.bytes()?)?),
                 5 => topic = core::str::from_utf8(value.bytes()?).unwrap_or_default(),
                 6 => body = Some(Bytes::copy_from_slice(value.bytes()?)),
+                7 => headers = Headers::read(value.bytes()?)?,
                 _ => {}
             }
         }
@@ -300,7 +305,7 @@ impl Came {
             id: id.ok_or(WireError::Invalid("no id"))?,
             until,
             after,
-            says: body.map(|body| (topic.to_owned(), body)),
+            says: body.map(|body| (topic.to_owned(), body, headers)),
         })
     }
 }
@@ -308,6 +313,7 @@ impl Came {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::headers::Priority;
 
     #[test]
     fn what_came_is_restored_and_known_until_it_cannot_come_again() {
@@ -318,7 +324,8 @@ mod tests {
             after: None,
             says,
         };
-        let whole = came(Some(("topic".to_owned(), Bytes::from_static(b""))));
+        let headers = Headers::new(Some("text/plain".to_owned()), Priority::Urgent);
+        let whole = came(Some(("topic".to_owned(), Bytes::new(), headers)));
         assert_eq!(Came::restore(&whole.save()), Ok(whole.clone()));
         let mut inbox = Inbox::default();
         inbox.add(whole);

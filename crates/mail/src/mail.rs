@@ -61,6 +61,8 @@ pub struct Mail {
     upkeep: Option<Time>,
     /// Control items for the layers above. `None`: there are no layers.
     pub(crate) controls: Option<Vec<Control>>,
+    /// The headers of emitted events, for the layers above. `None`: there are no layers.
+    pub(crate) headers: Option<VecDeque<Headers>>,
 }
 
 impl Mail {
@@ -108,6 +110,7 @@ impl Mail {
             upgraded: None,
             upkeep: None,
             controls: None,
+            headers: None,
         }
     }
 
@@ -255,7 +258,14 @@ impl Mail {
     }
 
     /// The application has something to say.
-    fn say(&mut self, tag: u64, to: Public, draft: talk::Draft, cx: &mut Cx<'_, Self>) {
+    fn say(
+        &mut self,
+        tag: u64,
+        to: Public,
+        draft: talk::Draft,
+        headers: Headers,
+        cx: &mut Cx<'_, Self>,
+    ) {
         let id = match (draft.id, &draft.key) {
             (Some(id), _) => id,
             // Nobody else can know it beforehand.
@@ -266,6 +276,11 @@ impl Mail {
         if let Some(known) = known.and_then(|number| self.outbox.get(number)) {
             let state = known.state;
             return cx.emit(Event::Queued { tag, to, id, state });
+        }
+        if let Some(length) = headers.oversize() {
+            let limit = Headers::MAX_CONTENT_TYPE;
+            let why = Unsent::TooLong { length, limit };
+            return cx.emit(Event::Refused { tag, why });
         }
         if let Err(why) = self.check(to, &draft, cx.config()) {
             return cx.emit(Event::Refused { tag, why });
@@ -283,6 +298,7 @@ impl Mail {
                 is_private: draft.is_private,
                 state,
                 about: None,
+                headers,
             },
             cx,
         );
@@ -312,26 +328,102 @@ impl Mail {
         Ok(())
     }
 
-    fn cast(&mut self, tag: u64, topic: String, body: Bytes, cx: &mut Cx<'_, Self>) {
+    fn cast(
+        &mut self,
+        tag: u64,
+        topic: String,
+        body: Bytes,
+        headers: Headers,
+        cx: &mut Cx<'_, Self>,
+    ) {
         let (now, announce) = (cx.now(), cx.config().announce);
         let id = Id::draw(cx.rng());
         let people = self.people.known.iter();
         let near = people.filter(|(_, person)| person.is_near(now, announce));
+        let near = near.filter(|_| headers.oversize().is_none());
         let mut reached = 0;
         for who in near.map(|(who, _)| *who).collect::<Vec<_>>() {
             if let Some(path) = self.path_to(who, Wish::default(), cx) {
-                let (topic, body) = (topic.clone(), body.clone());
-                self.post(who, vec![Item::Cast { id, topic, body }], path, cx);
+                let (topic, body, headers) = (topic.clone(), body.clone(), headers.clone());
+                self.post(
+                    who,
+                    vec![Item::Cast {
+                        id,
+                        topic,
+                        body,
+                        headers,
+                    }],
+                    path,
+                    cx,
+                );
                 reached += 1;
             }
         }
-        cx.emit(Event::Told { tag, reached });
+        self.emit_with(Event::Told { tag, reached }, id, headers, cx);
     }
 
-    /// Executes a command whose body has headers.
-    pub(crate) fn execute(&mut self, command: Command, _: Headers, cx: &mut Cx<'_, Self>) {
-        // SKELETON
-        self.on_command(command, cx);
+    /// Executes a command. `headers` go with its body, if it has one.
+    pub(crate) fn execute(&mut self, command: Command, headers: Headers, cx: &mut Cx<'_, Self>) {
+        match command {
+            Command::Announce { carrier, at } => self.set_places(carrier, at, cx),
+            Command::Hints(hints) if hints == self.hints => {}
+            Command::Hints(hints) => {
+                self.hints = hints;
+                self.renew_card(cx);
+            }
+            Command::Name(name) if name == self.name => {}
+            Command::Name(name) => {
+                cx.save("name", name.as_bytes());
+                self.name = name;
+                self.renew_card(cx);
+            }
+            Command::Add { card, is_friend } => self.add_person(card, Some(is_friend), cx),
+            Command::Remove(who) => self.remove_person(who, cx),
+            Command::Replace { who, card } => self.replace_person(who, card, cx),
+            Command::Send { tag, to, draft } => self.say(tag, to, draft, headers, cx),
+            Command::Cancel { to, id } => {
+                if let Some(number) = self.outbox.find(to, id) {
+                    self.advance(number, State::Cancelled, cx);
+                }
+            }
+            Command::Accept(number) => self.accept(number, cx),
+            Command::Ask { .. } => self.ask(command, headers, cx),
+            Command::Answer { number, answer } => {
+                self.answer(number, answer.map_err(Failure::Refused), headers, cx);
+            }
+            Command::Cast { tag, topic, body } => self.cast(tag, topic, body, headers, cx),
+            Command::People { tag } => {
+                let people = self.contacts(cx.now(), cx.config().announce);
+                cx.emit(Event::People { tag, people });
+            }
+        }
+    }
+
+    /// Restores a peer. With layers, the messages that are redelivered have their headers.
+    pub(crate) fn restore_for(
+        has_layers: bool,
+        saved: &Saved,
+        cx: &mut Cx<'_, Self>,
+    ) -> Option<Self> {
+        let key = |name: &'static str| <[u8; 32]>::try_from(saved.get(name)?).ok();
+        let (secret, mut pool) = (Secret::new(&key("secret")?), Pool::new(key("pool")?));
+        pool.draw(cx.rng());
+        cx.save("pool", pool.bytes());
+        let ring = Ring::restore(saved.row(Ring::ROW))?;
+        let name = saved.get("name").unwrap_or_default();
+        let name = String::from_utf8_lossy(name).into_owned();
+        let edition = saved.get("edition").and_then(|bytes| bytes.try_into().ok());
+        let edition = edition.map_or(0, u64::from_be_bytes);
+        let mut mail = Self::with(secret, pool, ring, name, edition);
+        mail.headers = has_layers.then(VecDeque::new);
+        mail.calendar = Calendar::restore(saved, mail.ring.newest().born);
+        mail.upgraded = saved.get(VERSION.0).is_none().then(|| cx.now());
+        mail.people = People::restore(saved);
+        mail.outbox = Outbox::restore(saved);
+        mail.restore_inbox(saved, cx);
+        mail.line_up(cx);
+        mail.begin(cx);
+        Some(mail)
     }
 
     /// After a restart, what has not arrived is in line again.
@@ -375,24 +467,7 @@ impl Protocol for Mail {
     }
 
     fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
-        let key = |name: &'static str| <[u8; 32]>::try_from(saved.get(name)?).ok();
-        let (secret, mut pool) = (Secret::new(&key("secret")?), Pool::new(key("pool")?));
-        pool.draw(cx.rng());
-        cx.save("pool", pool.bytes());
-        let ring = Ring::restore(saved.row(Ring::ROW))?;
-        let name = saved.get("name").unwrap_or_default();
-        let name = String::from_utf8_lossy(name).into_owned();
-        let edition = saved.get("edition").and_then(|bytes| bytes.try_into().ok());
-        let edition = edition.map_or(0, u64::from_be_bytes);
-        let mut mail = Self::with(secret, pool, ring, name, edition);
-        mail.calendar = Calendar::restore(saved, mail.ring.newest().born);
-        mail.upgraded = saved.get(VERSION.0).is_none().then(|| cx.now());
-        mail.people = People::restore(saved);
-        mail.outbox = Outbox::restore(saved);
-        mail.restore_inbox(saved, cx);
-        mail.line_up(cx);
-        mail.begin(cx);
-        Some(mail)
+        Self::restore_for(false, saved, cx)
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
@@ -411,39 +486,7 @@ impl Protocol for Mail {
     }
 
     fn on_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
-        match command {
-            Command::Announce { carrier, at } => self.set_places(carrier, at, cx),
-            Command::Hints(hints) if hints == self.hints => {}
-            Command::Hints(hints) => {
-                self.hints = hints;
-                self.renew_card(cx);
-            }
-            Command::Name(name) if name == self.name => {}
-            Command::Name(name) => {
-                cx.save("name", name.as_bytes());
-                self.name = name;
-                self.renew_card(cx);
-            }
-            Command::Add { card, is_friend } => self.add_person(card, Some(is_friend), cx),
-            Command::Remove(who) => self.remove_person(who, cx),
-            Command::Replace { who, card } => self.replace_person(who, card, cx),
-            Command::Send { tag, to, draft } => self.say(tag, to, draft, cx),
-            Command::Cancel { to, id } => {
-                if let Some(number) = self.outbox.find(to, id) {
-                    self.advance(number, State::Cancelled, cx);
-                }
-            }
-            Command::Accept(number) => self.accept(number, cx),
-            Command::Ask { .. } => self.ask(command, cx),
-            Command::Answer { number, answer } => {
-                self.answer(number, answer.map_err(Failure::Refused), cx);
-            }
-            Command::Cast { tag, topic, body } => self.cast(tag, topic, body, cx),
-            Command::People { tag } => {
-                let people = self.contacts(cx.now(), cx.config().announce);
-                cx.emit(Event::People { tag, people });
-            }
-        }
+        self.execute(command, Headers::default(), cx);
     }
 
     fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {

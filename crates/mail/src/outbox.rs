@@ -20,6 +20,7 @@ use bytes::Bytes;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 use peerglass_core::{Saved, Time};
 
+use crate::headers::Headers;
 use crate::keys::Public;
 use crate::parcel::{Id, Kind, Refusal};
 use crate::talk::State;
@@ -41,6 +42,7 @@ pub(crate) struct Draft {
     /// For letters that a friend is to hold: for whom, and which message is in it. For those that
     /// are forwarded: from whom.
     pub(crate) about: Option<(Public, Option<Id>)>,
+    pub(crate) headers: Headers,
 }
 
 /// All messages that were said, by their numbers.
@@ -256,6 +258,7 @@ impl Draft {
                 put_bytes_field(&mut out, 12, &id.0);
             }
         }
+        self.headers.put(13, &mut out);
         out
     }
 
@@ -264,7 +267,7 @@ impl Draft {
         let (mut id, mut to, mut kind, mut topic) = (None, None, Kind::Own, "");
         let (mut body, mut until, mut is_private) = (&[][..], Time::ZERO, false);
         let (mut state, mut reason, mut by, mut about) = (0, 0, None, (None, None));
-        let mut fields = FieldReader::new(row);
+        let (mut headers, mut fields) = (Headers::default(), FieldReader::new(row));
         while let Some((field, value)) = fields.next()? {
             match field {
                 1 => id = Some(Id::read(value.bytes()?)?),
@@ -279,6 +282,7 @@ impl Draft {
                 10 => by = key(value.bytes()?),
                 11 => about.0 = key(value.bytes()?),
                 12 => about.1 = Some(Id::read(value.bytes()?)?),
+                13 => headers = Headers::read(value.bytes()?)?,
                 _ => {}
             }
         }
@@ -300,6 +304,7 @@ impl Draft {
             is_private,
             state,
             about: about.0.map(|whom| (whom, about.1)),
+            headers,
         })
     }
 }
@@ -307,6 +312,7 @@ impl Draft {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::headers::Priority;
 
     fn draft(id: u8, state: State) -> Draft {
         Draft {
@@ -319,6 +325,7 @@ mod tests {
             is_private: true,
             state,
             about: Some((Public::from_bytes([7; 32]), Some(Id([8; 16])))),
+            headers: Headers::new(Some("text/plain".to_owned()), Priority::Bulk),
         }
     }
 

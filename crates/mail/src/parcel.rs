@@ -13,6 +13,7 @@ use peerglass_core::{Key, Rng};
 
 use crate::card::Card;
 use crate::control::Channel;
+use crate::headers::Headers;
 use crate::keys::Public;
 
 /// The name of a message: 16 random bytes, the same in every copy on every carrier.
@@ -139,6 +140,7 @@ pub(crate) enum Item {
         to: Option<Public>,
         topic: String,
         body: Bytes,
+        headers: Headers,
     },
     /// A letter is on the receiver's disk, or refused; a request has come, or its answer.
     Ack { id: Id, refused: Option<Refusal> },
@@ -153,6 +155,7 @@ pub(crate) enum Item {
         since: Duration,
         /// Whether it does no harm if it runs twice.
         is_repeatable: bool,
+        headers: Headers,
     },
     /// The answer to a request.
     Answer {
@@ -160,9 +163,15 @@ pub(crate) enum Item {
         /// The request's.
         to: Id,
         answer: Result<Bytes, Failure>,
+        headers: Headers,
     },
     /// Something for everybody who is there.
-    Cast { id: Id, topic: String, body: Bytes },
+    Cast {
+        id: Id,
+        topic: String,
+        body: Bytes,
+        headers: Headers,
+    },
     /// The card of a third peer, from a friend who holds parcels for it.
     Card(Card),
     /// A forwarded letter has come, but cannot be taken yet.
@@ -174,6 +183,17 @@ pub(crate) enum Item {
 }
 
 impl Item {
+    /// Returns the headers, if the item has a body for an application.
+    pub(crate) const fn headers(&self) -> Option<&Headers> {
+        match self {
+            Self::Letter { headers, .. }
+            | Self::Ask { headers, .. }
+            | Self::Answer { headers, .. }
+            | Self::Cast { headers, .. } => Some(headers),
+            _ => None,
+        }
+    }
+
     /// Returns the id and the body of a forwarded letter.
     pub(crate) fn forwarded(&self) -> Option<(Id, &[u8])> {
         match self {
@@ -250,6 +270,7 @@ fn encode(item: &Item) -> Vec<u8> {
             to,
             topic,
             body,
+            ..
         } => {
             put(0, id);
             put_varint_field(&mut out, 3, kind.number());
@@ -274,6 +295,7 @@ fn encode(item: &Item) -> Vec<u8> {
             left,
             since,
             is_repeatable,
+            ..
         } => {
             put(2, id);
             put_varint_field(&mut out, 3, (*is_repeatable).into());
@@ -282,7 +304,7 @@ fn encode(item: &Item) -> Vec<u8> {
             put_bytes_field(&mut out, 7, topic.as_bytes());
             put_bytes_field(&mut out, 8, body);
         }
-        Item::Answer { id, to, answer } => {
+        Item::Answer { id, to, answer, .. } => {
             put(3, id);
             put_bytes_field(&mut out, 5, &to.0);
             match answer {
@@ -291,7 +313,9 @@ fn encode(item: &Item) -> Vec<u8> {
                 Err(Failure::Restarted) => put_varint_field(&mut out, 3, 1),
             }
         }
-        Item::Cast { id, topic, body } => {
+        Item::Cast {
+            id, topic, body, ..
+        } => {
             put(4, id);
             put_bytes_field(&mut out, 7, topic.as_bytes());
             put_bytes_field(&mut out, 8, body);
@@ -309,6 +333,9 @@ fn encode(item: &Item) -> Vec<u8> {
             put_bytes_field(&mut out, 8, body);
         }
     }
+    if let Some(headers) = item.headers() {
+        headers.put(10, &mut out);
+    }
     out
 }
 
@@ -324,6 +351,7 @@ struct Read<'a> {
     topic: &'a str,
     body: Option<&'a [u8]>,
     since: Duration,
+    headers: Headers,
 }
 
 /// `None`: a kind that this version does not know.
@@ -343,6 +371,7 @@ fn decode(bytes: &[u8]) -> Result<Option<Item>, WireError> {
             }
             8 => read.body = Some(value.bytes()?),
             9 => read.since = Duration::from_millis(value.varint()?),
+            10 => read.headers = Headers::read(value.bytes()?)?,
             _ => {}
         }
     }
@@ -358,6 +387,7 @@ fn decode(bytes: &[u8]) -> Result<Option<Item>, WireError> {
             to: read.to,
             topic: topic(),
             body: body(),
+            headers: read.headers,
         },
         Some(1) => Item::Ack {
             id,
@@ -370,6 +400,7 @@ fn decode(bytes: &[u8]) -> Result<Option<Item>, WireError> {
             left: read.left,
             since: read.since,
             is_repeatable: read.number != 0,
+            headers: read.headers,
         },
         Some(3) => Item::Answer {
             id,
@@ -381,11 +412,13 @@ fn decode(bytes: &[u8]) -> Result<Option<Item>, WireError> {
                 None if read.number != 0 => Err(Failure::Restarted),
                 None => Err(Failure::Refused(topic())),
             },
+            headers: read.headers,
         },
         Some(4) => Item::Cast {
             id,
             topic: topic(),
             body: body(),
+            headers: read.headers,
         },
         Some(5) => return Ok(Card::read(&body()).ok().map(Item::Card)),
         Some(6) => Item::Later { id },
@@ -403,11 +436,14 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::headers::Priority;
     use crate::keys::Secret;
 
     fn items(id: Id, text: &str, body: &[u8], millis: u32) -> Vec<Item> {
         let (topic, body) = (text.to_owned(), Bytes::copy_from_slice(body));
         let left = Duration::from_millis(millis.into());
+        let content_type = Some(text.chars().take(9).collect());
+        let headers = Headers::new(content_type, Priority::ALL[millis as usize % 3]);
         let letter = |kind, after, to| Item::Letter {
             id,
             kind,
@@ -416,8 +452,14 @@ mod tests {
             to,
             topic: topic.clone(),
             body: body.clone(),
+            headers: headers.clone(),
         };
-        let answer = |answer| Item::Answer { id, to: id, answer };
+        let answer = |answer| Item::Answer {
+            id,
+            to: id,
+            answer,
+            headers: headers.clone(),
+        };
         vec![
             letter(Kind::Own, Some(id), None),
             letter(Kind::Hold, None, Some(Public::from_bytes([3; 32]))),
@@ -431,6 +473,7 @@ mod tests {
                 id,
                 topic: topic.clone(),
                 body: body.clone(),
+                headers: headers.clone(),
                 left,
                 since: left * 2,
                 is_repeatable: millis.is_multiple_of(2),
@@ -444,6 +487,7 @@ mod tests {
                 id,
                 topic: topic.clone(),
                 body: body.clone(),
+                headers: headers.clone(),
             },
         ]
     }

@@ -220,16 +220,19 @@ impl Mail {
                 to,
                 topic,
                 body,
+                headers,
             } => {
                 let outcome = match kind {
                     Kind::Own if self.inbox.has(who, id) => Ok(true),
                     Kind::Own if body.len() > cx.config().longest => Err(Refusal::TooLong),
                     Kind::Own if self.inbox.bytes() + body.len() > cx.config().room => Ok(false),
                     Kind::Own => {
-                        self.keep((who, id, after), left, (topic, body), cx);
+                        self.keep((who, id, after), left, (topic, body, headers), cx);
                         Ok(true)
                     }
-                    Kind::Hold => self.hold(who, (id, to), left, body, cx).map(|()| true),
+                    Kind::Hold => self
+                        .hold(who, (id, to), left, (body, headers.priority), cx)
+                        .map(|()| true),
                     Kind::Forward => self.open_held(who, id, left, &body, cx),
                 };
                 if outcome == Ok(false)
@@ -279,18 +282,28 @@ impl Mail {
                 self.asked(who, item, cx);
                 Taken::Ack(id, None)
             }
-            Item::Answer { id, to, answer } => {
-                self.answered(who, to, answer, cx);
+            Item::Answer {
+                id,
+                to,
+                answer,
+                headers,
+            } => {
+                self.answered(who, to, answer, headers, cx);
                 Taken::Ack(id, None)
             }
-            Item::Cast { id, topic, body } => {
+            Item::Cast {
+                id,
+                topic,
+                body,
+                headers,
+            } => {
                 if !self.casts.contains(&id) {
                     self.casts.push_back(id);
                     if self.casts.len() > CASTS {
                         self.casts.pop_front();
                     }
                     let from = who;
-                    cx.emit(Event::Heard { from, topic, body });
+                    self.emit_with(Event::Heard { from, topic, body }, id, headers, cx);
                 }
                 Taken::Nothing
             }

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use peerglass_core::{Cx, Time};
 
+use crate::headers::Headers;
 use crate::keys::Public;
 use crate::mail::Mail;
 use crate::parcel::{Failure, Id, Item};
@@ -35,6 +36,7 @@ struct Asked {
     /// When it left first.
     since: Option<Time>,
     is_repeatable: bool,
+    headers: Headers,
 }
 
 /// A request of somebody else.
@@ -44,6 +46,8 @@ struct Served {
     id: Id,
     /// The answer, and its own id.
     answer: Option<(Id, Result<Bytes, Failure>)>,
+    /// The priority of the request, and the content type of the answer.
+    headers: Headers,
     until: Time,
 }
 
@@ -70,6 +74,7 @@ impl Requests {
                 left: asked.until.since(now),
                 since: now.since(since),
                 is_repeatable: asked.is_repeatable,
+                headers: asked.headers.clone(),
             });
         }
         let served = self.served.get(self.answers.get(&id)?)?;
@@ -78,6 +83,7 @@ impl Requests {
             id,
             to: served.id,
             answer,
+            headers: served.headers.clone(),
         })
     }
 
@@ -106,7 +112,7 @@ impl Requests {
 
 impl Mail {
     /// The application asks somebody something: a [`Command::Ask`].
-    pub(crate) fn ask(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn ask(&mut self, command: Command, headers: Headers, cx: &mut Cx<'_, Self>) {
         let Command::Ask {
             tag,
             to,
@@ -119,10 +125,15 @@ impl Mail {
             return;
         };
         let id = Id::draw(cx.rng());
-        let is_short = body.len() <= cx.config().longest;
+        let is_short = body.len() <= cx.config().longest && headers.oversize().is_none();
         let Some(person) = self.people.get_mut(to).filter(|_| is_short) else {
             let answer = Err(Unanswered::NotSent);
-            return cx.emit(Event::Answered { tag, answer });
+            return self.emit_with(
+                Event::Answered { tag, answer },
+                id,
+                headers.priority.into(),
+                cx,
+            );
         };
         person.live.push_back(id);
         let asked = Asked {
@@ -133,6 +144,7 @@ impl Mail {
             until: cx.now() + patience,
             since: None,
             is_repeatable,
+            headers,
         };
         self.requests.asked.insert(id, asked);
         cx.wake_in(patience, Timer::Request(id));
@@ -154,7 +166,8 @@ impl Mail {
             None => Unanswered::NotSent,
         };
         let (tag, answer) = (asked.tag, Err(why));
-        cx.emit(Event::Answered { tag, answer });
+        let headers = asked.headers.priority.into();
+        self.emit_with(Event::Answered { tag, answer }, id, headers, cx);
     }
 
     /// Somebody asks: an [`Item::Ask`].
@@ -166,6 +179,7 @@ impl Mail {
             left,
             since,
             is_repeatable,
+            headers,
         } = item
         else {
             return;
@@ -186,25 +200,27 @@ impl Mail {
             from,
             id,
             answer: None,
+            headers: headers.priority.into(),
             until: now + left.max(REMEMBERED).min(REMEMBERED * 10),
         };
         self.requests.served.insert(number, served);
         self.requests.ids.insert((from, id), number);
         if topic.is_empty() {
             // Only whether one is here.
-            self.answer(number, Ok(Bytes::new()), cx);
+            self.answer(number, Ok(Bytes::new()), Headers::default(), cx);
         } else if !is_repeatable && self.may_have_run(from, id, since, now) {
-            self.answer(number, Err(Failure::Restarted), cx);
+            self.answer(number, Err(Failure::Restarted), Headers::default(), cx);
         } else {
             if !is_repeatable {
                 self.note_id(from, id, left, cx);
             }
-            cx.emit(Event::Asked {
+            let event = Event::Asked {
                 number,
                 from,
                 topic,
                 body,
-            });
+            };
+            self.emit_with(event, id, headers, cx);
         }
     }
 
@@ -219,6 +235,7 @@ impl Mail {
         &mut self,
         number: u64,
         answer: Result<Bytes, Failure>,
+        headers: Headers,
         cx: &mut Cx<'_, Self>,
     ) {
         let id = Id::draw(cx.rng());
@@ -228,6 +245,13 @@ impl Mail {
         if served.answer.is_some() {
             return;
         }
+        let answer = if headers.oversize().is_some() {
+            let why = "the content type of the answer is too long";
+            Err(Failure::Refused(why.to_owned()))
+        } else {
+            served.headers.content_type = headers.content_type;
+            answer
+        };
         served.answer = Some((id, answer));
         let from = served.from;
         self.requests.answers.insert(id, number);
@@ -250,6 +274,7 @@ impl Mail {
         from: Public,
         to: Id,
         answer: Result<Bytes, Failure>,
+        headers: Headers,
         cx: &mut Cx<'_, Self>,
     ) {
         let is_theirs = |asked: &Asked| asked.to == from;
@@ -267,6 +292,6 @@ impl Mail {
             Failure::Restarted => Unanswered::MayHaveRun,
         });
         let tag = asked.tag;
-        cx.emit(Event::Answered { tag, answer });
+        self.emit_with(Event::Answered { tag, answer }, to, headers, cx);
     }
 }

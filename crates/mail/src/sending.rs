@@ -156,6 +156,7 @@ impl Mail {
             to: about.map(|(whom, _)| whom),
             topic: draft.topic.clone(),
             body: draft.body.clone(),
+            headers: draft.headers.clone(),
         })
     }
 

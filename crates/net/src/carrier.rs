@@ -69,4 +69,19 @@ pub trait Carrier: Send {
         let _ = address;
         None
     }
+
+    /// Returns how many bytes of frames a second the transport carries, for all addresses together.
+    /// Frames are then handed over no faster, in the order of their priorities. `None`: the
+    /// transport is fast, or its rate unknown. It is read again whenever the peer has work to do.
+    fn rate(&self) -> Option<u64> {
+        None
+    }
+
+    /// Returns whether the transport has room for another frame (back-pressure). While this is
+    /// pending, frames wait above the transport, where priorities apply. The transport wakes `cx`
+    /// when it has room again.
+    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let _ = cx;
+        Poll::Ready(())
+    }
 }

@@ -1,13 +1,17 @@
 //! Prometheus metrics, in the OpenMetrics 1.0 text format.
 
+use std::fmt::{self, Write};
+
 use peerglass_mail::endpoint::{self, Sample};
 use peerglass_mail::{Contact, Event, State};
 use prometheus_client::encoding::EncodeLabelSet;
-use prometheus_client::encoding::text::encode;
+use prometheus_client::encoding::text::{encode_eof, encode_registry};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
+
+const PREFIX: &str = "peerglass_net";
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct OfCarrier {
@@ -47,7 +51,7 @@ impl Metrics {
     pub(crate) fn new(carriers: impl Iterator<Item = String>) -> Self {
         let carriers = carriers.map(|carrier| OfCarrier { carrier });
         let mut metrics = Self {
-            registry: Registry::with_prefix("peerglass_net"),
+            registry: Registry::with_prefix(PREFIX),
             carriers: carriers.collect(),
             sent: Family::default(),
             sent_bytes: Family::default(),
@@ -147,21 +151,90 @@ impl Metrics {
     }
 
     /// All of it, as text.
-    pub(crate) fn text(&self, waiting: usize, people: &[Contact], _: &[Sample]) -> String {
-        // SKELETON
+    pub(crate) fn text(&self, waiting: usize, people: &[Contact], samples: &[Sample]) -> String {
         self.waiting.set(waiting as i64);
         let near = people.iter().filter(|contact| contact.is_here).count();
         self.near.set(near as i64);
         let mut text = String::new();
         // Writing into a text cannot fail.
-        let _ = encode(&mut text, &self.registry);
+        let _ = encode_registry(&mut text, &self.registry);
+        let _ = encode_samples(&mut text, samples);
+        let _ = encode_eof(&mut text);
         text
     }
+}
+
+/// Writes the samples of the layers, with those of one name together.
+fn encode_samples(text: &mut String, samples: &[Sample]) -> fmt::Result {
+    let mut samples: Vec<&Sample> = samples.iter().collect();
+    samples.sort_by_key(|sample| sample.name);
+    for family in samples.chunk_by(|a, b| a.name == b.name) {
+        let Sample { name, help, .. } = family[0];
+        let (kind, suffix) = if family[0].is_counter {
+            ("counter", "_total")
+        } else {
+            ("gauge", "")
+        };
+        writeln!(
+            text,
+            "# HELP {PREFIX}_{name} {}.",
+            help.trim_end_matches('.')
+        )?;
+        writeln!(text, "# TYPE {PREFIX}_{name} {kind}")?;
+        for sample in family {
+            write!(text, "{PREFIX}_{name}{suffix}")?;
+            let label = |(name, value): &(&str, String)| format!("{name}=\"{}\"", escape(value));
+            let labels: Vec<String> = sample.labels.iter().map(label).collect();
+            if !labels.is_empty() {
+                write!(text, "{{{}}}", labels.join(","))?;
+            }
+            writeln!(text, " {}", sample.value)?;
+        }
+    }
+    Ok(())
+}
+
+/// Escapes the value of a label, which a peer may have chosen. The format has no escape for other
+/// control characters than the line feed, so they are spelled out as text.
+fn escape(value: &str) -> String {
+    let mut escaped = String::new();
+    for character in value.chars() {
+        match character {
+            '"' | '\\' | '\n' => escaped.extend(character.escape_default()),
+            _ if character.is_control() => {
+                escaped.push('\\');
+                escaped.extend(character.escape_unicode());
+            }
+            _ => escaped.push(character),
+        }
+    }
+    escaped
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn samples_are_grouped_by_name_and_their_labels_stay_text() {
+        let calls = |service: &str| Sample::counter("calls", "Calls", 2.0).with("service", service);
+        let samples = [
+            calls("a"),
+            Sample::gauge("routes", "Routes", 0.5),
+            calls("\"} 9\n\\\x1b"),
+        ];
+        let text = Metrics::new(std::iter::empty()).text(0, &[], &samples);
+        let end = r#"# HELP peerglass_net_calls Calls.
+# TYPE peerglass_net_calls counter
+peerglass_net_calls_total{service="a"} 2
+peerglass_net_calls_total{service="\"} 9\n\\\\u{1b}"} 2
+# HELP peerglass_net_routes Routes.
+# TYPE peerglass_net_routes gauge
+peerglass_net_routes 0.5
+# EOF
+"#;
+        assert!(text.ends_with(end), "{text}");
+    }
 
     #[test]
     fn counts_stand_with_their_carriers() {

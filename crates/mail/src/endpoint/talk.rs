@@ -106,6 +106,36 @@ pub struct Sample {
     pub value: f64,
 }
 
+impl Sample {
+    /// Returns a value that only grows.
+    #[must_use]
+    pub fn counter(name: &'static str, help: &'static str, value: f64) -> Self {
+        Self {
+            is_counter: true,
+            ..Self::gauge(name, help, value)
+        }
+    }
+
+    /// Returns a value that rises and falls.
+    #[must_use]
+    pub const fn gauge(name: &'static str, help: &'static str, value: f64) -> Self {
+        Self {
+            name,
+            help,
+            is_counter: false,
+            labels: Vec::new(),
+            value,
+        }
+    }
+
+    /// Adds a label.
+    #[must_use]
+    pub fn with(mut self, label: &'static str, value: impl Into<String>) -> Self {
+        self.labels.push((label, value.into()));
+        self
+    }
+}
+
 impl Describe for Command {
     fn name(&self) -> &'static str {
         match self {
