@@ -11,11 +11,16 @@ use crate::keys::Public;
 /// SKELETON.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub enum Request {}
+pub enum Request {
+    /// From the driver: a carrier is down for this reason, or up again.
+    CarrierStatus(u8, Option<String>),
+    /// From the driver: dialling failed for this reason.
+    DialFailed(crate::Path, String),
+}
 
 impl Describe for Request {
     fn name(&self) -> &'static str {
-        match *self {}
+        "dialling"
     }
 }
 

@@ -10,6 +10,7 @@
 //! has no other way to receive what waits for it there.
 
 use core::time::Duration;
+use std::collections::VecDeque;
 
 use peerglass_core::{Cx, Peer, Time};
 
@@ -20,7 +21,7 @@ use crate::mail::Mail;
 use crate::paths::Path;
 use crate::people::{Pace, Person};
 use crate::sending::send;
-use crate::talk::{Config, Timer};
+use crate::talk::{Config, Strangers, Timer};
 
 /// Intervals between the first announcements, which may be lost.
 const EARLY: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(4)];
@@ -29,6 +30,30 @@ const NOT_AGAIN: Duration = Duration::from_secs(5);
 /// Bounds of the interval between searches for a silent contact.
 pub(crate) const SHORTEST_SILENCE: Duration = Duration::from_secs(1);
 const LONGEST_SILENCE: Duration = Duration::from_secs(300);
+
+/// The limit on peers, and the addresses that discovery has reported.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Presence {
+    /// Strangers are added automatically only while there are fewer contacts than this.
+    pub(crate) max_peers: Option<usize>,
+    /// The oldest first.
+    discovered: VecDeque<Path>,
+}
+
+impl Presence {
+    /// Returns the policy for strangers that applies to a peer with this number of contacts.
+    pub(crate) fn strangers(&self, contacts: usize, config: &Config) -> Strangers {
+        let is_full = self.max_peers.is_some_and(|max| contacts >= max);
+        match config.strangers {
+            Strangers::Welcome if is_full => Strangers::Ask,
+            policy => policy,
+        }
+    }
+
+    pub(crate) fn peers(&self, visit: &mut dyn FnMut(Peer)) {
+        self.discovered.iter().for_each(|path| visit(path.peer));
+    }
+}
 
 impl Mail {
     /// Announces this peer at all places and to all contacts, and sets the timer again.
