@@ -1,1 +1,3 @@
-//! SKELETON.
+//! Tools for testing applications and transports.
+
+pub use crate::world::{Packet, Packets};

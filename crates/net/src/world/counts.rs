@@ -4,18 +4,20 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use peerglass_core::Peer;
+use peerglass_mail::Config;
 
 use crate::metrics::Metrics;
 
-/// Shared between a world and the tap that sees its frames.
+/// Shared between a world and its stations.
 #[derive(Clone, Default)]
 pub(super) struct Counts(Arc<Mutex<BTreeMap<Peer, Metrics>>>);
 
 impl Counts {
     /// Starts counting from zero, as a new process does.
-    pub(super) fn reset(&self, peer: Peer, carriers: &[String]) {
+    pub(super) fn reset(&self, peer: Peer, config: &Config) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.insert(peer, Metrics::new(carriers.iter().cloned()));
+        let names = config.carriers.iter().map(|about| about.name.clone());
+        all.insert(peer, Metrics::new(names));
     }
 
     /// Calls `work` with the metrics of a peer, if it has started.

@@ -1,0 +1,211 @@
+//! Runs applications and the test in step with the simulator.
+//!
+//! Virtual time advances only while every task is waiting, so computation takes no time.
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll, Wake, Waker};
+use std::time::Duration;
+
+use peerglass_core::{Peer, Time};
+use peerglass_mail::{Event, State, endpoint};
+use peerglass_sim::{Host, HostCx, Limits, Stop};
+use thiserror::Error;
+
+use super::World;
+use super::station::Station;
+use crate::desk::Wanted;
+
+/// The timeout of [`World::run`].
+const TIMEOUT: Duration = Duration::from_secs(60 * 24 * 3600);
+
+pub(super) type Task = Pin<Box<dyn Future<Output = ()>>>;
+
+/// What was waited for does not come: in 60 days of the world it has not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[error(
+    "the future did not complete within 60 simulated days: it awaits an event that never occurs"
+)]
+pub struct Stuck;
+
+/// Collects the events of all peers.
+#[derive(Clone, Default)]
+pub(super) struct Outlet(Arc<Mutex<Vec<(Peer, endpoint::Event)>>>);
+
+impl Host<Station> for Outlet {
+    fn on_event(&mut self, event: endpoint::Event, world: &mut HostCx<'_, Station>) {
+        let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        told.push((world.me(), event));
+    }
+}
+
+/// Whether a task has something to do.
+struct Flag(AtomicBool);
+
+impl Wake for Flag {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+/// An application's task.
+pub(super) struct Running {
+    pub(super) of: Peer,
+    task: Task,
+    flag: Arc<Flag>,
+}
+
+impl World {
+    /// Runs the world until `test` is over, and gives what comes of it.
+    ///
+    /// # Errors
+    ///
+    /// When it waits for what does not come.
+    pub fn run<T>(&mut self, test: impl Future<Output = T>) -> Result<T, Stuck> {
+        self.run_within(TIMEOUT, test).ok_or(Stuck)
+    }
+
+    /// The same for no longer than `lasting`.
+    pub fn run_within<T>(&mut self, lasting: Duration, test: impl Future<Output = T>) -> Option<T> {
+        let mut test = std::pin::pin!(test);
+        let flag = Arc::new(Flag(AtomicBool::new(true)));
+        let waker = Waker::from(Arc::clone(&flag));
+        let end = self.sim.now() + lasting;
+        while self.sim.now() < end {
+            if flag.0.swap(false, Ordering::Relaxed)
+                && let Poll::Ready(over) = test.as_mut().poll(&mut Context::from_waker(&waker))
+            {
+                return Some(over);
+            }
+            // If an application wakes the test, no time may pass before the test runs.
+            let was_woken = flag.0.load(Ordering::Relaxed);
+            self.poll();
+            if was_woken || !flag.0.load(Ordering::Relaxed) {
+                self.step(end);
+            }
+        }
+        None
+    }
+
+    /// Lets the world go on for a while.
+    pub fn run_for(&mut self, lasting: Duration) {
+        let end = self.sim.now() + lasting;
+        while self.sim.now() < end || self.is_busy() {
+            self.poll();
+            self.step(end);
+        }
+    }
+
+    fn is_busy(&self) -> bool {
+        self.running
+            .iter()
+            .any(|running| running.flag.0.load(Ordering::Relaxed))
+    }
+
+    /// Executes the applications' calls or, if they are all waiting, the next event.
+    fn step(&mut self, end: Time) {
+        let called = self.take_calls();
+        if called || self.is_busy() {
+            self.sim.run_until(self.sim.now());
+            return self.hear();
+        }
+        let wake = self.wakes.first_key_value().map(|((at, _), _)| *at);
+        let until = wake.map_or(end, |wake| wake.min(end));
+        let limits = Limits { until, events: 1 };
+        if self.sim.run(limits) == Stop::Idle {
+            // Nobody is up, and time passes all the same.
+            self.sim.run_until(until);
+        }
+        while let Some(wake) = self.wakes.first_entry()
+            && wake.key().0 <= self.sim.now()
+        {
+            // Whoever waited may have gone.
+            let _ = wake.remove().send(());
+        }
+        self.hear();
+    }
+
+    fn poll(&mut self) {
+        let mut over = Vec::new();
+        for (at, running) in self.running.iter_mut().enumerate() {
+            if running.flag.0.swap(false, Ordering::Relaxed) {
+                let waker = Waker::from(Arc::clone(&running.flag));
+                if running
+                    .task
+                    .as_mut()
+                    .poll(&mut Context::from_waker(&waker))
+                    .is_ready()
+                {
+                    over.push(at);
+                }
+            }
+        }
+        for at in over.into_iter().rev() {
+            drop(self.running.remove(at));
+        }
+    }
+
+    /// Hands the calls of applications to their peers. Whether there were any.
+    fn take_calls(&mut self) -> bool {
+        let (now, mut any, mut stopped) = (self.sim.now(), false, Vec::new());
+        for (peer, program) in (0..).map(Peer).zip(&mut self.programs) {
+            let Some((desk, called)) = &mut program.desk else {
+                continue;
+            };
+            while let Ok(call) = called.try_recv() {
+                any = true;
+                match desk.take(call) {
+                    Wanted::Command(command) => {
+                        let known = self.sim.command_at(now, peer, command.into());
+                        debug_assert!(known.is_ok(), "each program has a peer");
+                    }
+                    Wanted::Wake(after, reply) => {
+                        self.woken += 1;
+                        self.wakes.insert((now + after, self.woken), reply);
+                    }
+                    Wanted::Metrics(reply) => {
+                        let text = self.sim.peer(peer).and_then(|Station { endpoint, .. }| {
+                            let (mail, samples) = (endpoint.mail(), endpoint.samples());
+                            let people = mail.contacts(now, self.topology.config(peer).announce);
+                            self.counts
+                                .of(peer, |all| all.text(mail.waiting(), &people, &samples))
+                        });
+                        drop(reply.send(text.unwrap_or_default()));
+                    }
+                    // Simulated carriers need no dialling.
+                    Wanted::Failures(_, reply) => drop(reply.send(Vec::new())),
+                    Wanted::Stop => stopped.push(peer),
+                }
+            }
+        }
+        for peer in stopped {
+            // What it asked for before takes hold.
+            self.sim.run_until(now);
+            self.kill(peer);
+        }
+        any
+    }
+
+    /// Hands what peers tell to their applications.
+    pub(super) fn hear(&mut self) {
+        let mut told = self.told.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for (peer, event) in told.drain(..) {
+            self.counts.of(peer, |metrics| metrics.count(&event));
+            if let endpoint::Event::Mail(Event::Progress { to, id, state }, _) = &event
+                && *state == State::Delivered
+            {
+                self.delivered.push((peer, *to, *id));
+            }
+            if let Some((desk, _)) = &mut self.programs[peer.index()].desk {
+                desk.tell(event);
+            }
+        }
+    }
+
+    pub(super) fn spawn(&mut self, of: Peer, task: Task) {
+        let flag = Arc::new(Flag(AtomicBool::new(true)));
+        self.running.push(Running { of, task, flag });
+    }
+}

@@ -1,0 +1,262 @@
+//! [`Station`]: the simulated driver of one peer.
+//!
+//! The simulator gives all peers one configuration and one network. A station runs its
+//! [`Endpoint`] with the peer's own parameters and carriers, and does what real carriers do: it
+//! queues frames for a slow link, and reports failed dials.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::num::NonZeroU64;
+use std::time::Duration;
+
+use peerglass_core::{Cx, Describe, Effect, Fields, Peer, Protocol, Save, Saved, Sink};
+use peerglass_mail::endpoint::{self, Endpoint};
+use peerglass_mail::{Mail, Message};
+
+use super::counts::Counts;
+use super::topology::Topology;
+
+/// An endpoint and its carriers.
+pub(super) struct Station {
+    pub(super) endpoint: Endpoint,
+    /// Frames for carriers with a rate, by the peer's number of the carrier. The first is being
+    /// transmitted.
+    queues: BTreeMap<u8, VecDeque<(Peer, Message)>>,
+}
+
+/// What the world asks of a station.
+pub(super) enum Input {
+    Endpoint(endpoint::Command),
+    /// One of the peer's carriers has this rate, in bytes per second.
+    Rate(u8, NonZeroU64),
+    /// The connections to this peer have closed.
+    Disconnected(Peer),
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Timer {
+    Endpoint(endpoint::Timer),
+    /// The first frame in this carrier's queue has been transmitted.
+    Transmitted(u8),
+    /// A dial has been refused.
+    Refused(Peer),
+}
+
+impl Station {
+    pub(super) fn new(mail: Mail) -> Self {
+        Self::around(Endpoint::new(mail))
+    }
+
+    fn around(endpoint: Endpoint) -> Self {
+        let queues = BTreeMap::new();
+        Self { endpoint, queues }
+    }
+
+    fn call(
+        &mut self,
+        cx: &mut Cx<'_, Self>,
+        handler: impl FnOnce(&mut Endpoint, &mut Cx<'_, Endpoint>),
+    ) {
+        let ((), effects) = collect(cx, |cx| handler(&mut self.endpoint, cx));
+        self.carry_out(effects, cx);
+    }
+
+    fn carry_out(&mut self, effects: Vec<Effect<Endpoint>>, cx: &mut Cx<'_, Self>) {
+        for effect in effects {
+            match effect {
+                Effect::Send { to, message } => self.send(to, message, cx),
+                Effect::Wake { delay, timer } => cx.wake_in(delay, Timer::Endpoint(timer)),
+                Effect::Event(event) => cx.emit(*event),
+                Effect::Step(told) => cx.step(told.operation, |_| told.step),
+            }
+        }
+    }
+
+    fn send(&mut self, to: Peer, mut message: Message, cx: &mut Cx<'_, Self>) {
+        let ((topology, counts), own) = (cx.config(), message.carrier);
+        let Some(&carrier) = topology.carriers(cx.me()).get(usize::from(own)) else {
+            return;
+        };
+        message.carrier = carrier;
+        let (link, bytes) = (topology.link(carrier), message.frame.encode().len());
+        counts.of(cx.me(), |metrics| metrics.sent(own, bytes));
+        let Some(rate) = link.rate else {
+            return transmit(to, message, cx);
+        };
+        let queue = self.queues.entry(own).or_default();
+        if queue.is_empty() {
+            cx.wake_in(airtime(bytes, rate), Timer::Transmitted(own));
+        }
+        queue.push_back((to, message));
+    }
+
+    fn transmit_next(&mut self, own: u8, cx: &mut Cx<'_, Self>) {
+        let queue = self.queues.entry(own).or_default();
+        let Some((to, message)) = queue.pop_front() else {
+            return;
+        };
+        let rate = cx.config().0.link(message.carrier).rate;
+        transmit(to, message, cx);
+        if let Some(((_, next), rate)) = queue.front().zip(rate) {
+            let bytes = next.frame.encode().len();
+            cx.wake_in(airtime(bytes, rate), Timer::Transmitted(own));
+        }
+    }
+}
+
+fn transmit(to: Peer, message: Message, cx: &mut Cx<'_, Station>) {
+    let topology = &cx.config().0;
+    if !topology.is_up(to) {
+        let link = topology.link(message.carrier);
+        if !link.has_discovery {
+            return cx.wake_in(link.about.typical, Timer::Refused(to));
+        }
+    }
+    if topology.exists(to) {
+        cx.send(to, message);
+    }
+}
+
+fn airtime(bytes: usize, rate: NonZeroU64) -> Duration {
+    Duration::from_nanos(bytes as u64 * 1_000_000_000 / rate)
+}
+
+impl Protocol for Station {
+    type Config = (Topology, Counts);
+    type Message = Message;
+    type Timer = Timer;
+    type Command = Input;
+    type Event = endpoint::Event;
+
+    fn start(&mut self, cx: &mut Cx<'_, Self>) {
+        self.call(cx, Endpoint::start);
+    }
+
+    fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
+        let (endpoint, effects) = collect(cx, |cx| Endpoint::restore(saved, cx));
+        let mut station = Self::around(endpoint?);
+        station.carry_out(effects, cx);
+        Some(station)
+    }
+
+    fn on_message(&mut self, from: Peer, mut message: Message, cx: &mut Cx<'_, Self>) {
+        let ((topology, counts), me) = (cx.config(), cx.me());
+        let carriers = topology.carriers(me);
+        let own = carriers.iter().position(|it| *it == message.carrier);
+        // The link may have been cut while the frame was in flight.
+        let is_linked = topology.delay(from, me, message.carrier).is_some();
+        if let Some(own) = own.filter(|_| is_linked) {
+            message.carrier = own as u8;
+            counts.of(me, |metrics| metrics.received(message.carrier));
+            self.call(cx, |endpoint, cx| endpoint.on_message(from, message, cx));
+        }
+    }
+
+    fn on_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
+        match timer {
+            Timer::Endpoint(timer) => self.call(cx, |endpoint, cx| endpoint.on_timer(timer, cx)),
+            Timer::Transmitted(own) => self.transmit_next(own, cx),
+            Timer::Refused(peer) => self.on_unreachable(peer, cx),
+        }
+    }
+
+    fn on_command(&mut self, input: Input, cx: &mut Cx<'_, Self>) {
+        match input {
+            Input::Endpoint(command) => {
+                self.call(cx, |endpoint, cx| endpoint.on_command(command, cx));
+            }
+            Input::Rate(..) => {}
+            Input::Disconnected(peer) => self.on_unreachable(peer, cx),
+        }
+    }
+
+    fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
+        self.call(cx, |endpoint, cx| endpoint.on_unreachable(peer, cx));
+    }
+
+    fn peers(&self, visit: &mut dyn FnMut(Peer)) {
+        self.endpoint.peers(visit);
+    }
+}
+
+/// Runs a handler with the peer's own parameters. Its saves go to `cx`, and its effects are
+/// returned.
+fn collect<R>(
+    cx: &mut Cx<'_, Station>,
+    handler: impl FnOnce(&mut Cx<'_, Endpoint>) -> R,
+) -> (R, Vec<Effect<Endpoint>>) {
+    let mut sink = Collected {
+        saves: Vec::new(),
+        effects: Vec::new(),
+        is_watched: cx.watched(),
+    };
+    let (now, me, peers) = (cx.now(), cx.me(), cx.acquaintances());
+    let config = cx.config().0.config(me);
+    let result = handler(&mut Cx::new(now, me, &*config, peers, cx.rng(), &mut sink));
+    for Save { name, value } in sink.saves {
+        match value {
+            Some(value) => cx.save(name, value),
+            None => cx.unsave(name),
+        }
+    }
+    (result, sink.effects)
+}
+
+struct Collected {
+    saves: Vec<Save>,
+    effects: Vec<Effect<Endpoint>>,
+    is_watched: bool,
+}
+
+impl Sink<Endpoint> for Collected {
+    fn push(&mut self, effect: Effect<Endpoint>) {
+        self.effects.push(effect);
+    }
+
+    fn save(&mut self, save: Save) {
+        self.saves.push(save);
+    }
+
+    fn watched(&self) -> bool {
+        self.is_watched
+    }
+}
+
+impl<C: Into<endpoint::Command>> From<C> for Input {
+    fn from(command: C) -> Self {
+        Self::Endpoint(command.into())
+    }
+}
+
+impl Describe for Input {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Endpoint(command) => command.name(),
+            Self::Rate(..) => "rate",
+            Self::Disconnected(_) => "disconnected",
+        }
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        match self {
+            Self::Endpoint(command) => command.fields(fields),
+            Self::Rate(_, rate) => fields.add("rate", rate.get()),
+            Self::Disconnected(peer) => fields.add("peer", *peer),
+        }
+    }
+}
+
+impl Describe for Timer {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Endpoint(timer) => timer.name(),
+            Self::Transmitted(_) => "transmitted",
+            Self::Refused(_) => "refused",
+        }
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        if let Self::Endpoint(timer) = self {
+            timer.fields(fields);
+        }
+    }
+}

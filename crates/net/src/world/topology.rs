@@ -1,0 +1,346 @@
+//! [`Topology`]: the carriers of a world, and each peer's carriers, addresses and settings.
+//!
+//! A peer numbers its own carriers from 0, as it does on real sockets. Frames in the simulator
+//! carry the world's numbers, and the [station](super::station) translates.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU64;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use peerglass_core::Peer;
+use peerglass_mail::{Carrier as About, Command, Config, Hint, Path, Places, Strangers};
+
+use super::World;
+use super::station::Input;
+
+/// The handle of every address at which no peer listens.
+const NOBODY: Peer = Peer(u32::MAX);
+
+impl World {
+    /// Sets a peer's policy for unknown senders. It is kept over restarts.
+    pub fn set_strangers(&mut self, name: &str, strangers: Strangers) {
+        self.configure(name, |config| config.strangers = strangers);
+    }
+
+    /// Changes the parameters of one peer, other than its carriers. They are kept over restarts.
+    pub fn configure(&mut self, name: &str, change: impl FnOnce(&mut Config)) {
+        let peer = self.peer(name);
+        let old = self.topology.config(peer);
+        let mut config = Config::clone(&old);
+        change(&mut config);
+        (config.carriers, config.places) = (old.carriers.clone(), Arc::clone(&old.places));
+        self.topology.lock().members[peer.index()].config = Arc::new(config);
+    }
+
+    /// Limits what each peer sends on a carrier, in bytes per second. Frames queue at the sender.
+    ///
+    /// # Panics
+    ///
+    /// If the rate is zero.
+    pub fn set_rate(&mut self, carrier: &str, bytes_per_second: u64) {
+        let rate = NonZeroU64::new(bytes_per_second);
+        assert!(rate.is_some(), "the rate of {carrier} must be positive");
+        let carrier = usize::from(self.topology.carrier(carrier));
+        self.topology.lock().links[carrier].rate = rate;
+        self.peers().for_each(|peer| self.report_rates(peer));
+    }
+
+    /// Sets whether peers discover each other on a carrier, as on a LAN, which is the default.
+    /// Without discovery it is connection-oriented, like WebSocket: peers dial addresses from cards
+    /// or [`Net::connect`](crate::Net::connect), and notice when the other end is down.
+    pub fn set_discovery(&mut self, carrier: &str, has_discovery: bool) {
+        let carrier = usize::from(self.topology.carrier(carrier));
+        self.topology.lock().links[carrier].has_discovery = has_discovery;
+        self.announce_places();
+        self.peers().for_each(|peer| self.publish_addresses(peer));
+    }
+
+    /// Gives a peer an address on one of its carriers, such as `ws://127.0.0.1:8008`, and puts it
+    /// on the peer's card. Another peer that had the address loses it.
+    pub fn listen(&mut self, name: &str, carrier: &str, address: &str) {
+        let (peer, carrier) = (self.peer(name), self.own_carrier(name, carrier));
+        let listeners = self.topology.lock().listeners.clone();
+        let previous = listeners.insert(carrier, address, peer);
+        let changed = previous.into_iter().chain([peer]);
+        changed.for_each(|peer| self.publish_addresses(peer));
+    }
+
+    /// Returns an address for [`Net::connect`](crate::Net::connect) at which a peer can be reached
+    /// on one of its carriers.
+    #[must_use]
+    pub fn address(&self, name: &str, carrier: &str) -> String {
+        self.own_carrier(name, carrier);
+        format!("{carrier}://{name}")
+    }
+
+    #[track_caller]
+    fn own_carrier(&self, name: &str, carrier: &str) -> u8 {
+        let (peer, number) = (self.peer(name), self.topology.carrier(carrier));
+        let has_it = self.topology.carriers(peer).contains(&number);
+        assert!(has_it, "{name} was opened without the carrier {carrier}");
+        number
+    }
+
+    fn peers(&self) -> impl Iterator<Item = Peer> + use<> {
+        (0..self.programs.len() as u32).map(Peer)
+    }
+
+    /// Updates the addresses on a peer's card at once, so that the test can hand the card on.
+    pub(super) fn publish_addresses(&mut self, peer: Peer) {
+        let hints = self.topology.hints(peer);
+        if hints != self.card(peer).hints {
+            self.command(peer, Command::Hints(hints));
+            self.sim.run_until(self.sim.now());
+            self.hear();
+        }
+    }
+
+    pub(super) fn report_rates(&mut self, peer: Peer) {
+        for (carrier, link) in (0..).zip(self.topology.carriers(peer).iter()) {
+            if let Some(rate) = self.topology.link(*link).rate {
+                self.command(peer, Input::Rate(carrier, rate));
+            }
+        }
+    }
+
+    /// Tells every peer where its announcements go.
+    pub(super) fn announce_places(&mut self) {
+        let all: Vec<Peer> = self.names.values().copied().collect();
+        for peer in &all {
+            for (carrier, link) in (0..).zip(self.topology.carriers(*peer).iter()) {
+                let has_discovery = self.topology.link(*link).has_discovery;
+                let hears = |other: &Peer| self.topology.carriers(*other).contains(link);
+                let at = all.iter().copied();
+                let at = at.filter(|other| has_discovery && hears(other)).collect();
+                self.command(*peer, Command::Announce { carrier, at });
+            }
+        }
+    }
+}
+
+/// Shared by a world, its taps and its stations.
+#[derive(Clone)]
+pub(super) struct Topology(Arc<Mutex<State>>);
+
+struct State {
+    links: Vec<Link>,
+    /// The parameters of a new peer.
+    defaults: Config,
+    members: Vec<Member>,
+    listeners: Listeners,
+    /// Pairs that cannot exchange frames, in both orders.
+    cuts: BTreeSet<(Peer, Peer)>,
+}
+
+/// A carrier of the world.
+#[derive(Clone)]
+pub(super) struct Link {
+    pub(super) about: About,
+    /// Bytes per second and sender.
+    pub(super) rate: Option<NonZeroU64>,
+    pub(super) has_discovery: bool,
+}
+
+struct Member {
+    name: String,
+    /// The world's number of each of its carriers.
+    carriers: Arc<[u8]>,
+    config: Arc<Config>,
+    is_up: bool,
+}
+
+impl Topology {
+    pub(super) fn new(carriers: Vec<About>, defaults: Config) -> Self {
+        let link = |about| Link {
+            about,
+            rate: None,
+            has_discovery: true,
+        };
+        Self(Arc::new(Mutex::new(State {
+            links: carriers.into_iter().map(link).collect(),
+            defaults,
+            members: Vec::new(),
+            listeners: Listeners::default(),
+            cuts: BTreeSet::new(),
+        })))
+    }
+
+    /// Marks a peer as running. Without `carriers` it keeps those that it had, or gets all.
+    pub(super) fn boot(&self, peer: Peer, name: &str, carriers: Option<&[&str]>) {
+        let chosen = carriers.map(|names| names.iter().map(|name| self.carrier(name)).collect());
+        let state = &mut *self.lock();
+        if peer.index() == state.members.len() {
+            state.members.push(Member {
+                name: name.to_owned(),
+                carriers: (0..state.links.len() as u8).collect(),
+                config: Arc::new(state.defaults.clone()),
+                is_up: false,
+            });
+        }
+        let member = &mut state.members[peer.index()];
+        member.is_up = true;
+        if let Some(chosen) = chosen {
+            member.carriers = chosen;
+        }
+        let about = |link: &u8| state.links[usize::from(*link)].about.clone();
+        let config = Arc::make_mut(&mut member.config);
+        config.carriers = member.carriers.iter().map(about).collect();
+        let names = config.carriers.iter().map(|about| about.name.clone());
+        config.places = Arc::new(Resolver {
+            carriers: names.zip(member.carriers.iter().copied()).collect(),
+            listeners: state.listeners.clone(),
+        });
+        state.listeners.set_name(name, peer, &member.carriers);
+    }
+
+    /// Marks a peer as down, and returns the peers whose connections to it close.
+    pub(super) fn shut_down(&self, peer: Peer) -> Vec<Peer> {
+        let state = &mut *self.lock();
+        if !std::mem::take(&mut state.members[peer.index()].is_up) {
+            return Vec::new();
+        }
+        let own = &state.members[peer.index()].carriers;
+        let connects = |link: &u8| !state.links[usize::from(*link)].has_discovery;
+        let notices = |(other, member): &(Peer, &Member)| {
+            let mut shared = member.carriers.iter().filter(|link| own.contains(link));
+            member.is_up && !state.cuts.contains(&(peer, *other)) && shared.any(connects)
+        };
+        let all = (0..).map(Peer).zip(&state.members);
+        all.filter(notices).map(|(other, _)| other).collect()
+    }
+
+    /// Returns the world's number of a carrier.
+    #[track_caller]
+    pub(super) fn carrier(&self, name: &str) -> u8 {
+        let names = Vec::from_iter(self.lock().links.iter().map(|link| link.about.name.clone()));
+        let Some(number) = names.iter().position(|known| known == name) else {
+            panic!("no carrier is called {name}: there are {names:?}");
+        };
+        number as u8
+    }
+
+    pub(super) fn link(&self, carrier: u8) -> Link {
+        self.lock().links[usize::from(carrier)].clone()
+    }
+
+    pub(super) fn name(&self, peer: Peer) -> String {
+        let state = self.lock();
+        let member = state.members.get(peer.index());
+        member.map_or_else(|| peer.to_string(), |member| member.name.clone())
+    }
+
+    pub(super) fn config(&self, peer: Peer) -> Arc<Config> {
+        Arc::clone(&self.lock().members[peer.index()].config)
+    }
+
+    /// Returns the world's number of each of a peer's carriers.
+    pub(super) fn carriers(&self, peer: Peer) -> Arc<[u8]> {
+        Arc::clone(&self.lock().members[peer.index()].carriers)
+    }
+
+    pub(super) fn is_up(&self, peer: Peer) -> bool {
+        let state = self.lock();
+        state.members.get(peer.index()).is_some_and(|it| it.is_up)
+    }
+
+    pub(super) fn exists(&self, peer: Peer) -> bool {
+        peer.index() < self.lock().members.len()
+    }
+
+    pub(super) fn set_cut(&self, one: Peer, other: Peer, is_cut: bool) {
+        let cuts = &mut self.lock().cuts;
+        for pair in [(one, other), (other, one)] {
+            if is_cut {
+                cuts.insert(pair);
+            } else {
+                cuts.remove(&pair);
+            }
+        }
+    }
+
+    /// Returns a frame's one-way delay, or `None` if it cannot arrive.
+    pub(super) fn delay(&self, from: Peer, to: Peer, carrier: u8) -> Option<Duration> {
+        let state = self.lock();
+        let has_carrier = state.members.get(to.index())?.carriers.contains(&carrier);
+        let is_linked = has_carrier && !state.cuts.contains(&(from, to));
+        is_linked.then(|| state.links[usize::from(carrier)].about.typical / 2)
+    }
+
+    /// Returns the addresses for a peer's card. Its name serves where peers have to dial.
+    fn hints(&self, peer: Peer) -> Vec<Hint> {
+        let state = self.lock();
+        let member = &state.members[peer.index()];
+        let hint = |carrier: &u8| {
+            let link = &state.links[usize::from(*carrier)];
+            let name = (!link.has_discovery).then(|| member.name.clone());
+            let address = state.listeners.of(*carrier, peer).or(name)?;
+            let carrier = link.about.name.clone();
+            Some(Hint { carrier, address })
+        };
+        member.carriers.iter().filter_map(hint).collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The peer at each address.
+#[derive(Clone, Default)]
+struct Listeners(Arc<Mutex<Addresses>>);
+
+#[derive(Default)]
+struct Addresses {
+    /// From [`World::listen`], by the world's number of the carrier.
+    chosen: BTreeMap<(u8, String), Peer>,
+    /// A peer's name is an address on each of its carriers.
+    names: BTreeMap<String, (Peer, Arc<[u8]>)>,
+}
+
+impl Listeners {
+    fn insert(&self, carrier: u8, address: &str, peer: Peer) -> Option<Peer> {
+        let key = (carrier, address.to_owned());
+        self.lock().chosen.insert(key, peer)
+    }
+
+    fn set_name(&self, name: &str, peer: Peer, carriers: &Arc<[u8]>) {
+        let value = (peer, Arc::clone(carriers));
+        self.lock().names.insert(name.to_owned(), value);
+    }
+
+    fn of(&self, carrier: u8, peer: Peer) -> Option<String> {
+        let all = self.lock();
+        let mut chosen = all.chosen.iter();
+        let found = chosen.find(|((on, _), owner)| (*on, **owner) == (carrier, peer));
+        found.map(|((_, address), _)| address.clone())
+    }
+
+    fn at(&self, carrier: u8, address: &str) -> Option<Peer> {
+        let all = self.lock();
+        let named = all.names.get(address);
+        let named = named.and_then(|(peer, has)| has.contains(&carrier).then_some(peer));
+        let chosen = all.chosen.get(&(carrier, address.to_owned()));
+        chosen.or(named).copied()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Addresses> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Resolves addresses for one peer.
+struct Resolver {
+    /// The name and the world's number of each of its carriers.
+    carriers: Vec<(String, u8)>,
+    listeners: Listeners,
+}
+
+impl Places for Resolver {
+    fn find(&self, hint: &Hint) -> Option<Path> {
+        let mut carriers = (0..).zip(&self.carriers);
+        let (carrier, (_, link)) = carriers.find(|(_, (name, _))| *name == hint.carrier)?;
+        let peer = self.listeners.at(*link, &hint.address).unwrap_or(NOBODY);
+        Some(Path { carrier, peer })
+    }
+}
