@@ -20,12 +20,13 @@ from __future__ import annotations
 import asyncio
 import selectors
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterable, Mapping
+from dataclasses import dataclass
 from typing import Any, Self, TypeVar
 
 from peerglass import _native, net
 from peerglass._native import PeerglassError
 
-__all__ = ["World"]
+__all__ = ["Packet", "World"]
 
 T = TypeVar("T")
 Application = Callable[[net.Net], Coroutine[Any, Any, object]]
@@ -33,6 +34,21 @@ Application = Callable[[net.Net], Coroutine[Any, Any, object]]
 # Bounds of one simulation step, in seconds. The minimum keeps a task that never waits from
 # stopping the clock, and the maximum keeps Ctrl-C responsive.
 _LEAST, _MOST = 1e-6, 60.0
+
+
+@dataclass(frozen=True)
+class Packet:
+    """A frame on a simulated transport, as it would be on the wire.
+
+    `kind` is `HERE` (an announcement), `PART` (encrypted data) or `GOT` (a fragment acknowledgement).
+    """
+
+    time: float
+    sender: str
+    receiver: str
+    carrier: str
+    kind: str
+    data: bytes
 
 
 class _Selector(selectors.SelectSelector):
@@ -68,6 +84,7 @@ class World:
         self._world = _native.NetWorld(seed, list(self._carriers.items()))
         self._runner = asyncio.Runner(loop_factory=lambda: _Loop(self._world))
         self._applications: dict[str, Application | None] = {}
+        self._own: dict[str, list[str]] = {}
         self._running: dict[str, asyncio.Task[None]] = {}
         self._raised: asyncio.Future[Exception] = self._runner.get_loop().create_future()
 
@@ -82,30 +99,105 @@ class World:
         """The simulated time since the start."""
         return self._world.now()
 
-    def open(self, name: str) -> net.Net:
-        """Starts the named peer from its stored state. A running instance is killed first."""
+    def open(
+        self, name: str, *, carriers: Iterable[str] | None = None, strangers: str | None = None
+    ) -> net.Net:
+        """Starts the named peer from its stored state. A running instance is killed first.
+
+        `carriers` selects some of the world's transports, and `strangers` is the policy for unknown
+        senders, as in `net.open`. The peer keeps both over restarts.
+        """
+        chosen = None if carriers is None else [self._carrier(it) for it in _names(carriers)]
         self._applications.setdefault(name, None)
         self.crash(name)
-        return net.Net(self._world.open(name))
+        self._own[name] = self._own.get(name, list(self._carriers)) if chosen is None else chosen
+        peer = net.Net(self._world.open(name, chosen))
+        if strangers is not None:
+            self._world.set_strangers(name, strangers)
+        return peer
 
-    def start(self, name: str, application: Application) -> net.Net:
+    def start(
+        self,
+        name: str,
+        application: Application,
+        *,
+        carriers: Iterable[str] | None = None,
+        strangers: str | None = None,
+    ) -> net.Net:
         """Starts a peer as `open` does, and an application on it. `run` raises its exceptions."""
+        peer = self.open(name, carriers=carriers, strangers=strangers)
         self._applications[name] = application
-        return self.restart(name)
+        self._running[name] = self._runner.get_loop().create_task(
+            self._host(name, application, peer)
+        )
+        return peer
+
+    def introduce(self, one: str, other: str) -> str:
+        """Makes two peers add each other as contacts, and returns the key of the second."""
+        return self._world.introduce(self._peer(one), self._peer(other))
+
+    def address(self, name: str, carrier: str | None = None) -> str:
+        """Returns a peer's address for `connect`, by default on its first transport."""
+        return self._world.address(name, self._own_carrier(name, carrier))
+
+    def listen(self, name: str, address: str, carrier: str | None = None) -> None:
+        """Gives a peer an address, such as `ws://127.0.0.1:8008`, by default on its first transport.
+
+        Another peer that had the address loses it.
+        """
+        self._world.listen(name, self._own_carrier(name, carrier), address)
+
+    def set_rate(self, carrier: str, bytes_per_second: int) -> None:
+        """Limits what each peer sends on a transport. Frames queue at the sender."""
+        if bytes_per_second < 1:
+            raise PeerglassError(f"the rate of {carrier} must be at least 1 byte per second")
+        self._world.set_rate(self._carrier(carrier), int(bytes_per_second))
+
+    def set_discovery(self, carrier: str, enabled: bool) -> None:
+        """Sets whether peers discover each other on a transport, as on a LAN (the default).
+
+        Without discovery it is connection-oriented, like WebSocket: peers dial addresses from cards
+        or `connect`, and notice when the other end is down.
+        """
+        self._world.set_discovery(self._carrier(carrier), enabled)
+
+    def cut(self, one: str, other: str) -> None:
+        """Drops all frames between two peers, including those in flight, until `heal`."""
+        self._world.cut(self._peer(one), self._peer(other))
+
+    def heal(self, one: str, other: str) -> None:
+        """Restores a link that `cut` removed."""
+        self._world.heal(self._peer(one), self._peer(other))
+
+    def capture(self) -> list[Packet]:
+        """Returns a list that receives every frame sent from now on, including lost ones."""
+        packets: list[Packet] = []
+        self.drop_if(packets.append)
+        return packets
+
+    def drop_if(self, condition: Callable[[Packet], object]) -> None:
+        """From now on, drops each frame for which `condition` is true. It must not call the world."""
+
+        def is_dropped(*fields: Any) -> bool:
+            try:
+                return bool(condition(Packet(*fields)))
+            except Exception as why:
+                if not self._raised.done():
+                    self._raised.set_result(why)
+                return False
+
+        self._world.drop_if(is_dropped)
 
     def crash(self, name: str) -> None:
         """Kills a peer and its application, as `kill -9` does."""
-        self._world.crash(_known("peer", name, self._applications))
+        self._world.crash(self._peer(name))
         if task := self._running.pop(name, None):
             task.cancel()
 
     def restart(self, name: str) -> net.Net:
         """Restarts a peer, and runs its application from the beginning."""
-        peer = self.open(_known("peer", name, self._applications))
-        if application := self._applications[name]:
-            hosted = self._host(name, application, peer)
-            self._running[name] = self._runner.get_loop().create_task(hosted)
-        return peer
+        application = self._applications[self._peer(name)]
+        return self.start(name, application) if application else self.open(name)
 
     def trouble(
         self, carrier: str, *, lasting: float, loss: float = 0, doubles: float = 0, delay: float = 0
@@ -118,13 +210,12 @@ class World:
         if not (0 <= loss <= 1 and 0 <= doubles <= 1):
             raise PeerglassError("`loss` and `doubles` are probabilities from 0 to 1: 40 % is 0.4")
         self._world.trouble(
-            _known("carrier", carrier, self._carriers), loss, doubles, delay, lasting
+            self._carrier(carrier), loss, doubles, delay, lasting
         )
 
     def partition(self, side: Iterable[str], *, lasting: float) -> None:
         """Cuts the peers of `side` off from all others for the next `lasting` seconds."""
-        names = [side] if isinstance(side, str) else side
-        self._world.partition([_known("peer", name, self._applications) for name in names], lasting)
+        self._world.partition([self._peer(name) for name in _names(side)], lasting)
 
     def run(self, test: Awaitable[T], *, timeout: float | None = 86_400) -> T:
         """Advances the simulation until `test` completes, and returns its result."""
@@ -137,6 +228,16 @@ class World:
     def check(self) -> None:
         """Raises unless every message reported as delivered is on its receiver's disk."""
         self._world.check()
+
+    def _peer(self, name: str) -> str:
+        return _known("peer", name, self._applications)
+
+    def _carrier(self, name: str) -> str:
+        return _known("carrier", name, self._carriers)
+
+    def _own_carrier(self, name: str, carrier: str | None) -> str:
+        own = self._own[self._peer(name)]
+        return _known(f"carrier of {name}", carrier or next(iter(own), ""), own)
 
     async def _host(self, name: str, application: Application, peer: net.Net) -> None:
         try:
@@ -163,3 +264,7 @@ def _known(what: str, name: str, names: Collection[str]) -> str:
     if name not in names:
         raise PeerglassError(f"unknown {what} {name!r}: choose from {', '.join(names)}")
     return name
+
+
+def _names(names: Iterable[str]) -> Iterable[str]:
+    return [names] if isinstance(names, str) else names

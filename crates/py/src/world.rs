@@ -3,7 +3,7 @@
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use peerglass_net::{About, Config, Tier, Trouble, World};
+use peerglass_net::{About, Config, Strangers, Tier, Trouble, World};
 use peerglass_trace::Off;
 use pyo3::prelude::*;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -47,8 +47,63 @@ impl NetWorld {
         self.world.now().as_secs_f64()
     }
 
-    fn open(&mut self, name: &str) -> NetPeer {
-        NetPeer(self.world.open(name), self.executor.clone())
+    fn open(&mut self, name: &str, carriers: Option<Vec<String>>) -> NetPeer {
+        let net = match &carriers {
+            Some(carriers) => self.world.open_on(name, &borrowed(carriers)),
+            None => self.world.open(name),
+        };
+        NetPeer(net, self.executor.clone())
+    }
+
+    fn set_strangers(&mut self, name: &str, policy: &str) -> PyResult<()> {
+        let strangers = match policy {
+            "ask" => Strangers::Ask,
+            "welcome" => Strangers::Welcome,
+            "ignore" => Strangers::Ignore,
+            _ => {
+                let why = format!("strangers is {policy:?}, and has to be ask, welcome or ignore");
+                return Err(PeerglassError::new_err(why));
+            }
+        };
+        self.world.set_strangers(name, strangers);
+        Ok(())
+    }
+
+    fn set_rate(&mut self, carrier: &str, bytes_per_second: u64) {
+        self.world.set_rate(carrier, bytes_per_second);
+    }
+
+    fn set_discovery(&mut self, carrier: &str, has_discovery: bool) {
+        self.world.set_discovery(carrier, has_discovery);
+    }
+
+    fn listen(&mut self, name: &str, carrier: &str, address: &str) {
+        self.world.listen(name, carrier, address);
+    }
+
+    fn address(&self, name: &str, carrier: &str) -> String {
+        self.world.address(name, carrier)
+    }
+
+    fn introduce(&mut self, one: &str, other: &str) -> String {
+        self.world.introduce(one, other).key.to_string()
+    }
+
+    fn cut(&mut self, one: &str, other: &str) {
+        self.world.cut(one, other);
+    }
+
+    fn heal(&mut self, one: &str, other: &str) {
+        self.world.heal(one, other);
+    }
+
+    /// Passes the fields of each frame to `is_dropped`, which must not raise.
+    fn drop_if(&mut self, is_dropped: Py<PyAny>) {
+        self.world.drop_if(move |packet| {
+            let (time, kind, bytes) = (packet.time.as_secs_f64(), packet.kind, &packet.bytes[..]);
+            let fields = (time, &packet.from, &packet.to, &packet.carrier, kind, bytes);
+            Python::attach(|py| is_dropped.call1(py, fields)?.is_truthy(py)).unwrap_or(false)
+        });
     }
 
     fn crash(&mut self, name: &str) {
@@ -72,9 +127,8 @@ impl NetWorld {
     }
 
     fn partition(&mut self, side: Vec<String>, lasting: f64) -> PyResult<()> {
-        let side: Vec<&str> = side.iter().map(String::as_str).collect();
-        self.world
-            .partition(&side, seconds(lasting, "set the fault's duration")?);
+        let lasting = seconds(lasting, "set the fault's duration")?;
+        self.world.partition(&borrowed(&side), lasting);
         Ok(())
     }
 
@@ -95,4 +149,8 @@ impl NetWorld {
     fn check(&self) -> PyResult<()> {
         self.world.check().map_err(PeerglassError::new_err)
     }
+}
+
+fn borrowed(names: &[String]) -> Vec<&str> {
+    names.iter().map(String::as_str).collect()
 }

@@ -36,12 +36,14 @@ impl World {
     /// Drops all frames between two peers, on every carrier, until [`World::heal`]. That includes
     /// frames in flight.
     pub fn cut(&mut self, one: &str, other: &str) {
-        self.topology.set_cut(self.peer(one), self.peer(other), true);
+        self.topology
+            .set_cut(self.peer(one), self.peer(other), true);
     }
 
     /// Restores a link that [`World::cut`] removed.
     pub fn heal(&mut self, one: &str, other: &str) {
-        self.topology.set_cut(self.peer(one), self.peer(other), false);
+        self.topology
+            .set_cut(self.peer(one), self.peer(other), false);
     }
 
     /// Cuts these peers off from all others, on every carrier, for the next `lasting`.

@@ -26,8 +26,6 @@ pub(super) struct Station {
 /// What the world asks of a station.
 pub(super) enum Input {
     Endpoint(endpoint::Command),
-    /// One of the peer's carriers has this rate, in bytes per second.
-    Rate(u8, NonZeroU64),
     /// The connections to this peer have closed.
     Disconnected(Peer),
 }
@@ -164,7 +162,6 @@ impl Protocol for Station {
             Input::Endpoint(command) => {
                 self.call(cx, |endpoint, cx| endpoint.on_command(command, cx));
             }
-            Input::Rate(..) => {}
             Input::Disconnected(peer) => self.on_unreachable(peer, cx),
         }
     }
@@ -231,7 +228,6 @@ impl Describe for Input {
     fn name(&self) -> &'static str {
         match self {
             Self::Endpoint(command) => command.name(),
-            Self::Rate(..) => "rate",
             Self::Disconnected(_) => "disconnected",
         }
     }
@@ -239,7 +235,6 @@ impl Describe for Input {
     fn fields(&self, fields: &mut Fields) {
         match self {
             Self::Endpoint(command) => command.fields(fields),
-            Self::Rate(_, rate) => fields.add("rate", rate.get()),
             Self::Disconnected(peer) => fields.add("peer", *peer),
         }
     }

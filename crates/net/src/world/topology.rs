@@ -9,10 +9,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use peerglass_core::Peer;
-use peerglass_mail::{Carrier as About, Command, Config, Hint, Path, Places, Strangers};
+use peerglass_mail::pacing::Report;
+use peerglass_mail::{Carrier as About, Command, Config, Hint, Path, Places, Strangers, endpoint};
 
 use super::World;
-use super::station::Input;
 
 /// The handle of every address at which no peer listens.
 const NOBODY: Peer = Peer(u32::MAX);
@@ -99,7 +99,11 @@ impl World {
     pub(super) fn report_rates(&mut self, peer: Peer) {
         for (carrier, link) in (0..).zip(self.topology.carriers(peer).iter()) {
             if let Some(rate) = self.topology.link(*link).rate {
-                self.command(peer, Input::Rate(carrier, rate));
+                let rate = Some(rate.get());
+                self.command(
+                    peer,
+                    endpoint::Command::Link(Report::Rate { carrier, rate }),
+                );
             }
         }
     }
