@@ -130,7 +130,8 @@ impl World {
             frames: Frames::of(Wire),
             recorder,
         };
-        let mut sim = Simulation::start(start).expect("the network's parameters are valid");
+        let mut sim =
+            Simulation::<Station, _, _>::start(start).expect("the network's parameters are valid");
         let links = topology.clone();
         sim.tap(Arc::new(move |packet| {
             let delay = links.delay(packet.from, packet.to, packet.message.carrier);

@@ -15,7 +15,7 @@ use peerglass_mail::{Carrier as About, Command, Config, Hint, Path, Places, Stra
 use super::World;
 
 /// The handle of every address at which no peer listens.
-const NOBODY: Peer = Peer(u32::MAX);
+const NOBODY: Peer = Peer(1 << 30);
 
 impl World {
     /// Sets a peer's policy for unknown senders. It is kept over restarts.

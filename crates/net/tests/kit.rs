@@ -1,0 +1,4 @@
+//! The testing kit: simulated topologies, test helpers and the conformance suite.
+
+#[path = "kit/topology.rs"]
+mod topology;
