@@ -6,6 +6,7 @@
 use bytes::Bytes;
 use peerglass_core::Cx;
 
+use crate::headers::Priority;
 use crate::keys::Public;
 use crate::mail::Mail;
 use crate::parcel::Item;
@@ -51,6 +52,19 @@ impl Mail {
         };
         self.post(to, vec![Item::Control { channel, body }], path, cx);
         true
+    }
+
+    /// Sends a control item that carries another peer's traffic, which takes its turn with messages
+    /// of this priority. False if there is no path, or no room in the queue of a slow carrier.
+    pub(crate) fn send_control_as(
+        &mut self,
+        to: Public,
+        channel: Channel,
+        body: Bytes,
+        _priority: Priority,
+        cx: &mut Cx<'_, Self>,
+    ) -> bool {
+        self.send_control(to, channel, body, cx)
     }
 
     /// Removes and returns the control items that have arrived.

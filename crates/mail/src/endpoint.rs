@@ -24,6 +24,7 @@ use crate::frame::Message;
 use crate::gateways::Gateways;
 use crate::headers::headers_of;
 pub use crate::headers::{Headers, Priority};
+use crate::keys::Public;
 use crate::mail::Mail;
 use crate::services::Services;
 use crate::talk::Config;
@@ -82,6 +83,7 @@ impl Endpoint {
 
     fn carry_out(&mut self, effects: Vec<Effect<Mail>>, cx: &mut Cx<'_, Self>) {
         let controls = self.mail.take_controls();
+        let reachable = core::mem::take(&mut self.mail.reachable);
         let headers = self.mail.headers.as_mut().map(core::mem::take);
         let mut headers = headers.into_iter().flatten();
         for effect in effects {
@@ -98,7 +100,13 @@ impl Endpoint {
         for control in controls {
             self.on_control(control, cx);
         }
+        for who in reachable {
+            self.on_reachable(who, cx);
+        }
     }
+
+    /// Tells the layers that a silent contact has been heard.
+    fn on_reachable(&mut self, _who: Public, _cx: &mut Cx<'_, Self>) {}
 
     fn on_mail_event(&mut self, event: crate::Event, headers: Headers, cx: &mut Cx<'_, Self>) {
         if let Some((event, headers)) = self.intercept_for_services(event, headers, cx) {

@@ -1,7 +1,7 @@
 //! [`Mail`]: one person's messages, put together.
 
 use core::time::Duration;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use peerglass_core::{Cx, Key, Peer, Protocol, Save, Saved, Time};
@@ -63,6 +63,8 @@ pub struct Mail {
     pub(crate) controls: Option<Vec<Control>>,
     /// The headers of emitted events, for the layers above. `None`: there are no layers.
     pub(crate) headers: Option<VecDeque<Headers>>,
+    /// Contacts that were silent and have been heard, for the layers above.
+    pub(crate) reachable: BTreeSet<Public>,
 }
 
 impl Mail {
@@ -111,6 +113,7 @@ impl Mail {
             upkeep: None,
             controls: None,
             headers: None,
+            reachable: BTreeSet::new(),
         }
     }
 

@@ -40,6 +40,10 @@ pub(crate) struct Person {
     row: u64,
     pub(crate) card: Card,
     pub(crate) is_friend: bool,
+    /// Whether the contact was added automatically, and not by the application.
+    pub(crate) is_welcomed: bool,
+    /// Whether, in addition, only a gateway vouches for the contact.
+    pub(crate) is_introduced: bool,
     /// Whether they have sealed for the newest key, so that they need no card.
     pub(crate) has_card: bool,
     pub(crate) sealer: Option<Sealer>,
@@ -76,6 +80,8 @@ impl Person {
             row,
             card,
             is_friend,
+            is_welcomed: false,
+            is_introduced: false,
             has_card: false,
             sealer: None,
             paths: Paths::default(),
@@ -103,19 +109,28 @@ impl Person {
         let mut out = Vec::new();
         put_bytes_field(&mut out, 1, self.card.bytes());
         put_varint_field(&mut out, 2, self.is_friend.into());
+        put_varint_field(&mut out, 3, self.is_welcomed.into());
+        put_varint_field(&mut out, 4, self.is_introduced.into());
         out
     }
 
     fn restore(row: u64, bytes: &[u8]) -> Option<Self> {
         let (mut card, mut is_friend, mut fields) = (None, false, FieldReader::new(bytes));
+        let (mut is_welcomed, mut is_introduced) = (false, false);
         while let Some((field, value)) = fields.next().ok()? {
             match field {
                 1 => card = Card::read(value.bytes().ok()?).ok(),
                 2 => is_friend = value.varint().ok()? != 0,
+                3 => is_welcomed = value.varint().ok()? != 0,
+                4 => is_introduced = value.varint().ok()? != 0,
                 _ => {}
             }
         }
-        Some(Self::new(row, card?, is_friend))
+        Some(Self {
+            is_welcomed,
+            is_introduced,
+            ..Self::new(row, card?, is_friend)
+        })
     }
 
     /// Whether they answer.
@@ -187,7 +202,7 @@ impl People {
 
 impl Mail {
     /// Adds a contact, or learns a newer card. An older card never replaces a newer one: its
-    /// sealing key may have leaked.
+    /// sealing key may have leaked. `is_friend` is given if the application adds the contact.
     pub(crate) fn add_person(
         &mut self,
         card: Card,
@@ -202,11 +217,14 @@ impl Mail {
         let mut has_new_key = false;
         match self.people.known.get_mut(&who) {
             Some(person) => {
+                let is_adopted = is_friend.is_some() && person.is_welcomed;
                 let is_friend = is_friend.unwrap_or(person.is_friend);
                 let is_newer = card.number > person.card.number;
-                if !is_newer && is_friend == person.is_friend {
+                if !is_newer && !is_adopted && is_friend == person.is_friend {
                     return;
                 }
+                person.is_welcomed &= !is_adopted;
+                person.is_introduced &= !is_adopted;
                 person.is_friend = is_friend;
                 if is_newer {
                     has_new_key = card.sealing != person.card.sealing;
@@ -217,7 +235,8 @@ impl Mail {
             None => {
                 let row = self.people.next;
                 self.people.next += 1;
-                let person = Person::new(row, card, is_friend.unwrap_or_default());
+                let mut person = Person::new(row, card, is_friend.unwrap_or_default());
+                person.is_welcomed = is_friend.is_none();
                 cx.save((People::ROW, row), person.save());
                 self.people.known.insert(who, person);
                 if self.people.strangers.remove(&who) == Some(true) {
@@ -239,6 +258,20 @@ impl Mail {
         self.pump(who, cx);
         if is_friend == Some(true) {
             self.entrust_all(cx);
+        }
+    }
+
+    /// Adds a peer that only a gateway vouches for, so that it can be called. A contact stays as it
+    /// is.
+    pub(crate) fn introduce(&mut self, card: Card, cx: &mut Cx<'_, Self>) {
+        let who = card.key;
+        if self.people.get(who).is_some() {
+            return;
+        }
+        self.add_person(card, None, cx);
+        if let Some(person) = self.people.get_mut(who) {
+            person.is_introduced = true;
+            cx.save((People::ROW, person.row), person.save());
         }
     }
 
@@ -274,7 +307,8 @@ impl Mail {
     pub(crate) fn replace_person(&mut self, old: Public, card: Card, cx: &mut Cx<'_, Self>) {
         let new = card.key;
         let Some(before) = self.people.get(old).filter(|_| new != old) else {
-            return self.add_person(card, None, cx);
+            let is_friend = self.people.get(new).is_some_and(|person| person.is_friend);
+            return self.add_person(card, Some(is_friend), cx);
         };
         let (is_friend, open) = (before.is_friend, before.open.clone());
         self.add_person(card, Some(is_friend), cx);

@@ -94,12 +94,18 @@ impl Requests {
         }
     }
 
-    /// Forgets what nobody asks about any more, the oldest first if there is too much.
+    /// Forgets the requests that are over. If there are too many, the oldest answered one goes
+    /// first, so that a slow handler keeps its request.
     fn make_room(&mut self, now: Time) {
-        while let Some((number, served)) = self.served.first_key_value()
-            && (served.until <= now || self.served.len() >= MOST)
-        {
-            let number = *number;
+        while let Some((&oldest, served)) = self.served.first_key_value() {
+            let number = if served.until <= now {
+                oldest
+            } else if self.served.len() >= MOST {
+                let answered = self.served.iter().find(|(_, it)| it.answer.is_some());
+                answered.map_or(oldest, |(number, _)| *number)
+            } else {
+                return;
+            };
             if let Some(served) = self.served.remove(&number) {
                 self.ids.remove(&(served.from, served.id));
                 if let Some((id, _)) = served.answer {

@@ -279,6 +279,9 @@ impl Mail {
             person.pause = Duration::ZERO;
             let was_silent = person.is_silent();
             (person.pace, person.is_away) = (Pace::Live, false);
+            if was_silent && self.controls.is_some() {
+                self.reachable.insert(who);
+            }
             if was_silent && person.is_friend {
                 self.entrust_all(cx);
             }
@@ -295,6 +298,9 @@ impl Mail {
             person.paths.heard(path, cx.now());
             person.pace = Pace::Probing;
             person.unanswered = None;
+            if self.controls.is_some() {
+                self.reachable.insert(who);
+            }
             if person.is_friend {
                 self.entrust_all(cx);
             }
