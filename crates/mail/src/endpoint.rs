@@ -106,7 +106,9 @@ impl Endpoint {
     }
 
     /// Tells the layers that a silent contact has been heard.
-    fn on_reachable(&mut self, _who: Public, _cx: &mut Cx<'_, Self>) {}
+    fn on_reachable(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        self.on_reachable_for_services(who, cx);
+    }
 
     fn on_mail_event(&mut self, event: crate::Event, headers: Headers, cx: &mut Cx<'_, Self>) {
         if let Some((event, headers)) = self.intercept_for_services(event, headers, cx) {
@@ -180,7 +182,9 @@ impl Protocol for Endpoint {
     fn on_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
         match command {
             Command::Mail(command, headers) => {
-                self.with_mail(cx, |mail, cx| mail.execute(command, headers, cx));
+                if let Some((command, headers)) = self.with_policy(command, headers, cx) {
+                    self.with_mail(cx, |mail, cx| mail.execute(command, headers, cx));
+                }
             }
             Command::Link(report) => self.with_mail(cx, |mail, cx| mail.on_link(report, cx)),
             Command::Request(tag, request) => self.on_request(tag, request, cx),

@@ -1,70 +1,122 @@
-//! SKELETON.
-#![allow(unused, reason = "SKELETON")]
+//! Services: named, versioned request handlers that callers find without an address.
+//!
+//! ```text
+//!   provider                                         caller
+//!   serve ──▶ signed record, renewed ─── gateways ──▶ directory ──▶ find
+//!                                                        │ choose by latency and load
+//!   check instance, backlog, credits ◀─── request ────── call
+//!   application ────────────────────────── answer ──────▶
+//! ```
+//!
+//! A call is one request of the delivery layer, so it takes one round trip and inherits the
+//! guarantee that a provider runs it at most once. It moves to another provider only if it is
+//! repeatable, or if the first has stated that it did not run.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `record`, `wire` | signed records; control items and the framing of calls |
+//! | `serving` | the provider: publishing records and admitting calls |
+//! | `directory`, `discovery`, `query` | known records; searching and watching; matching and trust |
+//! | `calls`, `balance` | the caller: attempts and fail-over; choice of a provider and health probes |
+//! | `retry`, `breaker`, `requests` | backoff; circuit breakers; both applied to plain requests |
 
-use peerglass_core::{Cx, Describe, Peer, Saved};
+mod balance;
+mod breaker;
+mod calls;
+mod commands;
+mod directory;
+mod discovery;
+mod error;
+mod metrics;
+mod query;
+mod record;
+mod requests;
+mod retry;
+mod serving;
+#[cfg(test)]
+mod tests;
+mod wire;
 
-use crate::control::Control;
-use crate::endpoint::{Endpoint, Headers, Sample, Tag};
-use crate::frame::Message;
+use std::collections::BTreeMap;
+
+use peerglass_core::{Cx, Saved, Time};
+
+pub use self::breaker::CircuitBreaker;
+pub use self::commands::{Reply, Request, Timer};
+pub use self::error::{ServiceError, ServiceErrorKind};
+pub use self::query::{Change, Provider, Query};
+pub use self::record::Service;
+pub use self::retry::Retry;
+pub use self::wire::check_decoders;
+use crate::endpoint::{self, Endpoint, Headers, Tag};
 use crate::keys::Public;
 
 /// The topic of a call is this prefix and the name of the service.
 pub(crate) const TOPIC: &str = "peerglass.service/";
 
-/// SKELETON.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub enum Request {}
-
-impl Describe for Request {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
-}
-
-/// SKELETON.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub enum Reply {}
-
-impl Describe for Reply {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
-}
-
-/// SKELETON.
-#[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
-pub enum Timer {}
-
-impl Describe for Timer {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
-}
-
+/// The state of this layer.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Services {}
-
-impl Services {
-    pub(crate) fn sample(&self, samples: &mut Vec<Sample>) {}
+pub(crate) struct Services {
+    serving: serving::Serving,
+    directory: directory::Directory,
+    discovery: discovery::Discovery,
+    calls: calls::Calls,
+    /// The plain requests that a policy applies to, by tag.
+    requests: BTreeMap<u64, requests::Pending>,
+    retry: Option<Retry>,
+    circuits: breaker::Circuits,
+    counters: metrics::Counters,
 }
 
 impl Endpoint {
+    pub(crate) fn start_services(&mut self, saved: &Saved, _: &mut Cx<'_, Self>) {
+        self.services.serving = serving::Serving::restore(saved);
+    }
+
     pub(crate) fn on_services_request(
         &mut self,
         tag: Tag,
         request: Request,
         cx: &mut Cx<'_, Self>,
     ) {
+        match request {
+            Request::Serve(service) => {
+                let result = self.serve(tag, service, cx);
+                reply(tag, Reply::Serving(result), cx);
+            }
+            Request::Taken { server, number } => self.services.serving.taken(server, number),
+            Request::Health { server, is_healthy } => self.set_health(server, is_healthy, cx),
+            Request::Find(query) => self.watch(tag, query, cx),
+            Request::NextChange { watch } => self.await_change(watch, cx),
+            Request::Call(query, body, content_type) => {
+                self.start_call(tag, query, body, content_type, cx);
+            }
+            Request::Retry(retry) => self.services.retry = retry,
+            Request::Breaker(breaker) => self.services.circuits.configure(breaker),
+        }
     }
 
-    pub(crate) fn start_services(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {}
+    pub(crate) fn abandon_for_services(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
+        self.services.calls.abandon(tag);
+        self.services.discovery.abandon(tag);
+        self.stop_serving(tag, cx);
+    }
 
-    pub(crate) fn on_services_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {}
+    pub(crate) fn on_services_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
+        match timer {
+            Timer::Publish => self.publish_due(cx),
+            Timer::Search => self.search_due(cx),
+            Timer::Call(tag) => self.on_call_timer(tag, cx),
+            Timer::Request(tag) => self.attempt_request(tag, cx),
+            Timer::Cooldown => self.services.circuits.cool_down(cx.now()),
+        }
+    }
 
-    pub(crate) fn on_services_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {}
+    /// Exchanges records with a contact that was silent until now.
+    pub(crate) fn on_reachable_for_services(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        self.publish_to(who, None, cx);
+        self.search_at(who, cx);
+    }
 
     /// Sees every event of the delivery layer, and returns those that are for the application.
     pub(crate) fn intercept_for_services(
@@ -73,25 +125,51 @@ impl Endpoint {
         headers: Headers,
         cx: &mut Cx<'_, Self>,
     ) -> Option<(crate::Event, Headers)> {
-        Some((event, headers))
+        match event {
+            crate::Event::Asked {
+                number,
+                from,
+                topic,
+                body,
+            } if topic.starts_with(TOPIC) => {
+                let name = &topic[TOPIC.len()..];
+                self.admit_call((number, from), name, &body, headers, cx);
+                None
+            }
+            crate::Event::Answered { tag, answer } if calls::is_attempt(tag) => {
+                self.on_attempt_answered(tag, answer, headers, cx);
+                None
+            }
+            crate::Event::Answered { tag, answer } => {
+                let answer = self.on_request_answered(tag, answer, cx)?;
+                Some((crate::Event::Answered { tag, answer }, headers))
+            }
+            event => Some((event, headers)),
+        }
+    }
+}
+
+fn reply(tag: Tag, reply: Reply, cx: &mut Cx<'_, Endpoint>) {
+    cx.emit(endpoint::Event::Reply(
+        tag,
+        endpoint::Reply::Services(reply),
+    ));
+}
+
+/// A timer that is set only if none fires earlier, because timers cannot be cancelled.
+#[derive(Clone, Copy, Debug, Default)]
+struct Alarm(Option<Time>);
+
+impl Alarm {
+    fn set(&mut self, at: Time, timer: Timer, cx: &mut Cx<'_, Endpoint>) {
+        if self.0.is_none_or(|set| at < set) {
+            self.0 = Some(at);
+            cx.wake_in(at.since(cx.now()), endpoint::Timer::Services(timer));
+        }
     }
 
-    pub(crate) fn abandon_for_services(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {}
-
-    /// Returns the signed records that a gateway may pass on, each with its provider and name.
-    pub(crate) fn forwardable_services(
-        &self,
-        now: peerglass_core::Time,
-    ) -> Vec<(Public, String, bytes::Bytes)> {
-        Vec::new()
-    }
-
-    /// Takes a signed record that the gateway `via` has passed on.
-    pub(crate) fn learn_service(
-        &mut self,
-        via: Public,
-        record: bytes::Bytes,
-        cx: &mut Cx<'_, Self>,
-    ) {
+    /// Clears the alarm if it is due. Returns false for a timer that an earlier one has replaced.
+    fn fire(&mut self, now: Time) -> bool {
+        self.0.take_if(|set| *set <= now).is_some()
     }
 }

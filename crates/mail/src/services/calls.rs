@@ -1,0 +1,369 @@
+//! Calls: attempts at providers, fail-over between them, and retries.
+//!
+//! A *round* lasts for the call's timeout, and the retry policy may add further rounds. Within one:
+//!
+//! | the attempt | repeatable call | other call |
+//! |---|---|---|
+//! | is answered, or refused by the application | ends | ends |
+//! | is declined, so it has not run | moves on | moves on |
+//! | is at a provider that fails a probe or leaves | also tries another | waits for the answer |
+//! | has no answer by the deadline | may have run | may have run, and is never retried |
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use peerglass_core::plain::one_line;
+use peerglass_core::{Cx, Time};
+
+use super::balance::{Choice, Instance};
+use super::wire::{Decline, Prefix};
+use super::{Alarm, Query, Reply, ServiceError, ServiceErrorKind as Kind, TOPIC, Timer, reply};
+use crate::endpoint::{Endpoint, Headers, Tag};
+use crate::keys::Public;
+use crate::talk::{Command, Unanswered};
+
+/// Marks the tags of this layer's requests to the delivery layer.
+const OWN_TAG: u64 = 1 << 63;
+/// The interval at which a call checks on its providers.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a call avoids a provider that has declined it as busy.
+const BUSY_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The calls of this peer.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Calls {
+    calls: BTreeMap<Tag, Call>,
+    attempts: BTreeMap<u64, Attempt>,
+    next: u64,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Call {
+    pub(super) query: Query,
+    body: Bytes,
+    headers: Headers,
+    may_have_run: bool,
+    retries: u32,
+    pub(super) round: Round,
+    alarm: Alarm,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Round {
+    start: Time,
+    has_sent: bool,
+    /// The attempts that have no result yet, and when each left.
+    pub(super) open: Vec<(Instance, Time)>,
+    /// Until when each provider that has declined is avoided.
+    pub(super) busy: BTreeMap<Public, Time>,
+    /// When each provider's allowance covers the call. `Time::MAX`: never.
+    pub(super) limited: BTreeMap<Public, Time>,
+    is_waiting: bool,
+}
+
+/// One request to one provider.
+#[derive(Clone, Debug)]
+struct Attempt {
+    /// `None`: a health probe.
+    call: Option<Tag>,
+    to: Instance,
+    token: u64,
+    start: Time,
+}
+
+pub(super) const fn is_attempt(tag: u64) -> bool {
+    tag & OWN_TAG != 0
+}
+
+impl Calls {
+    pub(super) fn abandon(&mut self, tag: Tag) {
+        self.calls.remove(&tag);
+    }
+
+    pub(super) fn lacks_provider(&self, name: &str) -> bool {
+        let mut calls = self.calls.values();
+        calls.any(|call| call.round.is_waiting && call.query.name == name)
+    }
+}
+
+impl Call {
+    fn deadline(&self) -> Time {
+        self.round.start + self.query.timeout
+    }
+
+    /// Returns whether another attempt cannot make the call run twice, or that does no harm.
+    fn may_repeat(&self) -> bool {
+        self.query.is_repeatable || !self.may_have_run && self.round.open.is_empty()
+    }
+}
+
+impl Endpoint {
+    pub(super) fn start_call(
+        &mut self,
+        tag: Tag,
+        query: Query,
+        body: Bytes,
+        content_type: Option<String>,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let (length, limit) = (body.len(), cx.config().longest.saturating_sub(Prefix::LEN));
+        if length > limit {
+            let error = ServiceError::invalid(format!(
+                "the call to {:?} has {length} bytes, and may have {limit}: share the data as a \
+                 file and send the ticket",
+                query.name
+            ));
+            return self.end_call(tag, Err(error), cx);
+        }
+        let call = Call {
+            headers: Headers::new(content_type, query.priority),
+            query,
+            body,
+            may_have_run: false,
+            retries: 0,
+            round: Round {
+                start: cx.now(),
+                ..Round::default()
+            },
+            alarm: Alarm::default(),
+        };
+        self.services.calls.calls.insert(tag, call);
+        self.advance_call(tag, cx);
+    }
+
+    pub(super) fn on_call_timer(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
+        let call = self.services.calls.calls.get_mut(&tag);
+        if call.is_some_and(|call| call.alarm.fire(cx.now())) {
+            self.advance_call(tag, cx);
+        }
+    }
+
+    pub(super) fn advance_calls(&mut self, name: &str, cx: &mut Cx<'_, Self>) {
+        let calls = self.services.calls.calls.iter();
+        let named = calls.filter(|(_, call)| call.query.name == name);
+        for tag in named.map(|(tag, _)| *tag).collect::<Vec<_>>() {
+            self.advance_call(tag, cx);
+        }
+    }
+
+    /// Does what a call needs now. Requests come last, because their results may re-enter.
+    fn advance_call(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
+        let now = cx.now();
+        let Some(call) = self.services.calls.calls.get_mut(&tag) else {
+            return;
+        };
+        if now < call.round.start {
+            return call.alarm.set(call.round.start, Timer::Call(tag), cx);
+        }
+        let is_late = now >= call.deadline();
+        if !is_late {
+            let busy = call.round.busy.values().copied().filter(|end| *end > now);
+            let next = busy.fold(call.deadline().min(now + CHECK_INTERVAL), Time::min);
+            call.alarm.set(next, Timer::Call(tag), cx);
+        }
+        let call = &self.services.calls.calls[&tag];
+        // An open attempt reports at the deadline whether it has left.
+        if call.round.open.is_empty() && (is_late || !call.may_repeat()) {
+            let error = self.timeout_error(call, now);
+            return self.fail_round(tag, error, cx);
+        }
+        let is_stalled = !call.round.open.iter().any(|(to, _)| self.is_up(to, now));
+        let (open, mut probes) = (call.round.open.clone(), Vec::new());
+        if is_stalled && call.may_repeat() && !is_late {
+            let choice = self.choose(call, &mut probes, cx);
+            self.act_on(tag, choice, cx);
+        }
+        for (to, sent) in open {
+            self.probe_if_due(to, Some(sent), cx);
+        }
+        for to in probes {
+            self.probe_if_due(to, None, cx);
+        }
+    }
+
+    fn act_on(&mut self, tag: Tag, choice: Choice, cx: &mut Cx<'_, Self>) {
+        let Some(call) = self.services.calls.calls.get_mut(&tag) else {
+            return;
+        };
+        call.round.is_waiting = !matches!(choice, Choice::Send(_));
+        match choice {
+            Choice::Send(to) => {
+                if core::mem::replace(&mut call.round.has_sent, true) {
+                    self.services.counters.count_failover();
+                }
+                call.round.open.push((to.clone(), cx.now()));
+                let timeout = call.deadline().since(cx.now());
+                self.send_attempt(Some(tag), to, timeout, cx);
+            }
+            Choice::Fail(error) if call.round.open.is_empty() => {
+                if error.kind() == Kind::CircuitOpen {
+                    self.services.counters.count_short_circuit();
+                }
+                self.fail_round(tag, error, cx);
+            }
+            Choice::Fail(_) | Choice::Wait => {
+                let name = call.query.name.clone();
+                self.search(&name, cx);
+            }
+        }
+    }
+
+    /// Sends a call to a provider, or a health probe if `call` is `None`.
+    pub(super) fn send_attempt(
+        &mut self,
+        call: Option<Tag>,
+        to: Instance,
+        timeout: Duration,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let services = &mut self.services;
+        services.calls.next += 1;
+        let (tag, start) = (services.calls.next | OWN_TAG, cx.now());
+        let (token, body, headers, is_repeatable) =
+            match call.and_then(|call| services.calls.calls.get(&call)) {
+                Some(call) => {
+                    services.circuits.begin(&to.target, tag, start + timeout);
+                    if let Some(entry) = to.entry_mut(&mut services.directory) {
+                        entry.observed.in_flight += 1;
+                    }
+                    let (token, headers) = (cx.rng().bits().max(1), call.headers.clone());
+                    (token, &call.body[..], headers, call.query.is_repeatable)
+                }
+                None => (Prefix::PROBE, &[][..], Headers::default(), true),
+            };
+        let instance = to.number;
+        let command = Command::Ask {
+            tag,
+            to: to.target.0,
+            topic: format!("{TOPIC}{}", to.target.1),
+            body: Prefix { instance, token }.join(body),
+            patience: timeout,
+            is_repeatable,
+        };
+        let attempt = Attempt {
+            call,
+            to,
+            token,
+            start,
+        };
+        services.calls.attempts.insert(tag, attempt);
+        self.with_mail(cx, |mail, cx| mail.execute(command, headers, cx));
+    }
+
+    pub(super) fn on_attempt_answered(
+        &mut self,
+        tag: u64,
+        answer: Result<Bytes, Unanswered>,
+        headers: Headers,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let Some(attempt) = self.services.calls.attempts.remove(&tag) else {
+            return;
+        };
+        let decline = match &answer {
+            Err(Unanswered::Refused(text)) => Decline::decode(text, attempt.token),
+            _ => None,
+        };
+        let is_answered = matches!(answer, Ok(_) | Err(Unanswered::Refused(_)));
+        let is_gone = decline == Some(Decline::Gone);
+        let (to, now) = (&attempt.to, cx.now());
+        if let Some(call) = attempt.call {
+            let took = answer.is_ok().then(|| now.since(attempt.start));
+            self.observe_call(to, tag, (is_answered, took), cx);
+            self.observe_if_gone(to, is_gone, now);
+            self.on_call_answered(call, to, decline, answer.map(|body| (body, headers)), cx);
+        } else {
+            self.observe_probe(to, is_answered, now);
+            self.observe_if_gone(to, is_gone, now);
+        }
+        if is_gone || attempt.call.is_none() {
+            self.providers_changed(&to.target.1, cx);
+        }
+    }
+
+    fn on_call_answered(
+        &mut self,
+        tag: Tag,
+        from: &Instance,
+        decline: Option<Decline>,
+        answer: Result<(Bytes, Headers), Unanswered>,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let Some(call) = self.services.calls.calls.get_mut(&tag) else {
+            return;
+        };
+        let (now, provider) = (cx.now(), from.target.0);
+        call.round.open.retain(|(other, _)| other != from);
+        match (decline, answer) {
+            (_, Ok(answer)) => return self.end_call(tag, Ok(answer), cx),
+            (None, Err(Unanswered::Refused(why))) => {
+                let message = format!(
+                    "the provider {} of {:?} refused the call: {}",
+                    provider.short(),
+                    call.query.name,
+                    one_line(why)
+                );
+                let mut error = ServiceError::new(Kind::Refused, message);
+                error.may_have_run = true;
+                return self.end_call(tag, Err(error), cx);
+            }
+            (Some(Decline::RateLimited(wait)), _) => {
+                let until = wait.map_or(Time::MAX, |wait| now + wait);
+                call.round.limited.insert(provider, until);
+            }
+            (Some(Decline::Gone), _) => {}
+            (_, Err(why)) => {
+                call.may_have_run |= why == Unanswered::MayHaveRun;
+                call.round.busy.insert(provider, now + BUSY_INTERVAL);
+            }
+        }
+        self.advance_call(tag, cx);
+    }
+
+    fn timeout_error(&self, call: &Call, now: Time) -> ServiceError {
+        if !call.may_have_run {
+            return self.explain_absence(&call.query, now);
+        }
+        let message = format!(
+            "the call to {:?} has no answer, and may have run: if running it twice does no harm, \
+             mark it as repeatable; if it takes longer than {:?}, raise its timeout",
+            call.query.name, call.query.timeout
+        );
+        ServiceError::new(Kind::NoAnswer, message)
+    }
+
+    /// Schedules another round if the retry policy allows it, or ends the call.
+    fn fail_round(&mut self, tag: Tag, mut error: ServiceError, cx: &mut Cx<'_, Self>) {
+        let Some(call) = self.services.calls.calls.get_mut(&tag) else {
+            return;
+        };
+        let never = (error.kind() == Kind::RateLimited).then_some(Duration::MAX);
+        let wait = error.retry_after.or(never).unwrap_or_default();
+        let retry = self.services.retry.filter(|_| call.may_repeat());
+        let Some(delay) = retry.and_then(|it| it.next_delay(call.retries, wait, cx.rng())) else {
+            error.may_have_run = call.may_have_run;
+            return self.end_call(tag, Err(error), cx);
+        };
+        call.retries += 1;
+        call.round = Round {
+            start: cx.now() + delay,
+            ..Round::default()
+        };
+        call.alarm.set(call.round.start, Timer::Call(tag), cx);
+        self.services.counters.count_retry();
+    }
+
+    fn end_call(
+        &mut self,
+        tag: Tag,
+        result: Result<(Bytes, Headers), ServiceError>,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        self.services.calls.calls.remove(&tag);
+        let error = result.as_ref().err();
+        let outcome = error.map_or("answered", |error| error.kind().name());
+        self.services.counters.count_call(outcome);
+        reply(tag, Reply::Answered(result), cx);
+    }
+}

@@ -1,0 +1,152 @@
+//! The requests, replies and timers of the services layer.
+
+use bytes::Bytes;
+use peerglass_core::{Describe, Fields};
+
+use super::{Change, CircuitBreaker, Query, Retry, Service, ServiceError};
+use crate::endpoint::{Headers, Tag};
+use crate::keys::Public;
+
+/// What the application asks for.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Request {
+    /// Provides a service until the request is abandoned: [`Reply::Serving`], then a
+    /// [`Reply::Called`] for each call.
+    Serve(Service),
+    /// The application has taken a call from the backlog, so it may run.
+    Taken {
+        /// The tag of the [`Request::Serve`].
+        server: Tag,
+        /// The number of the call.
+        number: u64,
+    },
+    /// Changes whether a service takes calls.
+    Health {
+        /// The tag of the [`Request::Serve`].
+        server: Tag,
+        /// Whether it does.
+        is_healthy: bool,
+    },
+    /// Watches the providers that match, until the request is abandoned.
+    Find(Query),
+    /// Asks for one [`Reply::Change`]. Changes that are not asked for merge instead of queueing.
+    NextChange {
+        /// The tag of the [`Request::Find`].
+        watch: Tag,
+    },
+    /// Calls a provider that matches, with an argument and its content type:
+    /// [`Reply::Answered`].
+    Call(Query, Bytes, Option<String>),
+    /// Sets or removes the retry policy.
+    Retry(Option<Retry>),
+    /// Sets or removes the circuit breaker.
+    Breaker(Option<CircuitBreaker>),
+}
+
+/// What the application is told.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Reply {
+    /// Whether the service has started.
+    Serving(Result<(), ServiceError>),
+    /// A call to a service of this peer.
+    Called {
+        /// The number to answer it by.
+        number: u64,
+        /// The caller.
+        from: Public,
+        /// The argument.
+        body: Bytes,
+        /// The argument's headers.
+        headers: Headers,
+    },
+    /// A provider has arrived, changed or left.
+    Change(Change),
+    /// The result of a call.
+    Answered(Result<(Bytes, Headers), ServiceError>),
+}
+
+/// The timers of the services layer.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Timer {
+    /// A record of this peer is due to be sent again.
+    Publish,
+    /// A search is due to be repeated, or a watched record expires.
+    Search,
+    /// A call is due to be retried, checked or ended.
+    Call(Tag),
+    /// The backoff of a plain request is over.
+    Request(u64),
+    /// An open circuit becomes half-open.
+    Cooldown,
+}
+
+impl Describe for Request {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Serve(_) => "serve",
+            Self::Taken { .. } => "take_call",
+            Self::Health { .. } => "set_health",
+            Self::Find(_) => "find",
+            Self::NextChange { .. } => "next_change",
+            Self::Call(..) => "call",
+            Self::Retry(_) => "set_retry",
+            Self::Breaker(_) => "set_circuit_breaker",
+        }
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        match self {
+            Self::Serve(service) => fields.add("service", service.name.as_str()),
+            Self::Find(query) | Self::Call(query, ..) => fields.add("service", query.name.as_str()),
+            Self::Health { is_healthy, .. } => fields.add("healthy", *is_healthy),
+            _ => {}
+        }
+    }
+}
+
+impl Describe for Reply {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Serving(_) => "serving",
+            Self::Called { .. } => "called",
+            Self::Change(Change::Arrived(_)) => "provider_arrived",
+            Self::Change(Change::Updated(_)) => "provider_updated",
+            Self::Change(Change::Left(_)) => "provider_left",
+            Self::Answered(_) => "call_ended",
+        }
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        match self {
+            Self::Serving(Err(why)) | Self::Answered(Err(why)) => {
+                fields.add("why", why.to_string());
+            }
+            Self::Called { from, headers, .. } => {
+                fields.add("from", from.short());
+                if let Some(id) = headers.id {
+                    fields.add("id", id.to_string());
+                }
+            }
+            Self::Change(change) => {
+                fields.add("who", change.provider().key().short());
+                fields.add("service", change.provider().name());
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Describe for Timer {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Publish => "publish_services",
+            Self::Search => "search_services",
+            Self::Call(_) => "call",
+            Self::Request(_) => "retry_request",
+            Self::Cooldown => "circuit_cooldown",
+        }
+    }
+}

@@ -1,0 +1,261 @@
+//! The caller's side of discovery: learning records, searching for them, and watching them.
+//!
+//! Providers push their records, so a search only covers what was lost or came before this peer
+//! started. It repeats with backoff for as long as a watch is open or a call has no provider.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use peerglass_core::{Cx, Time};
+
+use super::query::is_contact;
+use super::record::Rejection;
+use super::wire::{Advert, Notice};
+use super::{Alarm, Change, Provider, Query, Reply, Timer, reply};
+use crate::control::{Channel, Control};
+use crate::endpoint::{Endpoint, Tag};
+use crate::keys::Public;
+
+/// The first interval between searches, and the longest while a call waits or otherwise.
+const FIRST_INTERVAL: Duration = Duration::from_millis(250);
+const URGENT_INTERVAL: Duration = Duration::from_secs(2);
+const LONGEST_INTERVAL: Duration = Duration::from_secs(30);
+/// The minimum interval between broadcasts that look for silent contacts.
+const BROADCAST_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The searches and watches of this peer.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Discovery {
+    /// By name: when the search is next sent, and the interval that ends then.
+    searches: BTreeMap<String, (Time, Duration)>,
+    watches: BTreeMap<Tag, Watch>,
+    next_broadcast: Time,
+    alarm: Alarm,
+}
+
+#[derive(Clone, Debug)]
+struct Watch {
+    query: Query,
+    /// The providers as the application knows them.
+    reported: BTreeMap<Public, Provider>,
+    /// Whether the application waits for a change.
+    is_awaited: bool,
+}
+
+impl Discovery {
+    pub(super) fn abandon(&mut self, tag: Tag) {
+        self.watches.remove(&tag);
+    }
+}
+
+impl Watch {
+    /// Returns one difference between `current` and what was reported, and notes it as reported.
+    fn next_change(&mut self, mut current: BTreeMap<Public, Provider>) -> Option<Change> {
+        let mut reported = self.reported.keys().copied();
+        if let Some(gone) = reported.find(|key| !current.contains_key(key)) {
+            return self.reported.remove(&gone).map(Change::Left);
+        }
+        current.retain(|key, provider| self.reported.get(key) != Some(provider));
+        let (key, provider) = current.pop_first()?;
+        Some(match self.reported.insert(key, provider.clone()) {
+            None => Change::Arrived(provider),
+            Some(_) => Change::Updated(provider),
+        })
+    }
+}
+
+impl Endpoint {
+    pub(crate) fn on_services_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {
+        match Notice::decode(&control.body) {
+            Ok(Some(Notice::Search(name))) => self.publish_to(control.from, Some(&name), cx),
+            Ok(Some(Notice::Advert(advert))) if advert.record.provider == control.from => {
+                self.learn(control.from, *advert, cx);
+            }
+            Ok(Some(Notice::Advert(_))) => self.services.counters.reject(Rejection::Forged),
+            Ok(None) => {}
+            Err(why) => self.services.counters.reject(why),
+        }
+    }
+
+    /// Takes a signed record that the gateway `via` has passed on.
+    pub(crate) fn learn_service(&mut self, via: Public, record: Bytes, cx: &mut Cx<'_, Self>) {
+        match Advert::decode(&record) {
+            Ok(advert) if advert.record.service.is_public => self.learn(via, advert, cx),
+            Ok(_) => self.services.counters.reject(Rejection::Private),
+            Err(why) => self.services.counters.reject(why),
+        }
+    }
+
+    /// Returns the signed records that a gateway may pass on, each with its provider, name and
+    /// counter.
+    pub(crate) fn forwardable_services(&self, now: Time) -> Vec<(Public, String, u64, Bytes)> {
+        let own = self.services.serving.adverts(now).map(|advert| Advert {
+            card: Some(self.mail.card.clone()),
+            ..advert
+        });
+        let learned = self.services.directory.iter().filter(|it| now < it.expires);
+        let learned = learned.map(|entry| {
+            let (record, left) = (entry.record.clone(), entry.expires.since(now));
+            let contact = self.mail.people.get(record.provider);
+            let card = contact.map(|it| &it.card).or(entry.card.as_ref()).cloned();
+            let age = record.service.life.saturating_sub(left);
+            Advert { record, age, card }
+        });
+        let public = own.chain(learned).filter(|it| it.record.service.is_public);
+        let row = |advert: Advert| {
+            let (bytes, record) = (advert.encode(), advert.record);
+            (record.provider, record.service.name, record.counter, bytes)
+        };
+        public.map(row).collect()
+    }
+
+    fn learn(&mut self, via: Public, advert: Advert, cx: &mut Cx<'_, Self>) {
+        let (provider, service) = (advert.record.provider, &advert.record.service);
+        if provider == self.mail.card.key {
+            return;
+        }
+        let (name, is_public) = (service.name.clone(), service.is_public);
+        let (directory, people) = (&mut self.services.directory, &self.mail.people);
+        let is_known = |who| people.get(who).is_some();
+        match directory.insert(advert, (!is_known(provider)).then_some(via), cx.now()) {
+            Ok(true) => {}
+            Ok(false) => return,
+            Err(why) => return self.services.counters.reject(why),
+        }
+        directory.trim(people.known.len(), is_known);
+        if is_public {
+            self.services_changed(cx);
+        }
+        self.providers_changed(&name, cx);
+    }
+
+    /// Lets the watches and calls of a name react to a change of its providers.
+    pub(super) fn providers_changed(&mut self, name: &str, cx: &mut Cx<'_, Self>) {
+        self.report_changes(Some(name), cx);
+        self.advance_calls(name, cx);
+    }
+
+    pub(super) fn watch(&mut self, tag: Tag, query: Query, cx: &mut Cx<'_, Self>) {
+        let name = query.name.clone();
+        let watch = Watch {
+            query,
+            reported: BTreeMap::new(),
+            is_awaited: false,
+        };
+        self.services.discovery.watches.insert(tag, watch);
+        self.search(&name, cx);
+    }
+
+    pub(super) fn await_change(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
+        if let Some(watch) = self.services.discovery.watches.get_mut(&tag) {
+            watch.is_awaited = true;
+            let name = watch.query.name.clone();
+            self.report_changes(Some(&name), cx);
+        }
+    }
+
+    /// Gives each awaited watch of a name, or of any name, its next change.
+    fn report_changes(&mut self, name: Option<&str>, cx: &mut Cx<'_, Self>) {
+        let Discovery { watches, alarm, .. } = &mut self.services.discovery;
+        for (tag, watch) in watches {
+            let query = &watch.query;
+            if !watch.is_awaited || name.is_some_and(|name| name != query.name) {
+                continue;
+            }
+            let mut current = BTreeMap::new();
+            for entry in self.services.directory.live(&query.name, cx.now()) {
+                let record = &entry.record;
+                if query.matches(&record.service) && query.trusts(record.provider, &self.mail) {
+                    current.insert(record.provider, Provider::of(record));
+                    alarm.set(entry.expires, Timer::Search, cx);
+                }
+            }
+            if let Some(change) = watch.next_change(current) {
+                watch.is_awaited = false;
+                reply(*tag, Reply::Change(change), cx);
+            }
+        }
+    }
+
+    /// Starts a search, unless one for this name was sent a moment ago.
+    pub(super) fn search(&mut self, name: &str, cx: &mut Cx<'_, Self>) {
+        let running = self.services.discovery.searches.get(name);
+        if running.is_none_or(|(_, interval)| *interval > URGENT_INTERVAL) {
+            self.send_search(name, FIRST_INTERVAL, cx);
+        }
+    }
+
+    /// Sends all running searches to one contact.
+    pub(super) fn search_at(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        let names: Vec<String> = self.services.discovery.searches.keys().cloned().collect();
+        for name in names {
+            self.send_notice(who, &Notice::Search(name.clone()), cx);
+            // A gateway may have brought its record before it was a contact.
+            self.providers_changed(&name, cx);
+        }
+    }
+
+    pub(super) fn search_due(&mut self, cx: &mut Cx<'_, Self>) {
+        if !self.services.discovery.alarm.fire(cx.now()) {
+            return;
+        }
+        for (name, (due, interval)) in self.services.discovery.searches.clone() {
+            let discovery = &mut self.services.discovery;
+            if due > cx.now() {
+                discovery.alarm.set(due, Timer::Search, cx);
+            } else if self.services.calls.lacks_provider(&name) {
+                self.send_search(&name, (interval * 2).min(URGENT_INTERVAL), cx);
+            } else if discovery.watches.values().any(|it| it.query.name == name) {
+                self.send_search(&name, (interval * 2).min(LONGEST_INTERVAL), cx);
+            } else {
+                discovery.searches.remove(&name);
+            }
+        }
+        self.report_changes(None, cx);
+    }
+
+    fn send_search(&mut self, name: &str, interval: Duration, cx: &mut Cx<'_, Self>) {
+        let (due, discovery) = (cx.now() + interval, &mut self.services.discovery);
+        discovery.searches.insert(name.to_owned(), (due, interval));
+        discovery.alarm.set(due, Timer::Search, cx);
+        let notice = Notice::Search(name.to_owned());
+        for who in self.reachable_contacts() {
+            self.send_notice(who, &notice, cx);
+        }
+        if interval <= URGENT_INTERVAL {
+            self.look_for_silent_contacts(cx);
+        }
+    }
+
+    /// Asks silent contacts for a sign of life. Records are exchanged when it comes.
+    pub(super) fn look_for_silent_contacts(&mut self, cx: &mut Cx<'_, Self>) {
+        let next = &mut self.services.discovery.next_broadcast;
+        let people = self.mail.people.known.iter();
+        let silent = people.filter(|(who, it)| it.is_silent() && is_contact(**who, &self.mail));
+        let silent: Vec<Public> = silent.map(|(who, _)| *who).collect();
+        if silent.is_empty() || cx.now() < *next {
+            return;
+        }
+        *next = cx.now() + BROADCAST_INTERVAL;
+        self.with_mail(cx, |mail, cx| {
+            mail.announce_at_places(true, cx);
+            for who in silent {
+                mail.call_on(who, true, cx);
+            }
+        });
+    }
+
+    pub(super) fn reachable_contacts(&self) -> Vec<Public> {
+        let people = self.mail.people.known.iter();
+        let reachable = people.filter(|(_, person)| !person.is_silent());
+        reachable.map(|(who, _)| *who).collect()
+    }
+
+    pub(super) fn send_notice(&mut self, to: Public, notice: &Notice, cx: &mut Cx<'_, Self>) {
+        let body = notice.encode();
+        self.with_mail(cx, |mail, cx| {
+            mail.send_control(to, Channel::Services, body, cx)
+        });
+    }
+}

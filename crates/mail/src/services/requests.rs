@@ -1,0 +1,127 @@
+//! The retry policy and the circuit breaker, applied to plain requests.
+//!
+//! Each attempt is a request of its own to the delivery layer, with the full timeout and the tag of
+//! the original. Only the result of the last one reaches the application.
+
+use core::time::Duration;
+
+use bytes::Bytes;
+use peerglass_core::Cx;
+
+use super::Timer;
+use super::breaker::Target;
+use crate::endpoint::{self, Endpoint, Event, Headers};
+use crate::talk::{Command, Unanswered};
+
+/// A request that has no final result yet.
+#[derive(Clone, Debug)]
+pub(super) struct Pending {
+    command: Command,
+    headers: Headers,
+    target: Target,
+    timeout: Duration,
+    is_repeatable: bool,
+    may_have_run: bool,
+    retries: u32,
+}
+
+impl Endpoint {
+    /// Takes a request that a policy applies to, and returns every other command.
+    pub(crate) fn with_policy(
+        &mut self,
+        command: Command,
+        headers: Headers,
+        cx: &mut Cx<'_, Self>,
+    ) -> Option<(Command, Headers)> {
+        let services = &mut self.services;
+        let Command::Ask {
+            tag,
+            to,
+            ref topic,
+            ref body,
+            patience,
+            is_repeatable,
+        } = command
+        else {
+            return Some((command, headers));
+        };
+        let has_policy = services.retry.is_some() || services.circuits.is_enabled();
+        let is_valid = self.mail.people.get(to).is_some() && body.len() <= cx.config().longest;
+        // The empty topic tests the connection, and has to reach the network.
+        if !has_policy || !is_valid || topic.is_empty() {
+            return Some((command, headers));
+        }
+        let pending = Pending {
+            command,
+            headers,
+            target: (to, String::new()),
+            timeout: patience,
+            is_repeatable,
+            may_have_run: false,
+            retries: 0,
+        };
+        services.requests.insert(tag, pending);
+        self.attempt_request(tag, cx);
+        None
+    }
+
+    pub(super) fn attempt_request(&mut self, tag: u64, cx: &mut Cx<'_, Self>) {
+        let Some(pending) = self.services.requests.get(&tag) else {
+            return;
+        };
+        let (circuits, now) = (&mut self.services.circuits, cx.now());
+        if circuits.wait(&pending.target, now).is_none() {
+            circuits.begin(&pending.target, tag, now + pending.timeout);
+            let (command, headers) = (pending.command.clone(), pending.headers.clone());
+            return self.with_mail(cx, |mail, cx| mail.execute(command, headers, cx));
+        }
+        self.services.counters.count_short_circuit();
+        if let Some(why) = self.retry_request(tag, cx) {
+            let answer = Err(why);
+            let answered = crate::Event::Answered { tag, answer };
+            cx.emit(Event::Mail(answered, Headers::default()));
+        }
+    }
+
+    /// Returns the result for the application, or `None` if the request will be retried.
+    pub(super) fn on_request_answered(
+        &mut self,
+        tag: u64,
+        answer: Result<Bytes, Unanswered>,
+        cx: &mut Cx<'_, Self>,
+    ) -> Option<Result<Bytes, Unanswered>> {
+        let Some(pending) = self.services.requests.get_mut(&tag) else {
+            return Some(answer);
+        };
+        if let Ok(_) | Err(Unanswered::Refused(_)) = answer {
+            self.services.circuits.succeed(&pending.target);
+            self.services.requests.remove(&tag);
+            return Some(answer);
+        }
+        pending.may_have_run |= answer == Err(Unanswered::MayHaveRun);
+        self.services.circuits.fail(&pending.target, tag, cx);
+        self.retry_request(tag, cx).map(Err)
+    }
+
+    /// Schedules the next attempt, or ends the request and returns its error.
+    fn retry_request(&mut self, tag: u64, cx: &mut Cx<'_, Self>) -> Option<Unanswered> {
+        let services = &mut self.services;
+        let mut pending = services.requests.remove(&tag)?;
+        let is_safe = pending.is_repeatable || !pending.may_have_run;
+        let wait = services.circuits.wait(&pending.target, cx.now());
+        let retry = services.retry.filter(|_| is_safe);
+        let delay =
+            retry.and_then(|it| it.next_delay(pending.retries, wait.unwrap_or_default(), cx.rng()));
+        let Some(delay) = delay else {
+            return Some(match pending.may_have_run {
+                true => Unanswered::MayHaveRun,
+                false => Unanswered::NotSent,
+            });
+        };
+        pending.retries += 1;
+        services.requests.insert(tag, pending);
+        services.counters.count_retry();
+        cx.wake_in(delay, endpoint::Timer::Services(Timer::Request(tag)));
+        None
+    }
+}

@@ -1,0 +1,291 @@
+//! The provider's side: publishing records, and admitting calls.
+//!
+//! A record goes to every reachable contact when it changes, twice more soon after in case that
+//! was lost, and then three times in each life with a new counter. A contact also gets it when it
+//! becomes reachable, and when it searches for the name.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+use peerglass_core::{Cx, Saved, Time};
+
+use super::directory::PER_PROVIDER;
+use super::query::is_contact;
+use super::record::{Record, Service, Status};
+use super::wire::{Advert, Decline, Notice, Prefix};
+use super::{Alarm, Reply, ServiceError, Timer, reply};
+use crate::credits::CALLS;
+use crate::endpoint::{Endpoint, Headers, Tag};
+use crate::keys::Public;
+use crate::talk::Command;
+
+/// The saved counter of the latest record. The suffix is the version of the format.
+const COUNTER: &str = "services/counter-v1";
+/// The maximum number of calls to one service that the application has not taken yet.
+const BACKLOG: usize = 256;
+/// The intervals at which a changed record is repeated.
+const REPEATS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(4)];
+const RENEWALS_PER_LIFE: u32 = 3;
+
+/// The services of this peer.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Serving {
+    offers: BTreeMap<String, Offer>,
+    counter: u64,
+    alarm: Alarm,
+}
+
+/// A running service, or one whose withdrawal is still being repeated.
+#[derive(Clone, Debug)]
+struct Offer {
+    tag: Tag,
+    record: Record,
+    signed: Time,
+    /// How often the record was sent since it last changed.
+    sent: usize,
+    due: Time,
+    /// The number and token of each call that the application has not taken yet.
+    backlog: VecDeque<(u64, u64)>,
+}
+
+impl Offer {
+    fn is_running(&self) -> bool {
+        self.record.status != Status::Withdrawn
+    }
+
+    fn advert(&self, now: Time) -> Advert {
+        Advert {
+            record: self.record.clone(),
+            age: now.since(self.signed),
+            card: None,
+        }
+    }
+}
+
+impl Serving {
+    pub(super) fn restore(saved: &Saved) -> Self {
+        let counter = saved.get(COUNTER).and_then(|bytes| bytes.try_into().ok());
+        Self {
+            counter: counter.map_or(0, u64::from_be_bytes),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn adverts(&self, now: Time) -> impl Iterator<Item = Advert> {
+        self.offers.values().map(move |offer| offer.advert(now))
+    }
+
+    pub(super) fn taken(&mut self, server: Tag, number: u64) {
+        if let Some(offer) = self.running(server) {
+            offer.backlog.retain(|(other, _)| *other != number);
+        }
+    }
+
+    fn running(&mut self, tag: Tag) -> Option<&mut Offer> {
+        let mut offers = self.offers.values_mut();
+        offers.find(|offer| offer.tag == tag && offer.is_running())
+    }
+
+    fn next_counter(&mut self, cx: &mut Cx<'_, Endpoint>) -> u64 {
+        // By the time, so that a peer restored from a backup does not fall behind its own past.
+        self.counter = (self.counter + 1).max(cx.now().as_nanos() / 1_000_000);
+        cx.save(COUNTER, self.counter.to_be_bytes());
+        self.counter
+    }
+}
+
+impl Endpoint {
+    pub(super) fn serve(
+        &mut self,
+        tag: Tag,
+        service: Service,
+        cx: &mut Cx<'_, Self>,
+    ) -> Result<(), ServiceError> {
+        service.check(&self.mail.secret)?;
+        let (serving, name) = (&mut self.services.serving, &service.name);
+        if serving.offers.get(name).is_some_and(Offer::is_running) {
+            return Err(ServiceError::invalid(format!(
+                "this peer serves {name:?} already: stop that service first, or use another name"
+            )));
+        }
+        if serving.offers.values().filter(|it| it.is_running()).count() >= PER_PROVIDER {
+            return Err(ServiceError::invalid(format!(
+                "cannot serve {name:?}: a peer has at most {PER_PROVIDER} services; stop one first"
+            )));
+        }
+        let counter = serving.next_counter(cx);
+        let secret = &self.mail.secret;
+        let offer = Offer {
+            tag,
+            record: Record::sign(secret, &service, (counter, counter), Status::Healthy),
+            signed: cx.now(),
+            sent: 0,
+            due: cx.now(),
+            backlog: VecDeque::new(),
+        };
+        serving.offers.insert(service.name.clone(), offer);
+        self.publish(&service.name, cx);
+        self.services_changed(cx);
+        self.look_for_silent_contacts(cx);
+        Ok(())
+    }
+
+    pub(super) fn set_health(&mut self, server: Tag, is_healthy: bool, cx: &mut Cx<'_, Self>) {
+        let status = if is_healthy {
+            Status::Healthy
+        } else {
+            Status::Unhealthy
+        };
+        self.set_status(server, status, cx);
+    }
+
+    /// Withdraws a service. The calls in its backlog have not run, and move to other providers.
+    pub(super) fn stop_serving(&mut self, server: Tag, cx: &mut Cx<'_, Self>) {
+        let Some(offer) = self.services.serving.running(server) else {
+            return;
+        };
+        let backlog = core::mem::take(&mut offer.backlog);
+        self.set_status(server, Status::Withdrawn, cx);
+        for (number, token) in backlog {
+            self.answer_call(number, Err(Decline::Gone.encode(token)), cx);
+        }
+    }
+
+    fn set_status(&mut self, server: Tag, status: Status, cx: &mut Cx<'_, Self>) {
+        let offer = self.services.serving.running(server);
+        if let Some(offer) = offer.filter(|offer| offer.record.status != status) {
+            (offer.record.status, offer.sent) = (status, 0);
+            let name = offer.record.service.name.clone();
+            self.renew(&name, cx);
+            self.publish(&name, cx);
+        }
+    }
+
+    /// Signs a record again, with a new counter.
+    fn renew(&mut self, name: &str, cx: &mut Cx<'_, Self>) {
+        let counter = self.services.serving.next_counter(cx);
+        if let Some(offer) = self.services.serving.offers.get_mut(name) {
+            let (old, secret) = (&offer.record, &self.mail.secret);
+            offer.record = Record::sign(secret, &old.service, (counter, old.instance), old.status);
+            offer.signed = cx.now();
+        }
+        self.services_changed(cx);
+    }
+
+    pub(super) fn publish_due(&mut self, cx: &mut Cx<'_, Self>) {
+        let (now, serving) = (cx.now(), &mut self.services.serving);
+        if !serving.alarm.fire(now) {
+            return;
+        }
+        let is_over = |offer: &Offer| !offer.is_running() && offer.sent > REPEATS.len();
+        serving.offers.retain(|_, offer| !is_over(offer));
+        let mut due = Vec::new();
+        for (name, offer) in &serving.offers {
+            if offer.due <= now {
+                due.push((name.clone(), now >= renewal(offer)));
+            } else {
+                serving.alarm.set(offer.due, Timer::Publish, cx);
+            }
+        }
+        for (name, is_old) in due {
+            if is_old {
+                self.renew(&name, cx);
+            }
+            self.publish(&name, cx);
+        }
+    }
+
+    /// Sends a record to all contacts, and schedules the next time.
+    fn publish(&mut self, name: &str, cx: &mut Cx<'_, Self>) {
+        let serving = &mut self.services.serving;
+        let Some(offer) = serving.offers.get_mut(name) else {
+            return;
+        };
+        let repeat = REPEATS.get(offer.sent).map(|delay| cx.now() + *delay);
+        offer.due = repeat.unwrap_or(Time::MAX).min(renewal(offer));
+        offer.sent += 1;
+        serving.alarm.set(offer.due, Timer::Publish, cx);
+        for who in self.reachable_contacts() {
+            self.publish_to(who, Some(name), cx);
+        }
+    }
+
+    /// Sends a contact the record of one name, or all records.
+    pub(super) fn publish_to(&mut self, who: Public, name: Option<&str>, cx: &mut Cx<'_, Self>) {
+        let is_contact = is_contact(who, &self.mail);
+        let offers = self.services.serving.offers.iter();
+        let offers = offers.filter(|(other, offer)| {
+            name.is_none_or(|name| name == *other) && (is_contact || offer.record.service.is_public)
+        });
+        let adverts: Vec<Advert> = offers.map(|(_, offer)| offer.advert(cx.now())).collect();
+        for advert in adverts {
+            self.send_notice(who, &Notice::Advert(advert.into()), cx);
+        }
+    }
+
+    /// Passes a call to the application, or declines it.
+    pub(super) fn admit_call(
+        &mut self,
+        (number, from): (u64, Public),
+        name: &str,
+        call: &Bytes,
+        headers: Headers,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let Some((prefix, body)) = Prefix::split(call) else {
+            let why = "this topic is reserved for services: use `call`".to_owned();
+            return self.answer_call(number, Err(why), cx);
+        };
+        let admission = self.check_call(from, name, prefix, cx);
+        if prefix.token != Prefix::PROBE {
+            let outcome = admission.map_or_else(Decline::name, |()| "accepted");
+            self.services.counters.count_received(outcome);
+        }
+        if let Err(decline) = admission {
+            self.answer_call(number, Err(decline.encode(prefix.token)), cx);
+        } else if prefix.token == Prefix::PROBE {
+            self.answer_call(number, Ok(Bytes::new()), cx);
+        } else if let Some(offer) = self.services.serving.offers.get_mut(name) {
+            offer.backlog.push_back((number, prefix.token));
+            let called = Reply::Called {
+                number,
+                from,
+                body,
+                headers,
+            };
+            reply(offer.tag, called, cx);
+        }
+    }
+
+    fn check_call(
+        &mut self,
+        from: Public,
+        name: &str,
+        prefix: Prefix,
+        cx: &mut Cx<'_, Self>,
+    ) -> Result<(), Decline> {
+        let offer = self.services.serving.offers.get(name).filter(|offer| {
+            let is_visible = offer.record.service.is_public || is_contact(from, &self.mail);
+            offer.is_running() && offer.record.instance == prefix.instance && is_visible
+        });
+        let offer = offer.ok_or(Decline::Gone)?;
+        if prefix.token == Prefix::PROBE {
+            return Ok(());
+        }
+        if offer.record.status != Status::Healthy || offer.backlog.len() >= BACKLOG {
+            return Err(Decline::Busy);
+        }
+        let charged = self.charge(from, CALLS, 1, cx);
+        charged.map_err(|wait| Decline::RateLimited(Some(wait).filter(|it| *it < Duration::MAX)))
+    }
+
+    fn answer_call(&mut self, number: u64, answer: Result<Bytes, String>, cx: &mut Cx<'_, Self>) {
+        let command = Command::Answer { number, answer };
+        self.with_mail(cx, |mail, cx| mail.execute(command, Headers::default(), cx));
+    }
+}
+
+fn renewal(offer: &Offer) -> Time {
+    offer.signed + offer.record.service.life / RENEWALS_PER_LIFE
+}

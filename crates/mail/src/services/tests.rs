@@ -1,0 +1,251 @@
+//! Records that no honest peer would send: forged, replayed, oversized and in floods.
+
+use core::time::Duration;
+
+use bytes::Bytes;
+use peerglass_core::{Acquaintances, Cx, Effect, Peer, Protocol, Rng, Time};
+use proptest::prelude::*;
+
+use super::directory::{OF_STRANGERS, PER_PROVIDER};
+use super::record::{Record, Status};
+use super::wire::{Advert, Decline, Notice, Prefix};
+use super::{Service, check_decoders};
+use crate::control::{Channel, Control};
+use crate::endpoint::Endpoint;
+use crate::keys::{Public, Secret};
+use crate::{Card, Command, Config, Mail};
+
+const GATEWAY: Public = Public::from_bytes([7; 32]);
+
+struct Caller {
+    endpoint: Endpoint,
+    config: Config,
+    now: Time,
+}
+
+impl Caller {
+    fn new() -> Self {
+        let mut caller = Self {
+            endpoint: Endpoint::new(Mail::new(&[0; 32], "caller")),
+            config: Config::default(),
+            now: Time::ZERO,
+        };
+        caller.run(Endpoint::start);
+        caller
+    }
+
+    fn run(&mut self, handler: impl FnOnce(&mut Endpoint, &mut Cx<'_, Endpoint>)) {
+        let (mut rng, mut sink) = (Rng::new(1), Vec::<Effect<Endpoint>>::new());
+        let peers = Acquaintances::derived(0);
+        let mut cx = Cx::new(self.now, Peer(0), &self.config, peers, &mut rng, &mut sink);
+        handler(&mut self.endpoint, &mut cx);
+    }
+
+    fn add(&mut self, secret: &Secret) {
+        let (card, is_friend) = (card(secret), false);
+        self.run(|it, cx| it.on_command(Command::Add { card, is_friend }.into(), cx));
+    }
+
+    fn hear_via(&mut self, gateway: Public, bytes: Bytes) {
+        self.run(|it, cx| it.learn_service(gateway, bytes, cx));
+    }
+
+    fn hear(&mut self, advert: &Advert) {
+        self.hear_via(GATEWAY, advert.encode());
+    }
+
+    fn live(&self, name: &str) -> Vec<Public> {
+        let live = self.endpoint.services.directory.live(name, self.now);
+        live.map(|entry| entry.record.provider).collect()
+    }
+
+    fn stored(&self) -> usize {
+        self.endpoint.services.directory.iter().count()
+    }
+
+    fn refused(&self, reason: &str) -> f64 {
+        let samples = self.endpoint.samples().into_iter();
+        let refused = samples.filter(|it| it.labels == [("reason", reason.to_owned())]);
+        refused.map(|sample| sample.value).sum()
+    }
+}
+
+fn secret(number: u32) -> Secret {
+    let mut seed = [1; 32];
+    seed[..4].copy_from_slice(&number.to_be_bytes());
+    Secret::new(&seed)
+}
+
+fn card(secret: &Secret) -> Card {
+    Card::sign(secret, (1, [5; 32]), "provider", &[])
+}
+
+fn service(name: &str) -> Service {
+    Service::new(name, "1.2.0").unwrap().public()
+}
+
+fn advert(secret: &Secret, service: &Service, counter: u64, status: Status) -> Advert {
+    Advert {
+        record: Record::sign(secret, service, (counter, 1), status),
+        age: Duration::ZERO,
+        card: None,
+    }
+}
+
+fn healthy(secret: &Secret, name: &str, counter: u64) -> Advert {
+    advert(secret, &service(name), counter, Status::Healthy)
+}
+
+#[test]
+fn a_replayed_record_neither_extends_a_life_nor_revives_a_service() {
+    let (mut caller, bob) = (Caller::new(), secret(1));
+    let first = healthy(&bob, "weather", 1);
+    caller.hear(&first);
+    caller.now = Time::from_secs(89);
+    caller.hear(&first);
+    assert_eq!(caller.live("weather"), [bob.public()]);
+    caller.now = Time::from_secs(90);
+    caller.hear(&first);
+    assert_eq!(caller.live("weather"), []);
+
+    let second = healthy(&bob, "weather", 2);
+    caller.hear(&second);
+    assert_eq!(caller.live("weather"), [bob.public()]);
+    caller.hear(&advert(&bob, &service("weather"), 3, Status::Withdrawn));
+    caller.hear(&second);
+    assert_eq!(caller.live("weather"), []);
+}
+
+#[test]
+fn a_forwarded_record_expires_when_the_original_does() {
+    let (mut gateway, mut caller) = (Caller::new(), Caller::new());
+    gateway.hear(&healthy(&secret(1), "weather", 1));
+    let passed = gateway.endpoint.forwardable_services(Time::from_secs(80));
+    caller.hear_via(GATEWAY, passed[0].3.clone());
+    caller.now = Time::from_secs(9);
+    assert_eq!(caller.live("weather").len(), 1);
+    caller.now = Time::from_secs(10);
+    assert_eq!(caller.live("weather"), []);
+    assert_eq!(
+        gateway.endpoint.forwardable_services(Time::from_secs(90)),
+        []
+    );
+}
+
+#[test]
+fn records_in_another_peers_name_are_refused() {
+    let (mut caller, bob, mallory) = (Caller::new(), secret(1), secret(2));
+    caller.add(&mallory);
+    let mut forged = healthy(&mallory, "weather", 1);
+    let mut signed = forged.record.signed.to_vec();
+    let own = mallory.public().to_bytes();
+    let at = signed.windows(32).position(|key| key == own).unwrap();
+    signed[at..at + 32].copy_from_slice(&bob.public().to_bytes());
+    forged.record.signed = signed.into();
+    caller.hear(&forged);
+
+    let mut with_wrong_card = healthy(&bob, "weather", 1);
+    with_wrong_card.card = Some(card(&mallory));
+    caller.hear(&with_wrong_card);
+
+    let control = Control {
+        from: mallory.public(),
+        path: None,
+        channel: Channel::Services,
+        body: Notice::Advert(healthy(&bob, "weather", 1).into()).encode(),
+    };
+    caller.run(|it, cx| it.on_services_control(control, cx));
+    assert_eq!((caller.stored(), caller.refused("forged")), (0, 3.0));
+}
+
+#[test]
+fn private_oversized_and_malformed_records_are_refused_with_a_reason() {
+    let (mut caller, bob) = (Caller::new(), secret(1));
+    let private = Service::new("weather", "1.0.0").unwrap();
+    let large = service("weather").metadata("notes", "x".repeat(400));
+    caller.hear(&advert(&bob, &private, 1, Status::Healthy));
+    caller.hear(&advert(&bob, &large, 1, Status::Healthy));
+    caller.hear_via(GATEWAY, Bytes::from_static(b"\x0a\x05no"));
+    let refused = ["private", "too_long", "malformed"].map(|reason| caller.refused(reason));
+    assert_eq!((caller.stored(), refused), (0, [1.0; 3]));
+}
+
+#[test]
+fn ten_thousand_records_of_strangers_push_out_only_their_own() {
+    let (mut caller, contact, stranger) = (Caller::new(), secret(0), secret(1));
+    caller.add(&contact);
+    caller.hear(&healthy(&contact, "weather", 1));
+    let other_gateway = Public::from_bytes([8; 32]);
+    caller.hear_via(other_gateway, healthy(&stranger, "weather", 1).encode());
+    for number in 2..10_002 {
+        caller.hear(&healthy(&secret(number), "weather", 1));
+    }
+    assert_eq!(caller.stored(), OF_STRANGERS + 1);
+    let live = caller.live("weather");
+    assert!(live.contains(&contact.public()) && live.contains(&stranger.public()));
+}
+
+#[test]
+fn one_provider_has_a_quota_and_its_evicted_records_cannot_be_replayed() {
+    let (mut caller, bob) = (Caller::new(), secret(1));
+    caller.add(&bob);
+    let numbered = |number: u64| healthy(&bob, &format!("s{number}"), number);
+    (1..=40).for_each(|number| caller.hear(&numbered(number)));
+    assert_eq!(
+        (caller.stored(), caller.refused("quota")),
+        (PER_PROVIDER, 8.0)
+    );
+    caller.now = Time::from_secs(100);
+    caller.hear(&numbered(41));
+    caller.hear(&numbered(1));
+    assert_eq!((caller.live("s41").len(), caller.live("s1").len()), (1, 0));
+    assert_eq!(caller.stored(), PER_PROVIDER);
+}
+
+#[test]
+fn the_records_of_removed_contacts_do_not_accumulate() {
+    let mut caller = Caller::new();
+    for provider in (1..50).map(secret) {
+        caller.add(&provider);
+        caller.hear(&healthy(&provider, "weather", 1));
+        caller.run(|it, cx| it.on_command(Command::Remove(provider.public()).into(), cx));
+    }
+    assert_eq!(caller.stored(), 1);
+}
+
+#[test]
+fn a_decline_needs_the_token_of_its_call() {
+    let decline = Decline::RateLimited(Some(Duration::from_millis(1_500)));
+    assert_eq!(Decline::decode(&decline.encode(7), 7), Some(decline));
+    assert_eq!(Decline::decode(&decline.encode(8), 7), None);
+}
+
+#[test]
+fn the_fuzz_target_reaches_every_decoder() {
+    let bob = secret(1);
+    let service = service("weather").metadata("region", "north");
+    let mut advert = advert(&bob, &service, 2, Status::Healthy);
+    advert.card = Some(card(&bob));
+    let (instance, token) = (1, 2);
+    let inputs = [
+        ("search", Notice::Search("weather".to_owned()).encode(), 1),
+        ("call", Prefix { instance, token }.join(b"Oslo"), 1),
+        // Whatever has 16 bytes is also a call.
+        ("decline", Decline::Busy.encode(1).into(), 2),
+        ("advert", Notice::Advert(advert.clone().into()).encode(), 2),
+    ];
+    for (name, bytes, decoders) in inputs {
+        assert_eq!(check_decoders(&bytes), decoders, "{name}");
+    }
+    assert!(check_decoders(&advert.record.encode_body()) >= 2);
+}
+
+proptest! {
+    #[test]
+    fn a_changed_bit_of_a_record_is_noticed(bit: usize) {
+        let mut signed = healthy(&secret(1), "weather", 1).record.signed.to_vec();
+        let bit = bit % (signed.len() * 8);
+        signed[bit / 8] ^= 1 << (bit % 8);
+        prop_assert!(Record::read(&signed).is_err());
+    }
+}
