@@ -39,7 +39,8 @@ pub(crate) struct Control {
 }
 
 impl Mail {
-    /// Sends a control item to a contact by the best path. False if there is none.
+    /// Sends a control item to a contact by the best path, with normal priority. False if there is
+    /// no path, or no room in the queue of a slow carrier.
     pub(crate) fn send_control(
         &mut self,
         to: Public,
@@ -50,21 +51,21 @@ impl Mail {
         let Some(path) = self.path_to(to, Wish::default(), cx) else {
             return false;
         };
-        self.post(to, vec![Item::Control { channel, body }], path, cx);
-        true
+        self.post_control(to, channel, body, path, Priority::Normal, cx)
     }
 
-    /// Sends a control item that carries another peer's traffic, which takes its turn with messages
-    /// of this priority. False if there is no path, or no room in the queue of a slow carrier.
-    pub(crate) fn send_control_as(
+    /// Sends a control item by `path`. False if the queue of a slow carrier has no room.
+    pub(crate) fn post_control(
         &mut self,
         to: Public,
         channel: Channel,
         body: Bytes,
-        _priority: Priority,
+        path: Path,
+        priority: Priority,
         cx: &mut Cx<'_, Self>,
     ) -> bool {
-        self.send_control(to, channel, body, cx)
+        let items = vec![Item::Control { channel, body }];
+        self.post_as(to, items, path, Some(priority), cx)
     }
 
     /// Removes and returns the control items that have arrived.

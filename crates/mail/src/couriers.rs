@@ -15,7 +15,6 @@ use crate::mail::Mail;
 use crate::parcel::{Id, Item, Kind, Parcel};
 use crate::paths::Path;
 use crate::people::{Person, Turn};
-use crate::receiving::transmit;
 use crate::seal::Sealer;
 use crate::talk::Strangers;
 
@@ -70,7 +69,7 @@ impl Mail {
         let reply = Parcel { card: None, items }.encode();
         let sealer = Sealer::new(&self.secret, card.sealing, self.pool.draw(cx.rng()));
         if let Some(sealed) = sealer.and_then(|mut sealer| sealer.seal(&reply)) {
-            transmit(sealed, path, cx);
+            self.transmit(sealed, path, cx);
         }
     }
 

@@ -26,6 +26,7 @@ use crate::headers::headers_of;
 pub use crate::headers::{Headers, Priority};
 use crate::keys::Public;
 use crate::mail::Mail;
+use crate::parcel::Parcel;
 use crate::services::Services;
 use crate::talk::Config;
 
@@ -64,6 +65,7 @@ impl Endpoint {
     #[must_use]
     pub fn samples(&self) -> Vec<Sample> {
         let mut samples = Vec::new();
+        self.mail.pacer.sample(&mut samples);
         self.services.sample(&mut samples);
         self.gateways.sample(&mut samples);
         self.credits.sample(&mut samples);
@@ -77,8 +79,14 @@ impl Endpoint {
         handler: impl FnOnce(&mut Mail, &mut Cx<'_, Mail>) -> R,
     ) -> R {
         let (result, effects) = collect(cx, |cx| handler(&mut self.mail, cx));
+        let effects = self.pace(effects, cx);
         self.carry_out(effects, cx);
         result
+    }
+
+    /// Tells the contacts who are near that this peer is closing. A driver calls this last.
+    pub fn leave(&mut self, cx: &mut Cx<'_, Self>) {
+        self.with_mail(cx, Mail::leave);
     }
 
     fn carry_out(&mut self, effects: Vec<Effect<Mail>>, cx: &mut Cx<'_, Self>) {
@@ -172,6 +180,7 @@ impl Protocol for Endpoint {
     fn on_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
         match timer {
             Timer::Mail(timer) => self.with_mail(cx, |mail, cx| mail.on_timer(timer, cx)),
+            Timer::Pacing(timer) => self.with_mail(cx, |mail, cx| mail.on_pacing_timer(timer, cx)),
             Timer::Dialling(timer) => self.on_dialling_timer(timer, cx),
             Timer::Services(timer) => self.on_services_timer(timer, cx),
             Timer::Gateways(timer) => self.on_gateways_timer(timer, cx),
@@ -186,7 +195,7 @@ impl Protocol for Endpoint {
                     self.with_mail(cx, |mail, cx| mail.execute(command, headers, cx));
                 }
             }
-            Command::Link(report) => self.with_mail(cx, |mail, cx| mail.on_link(report, cx)),
+            Command::Link(report) => self.with_mail(cx, |mail, _| mail.on_link(report)),
             Command::Request(tag, request) => self.on_request(tag, request, cx),
             Command::Abandon(tag) => self.abandon_for_services(tag, cx),
         }
@@ -203,10 +212,16 @@ impl Protocol for Endpoint {
     }
 }
 
+/// Decodes the plaintext of a parcel and encodes it again, for the fuzzer.
+#[must_use]
+pub fn recode_parcel(text: &[u8]) -> Option<Vec<u8>> {
+    Some(Parcel::decode(text).ok()?.encode())
+}
+
 /// Runs a handler of [`Mail`]. Its saves go to `cx`, and its effects are returned.
 ///
 /// [`Cx::child`] does not serve, because gateways have to see what the handler sends.
-fn collect<R>(
+pub(crate) fn collect<R>(
     cx: &mut Cx<'_, Endpoint>,
     handler: impl FnOnce(&mut Cx<'_, Mail>) -> R,
 ) -> (R, Vec<Effect<Mail>>) {

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use peerglass_core::Time;
 
 use crate::frame::{Frame, UNIT};
+use crate::headers::Priority;
 use crate::paths::Path;
 
 /// Units of the first round.
@@ -33,10 +34,31 @@ pub(crate) enum What {
     Live,
 }
 
+/// What a path's carrier and rate allow.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limits {
+    /// Maximum number of units in a frame, and in a round.
+    pub(crate) frame: usize,
+    pub(crate) round: usize,
+    /// How much later an acknowledgement may come, because frames take time. Zero without a rate.
+    pub(crate) slack: Duration,
+}
+
+impl Limits {
+    pub(crate) const fn fast(frame: usize) -> Self {
+        Self {
+            frame,
+            round: MOST,
+            slack: Duration::ZERO,
+        }
+    }
+}
+
 /// A sealed parcel that is on its way.
 #[derive(Clone, Debug)]
 pub(crate) struct Flight {
     pub(crate) what: What,
+    pub(crate) priority: Priority,
     sealed: Bytes,
     /// Its number on the wire.
     pub(crate) parcel: u64,
@@ -45,7 +67,15 @@ pub(crate) struct Flight {
     /// Units of the last round, the last of them, and when it left.
     round: usize,
     last: u32,
-    pub(crate) left: Time,
+    left: Time,
+    /// When the round's last frame left the queue of its carrier.
+    pub(crate) sent: Time,
+    /// How many of its frames wait in such a queue. Its timers stand still meanwhile.
+    queued: usize,
+    /// Whether [`Self::hedge`] is to be set when they have left.
+    is_hedge_paused: bool,
+    /// [`Limits::slack`] of the last round.
+    pub(crate) slack: Duration,
     /// When the next round is due, if it is clear that this one is over.
     pub(crate) again: Option<Time>,
     /// By which paths it went since then.
@@ -63,6 +93,7 @@ impl Flight {
         let units = sealed.len().div_ceil(UNIT) as u32;
         Self {
             what,
+            priority: Priority::Normal,
             sealed: sealed.into(),
             parcel,
             missing: (0..units).collect(),
@@ -70,6 +101,10 @@ impl Flight {
             round: 0,
             last: 0,
             left: Time::ZERO,
+            sent: Time::ZERO,
+            queued: 0,
+            is_hedge_paused: false,
+            slack: Duration::ZERO,
             again: None,
             paths: Vec::new(),
             hedge: None,
@@ -82,8 +117,14 @@ impl Flight {
         self.sealed.len()
     }
 
+    /// Returns the frames of the next round on a path with these limits.
+    pub(crate) fn round_within(&mut self, limits: Limits, now: Time) -> Vec<Frame> {
+        (self.window, self.slack) = (self.window.min(limits.round), limits.slack);
+        self.round(limits.frame, now)
+    }
+
     /// The frames of the next round, of so many units each at most.
-    pub(crate) fn round(&mut self, units: usize, now: Time) -> Vec<Frame> {
+    fn round(&mut self, units: usize, now: Time) -> Vec<Frame> {
         if self.missing.is_empty() {
             // All came, and nobody acknowledges it: the receiver had no room to put it together.
             self.missing = (0..self.len().div_ceil(UNIT) as u32).collect();
@@ -101,7 +142,7 @@ impl Flight {
         self.last = runs
             .last()
             .map_or(0, |(start, length)| *start + *length as u32 - 1);
-        (self.left, self.again) = (now, None);
+        (self.left, self.sent, self.again) = (now, now, None);
         let last = runs.len() - 1;
         let is_whole = last == 0 && runs[0].1 == self.len().div_ceil(UNIT);
         let frame = |(at, (unit, length)): (usize, (u32, usize))| {
@@ -141,7 +182,12 @@ impl Flight {
         }
         let took = now.since(self.left);
         let is_over = is_there(&self.last);
-        self.again = Some(if is_over { now } else { now + took.max(GRACE) });
+        let rest = if self.slack.is_zero() {
+            took
+        } else {
+            self.slack
+        };
+        self.again = Some(if is_over { now } else { now + rest.max(GRACE) });
         self.window = if came >= self.round {
             (self.window * 2).min(MOST)
         } else if came * 2 < self.round {
@@ -150,6 +196,29 @@ impl Flight {
             self.window
         };
         Some((came * UNIT, took))
+    }
+
+    /// Notes that one of its frames waits in a queue.
+    pub(crate) fn pause(&mut self) {
+        self.queued += 1;
+        self.is_hedge_paused |= self.hedge.take().is_some();
+    }
+
+    /// Notes that such a frame has left. Returns whether that has started the timers.
+    pub(crate) fn resume(&mut self, now: Time, timeout: Duration, hedge: Duration) -> bool {
+        self.queued = self.queued.saturating_sub(1);
+        if self.is_queued() || self.rests() {
+            return false;
+        }
+        if core::mem::take(&mut self.is_hedge_paused) && self.paths.len() == 1 {
+            self.hedge.get_or_insert(now + self.slack + hedge);
+        }
+        (self.sent, self.again, self.due) = (now, None, now + self.slack + timeout);
+        true
+    }
+
+    pub(crate) const fn is_queued(&self) -> bool {
+        self.queued > 0
     }
 
     /// The last round was lost, as far as anybody can tell.
@@ -172,6 +241,9 @@ impl Flight {
 
     /// When something is next to be done about it.
     pub(crate) fn next(&self) -> Time {
+        if self.is_queued() {
+            return self.hedge.unwrap_or(Time::MAX);
+        }
         let all = [self.hedge, self.again, Some(self.due)];
         all.into_iter().flatten().min().unwrap_or(self.due)
     }

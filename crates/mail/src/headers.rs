@@ -10,6 +10,14 @@ use crate::mail::Mail;
 use crate::parcel::Id;
 use crate::talk::Event;
 
+/// Content types that are encoded as their positions. The list is part of the wire format.
+const COMMON_TYPES: [&str; 4] = [
+    "text/plain",
+    "application/json",
+    "application/msgpack",
+    "application/protobuf",
+];
+
 /// The metadata of a message, request, answer or broadcast.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -47,7 +55,10 @@ impl Headers {
     pub(crate) fn put(&self, field: u32, out: &mut Vec<u8>) {
         let mut fields = Vec::new();
         if let Some(content_type) = &self.content_type {
-            put_bytes_field(&mut fields, 1, content_type.as_bytes());
+            match COMMON_TYPES.iter().position(|it| it == content_type) {
+                Some(number) => put_varint_field(&mut fields, 3, number as u64),
+                None => put_bytes_field(&mut fields, 1, content_type.as_bytes()),
+            }
         }
         match self.priority {
             Priority::Normal => {}
@@ -76,6 +87,11 @@ impl Headers {
                         2 => Priority::Bulk,
                         _ => Priority::Normal,
                     };
+                }
+                3 => {
+                    let number = usize::try_from(value.varint()?).ok();
+                    let common = number.and_then(|number| COMMON_TYPES.get(number));
+                    headers.content_type = common.map(|it| (*it).to_owned());
                 }
                 _ => {}
             }

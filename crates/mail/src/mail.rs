@@ -15,12 +15,12 @@ use crate::headers::Headers;
 use crate::inbox::Inbox;
 use crate::keys::{Pool, Public, Ring, Secret};
 use crate::outbox::{Draft, Outbox};
+use crate::pacing::Pacer;
 use crate::parcel::{Failure, Id, Item, Kind};
 use crate::paths::{Path, Wish};
 use crate::people::{Pace, People};
 use crate::requests::Requests;
 use crate::seal::Opener;
-use crate::sending::LARGE;
 use crate::talk::{self, Command, Config, Event, State, Timer, Unsent};
 
 /// The version of the saved state. A state without one has not recorded the ids of requests.
@@ -46,6 +46,7 @@ pub struct Mail {
     pub(crate) arriving: Arriving,
     pub(crate) opener: Opener,
     pub(crate) requests: Requests,
+    pub(crate) pacer: Pacer,
     /// Broadcasts that came.
     pub(crate) casts: VecDeque<Id>,
     /// Where the card was shown, and when.
@@ -104,6 +105,7 @@ impl Mail {
             arriving: Arriving::default(),
             opener: Opener::default(),
             requests: Requests::default(),
+            pacer: Pacer::default(),
             casts: VecDeque::new(),
             shown: VecDeque::new(),
             places: BTreeMap::new(),
@@ -246,7 +248,7 @@ impl Mail {
     /// Puts a message into the outbox, on disk, and into its receiver's line. It replaces a
     /// finished message with the same id.
     pub(crate) fn add_draft(&mut self, draft: Draft, cx: &mut Cx<'_, Self>) {
-        let (to, is_large) = (draft.to, draft.body.len() >= LARGE);
+        let (to, lane) = (draft.to, draft.lane());
         if let Some(finished) = self.outbox.find(to, draft.id) {
             self.outbox.forget(finished);
             cx.unsave((Outbox::ROW, finished));
@@ -254,8 +256,8 @@ impl Mail {
         let (number, row) = self.outbox.add(draft);
         cx.save((Outbox::ROW, number), row);
         if let Some(person) = self.people.get_mut(to) {
-            person.open.insert((is_large, number));
-            person.due.insert((is_large, number));
+            person.open.insert((lane, number));
+            person.due.insert((lane, number));
         }
         self.watch_ends(cx);
     }
@@ -339,36 +341,61 @@ impl Mail {
         headers: Headers,
         cx: &mut Cx<'_, Self>,
     ) {
-        let (now, announce) = (cx.now(), cx.config().announce);
-        let id = Id::draw(cx.rng());
-        let people = self.people.known.iter();
-        let near = people.filter(|(_, person)| person.is_near(now, announce));
-        let near = near.filter(|_| headers.oversize().is_none());
-        let mut reached = 0;
-        for who in near.map(|(who, _)| *who).collect::<Vec<_>>() {
+        let (id, mut reached) = (Id::draw(cx.rng()), 0);
+        let is_valid = headers.oversize().is_none();
+        for who in self.near(cx).into_iter().filter(|_| is_valid) {
             if let Some(path) = self.path_to(who, Wish::default(), cx) {
                 let (topic, body, headers) = (topic.clone(), body.clone(), headers.clone());
-                self.post(
-                    who,
-                    vec![Item::Cast {
-                        id,
-                        topic,
-                        body,
-                        headers,
-                    }],
-                    path,
-                    cx,
-                );
-                reached += 1;
+                let priority = Some(headers.priority);
+                let items = vec![Item::Cast {
+                    id,
+                    topic,
+                    body,
+                    headers,
+                }];
+                reached += usize::from(self.post_as(who, items, path, priority, cx));
             }
         }
         self.emit_with(Event::Told { tag, reached }, id, headers, cx);
     }
 
+    /// Treats the places of a carrier that are not among `kept` as lost: their links have closed.
+    fn lose_places(&mut self, carrier: u8, kept: &[Peer], cx: &mut Cx<'_, Self>) {
+        let mut closed = self.places.get(&carrier).cloned().unwrap_or_default();
+        closed.retain(|peer| !kept.contains(peer));
+        if !closed.is_empty() {
+            self.lose(
+                |path| path.carrier == carrier && closed.contains(&path.peer),
+                cx,
+            );
+        }
+    }
+
+    /// Tells the contacts who are near that this peer is closing.
+    pub(crate) fn leave(&mut self, cx: &mut Cx<'_, Self>) {
+        for who in self.near(cx) {
+            // An acknowledgement that came later would be a new sign of life.
+            self.send_acks(who, cx);
+            if let Some(path) = self.path_to(who, Wish::default(), cx) {
+                let edition = self.card.number;
+                self.post(who, vec![Item::Goodbye { edition }], path, cx);
+            }
+        }
+    }
+
+    fn near(&self, cx: &Cx<'_, Self>) -> Vec<Public> {
+        let people = self.people.known.iter();
+        let near = people.filter(|(_, person)| person.is_near(cx.now(), cx.config().announce));
+        near.map(|(who, _)| *who).collect()
+    }
+
     /// Executes a command. `headers` go with its body, if it has one.
     pub(crate) fn execute(&mut self, command: Command, headers: Headers, cx: &mut Cx<'_, Self>) {
         match command {
-            Command::Announce { carrier, at } => self.set_places(carrier, at, cx),
+            Command::Announce { carrier, at } => {
+                self.lose_places(carrier, &at, cx);
+                self.set_places(carrier, at, cx);
+            }
             Command::Hints(hints) if hints == self.hints => {}
             Command::Hints(hints) => {
                 self.hints = hints;
@@ -432,8 +459,7 @@ impl Mail {
     /// After a restart, what has not arrived is in line again.
     fn line_up(&mut self, cx: &mut Cx<'_, Self>) {
         let waiting = self.outbox.waiting();
-        let waiting =
-            waiting.map(|(number, draft)| (draft.to, (draft.body.len() >= LARGE, number)));
+        let waiting = waiting.map(|(number, draft)| (draft.to, (draft.lane(), number)));
         for (to, turn) in waiting.collect::<Vec<_>>() {
             if let Some(person) = self.people.get_mut(to) {
                 person.open.insert(turn);
@@ -493,7 +519,7 @@ impl Protocol for Mail {
     }
 
     fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
-        self.lose(peer, cx);
+        self.lose(|path| path.peer == peer, cx);
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
@@ -507,5 +533,6 @@ impl Protocol for Mail {
                 .for_each(|path| visit(path.peer));
         }
         self.arriving.peers(visit);
+        self.pacer.peers(visit);
     }
 }

@@ -23,6 +23,8 @@ use peerglass_core::{Saved, Time};
 use crate::headers::Headers;
 use crate::keys::Public;
 use crate::parcel::{Id, Kind, Refusal};
+use crate::people::Lane;
+use crate::sending::LARGE;
 use crate::talk::State;
 
 /// How long after its life a message is remembered.
@@ -230,6 +232,10 @@ impl Outbox {
 }
 
 impl Draft {
+    pub(crate) fn lane(&self) -> Lane {
+        (self.headers.priority, self.body.len() >= LARGE)
+    }
+
     fn save(&self) -> Vec<u8> {
         let mut out = Vec::new();
         put_bytes_field(&mut out, 1, &self.id.0);

@@ -178,6 +178,8 @@ pub(crate) enum Item {
     Later { id: Id },
     /// The sender has not added the receiver, and does not keep its card.
     NoContact,
+    /// The sender is closing. `edition` is the number of its card, which each start increases.
+    Goodbye { edition: u64 },
     /// Something for a layer above.
     Control { channel: Channel, body: Bytes },
 }
@@ -327,6 +329,10 @@ fn encode(item: &Item) -> Vec<u8> {
         }
         Item::Later { id } => put(6, id),
         Item::NoContact => put(7, &Id([0; 16])),
+        Item::Goodbye { edition } => {
+            put(9, &Id([0; 16]));
+            put_varint_field(&mut out, 3, *edition);
+        }
         Item::Control { channel, body } => {
             put(8, &Id([0; 16]));
             put_varint_field(&mut out, 3, *channel as u64);
@@ -427,6 +433,9 @@ fn decode(bytes: &[u8]) -> Result<Option<Item>, WireError> {
             let (channel, body) = (Channel::numbered(read.number), body());
             return Ok(channel.map(|channel| Item::Control { channel, body }));
         }
+        Some(9) => Item::Goodbye {
+            edition: read.number,
+        },
         _ => return Ok(None),
     }))
 }
@@ -483,6 +492,9 @@ mod tests {
             answer(Err(Failure::Restarted)),
             Item::Card(Card::sign(&Secret::new(&[1; 32]), (1, [5; 32]), text, &[])),
             Item::Later { id },
+            Item::Goodbye {
+                edition: millis.into(),
+            },
             Item::Cast {
                 id,
                 topic: topic.clone(),

@@ -59,6 +59,8 @@ pub struct Measured {
     /// It is not used before.
     rests_until: Time,
     rest: Duration,
+    /// Whether its link has closed or the contact has said goodbye, since it was last heard.
+    pub(crate) is_gone: bool,
 }
 
 impl Measured {
@@ -72,7 +74,13 @@ impl Measured {
             failures: 0,
             rests_until: Time::ZERO,
             rest: FIRST_REST,
+            is_gone: false,
         }
+    }
+
+    /// Returns whether the path is used only if there is no other.
+    fn rests(&self, now: Time) -> bool {
+        self.is_gone || self.rests_until > now
     }
 
     /// How long a message of so many bytes should take, in seconds.
@@ -140,6 +148,7 @@ impl Paths {
         self.learn(path);
         if let Some(known) = self.get(path) {
             known.heard = Some(now);
+            known.is_gone = false;
         }
     }
 
@@ -148,6 +157,7 @@ impl Paths {
         self.learn(path);
         if let Some(known) = self.get(path) {
             known.heard = Some(now);
+            known.is_gone = false;
             known.failures = 0;
             known.rests_until = Time::ZERO;
         }
@@ -189,8 +199,14 @@ impl Paths {
     pub(crate) fn lost(&mut self, path: Path, now: Time) {
         if let Some(known) = self.get(path) {
             known.failures = FAILURES;
+            known.is_gone = true;
         }
         self.failed(path, now);
+    }
+
+    /// Notes that the contact has said goodbye.
+    pub(crate) fn close(&mut self) {
+        self.known.iter_mut().for_each(|known| known.is_gone = true);
     }
 
     /// Whether what is private can go now.
@@ -217,7 +233,7 @@ impl Paths {
                 carrier.is_some_and(|carrier| carrier.is_private || !wish.is_private)
                     && known.heard.is_some()
                     && wish.except != Some(known.path)
-                    && (known.rests_until > now) == resting
+                    && known.rests(now) == resting
             };
             let cost = |known: &Measured| {
                 let expected = known.expected(wish.bytes, config);
@@ -243,7 +259,7 @@ impl Paths {
             .known
             .iter()
             .find(|known| Some(known.path) == self.chosen);
-        let current = current.filter(|known| known.rests_until <= now);
+        let current = current.filter(|known| !known.rests(now));
         let why = match current {
             None if self.chosen.is_some() => "the last one is gone",
             None => "it is the first",

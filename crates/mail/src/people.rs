@@ -8,6 +8,7 @@ use peerglass_core::{Cx, Saved, Time};
 
 use crate::card::Card;
 use crate::flight::Flight;
+use crate::headers::Priority;
 use crate::holding::Backoff;
 use crate::keys::Public;
 use crate::mail::Mail;
@@ -31,8 +32,11 @@ pub(crate) enum Pace {
     Live,
 }
 
-/// Messages in order: words before large bodies, then as they were said.
-pub(crate) type Turn = (bool, u64);
+/// A message's priority, and whether it is large. Messages keep their order within a lane.
+pub(crate) type Lane = (Priority, bool);
+
+/// A message's lane and number, which is the order in which messages are sent.
+pub(crate) type Turn = (Lane, u64);
 
 /// A contact.
 #[derive(Clone, Debug)]
@@ -69,6 +73,8 @@ pub(crate) struct Person {
     /// What is to be acknowledged, and by which path.
     pub(crate) acks: Vec<(Id, Option<Refusal>)>,
     pub(crate) ack_by: Option<Path>,
+    /// The shortest delay of a timer that is set for them.
+    pub(crate) ack_delay: Option<Duration>,
     /// Whether something was acknowledged before, and they have not heard of it.
     pub(crate) ack_again: bool,
     pub(crate) alarm: Option<Time>,
@@ -100,6 +106,7 @@ impl Person {
             flights: BTreeMap::new(),
             acks: Vec::new(),
             ack_by: None,
+            ack_delay: None,
             ack_again: false,
             alarm: None,
         }
@@ -142,10 +149,11 @@ impl Person {
         matches!(self.pace, Pace::Silent { .. })
     }
 
-    /// Whether they were heard of lately, as far as anybody can tell.
+    /// Returns whether the contact was heard lately, by a path that is not known to be gone.
     pub(crate) fn is_near(&self, now: Time, announce: Duration) -> bool {
         let is_late = |heard: Time| now > heard + announce * 3;
-        let mut heard = self.paths.iter().filter_map(|known| known.heard);
+        let open = self.paths.iter().filter(|known| !known.is_gone);
+        let mut heard = open.filter_map(|known| known.heard);
         !self.is_silent() && heard.any(|heard| !is_late(heard))
     }
 }

@@ -18,7 +18,8 @@ use crate::arriving::{Acks, Came};
 use crate::card::Card;
 use crate::control::Control;
 use crate::flight::{Flight, What};
-use crate::frame::{Frame, Message, units};
+use crate::frame::{Frame, Message};
+use crate::headers::Priority;
 use crate::keys::Public;
 use crate::mail::Mail;
 use crate::parcel::{Id, Item, Kind, Parcel, Refusal};
@@ -36,6 +37,11 @@ const PLACES: usize = 256;
 const CASTS: usize = 1_024;
 /// Acknowledgements in one parcel: they fit into one frame.
 const ACKS: usize = 20;
+/// How long the acknowledgement of a request or an answer waits for one in the other direction, to
+/// share its frame. No caller waits for such an acknowledgement.
+const ACK_DELAY: Duration = Duration::from_millis(2);
+/// At most this many acknowledgements share the frame of a body of at most this many bytes.
+const SHARED: (usize, usize) = (4, 512);
 
 /// Where a parcel comes from.
 #[derive(Clone, Copy, Debug)]
@@ -67,7 +73,7 @@ impl Mail {
                 asks,
             } => {
                 if let Some((who, acks)) = self.arriving.finished(path, parcel).cloned() {
-                    return self.acknowledge(who, &acks, true, Some(path), cx);
+                    return self.acknowledge(who, &acks, (true, Duration::ZERO), Some(path), cx);
                 }
                 match self.arriving.add(path, parcel, whole, unit, bytes) {
                     Came::Whole(sealed) => self.open(path, parcel, &sealed, cx),
@@ -196,7 +202,11 @@ impl Mail {
         self.people.get_mut(who)?.has_card |= origin.is_newest;
         self.alive(who, path, cx);
         let (mut acks, mut is_taken, mut is_again) = (Vec::new(), true, false);
+        let mut delay = ACK_DELAY;
         for item in parcel.items {
+            if matches!(item, Item::Letter { .. }) {
+                delay = Duration::ZERO;
+            }
             is_again |= matches!(item, Item::Letter { id, .. } if self.inbox.has(who, id));
             match self.take_item(origin, item, cx) {
                 Taken::Ack(id, refused) => acks.push((id, refused)),
@@ -204,7 +214,7 @@ impl Mail {
                 Taken::NotYet => is_taken = false,
             }
         }
-        self.acknowledge(who, &acks, is_again, path, cx);
+        self.acknowledge(who, &acks, (is_again, delay), path, cx);
         self.pump(who, cx);
         is_taken.then_some(acks)
     }
@@ -262,6 +272,14 @@ impl Mail {
                 }
                 Taken::Nothing
             }
+            Item::Goodbye { edition } => {
+                // A replay from before the sender's last start changes nothing.
+                let person = self.people.get_mut(who);
+                if let Some(person) = person.filter(|it| it.card.number <= edition) {
+                    person.paths.close();
+                }
+                Taken::Nothing
+            }
             Item::NoContact => {
                 if let Some(person) = self.people.get_mut(who) {
                     person.has_card = false;
@@ -315,7 +333,7 @@ impl Mail {
         &mut self,
         who: Public,
         acks: &[(Id, Option<Refusal>)],
-        is_again: bool,
+        (is_again, delay): (bool, Duration),
         path: Option<Path>,
         cx: &mut Cx<'_, Self>,
     ) {
@@ -325,12 +343,37 @@ impl Mail {
         if acks.is_empty() {
             return;
         }
-        if person.acks.is_empty() {
-            cx.wake_in(Duration::ZERO, Timer::Acks(who));
+        if person.ack_delay.is_none_or(|set| delay < set) {
+            person.ack_delay = Some(delay);
+            cx.wake_in(delay, Timer::Acks(who));
         }
         person.ack_by = path.or(person.ack_by);
         person.ack_again |= is_again;
         person.acks.extend(acks);
+    }
+
+    /// Returns the items of a parcel for `path`. A short request or answer takes the pending
+    /// acknowledgements along, so that a series of calls needs two frames for each.
+    pub(crate) fn with_acks(&mut self, who: Public, item: Item, path: Path) -> Vec<Item> {
+        let length = match &item {
+            Item::Ask { topic, body, .. } => topic.len() + body.len(),
+            Item::Answer {
+                answer: Ok(body), ..
+            } => body.len(),
+            _ => usize::MAX,
+        };
+        let mut items = Vec::new();
+        // In a queue, acknowledgements must not wait with the body.
+        if length <= SHARED.1
+            && !self.pacer.has_queue(path)
+            && let Some(person) = self.people.get_mut(who)
+            && (person.ack_by == Some(path) && !person.ack_again && person.acks.len() <= SHARED.0)
+        {
+            let acks = person.acks.drain(..);
+            items.extend(acks.map(|(id, refused)| Item::Ack { id, refused }));
+        }
+        items.push(item);
+        items
     }
 
     /// Acknowledges what has come, by the path that it came by. If that was in vain before, or a
@@ -341,6 +384,7 @@ impl Mail {
         };
         let acks = core::mem::take(&mut person.acks);
         let path = person.ack_by.take();
+        person.ack_delay = None;
         let is_again = core::mem::take(&mut person.ack_again);
         let is_here = person.is_here();
         for acks in acks.chunks(ACKS) {
@@ -361,7 +405,7 @@ impl Mail {
         }
     }
 
-    /// Sends something once, whatever comes of it.
+    /// Sends acknowledgements or other short notices once, ahead of all messages.
     pub(crate) fn post(
         &mut self,
         who: Public,
@@ -369,19 +413,39 @@ impl Mail {
         path: Path,
         cx: &mut Cx<'_, Self>,
     ) {
-        if let Some(sealed) = self.seal(who, items, cx) {
-            transmit(sealed, path, cx);
-        }
+        self.post_as(who, items, path, None, cx);
     }
-}
 
-/// Sends all frames of a parcel, once.
-pub(crate) fn transmit(sealed: Vec<u8>, path: Path, cx: &mut Cx<'_, Mail>) {
-    let carrier = cx.config().carrier(path.carrier);
-    let units = units(carrier.map_or(0, |carrier| carrier.frame));
-    let mut flight = Flight::new(What::Live, sealed, cx.rng().bits());
-    for frame in flight.whole(units) {
-        send(path, frame, cx);
+    /// Sends a parcel once. With a priority it takes its turn with messages, and false is returned if
+    /// the queue of a slow carrier has no room.
+    pub(crate) fn post_as(
+        &mut self,
+        who: Public,
+        items: Vec<Item>,
+        path: Path,
+        priority: Option<Priority>,
+        cx: &mut Cx<'_, Self>,
+    ) -> bool {
+        if priority.is_some_and(|priority| !self.pacer.has_room(path, priority)) {
+            return false;
+        }
+        let Some(sealed) = self.seal(who, items, cx) else {
+            return false;
+        };
+        let parcel = self.transmit(sealed, path, cx);
+        if let Some(priority) = priority {
+            self.pacer.label(path, parcel, priority);
+        }
+        true
+    }
+
+    /// Sends all frames of a parcel once, and returns its number.
+    pub(crate) fn transmit(&self, sealed: Vec<u8>, path: Path, cx: &mut Cx<'_, Self>) -> u64 {
+        let mut flight = Flight::new(What::Live, sealed, cx.rng().bits());
+        for frame in flight.whole(self.pacer.limits(path, cx.config()).frame) {
+            send(path, frame, cx);
+        }
+        flight.parcel
     }
 }
 

@@ -87,6 +87,12 @@ impl Requests {
         })
     }
 
+    /// Returns whether the request or answer with this id is still awaited.
+    pub(crate) fn is_open(&self, id: Id, now: Time) -> bool {
+        let served = self.answers.get(&id).and_then(|it| self.served.get(it));
+        self.asked.contains_key(&id) || served.is_some_and(|served| served.until > now)
+    }
+
     /// Something has left: it may run from now on.
     pub(crate) fn left(&mut self, id: Id, now: Time) {
         if let Some(asked) = self.asked.get_mut(&id) {

@@ -11,13 +11,17 @@
 //!             ▼                                        │
 //!   live: 20 messages at once, 2 large ones ───────────┘
 //! ```
+//!
+//! Each priority has these windows to itself, so an urgent message never waits for a slot that bulk
+//! traffic holds.
 
 use core::time::Duration;
 
-use peerglass_core::{Cx, Operation, Peer, Time};
+use peerglass_core::{Cx, Operation, Time};
 
 use crate::flight::{Flight, What};
-use crate::frame::{Frame, Message, units};
+use crate::frame::{Frame, Message};
+use crate::headers::Priority;
 use crate::holding::Backoff;
 use crate::keys::Public;
 use crate::mail::Mail;
@@ -47,10 +51,12 @@ impl Mail {
         {}
         let mut stuck = Vec::new();
         while let Some((id, what, item, wish)) = self.next_for(who, cx) {
+            let priority = item.headers().map(|headers| headers.priority);
             let path = self.path_to(who, wish, cx);
             // Without a path or a valid key nothing can leave; what is private may wait alone.
             let Some((path, sealed)) = path.and_then(|path| {
-                let sealed = self.seal(who, vec![item], cx);
+                let items = self.with_acks(who, item, path);
+                let sealed = self.seal(who, items, cx);
                 sealed.map(|sealed| (path, sealed))
             }) else {
                 stuck.push((id, what));
@@ -59,15 +65,12 @@ impl Mail {
                 }
                 break;
             };
-            let flight = Flight::new(what, sealed, cx.rng().bits());
+            let mut flight = Flight::new(what, sealed, cx.rng().bits());
+            flight.priority = priority.unwrap_or_default();
             if let Some(person) = self.people.get_mut(who) {
                 person.flights.insert(id, flight);
             }
             self.launch(who, id, path, cx);
-            match what {
-                What::Draft(number) => self.advance(number, State::Sent, cx),
-                What::Live => self.requests.left(id, cx.now()),
-            }
         }
         for (id, what) in stuck {
             self.put_back(who, id, what);
@@ -84,17 +87,15 @@ impl Mail {
         let has_private = person.paths.has_private(cx.now(), cx.config());
         let can_go = |flight: &Flight| has_private || !self.is_private(flight.what);
         let most = person.at_once();
-        let under_way = person
-            .flights
-            .values()
-            .filter(|flight| !flight.rests())
-            .count();
-        let mut resting = person
-            .flights
-            .iter()
-            .filter(|(_, flight)| flight.rests() && can_go(flight));
+        let mut under_way = [0; Priority::ALL.len()];
+        for flight in person.flights.values().filter(|flight| !flight.rests()) {
+            under_way[flight.priority as usize] += 1;
+        }
         let is_spare = |what| self.is_forward(what) && self.has_spare_slot(person);
-        let (id, _) = resting.find(|(_, flight)| under_way < most || is_spare(flight.what))?;
+        let has_slot = |it: &Flight| under_way[it.priority as usize] < most || is_spare(it.what);
+        let resting = person.flights.iter();
+        let resting = resting.filter(|(_, it)| it.rests() && can_go(it) && has_slot(it));
+        let (id, _) = resting.min_by_key(|(_, flight)| flight.priority)?;
         Some(*id)
     }
 
@@ -110,22 +111,7 @@ impl Mail {
                 return Some((id, What::Live, item, Wish::default()));
             }
         }
-        let drafts = person
-            .flights
-            .values()
-            .filter(|flight| flight.what != What::Live && !flight.rests());
-        let (words, large) = drafts.fold((0, 0), |(words, large), flight| {
-            if flight.len() < LARGE {
-                (words + 1, large)
-            } else {
-                (words, large + 1)
-            }
-        });
-        let is_free = |turn: &&Turn| match turn.0 {
-            false => words < most,
-            true => large < most.min(LARGE_AT_ONCE),
-        };
-        let first = person.due.first().filter(is_free).copied();
+        let first = Priority::ALL.into_iter().find_map(|it| person.next_due(it));
         let turn = first.or_else(|| self.spare_turn(who))?;
         self.people.get_mut(who)?.due.remove(&turn);
         let item = self.letter(who, turn, cx)?;
@@ -220,16 +206,16 @@ impl Mail {
         let Some(flight) = person.flights.get_mut(&id) else {
             return;
         };
-        let frame = config
-            .carrier(path.carrier)
-            .map_or(0, |carrier| carrier.frame);
-        let frames = flight.round(units(frame), now);
+        let frames = flight.round_within(self.pacer.limits(path, config), now);
         flight.hedge = flight.paths.is_empty().then_some(now + hedge);
         if !flight.paths.contains(&path) {
             flight.paths.push(path);
         }
         flight.due = now + patience;
-        person.unanswered.get_or_insert(now);
+        if !self.pacer.has_queue(path) {
+            person.unanswered.get_or_insert(now);
+            self.has_left(who, id, cx);
+        }
         cx.step(operation(), |step| {
             let carrier = config
                 .carrier(path.carrier)
@@ -240,6 +226,16 @@ impl Mail {
         });
         for frame in frames {
             send(path, frame, cx);
+        }
+    }
+
+    /// Notes that a frame of a flight has been handed to its carrier.
+    pub(crate) fn has_left(&mut self, who: Public, id: Id, cx: &mut Cx<'_, Self>) {
+        let flight = self.people.get(who).and_then(|it| it.flights.get(&id));
+        match flight.map(|flight| flight.what) {
+            Some(What::Draft(number)) => self.advance(number, State::Sent, cx),
+            Some(What::Live) => self.requests.left(id, cx.now()),
+            None => {}
         }
     }
 
@@ -323,7 +319,7 @@ impl Mail {
                 let rtt = flight.is_first && flight.paths.len() == 1;
                 person
                     .paths
-                    .answered(path, rtt.then(|| now.since(flight.left)));
+                    .answered(path, rtt.then(|| now.since(flight.sent)));
             }
             Some(flight)
         });
@@ -349,14 +345,15 @@ impl Mail {
             return;
         };
         let (to, id, kind, about) = (draft.to, draft.id, draft.kind, draft.about);
+        let priority = draft.headers.priority;
         if state.is_final()
             && let Some(person) = self.people.get_mut(to)
         {
             person.flights.remove(&id);
             person.backoff = Backoff::default();
             for is_large in [false, true] {
-                person.open.remove(&(is_large, number));
-                person.due.remove(&(is_large, number));
+                person.open.remove(&((priority, is_large), number));
+                person.due.remove(&((priority, is_large), number));
             }
         }
         match kind {
@@ -402,7 +399,7 @@ impl Mail {
         let Some(person) = self.people.get(who) else {
             return;
         };
-        let is_over = |flight: &Flight| flight.again.is_some_and(|again| again <= now);
+        let is_over = |it: &Flight| !it.is_queued() && it.again.is_some_and(|again| again <= now);
         let over = person.flights.iter().filter(|(_, flight)| is_over(flight));
         let over = over.filter_map(|(id, flight)| Some((*id, *flight.paths.first()?)));
         for (id, path) in over.collect::<Vec<_>>() {
@@ -418,7 +415,8 @@ impl Mail {
         };
         let mut late = Vec::new();
         for (id, flight) in &mut person.flights {
-            if flight.hedge.is_some_and(|hedge| hedge <= now) && flight.due > now {
+            let is_awaited = flight.due > now || flight.is_queued();
+            if flight.hedge.is_some_and(|hedge| hedge <= now) && is_awaited {
                 flight.hedge = None;
                 late.push((
                     *id,
@@ -457,7 +455,7 @@ impl Mail {
         };
         let (mut lost, mut failed) = (Vec::new(), Vec::new());
         for (id, flight) in &mut person.flights {
-            if flight.due <= now {
+            if flight.due <= now && !flight.is_queued() {
                 failed.append(&mut flight.paths);
                 flight.lose();
                 lost.push(*id);
@@ -508,7 +506,9 @@ impl Mail {
         };
         let patience = person.paths.iter().filter(|path| path.heard.is_some());
         let patience = patience
-            .map(|path| person.paths.patience(path.path, config))
+            .map(|it| {
+                person.paths.patience(it.path, config) + self.pacer.limits(it.path, config).slack
+            })
             .max();
         let patience = patience.unwrap_or_default() * SILENCE;
         if person.unanswered.is_none_or(|since| now < since + patience) {
@@ -529,13 +529,13 @@ impl Mail {
         true
     }
 
-    /// A carrier says that nobody is at an address: what is on its way there goes elsewhere.
-    pub(crate) fn lose(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
+    /// A carrier says that nobody is at some addresses: what is on its way there goes elsewhere.
+    pub(crate) fn lose(&mut self, is_lost: impl Fn(Path) -> bool, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let mut affected = Vec::new();
         for (who, person) in &mut self.people.known {
             let paths = person.paths.iter().map(|known| known.path);
-            let lost: Vec<Path> = paths.filter(|path| path.peer == peer).collect();
+            let lost: Vec<Path> = paths.filter(|path| is_lost(*path)).collect();
             for path in &lost {
                 person.paths.lost(*path, now);
             }
@@ -628,6 +628,26 @@ impl Person {
             Pace::Probing => 1,
             Pace::Live => AT_ONCE,
         }
+    }
+
+    /// Returns the next message of a priority, if its window has a free slot.
+    fn next_due(&self, priority: Priority) -> Option<Turn> {
+        let turn = *self.due.range(((priority, false), 0)..).next()?;
+        let ((_, is_large), _) = Some(turn).filter(|turn| turn.0.0 == priority)?;
+        let flights = self.flights.values().filter(|flight| {
+            let is_alike = flight.priority == priority && (flight.len() >= LARGE) == is_large;
+            is_alike && flight.what != What::Live && !flight.rests()
+        });
+        // On a slow link, a second large message could arrive minutes before the first.
+        let slots = |flight: &Flight| {
+            if is_large && !flight.slack.is_zero() {
+                LARGE_AT_ONCE
+            } else {
+                1
+            }
+        };
+        let window = if is_large { LARGE_AT_ONCE } else { AT_ONCE };
+        (flights.map(slots).sum::<usize>() < window.min(self.at_once())).then_some(turn)
     }
 
     /// Whether something waits for them.

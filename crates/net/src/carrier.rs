@@ -79,7 +79,7 @@ pub trait Carrier: Send {
 
     /// Returns whether the transport has room for another frame (back-pressure). While this is
     /// pending, frames wait above the transport, where priorities apply. The transport wakes `cx`
-    /// when it has room again.
+    /// when it has room again. After ten seconds without room, the waiting frames count as lost.
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let _ = cx;
         Poll::Ready(())

@@ -10,6 +10,8 @@
 //! milliseconds per write still sustains thousands of messages a second. The [`Runtime`] releases
 //! no effect before the state that it depends on is written.
 
+mod gauge;
+
 use std::collections::VecDeque;
 use std::future::{pending, poll_fn};
 use std::pin::pin;
@@ -18,6 +20,7 @@ use std::task::Poll;
 
 use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Save, Saved};
 use peerglass_mail::endpoint::{self, Endpoint, Event};
+use peerglass_mail::pacing::Report;
 use peerglass_mail::{Command, Config, Frame, Hint, Mail, Message, Path};
 use peerglass_record::{Cause, Described, DropCause, Journal, Recorder, What};
 use peerglass_store::{SavedError, SavedFile};
@@ -25,6 +28,7 @@ use peerglass_wired::Timers;
 use peerglass_wired::runtime::{Batch, Environment, Output, Runtime};
 use tokio::sync::{mpsc, oneshot};
 
+use self::gauge::Gauge;
 use crate::carrier::{Address, Carrier, Signal};
 use crate::clock::Clock;
 use crate::desk::{Call, Desk, Wanted};
@@ -44,6 +48,10 @@ pub type BoxedRecorder = Box<dyn Recorder + Send>;
 enum Input {
     Call(Call),
     Signal(u8, Signal),
+    /// A carrier's rate has changed, or it has room again.
+    Link(Report),
+    /// A carrier had no room for a frame.
+    Refused(Peer, Message),
     /// Time for a timer, perhaps.
     Due,
     /// A frame for this peer could not leave.
@@ -75,6 +83,8 @@ pub(crate) struct Driver {
     log: Journal<BoxedRecorder>,
     metrics: Metrics,
     failures: Failures,
+    /// One for each carrier.
+    gauges: Vec<Gauge>,
     /// What happened while effects took hold.
     waiting: VecDeque<Input>,
 }
@@ -90,6 +100,7 @@ impl Driver {
         let recorder = std::mem::replace(&mut parts.recorder, Box::new(peerglass_record::Off));
         let mut clock = Clock::new();
         Self {
+            gauges: vec![Gauge::default(); parts.carriers.len()],
             parts,
             steps: Steps::new(clock.now()),
             clock,
@@ -129,6 +140,9 @@ impl Driver {
                 is_over |= matches!(input, Input::End);
                 self.take(input, &mut batch);
             }
+            if is_over {
+                self.call(&mut batch, Cause::NONE, Endpoint::leave);
+            }
             self.carry_out(batch).await?;
         }
         // If the records cannot be written out, the recorder knows why.
@@ -156,8 +170,13 @@ impl Driver {
         let Parts {
             called, carriers, ..
         } = &mut self.parts;
+        let gauges = &mut self.gauges;
         poll_fn(|cx| {
             let mut inputs = Vec::new();
+            for ((number, carrier), gauge) in (0..).zip(carriers.iter_mut()).zip(&mut *gauges) {
+                let report = |report| inputs.push(Input::Link(report));
+                gauge.poll((number, carrier.as_mut()), cx, report);
+            }
             for _ in 0..AT_ONCE {
                 match called.poll_recv(cx) {
                     Poll::Ready(Some(Call::Stop)) | Poll::Ready(None) => {
@@ -221,6 +240,18 @@ impl Driver {
                 }
             },
             Input::Signal(carrier, signal) => self.signal(carrier, signal, batch),
+            Input::Link(report) => {
+                let command = endpoint::Command::Link(report);
+                let cause = self
+                    .log
+                    .note_traffic(self.clock.now(), ME, Cause::NONE, |words| {
+                        What::Command(words.describe(&command))
+                    });
+                self.call(batch, cause, |peer, cx| peer.on_command(command, cx));
+            }
+            Input::Refused(to, message) => {
+                self.call(batch, Cause::NONE, |peer, cx| peer.requeue(to, message, cx));
+            }
             Input::Due => self.wake(batch),
             Input::Unreachable(peer) => {
                 let what = |_: &mut _| What::Unreachable { peer };
@@ -379,7 +410,10 @@ impl Driver {
         }
         while let Some((output, cause)) = self.parts.runtime.next_output(&mut batch) {
             match output {
-                Output::Send(to, message) => self.send(to, &message, cause),
+                Output::Send(to, message) if self.has_room(message.carrier) => {
+                    self.send(to, &message, cause);
+                }
+                Output::Send(to, message) => self.waiting.push_back(Input::Refused(to, message)),
                 Output::Event(_, event) => self.tell(*event, cause),
                 Output::Step(at, mut told) => self.log.note_step(at, ME, cause, &mut told),
             }
@@ -392,6 +426,12 @@ impl Driver {
         self.log.note(self.clock.now(), ME, cause, what);
         self.metrics.count(&event);
         self.parts.desk.tell(event);
+    }
+
+    fn has_room(&mut self, carrier: u8) -> bool {
+        let at = usize::from(carrier);
+        let both = self.gauges.get_mut(at).zip(self.parts.carriers.get_mut(at));
+        both.is_none_or(|(gauge, link)| gauge.admits(link.as_mut()))
     }
 
     fn send(&mut self, to: Peer, message: &Message, cause: Cause) {

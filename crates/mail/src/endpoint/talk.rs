@@ -2,7 +2,7 @@
 
 use peerglass_core::{Describe, Fields};
 
-use crate::headers::Headers;
+use crate::headers::{Headers, Priority};
 use crate::{bundles, credits, detached, dialling, gateways, pacing, services};
 
 /// Matches replies to their request. The driver chooses it, and never repeats one.
@@ -80,6 +80,8 @@ pub enum Reply {
 pub enum Timer {
     /// Of the delivery layer.
     Mail(crate::Timer),
+    /// Of [`pacing`].
+    Pacing(pacing::Timer),
     /// Of [`dialling`].
     Dialling(dialling::Timer),
     /// Of [`services`].
@@ -166,9 +168,25 @@ impl Describe for Event {
 
     fn fields(&self, fields: &mut Fields) {
         match self {
-            Self::Mail(inner, _) => inner.fields(fields),
+            Self::Mail(inner, headers) => {
+                inner.fields(fields);
+                describe_headers(inner, headers, fields);
+            }
             Self::Reply(_, inner) => inner.fields(fields),
         }
+    }
+}
+
+/// Adds the id to events that have none of their own, and a priority other than the default.
+fn describe_headers(event: &crate::Event, headers: &Headers, fields: &mut Fields) {
+    use crate::Event::{Letter, Progress, Queued};
+
+    let has_id = matches!(event, Letter(_) | Progress { .. } | Queued { .. });
+    if let Some(id) = headers.id.filter(|_| !has_id) {
+        fields.add("id", id.to_string());
+    }
+    if headers.priority != Priority::Normal {
+        fields.add("priority", headers.priority.name());
     }
 }
 
@@ -224,6 +242,7 @@ impl Describe for Timer {
     fn name(&self) -> &'static str {
         match self {
             Self::Mail(inner) => inner.name(),
+            Self::Pacing(_) => "pacing",
             Self::Dialling(inner) => inner.name(),
             Self::Services(inner) => inner.name(),
             Self::Gateways(inner) => inner.name(),
@@ -234,6 +253,7 @@ impl Describe for Timer {
     fn fields(&self, fields: &mut Fields) {
         match self {
             Self::Mail(inner) => inner.fields(fields),
+            Self::Pacing(_) => {}
             Self::Dialling(inner) => inner.fields(fields),
             Self::Services(inner) => inner.fields(fields),
             Self::Gateways(inner) => inner.fields(fields),

@@ -1,0 +1,282 @@
+//! [`Queue`]: the order in which the frames for a slow carrier leave.
+//!
+//! Acknowledgements go first. Priorities share the rest by deficit round robin (Shreedhar and
+//! Varghese), and so do the peers within a priority. A flow sends while its deficit is positive and
+//! pays afterwards, as in FQ-CoDel. The quanta are smaller than a full frame, so that a flow that
+//! wakes up waits for at most one full frame of each other flow.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use peerglass_core::Peer;
+
+use crate::frame::Frame;
+use crate::headers::Priority;
+use crate::keys::Public;
+use crate::parcel::Id;
+use crate::paths::Path;
+
+/// The bytes that a flow of weight 1 may send in each turn.
+const QUANTUM: i64 = 128;
+
+/// A frame that waits.
+#[derive(Clone, Debug)]
+pub(super) struct Queued {
+    pub(super) path: Path,
+    pub(super) frame: Frame,
+    /// The encoded length in bytes.
+    pub(super) size: usize,
+    /// The receiver, id and parcel number of its flight. `None`: it is sent only once.
+    pub(super) flight: Option<(Public, Id, u64)>,
+}
+
+impl Queued {
+    pub(super) fn new(path: Path, frame: Frame) -> Self {
+        Self {
+            path,
+            size: frame.encode().len(),
+            frame,
+            flight: None,
+        }
+    }
+}
+
+/// The share of the carrier that a frame belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Class {
+    Ack,
+    Data(Priority),
+}
+
+/// The frames of one peer and priority wait in three lines, which take turns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Line {
+    /// Retransmitted short messages, for which later ones wait at the receiver.
+    Repeated,
+    Short,
+    Large,
+}
+
+/// The frames that wait for one carrier.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Queue {
+    acks: VecDeque<Queued>,
+    data: RoundRobin<Priority, RoundRobin<Peer, Lines>>,
+    frames: usize,
+    /// The bytes of frames that are sent only once. The others are bounded by their flights.
+    backlogs: BTreeMap<(Class, Peer), usize>,
+    backlog: usize,
+}
+
+impl Queue {
+    pub(super) const fn len(&self) -> usize {
+        self.frames
+    }
+
+    /// Returns the bytes that wait to be sent only once: in this class for `peer`, and in all.
+    pub(super) fn backlog(&self, class: Class, peer: Peer) -> (usize, usize) {
+        let theirs = self.backlogs.get(&(class, peer)).copied();
+        (theirs.unwrap_or_default(), self.backlog)
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Queued> {
+        let peers = self.data.queues().flat_map(RoundRobin::queues);
+        let lines = peers.flat_map(|lines| &lines.lines);
+        self.acks.iter().chain(lines.flatten())
+    }
+
+    pub(super) fn push(&mut self, class: Class, line: Line, queued: Queued) {
+        let peer = queued.path.peer;
+        self.frames += 1;
+        if queued.flight.is_none() {
+            *self.backlogs.entry((class, peer)).or_default() += queued.size;
+            self.backlog += queued.size;
+        }
+        match class {
+            Class::Ack => self.acks.push_back(queued),
+            Class::Data(priority) => {
+                self.data.queue(priority).queue(peer).lines[line as usize].push_back(queued);
+            }
+        }
+    }
+
+    /// Removes the next frame, and before it those of flights for which `is_needed` fails.
+    pub(super) fn pop(&mut self, is_needed: &mut dyn FnMut(&Queued) -> bool) -> Option<Queued> {
+        let mut keep = |queued: &Queued| {
+            let is_kept = queued.flight.is_none() || is_needed(queued);
+            self.frames -= 1;
+            is_kept
+        };
+        let (class, queued) = match self.acks.pop_front() {
+            Some(ack) => {
+                self.frames -= 1;
+                (Class::Ack, ack)
+            }
+            None => {
+                let (priority, queued) = self.data.pop(weight, |peers| {
+                    let (_, queued) = peers.pop(|_| 1, |lines| lines.pop(&mut keep))?;
+                    Some(queued)
+                })?;
+                (Class::Data(priority), queued)
+            }
+        };
+        let key = (class, queued.path.peer);
+        if let (None, Some(theirs)) = (queued.flight, self.backlogs.get_mut(&key)) {
+            *theirs -= queued.size;
+            self.backlog -= queued.size;
+            if *theirs == 0 {
+                self.backlogs.remove(&key);
+            }
+        }
+        Some(queued)
+    }
+}
+
+const fn weight(priority: Priority) -> i64 {
+    match priority {
+        Priority::Urgent => 8,
+        Priority::Normal => 4,
+        Priority::Bulk => 1,
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+struct Lines {
+    lines: [VecDeque<Queued>; 3],
+    turn: usize,
+}
+
+impl Lines {
+    fn pop(&mut self, keep: &mut impl FnMut(&Queued) -> bool) -> Option<Queued> {
+        for _ in 0..self.lines.len() {
+            self.turn = (self.turn + 1) % self.lines.len();
+            while let Some(queued) = self.lines[self.turn].pop_front() {
+                if keep(&queued) {
+                    return Some(queued);
+                }
+            }
+        }
+        None
+    }
+}
+
+/// Deficit round robin over flows with keys `K` and queues `Q`.
+#[derive(Clone, Debug)]
+struct RoundRobin<K, Q> {
+    flows: BTreeMap<K, (i64, Q)>,
+    order: VecDeque<K>,
+}
+
+impl<K, Q> Default for RoundRobin<K, Q> {
+    fn default() -> Self {
+        Self {
+            flows: BTreeMap::new(),
+            order: VecDeque::new(),
+        }
+    }
+}
+
+impl<K: Copy + Ord, Q: Default> RoundRobin<K, Q> {
+    /// Returns the queue of a flow. A new flow may send in its first turn.
+    fn queue(&mut self, key: K) -> &mut Q {
+        let (_, queue) = self.flows.entry(key).or_insert_with(|| {
+            self.order.push_back(key);
+            (1, Q::default())
+        });
+        queue
+    }
+
+    fn queues(&self) -> impl Iterator<Item = &Q> {
+        self.flows.values().map(|(_, queue)| queue)
+    }
+
+    /// Takes a frame from the flow whose turn it is. An empty flow is forgotten only when it has
+    /// paid, or one that sends a frame at a time would get more than its share.
+    fn pop(
+        &mut self,
+        weight: impl Fn(K) -> i64,
+        mut pop: impl FnMut(&mut Q) -> Option<Queued>,
+    ) -> Option<(K, Queued)> {
+        loop {
+            let key = *self.order.front()?;
+            let (deficit, queue) = self.flows.get_mut(&key)?;
+            if *deficit <= 0 {
+                *deficit += QUANTUM * weight(key);
+                self.order.rotate_left(1);
+            } else if let Some(queued) = pop(queue) {
+                *deficit -= queued.size as i64;
+                return Some((key, queued));
+            } else {
+                self.flows.remove(&key);
+                self.order.pop_front();
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn queued(peer: u32, size: usize) -> Queued {
+        let (carrier, peer) = (0, Peer(peer));
+        let frame = Frame::Got {
+            parcel: 0,
+            units: Vec::new(),
+        };
+        Queued {
+            size,
+            ..Queued::new(Path { carrier, peer }, frame)
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn busy_flows_share_bytes_by_weight_whatever_their_frame_sizes(
+            sizes in proptest::array::uniform4(300usize..1_100),
+        ) {
+            // Two peers share the normal priority.
+            let flows = [Priority::Urgent, Priority::Normal, Priority::Normal, Priority::Bulk];
+            let (mut queue, mut sent) = (Queue::default(), [0; 4]);
+            let push = |queue: &mut Queue, flow: usize| {
+                let class = Class::Data(flows[flow]);
+                queue.push(class, Line::Short, queued(flow as u32, sizes[flow]));
+            };
+            (0..4).for_each(|flow| push(&mut queue, flow));
+            while sent.iter().sum::<usize>() < 130_000 {
+                let flow = queue.pop(&mut |_| true).unwrap().path.peer.index();
+                sent[flow] += sizes[flow];
+                push(&mut queue, flow);
+            }
+            for (sent, share) in sent.into_iter().zip([80_000, 20_000, 20_000, 10_000]) {
+                prop_assert!(sent.abs_diff(share) < 3_000, "{sent} for {share}");
+            }
+        }
+
+        #[test]
+        fn each_needed_frame_leaves_once_and_acknowledgements_first(
+            frames in proptest::collection::vec((0usize..4, 0u32..3, 0usize..3, 0u8..3), 0..60),
+        ) {
+            let (mut queue, mut expected, mut acks) = (Queue::default(), Vec::new(), Vec::new());
+            for (size, (class, peer, line, fate)) in (1..).zip(frames) {
+                let class = Priority::ALL.get(class).map_or(Class::Ack, |it| Class::Data(*it));
+                let mut frame = queued(peer, size);
+                if class == Class::Ack {
+                    acks.push(size);
+                } else if fate > 0 {
+                    frame.flight = Some((Public::from_bytes([0; 32]), Id([0; 16]), fate.into()));
+                }
+                expected.extend((class == Class::Ack || fate < 2).then_some(size));
+                queue.push(class, [Line::Repeated, Line::Short, Line::Large][line], frame);
+            }
+            let mut is_needed = |queued: &Queued| queued.flight.is_some_and(|it| it.2 == 1);
+            let left = core::iter::from_fn(|| queue.pop(&mut is_needed));
+            let mut left: Vec<usize> = left.map(|queued| queued.size).collect();
+            prop_assert!(left.starts_with(&acks));
+            left.sort_unstable();
+            prop_assert_eq!(left, expected);
+            prop_assert_eq!((queue.len(), queue.backlog, queue.backlogs.len()), (0, 0, 0));
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! [`Gauge`]: turns a carrier's rate and back-pressure into reports for the endpoint's pacing.
+
+use std::task::{Context, Waker};
+
+use peerglass_mail::pacing::Report;
+
+use crate::carrier::Carrier;
+
+/// What the endpoint has been told about one carrier.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Gauge {
+    rate: Option<u64>,
+    /// Whether the carrier has ever refused a frame. The endpoint then sends one for each report.
+    is_metered: bool,
+    /// Whether the endpoint waits for such a report.
+    awaits_room: bool,
+}
+
+impl Gauge {
+    /// Reports what has changed at the carrier with this number.
+    pub(super) fn poll(
+        &mut self,
+        (carrier, link): (u8, &mut dyn Carrier),
+        cx: &mut Context<'_>,
+        mut report: impl FnMut(Report),
+    ) {
+        let rate = link.rate();
+        if rate != self.rate {
+            self.rate = rate;
+            report(Report::Rate { carrier, rate });
+        }
+        if self.awaits_room && link.poll_ready(cx).is_ready() {
+            self.awaits_room = false;
+            let has_room = true;
+            report(Report::Room { carrier, has_room });
+        }
+    }
+
+    /// Returns whether the carrier has room for a frame that the endpoint has released.
+    pub(super) fn admits(&mut self, link: &mut dyn Carrier) -> bool {
+        // If it has none, `poll` registers the driver's waker.
+        let cx = &mut Context::from_waker(Waker::noop());
+        let has_room = link.poll_ready(cx).is_ready();
+        self.is_metered |= !has_room;
+        self.awaits_room = self.is_metered;
+        has_room
+    }
+}
