@@ -54,7 +54,7 @@ impl Mail {
         cx: &mut Cx<'_, Self>,
     ) {
         if let Some(card) = &card
-            && cx.config().strangers == Strangers::Ask
+            && self.strangers(cx.config()) == Strangers::Ask
         {
             self.meet_stranger(card.clone(), !items.iter().all(is_forwarding), cx);
         }
@@ -82,7 +82,7 @@ impl Mail {
         body: &[u8],
         cx: &mut Cx<'_, Self>,
     ) -> Vec<Item> {
-        let is_visible = cx.config().strangers != Strangers::Ignore;
+        let is_visible = self.strangers(cx.config()) != Strangers::Ignore;
         let (origin, parcel) = match self.unseal_held(body) {
             Ok(opened) => opened,
             Err(why) => {

@@ -203,7 +203,6 @@ impl Protocol for Endpoint {
 
     fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         self.with_mail(cx, |mail, cx| mail.on_unreachable(peer, cx));
-        self.unreachable_for_dialling(peer, cx);
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {

@@ -19,9 +19,10 @@ use crate::pacing::Pacer;
 use crate::parcel::{Failure, Id, Item, Kind};
 use crate::paths::{Path, Wish};
 use crate::people::{Pace, People};
+use crate::presence::Presence;
 use crate::requests::Requests;
 use crate::seal::Opener;
-use crate::talk::{self, Command, Config, Event, State, Timer, Unsent};
+use crate::talk::{self, Command, Config, Event, State, Strangers, Timer, Unsent};
 
 /// The version of the saved state. A state without one has not recorded the ids of requests.
 const VERSION: (&str, [u8; 1]) = ("version", [1]);
@@ -47,6 +48,7 @@ pub struct Mail {
     pub(crate) opener: Opener,
     pub(crate) requests: Requests,
     pub(crate) pacer: Pacer,
+    pub(crate) presence: Presence,
     /// Broadcasts that came.
     pub(crate) casts: VecDeque<Id>,
     /// Where the card was shown, and when.
@@ -79,6 +81,18 @@ impl Mail {
         Self::with(secret, pool, ring, name.to_owned(), 0)
     }
 
+    /// Replaces the identity of a peer that has not started yet by an existing Ed25519 secret key.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_identity(self, secret: &[u8; 32]) -> Self {
+        Self::with(Secret::new(secret), self.pool, self.ring, self.name, 0)
+    }
+
+    /// Returns the policy for unknown peers, given the limit on contacts.
+    pub(crate) fn strangers(&self, config: &Config) -> Strangers {
+        self.presence.strangers(self.people.known.len(), config)
+    }
+
     fn secret_of(seed: &[u8; 32]) -> Secret {
         Secret::new(&Key::of(&[b"mail-seed-identity\0", &seed[..]].concat()).to_bytes())
     }
@@ -106,6 +120,7 @@ impl Mail {
             opener: Opener::default(),
             requests: Requests::default(),
             pacer: Pacer::default(),
+            presence: Presence::default(),
             casts: VecDeque::new(),
             shown: VecDeque::new(),
             places: BTreeMap::new(),
@@ -534,5 +549,6 @@ impl Protocol for Mail {
         }
         self.arriving.peers(visit);
         self.pacer.peers(visit);
+        self.presence.peers(visit);
     }
 }

@@ -99,7 +99,7 @@ impl Mail {
         if who == self.secret.public() {
             return self.meet_own_card(&card, path, cx);
         }
-        let strangers = cx.config().strangers;
+        let strangers = self.strangers(cx.config());
         let is_contact = self.people.get(who).is_some();
         if asks && (is_contact || strangers != Strangers::Ignore) {
             self.show_card(path, None, cx);
@@ -190,7 +190,7 @@ impl Mail {
         let card = parcel.card.filter(|card| card.key == who);
         let is_contact = self.people.get(who).is_some();
         match card {
-            Some(card) if is_contact || cx.config().strangers == Strangers::Welcome => {
+            Some(card) if is_contact || self.strangers(cx.config()) == Strangers::Welcome => {
                 self.add_person(card, None, cx);
             }
             None if is_contact => {}

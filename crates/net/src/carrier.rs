@@ -70,6 +70,18 @@ pub trait Carrier: Send {
         None
     }
 
+    /// Returns whether peers of this transport relay frames for each other without infrastructure.
+    /// The `mesh` mode uses only such transports.
+    fn is_mesh(&self) -> bool {
+        false
+    }
+
+    /// Limits the number of open connections. Called before the first `poll` if `max_peers` is set.
+    /// A transport without connections ignores it.
+    fn limit_connections(&mut self, max: usize) {
+        let _ = max;
+    }
+
     /// Returns how many bytes of frames a second the transport carries, for all addresses together.
     /// Frames are then handed over no faster, in the order of their priorities. `None`: the
     /// transport is fast, or its rate unknown. It is read again whenever the peer has work to do.

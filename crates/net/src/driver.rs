@@ -12,16 +12,16 @@
 
 mod gauge;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::future::{pending, poll_fn};
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 
 use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Save, Saved};
-use peerglass_mail::endpoint::{self, Endpoint, Event};
+use peerglass_mail::endpoint::{self, Endpoint, Event, Request, Tag};
 use peerglass_mail::pacing::Report;
-use peerglass_mail::{Command, Config, Frame, Hint, Mail, Message, Path};
+use peerglass_mail::{Command, Config, Frame, Hint, Mail, Message, Path, dialling};
 use peerglass_record::{Cause, Described, DropCause, Journal, Recorder, What};
 use peerglass_store::{SavedError, SavedFile};
 use peerglass_wired::Timers;
@@ -85,6 +85,8 @@ pub(crate) struct Driver {
     failures: Failures,
     /// One for each carrier.
     gauges: Vec<Gauge>,
+    /// The carriers that have reported that they are unavailable.
+    down: BTreeSet<u8>,
     /// What happened while effects took hold.
     waiting: VecDeque<Input>,
 }
@@ -108,6 +110,7 @@ impl Driver {
             log: Journal::new(recorder),
             metrics,
             failures: Failures::default(),
+            down: BTreeSet::new(),
             waiting: VecDeque::new(),
         }
     }
@@ -269,11 +272,20 @@ impl Driver {
         self.call(batch, cause, |mail, cx| mail.on_command(command, cx));
     }
 
+    /// Makes a request without a reply, under a tag that no caller has.
+    fn notify(&mut self, request: dialling::Request, batch: &mut Batch<Endpoint>) {
+        let request = Request::Dialling(request);
+        self.command(endpoint::Command::Request(Tag::MAX, request), batch);
+    }
+
     /// Something happens at a carrier.
     fn signal(&mut self, carrier: u8, signal: Signal, batch: &mut Batch<Endpoint>) {
         if !matches!(signal, Signal::Lost(_)) {
             let is_up = !matches!(signal, Signal::Down(_));
             self.metrics.is_up(carrier, is_up);
+            if is_up && self.down.remove(&carrier) {
+                self.notify(dialling::Request::CarrierStatus(carrier, None), batch);
+            }
         }
         match signal {
             Signal::Places(at) => {
@@ -307,7 +319,11 @@ impl Driver {
                 self.call(batch, cause, |mail, cx| mail.on_message(from, message, cx));
             }
             Signal::Lost(address) => self.lose(carrier, &address, batch),
-            Signal::Down(why) => self.note_fault("carrier", carrier, &why),
+            Signal::Down(why) => {
+                self.note_fault("carrier", carrier, &why);
+                self.down.insert(carrier);
+                self.notify(dialling::Request::CarrierStatus(carrier, Some(why)), batch);
+            }
         }
     }
 
@@ -325,6 +341,10 @@ impl Driver {
             if self.failures.insert(path, now, &failure) {
                 self.note_fault("dial", carrier, &failure.to_string());
             }
+            self.notify(
+                dialling::Request::DialFailed(path, failure.to_string()),
+                batch,
+            );
         }
         self.take(Input::Unreachable(peer), batch);
     }
