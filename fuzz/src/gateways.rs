@@ -1,3 +1,10 @@
-//! SKELETON.
+//! Gateways.
 
-pub(crate) fn route(_: &[u8]) {}
+use peerglass_mail::gateways::reencode;
+
+/// A hello, a page of routes, or a forwarded frame.
+pub(crate) fn route(bytes: &[u8]) {
+    if let Ok(written) = reencode(bytes) {
+        assert_eq!(reencode(&written).as_ref(), Ok(&written));
+    }
+}

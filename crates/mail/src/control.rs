@@ -10,7 +10,7 @@ use crate::headers::Priority;
 use crate::keys::Public;
 use crate::mail::Mail;
 use crate::parcel::Item;
-use crate::paths::{Path, Wish};
+use crate::paths::Path;
 
 /// The layer that a control item is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,10 +48,11 @@ impl Mail {
         body: Bytes,
         cx: &mut Cx<'_, Self>,
     ) -> bool {
-        let Some(path) = self.path_to(to, Wish::default(), cx) else {
+        let item = Item::Control { channel, body };
+        let Some(path) = self.path_for(to, &item, cx) else {
             return false;
         };
-        self.post_control(to, channel, body, path, Priority::Normal, cx)
+        self.post_as(to, vec![item], path, Some(Priority::Normal), cx)
     }
 
     /// Sends a control item by `path`. False if the queue of a slow carrier has no room.

@@ -20,8 +20,8 @@ pub use self::talk::{Command, Event, Reply, Request, Sample, Tag, Timer};
 use crate::control::{Channel, Control};
 use crate::credits::Credits;
 use crate::dialling::Dialling;
-use crate::frame::Message;
-use crate::gateways::Gateways;
+use crate::frame::{Frame, Message};
+use crate::gateways::{Gateways, Routed};
 use crate::headers::headers_of;
 pub use crate::headers::{Headers, Priority};
 use crate::keys::Public;
@@ -87,6 +87,7 @@ impl Endpoint {
     /// Tells the contacts who are near that this peer is closing. A driver calls this last.
     pub fn leave(&mut self, cx: &mut Cx<'_, Self>) {
         self.with_mail(cx, Mail::leave);
+        self.close_gateways(cx);
     }
 
     fn carry_out(&mut self, effects: Vec<Effect<Mail>>, cx: &mut Cx<'_, Self>) {
@@ -111,6 +112,7 @@ impl Endpoint {
         for who in reachable {
             self.on_reachable(who, cx);
         }
+        self.after_mail_for_gateways(cx);
     }
 
     /// Tells the layers that a silent contact has been heard.
@@ -146,7 +148,6 @@ impl Endpoint {
     fn start_layers(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {
         self.start_dialling(saved, cx);
         self.start_credits(saved, cx);
-        self.start_gateways(saved, cx);
         self.start_services(saved, cx);
     }
 }
@@ -173,7 +174,14 @@ impl Protocol for Endpoint {
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
         if let Some(message) = self.intercept_for_dialling(from, message, cx) {
+            let announced = match &message.frame {
+                Frame::Here { card, asks, .. } => Some((card.key, *asks)),
+                _ => None,
+            };
             self.with_mail(cx, |mail, cx| mail.on_message(from, message, cx));
+            if let Some((who, asks)) = announced {
+                self.heard_for_gateways(who, asks, cx);
+            }
         }
     }
 
@@ -203,10 +211,16 @@ impl Protocol for Endpoint {
 
     fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         self.with_mail(cx, |mail, cx| mail.on_unreachable(peer, cx));
+        self.unreachable_for_gateways(peer, cx);
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
-        self.mail.peers(visit);
+        self.mail.peers(&mut |peer| {
+            if !Routed::is_handle(peer) {
+                visit(peer);
+            }
+        });
+        self.gateways.peers(visit);
         self.dialling.peers(visit);
     }
 }

@@ -1,51 +1,159 @@
-//! SKELETON.
-#![allow(unused, reason = "SKELETON")]
+//! Gateways: live forwarding between peers that share no carrier.
+//!
+//! ```text
+//!   alice ──WebSocket── carol ──LAN── dave ──radio── bob        carol and dave are gateways
+//!     └──────────── a frame, encrypted for bob ───────┘
+//!     └─ control item ──┘ └─ control ──┘ └─ control ──┘         encrypted again for each hop
+//! ```
+//!
+//! A *client* is a contact that has asked to use a gateway. The gateway advertises its clients to
+//! each other, and forwards frames between them. Two gateways that are clients of each other also
+//! pass on each other's routes.
+//!
+//! Routing is path-vector, as in BGP (RFC 4271, section 3): an advertisement lists every hop, so a
+//! peer recognises loops, and a gateway can apply a policy. Frames are source-routed, so the sender
+//! decides which gateways it relies on, and replies retrace the route. To [`Mail`](crate::Mail), a
+//! route is one more path: retransmission, deduplication and acknowledgements stay end to end, and
+//! a gateway stores nothing.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `uplinks` | the client's side: keepalives, and the routes that it has learned |
+//! | `clients`, `adverts` | the gateway's side: its clients, and what it tells them |
+//! | `frames` | sending, forwarding and receiving frames |
+//! | `routed` | routes as paths of the delivery layer |
+//! | `policy` | allow lists between two networks |
+//! | `wire` | the control items |
 
-use peerglass_core::{Cx, Describe, Peer, Saved};
+mod adverts;
+mod clients;
+mod frames;
+mod policy;
+mod routed;
+#[cfg(test)]
+mod tests;
+mod uplinks;
+mod wire;
 
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use peerglass_core::{Cx, Describe, Fields, Operation, Peer};
+
+use self::clients::Gateway;
+pub use self::policy::{Allow, Federation, FederationError};
+pub(crate) use self::routed::{Routed, carrier, is_route, with_peer};
+use self::uplinks::Uplink;
+use self::wire::Packet;
+pub use self::wire::reencode;
 use crate::control::Control;
-use crate::endpoint::{Endpoint, Headers, Sample, Tag};
-use crate::frame::Message;
+use crate::endpoint::{self, Endpoint, Sample, Tag};
 use crate::keys::Public;
 
-/// SKELETON.
+/// The maximum number of gateways on a route.
+pub const MAX_HOPS: usize = 4;
+
+/// What the application asks for.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub enum Request {}
-
-impl Describe for Request {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
+pub enum Request {
+    /// Makes this peer a gateway, or replaces its policy. The reply is [`Reply::Started`].
+    Start(Option<Box<Federation>>),
+    /// Ends forwarding.
+    Stop,
+    /// Makes this peer a client of a contact.
+    Use(Public),
+    /// Ends the use of a gateway.
+    Leave(Public),
+    /// Asks for [`Reply::Routes`].
+    Routes,
 }
 
-/// SKELETON.
+/// The reply to a [`Request`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub enum Reply {}
-
-impl Describe for Reply {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
+pub enum Reply {
+    /// Whether the gateway has taken the policy. If not, nothing has changed.
+    Started(Result<(), FederationError>),
+    /// All routes that gateways advertise, by destination and then by cost.
+    Routes(Vec<Route>),
 }
 
-/// SKELETON.
+/// A route to a peer, as a gateway advertises it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Route {
+    /// The destination. It need not be a contact.
+    pub to: Public,
+    /// The gateways, the nearest first.
+    pub via: Vec<Public>,
+    /// The sum of the round-trip times that were measured on each link.
+    pub rtt: Duration,
+    /// Whether a link of the route is on a slow carrier.
+    pub is_slow: bool,
+    /// Whether an allow list applies.
+    pub is_filtered: bool,
+}
+
+/// The timers of gateways and their clients.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
-pub enum Timer {}
-
-impl Describe for Timer {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
+pub enum Timer {
+    /// A keepalive to this gateway is due, unless a timer with another number has been set since.
+    Hello(Public, u64),
+    /// Changes have been collected for the clients.
+    Advertise,
+    /// Silent clients are removed, and advertisements that were held back are sent.
+    Sweep,
 }
 
+/// The state of this layer.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Gateways {}
+pub(crate) struct Gateways {
+    /// `None`: this peer is not a gateway.
+    gateway: Option<Gateway>,
+    /// The gateways that this peer uses.
+    uplinks: BTreeMap<Public, Uplink>,
+    /// The number of contacts when routes were last matched with them.
+    contacts: usize,
+    is_advertise_due: bool,
+    is_sweep_due: bool,
+    forwarded_frames: u64,
+    forwarded_bytes: u64,
+    /// Frames that were not passed on, by reason.
+    dropped: BTreeMap<&'static str, u64>,
+}
 
 impl Gateways {
-    pub(crate) fn sample(&self, samples: &mut Vec<Sample>) {}
+    pub(crate) fn sample(&self, samples: &mut Vec<Sample>) {
+        if !self.uplinks.is_empty() {
+            let up = self.uplinks.values().filter(|link| link.is_up()).count();
+            let help = "Gateways in use that answer";
+            samples.push(Sample::gauge("gateways_up", help, up as f64));
+            let routes = self.uplinks.values().map(|link| link.adverts.len());
+            let help = "Routes that gateways advertise to this peer";
+            samples.push(Sample::gauge("routes", help, routes.sum::<usize>() as f64));
+        }
+        if let Some(gateway) = &self.gateway {
+            let (help, clients) = ("Peers that use this gateway", gateway.clients.len());
+            samples.push(Sample::gauge("gateway_clients", help, clients as f64));
+            let (help, frames) = ("Frames forwarded", self.forwarded_frames as f64);
+            samples.push(Sample::counter("gateway_frames", help, frames));
+            let (help, bytes) = ("Bytes forwarded", self.forwarded_bytes as f64);
+            samples.push(Sample::counter("gateway_bytes", help, bytes));
+        }
+        for (reason, count) in &self.dropped {
+            let help = "Routed frames that were dropped, by reason";
+            let sample = Sample::counter("gateway_dropped", help, *count as f64);
+            samples.push(sample.with("reason", *reason));
+        }
+    }
+
+    /// Visits the addresses of clients.
+    pub(crate) fn peers(&self, visit: &mut dyn FnMut(Peer)) {
+        let clients = self.gateway.iter().flat_map(|it| it.clients.values());
+        clients.for_each(|client| visit(client.path.peer));
+    }
 }
 
 impl Endpoint {
@@ -55,19 +163,118 @@ impl Endpoint {
         request: Request,
         cx: &mut Cx<'_, Self>,
     ) {
+        let reply = match request {
+            Request::Start(policy) => Reply::Started(self.start_gateway(policy, cx)),
+            Request::Stop => return self.stop_gateway(cx),
+            Request::Use(gateway) => return self.use_gateway(gateway, cx),
+            Request::Leave(gateway) => return self.leave_gateway(gateway, cx),
+            Request::Routes => Reply::Routes(self.gateways.routes()),
+        };
+        cx.emit(endpoint::Event::Reply(
+            tag,
+            endpoint::Reply::Gateways(reply),
+        ));
     }
 
-    pub(crate) fn start_gateways(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {}
-
-    pub(crate) fn on_gateways_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {}
-
-    pub(crate) fn on_gateways_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {}
-
-    /// Sends a frame of the delivery layer, through a gateway if its path is a route.
-    pub(crate) fn route(&mut self, to: Peer, message: Message, cx: &mut Cx<'_, Self>) {
-        cx.send(to, message);
+    pub(crate) fn on_gateways_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
+        match timer {
+            Timer::Hello(gateway, number) => self.keep_alive(gateway, number, cx),
+            Timer::Advertise => {
+                self.gateways.is_advertise_due = false;
+                self.advertise(cx);
+            }
+            Timer::Sweep => {
+                self.gateways.is_sweep_due = false;
+                self.sweep_clients(cx);
+            }
+        }
     }
 
-    /// Tells a gateway that [`Self::forwardable_services`] has changed.
-    pub(crate) fn services_changed(&mut self, cx: &mut Cx<'_, Self>) {}
+    pub(crate) fn on_gateways_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {
+        // A tunnel inside a route would escape the hop limit.
+        let Some(path) = control.path.filter(|path| !is_route(path.carrier)) else {
+            return;
+        };
+        let from = control.from;
+        match Packet::decode(&control.body) {
+            Ok(Packet::Hello(hello)) => self.on_hello(from, path, &hello, cx),
+            Ok(Packet::Update(update)) => self.on_update(from, path, update, cx),
+            Ok(Packet::Bye { session }) => {
+                self.on_client_bye(from, session, cx);
+                self.on_gateway_bye(from, session, cx);
+            }
+            Ok(Packet::Envelope(envelope)) => {
+                self.on_envelope(from, envelope, control.body.len(), cx);
+            }
+            Err(why) => cx.step(OPERATION, |step| {
+                let step = step.named("drop").with("who", from.short());
+                step.with("why", why.to_string())
+            }),
+        }
+    }
+
+    /// Tells clients and gateways that this peer is closing.
+    pub(crate) fn close_gateways(&mut self, cx: &mut Cx<'_, Self>) {
+        self.stop_gateway(cx);
+        while let Some(gateway) = self.gateways.uplinks.keys().next() {
+            self.leave_gateway(*gateway, cx);
+        }
+    }
+
+    /// Follows up on a call into the delivery layer.
+    pub(crate) fn after_mail_for_gateways(&mut self, cx: &mut Cx<'_, Self>) {
+        let contacts = self.mail.people.known.len();
+        if core::mem::replace(&mut self.gateways.contacts, contacts) != contacts {
+            self.remove_former_contacts(cx);
+            self.offer_routes(cx);
+        }
+    }
+}
+
+const OPERATION: Operation = Operation {
+    protocol: "gateways",
+    number: 0,
+};
+
+impl Describe for Request {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Start(_) => "start_gateway",
+            Self::Stop => "stop_gateway",
+            Self::Use(_) => "use_gateway",
+            Self::Leave(_) => "leave_gateway",
+            Self::Routes => "routes",
+        }
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        if let Self::Use(gateway) | Self::Leave(gateway) = self {
+            fields.add("who", gateway.short());
+        }
+    }
+}
+
+impl Describe for Reply {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Started(_) => "gateway_started",
+            Self::Routes(_) => "routes",
+        }
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        if let Self::Started(Err(why)) = self {
+            fields.add("why", why.to_string());
+        }
+    }
+}
+
+impl Describe for Timer {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Hello(..) => "gateway_hello",
+            Self::Advertise => "gateway_advertise",
+            Self::Sweep => "gateway_sweep",
+        }
+    }
 }

@@ -11,6 +11,7 @@ use crate::calendar::Calendar;
 use crate::card::{Card, Hint};
 use crate::control::Control;
 use crate::frame::Message;
+use crate::gateways::Routed;
 use crate::headers::Headers;
 use crate::inbox::Inbox;
 use crate::keys::{Pool, Public, Ring, Secret};
@@ -49,6 +50,7 @@ pub struct Mail {
     pub(crate) requests: Requests,
     pub(crate) pacer: Pacer,
     pub(crate) presence: Presence,
+    pub(crate) routed: Routed,
     /// Broadcasts that came.
     pub(crate) casts: VecDeque<Id>,
     /// Where the card was shown, and when.
@@ -121,6 +123,7 @@ impl Mail {
             requests: Requests::default(),
             pacer: Pacer::default(),
             presence: Presence::default(),
+            routed: Routed::default(),
             casts: VecDeque::new(),
             shown: VecDeque::new(),
             places: BTreeMap::new(),
@@ -359,16 +362,15 @@ impl Mail {
         let (id, mut reached) = (Id::draw(cx.rng()), 0);
         let is_valid = headers.oversize().is_none();
         for who in self.near(cx).into_iter().filter(|_| is_valid) {
-            if let Some(path) = self.path_to(who, Wish::default(), cx) {
-                let (topic, body, headers) = (topic.clone(), body.clone(), headers.clone());
+            let item = Item::Cast {
+                id,
+                topic: topic.clone(),
+                body: body.clone(),
+                headers: headers.clone(),
+            };
+            if let Some(path) = self.path_for(who, &item, cx) {
                 let priority = Some(headers.priority);
-                let items = vec![Item::Cast {
-                    id,
-                    topic,
-                    body,
-                    headers,
-                }];
-                reached += usize::from(self.post_as(who, items, path, priority, cx));
+                reached += usize::from(self.post_as(who, vec![item], path, priority, cx));
             }
         }
         self.emit_with(Event::Told { tag, reached }, id, headers, cx);

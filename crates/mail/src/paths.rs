@@ -101,6 +101,8 @@ pub(crate) struct Wish {
     pub(crate) is_private: bool,
     /// Not this one.
     pub(crate) except: Option<Path>,
+    /// Nor the paths whose bit is set, in the order of [`Paths::iter`].
+    pub(crate) barred: u64,
 }
 
 /// A change of the path that is used, for the records.
@@ -141,6 +143,11 @@ impl Paths {
             self.known.remove(last);
         }
         self.known.push(Measured::new(path));
+    }
+
+    /// Removes a path, such as a route that was withdrawn.
+    pub(crate) fn forget(&mut self, path: Path) {
+        self.known.retain(|known| known.path != path);
     }
 
     /// Somebody seems to be there.
@@ -239,14 +246,14 @@ impl Paths {
                 let expected = known.expected(wish.bytes, config);
                 (config.rank(known.path.carrier), expected)
             };
-            let all = self
-                .known
-                .iter()
+            let all = self.known.iter().enumerate();
+            let all = all
+                .filter_map(|(at, known)| (wish.barred >> at & 1 == 0).then_some(known))
                 .filter(fits)
                 .map(|known| (cost(known), *known));
             all.min_by(|((a, x), _), ((b, y), _)| a.cmp(b).then(x.total_cmp(y)))
         };
-        let is_special = wish.is_private || wish.except.is_some();
+        let is_special = wish.is_private || wish.except.is_some() || wish.barred != 0;
         let Some(((rank, expected), best)) = best(false) else {
             let ((_, _), last) = best(true).filter(|_| wish.except.is_none())?;
             return Some((last.path, None));

@@ -16,6 +16,7 @@ use peerglass_core::{Cx, Peer, Time};
 
 use crate::card::Card;
 use crate::frame::Frame;
+use crate::gateways::is_route;
 use crate::keys::Public;
 use crate::mail::Mail;
 use crate::paths::Path;
@@ -83,6 +84,10 @@ impl Mail {
         };
         let lately = cx.now() - cx.config().announce * 2;
         for path in person.addresses(cx.config()) {
+            // A gateway advertises its clients, which is cheaper than their announcements.
+            if is_route(path.carrier) {
+                continue;
+            }
             let places = self
                 .places
                 .get(&path.carrier)

@@ -19,6 +19,7 @@ use crate::card::Card;
 use crate::control::Control;
 use crate::flight::{Flight, What};
 use crate::frame::{Frame, Message};
+use crate::gateways::with_peer;
 use crate::headers::Priority;
 use crate::keys::Public;
 use crate::mail::Mail;
@@ -166,6 +167,13 @@ impl Mail {
         let Ok(parcel) = Parcel::decode(&opened.text) else {
             return drop_it(path, "what is in it makes no sense", cx);
         };
+        if !self.routed.admits(path, opened.from, &parcel) {
+            return drop_it(
+                path,
+                "its sender or topic is not what the gateway was told",
+                cx,
+            );
+        }
         let origin = Origin {
             who: opened.from,
             path: Some(path),
@@ -429,10 +437,12 @@ impl Mail {
         if priority.is_some_and(|priority| !self.pacer.has_room(path, priority)) {
             return false;
         }
+        let label = self.routed.label(path, &items);
         let Some(sealed) = self.seal(who, items, cx) else {
             return false;
         };
         let parcel = self.transmit(sealed, path, cx);
+        self.routed.posted(parcel, label);
         if let Some(priority) = priority {
             self.pacer.label(path, parcel, priority);
         }
@@ -459,7 +469,7 @@ enum Taken {
 /// Notes for whoever watches that something was not taken.
 fn drop_it(path: Path, why: &'static str, cx: &mut Cx<'_, Mail>) {
     cx.step(operation(), |step| {
-        let step = step.named("drop").with("peer", path.peer);
+        let step = with_peer(step.named("drop"), path);
         step.with("carrier", path.carrier).with("why", why)
     });
 }

@@ -21,6 +21,7 @@ use peerglass_core::{Cx, Operation, Time};
 
 use crate::flight::{Flight, What};
 use crate::frame::{Frame, Message};
+use crate::gateways::with_peer;
 use crate::headers::Priority;
 use crate::holding::Backoff;
 use crate::keys::Public;
@@ -50,17 +51,19 @@ impl Mail {
             && self.try_again(who, id, cx)
         {}
         let mut stuck = Vec::new();
-        while let Some((id, what, item, wish)) = self.next_for(who, cx) {
+        while let Some((id, what, item, mut wish)) = self.next_for(who, cx) {
             let priority = item.headers().map(|headers| headers.priority);
+            wish.barred = self.barred(who, &item);
             let path = self.path_to(who, wish, cx);
-            // Without a path or a valid key nothing can leave; what is private may wait alone.
+            // Without a path or a valid key nothing can leave. What only some paths may carry waits
+            // alone.
             let Some((path, sealed)) = path.and_then(|path| {
                 let items = self.with_acks(who, item, path);
                 let sealed = self.seal(who, items, cx);
                 sealed.map(|sealed| (path, sealed))
             }) else {
                 stuck.push((id, what));
-                if wish.is_private {
+                if wish.is_private || wish.barred != 0 {
                     continue;
                 }
                 break;
@@ -119,7 +122,7 @@ impl Mail {
         let wish = Wish {
             bytes: draft.body.len(),
             is_private: draft.is_private,
-            except: None,
+            ..Wish::default()
         };
         Some((draft.id, What::Draft(turn.1), item, wish))
     }
@@ -323,6 +326,9 @@ impl Mail {
             }
             Some(flight)
         });
+        if let Some((flight, path)) = flight.as_ref().zip(path) {
+            self.judge_routes(who, flight, path, now);
+        }
         if flight.is_some_and(|flight| flight.what == What::Live) {
             return;
         }
@@ -431,6 +437,7 @@ impl Mail {
                 bytes,
                 is_private: self.is_private(what),
                 except,
+                barred: self.barred_flight(who, id),
             };
             if let Some(path) = self.path_to(who, wish, cx) {
                 self.launch(who, id, path, cx);
@@ -488,11 +495,18 @@ impl Mail {
             bytes,
             is_private: self.is_private(what),
             except: None,
+            barred: self.barred_flight(who, id),
         };
         let path = self.path_to(who, wish, cx);
         if let Some(path) = path {
             self.launch(who, id, path, cx);
         } else if let Some(person) = self.people.get_mut(who) {
+            if wish.barred != 0 {
+                // As a flight that rests, it would hold up those that the routes do carry.
+                person.flights.remove(&id);
+                self.put_back(who, id, what);
+                return true;
+            }
             person.flights.entry(id).and_modify(Flight::rest);
         }
         path.is_some()
@@ -605,9 +619,7 @@ fn tell(who: Public, change: &Change, cx: &mut Cx<'_, Mail>) {
     cx.step(operation(), |step| {
         let to = &change.to;
         let step = step.named("path").with("who", who.short());
-        let step = step
-            .with("peer", to.path.peer)
-            .with("carrier", name(to.path));
+        let step = with_peer(step, to.path).with("carrier", name(to.path));
         let step = step.with("why", change.why).with("success", to.success);
         let step = match change.from {
             Some(from) => step.with("before", name(from)),

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use peerglass_core::{Describe, Fields, Peer};
 
 use crate::card::{Card, Hint};
+use crate::gateways;
 use crate::keys::Public;
 use crate::parcel::{Id, Refusal};
 use crate::paths::{Measured, Path};
@@ -86,10 +87,10 @@ impl fmt::Debug for Config {
 }
 
 impl Config {
-    /// The carrier with this number.
+    /// The carrier with this number. Number 255 stands for routes through gateways.
     #[must_use]
     pub fn carrier(&self, number: u8) -> Option<&Carrier> {
-        self.carriers.get(usize::from(number))
+        gateways::carrier(number).or_else(|| self.carriers.get(usize::from(number)))
     }
 
     /// Returns the life of a message whose sender has asked for `life`.
@@ -110,7 +111,8 @@ impl Config {
 
     /// Of two carriers, the one with the lower rank is taken, however fast the other is.
     pub(crate) fn rank(&self, number: u8) -> (u8, Option<Tier>) {
-        let place = if self.is_ordered { number } else { 0 };
+        let is_placed = self.is_ordered || gateways::is_route(number);
+        let place = if is_placed { number } else { 0 };
         (place, self.carrier(number).map(|carrier| carrier.tier))
     }
 }

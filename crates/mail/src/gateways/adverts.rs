@@ -1,0 +1,135 @@
+//! Which routes a gateway advertises to a client, and what they cost.
+//!
+//! The cost of a route is the sum of the round-trip times of its links. For each destination a
+//! client gets up to three routes: the cheapest; the shortest, which another gateway can extend
+//! furthest within the hop limit; and the cheapest by another neighbour, so that the client can
+//! avoid a gateway further on that drops frames.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::MAX_HOPS;
+use super::clients::Gateway;
+use super::uplinks::Uplink;
+use super::wire::Advert;
+use crate::keys::Public;
+use crate::mail::Mail;
+use crate::paths::Path;
+use crate::talk::{Config, Tier};
+
+/// The maximum number of routes that a client takes from one gateway.
+pub(super) const MAX_ROUTES: usize = 2_048;
+/// The rate that is assumed of a slow carrier that reports none, in bytes a second.
+const SLOW_RATE: u64 = 1_000;
+
+/// Routes by their hops.
+pub(super) type Table = BTreeMap<Vec<Public>, Advert>;
+
+impl Advert {
+    /// Returns the properties of this link followed by `rest`.
+    pub(super) fn then(&self, rest: &Self) -> Self {
+        Self {
+            rtt: self.rtt + rest.rtt,
+            rate: self.rate.into_iter().chain(rest.rate).min(),
+            is_slow: self.is_slow || rest.is_slow,
+            filter: rest.filter.clone(),
+        }
+    }
+}
+
+/// Returns what is known of a link before it is measured.
+pub(super) fn link(mail: &Mail, path: Path, config: &Config) -> Advert {
+    let carrier = config.carrier(path.carrier);
+    Advert {
+        rtt: carrier.map(|carrier| carrier.typical).unwrap_or_default(),
+        rate: mail.rate(path.carrier),
+        is_slow: carrier.is_some_and(|carrier| carrier.tier == Tier::Slow),
+        filter: None,
+    }
+}
+
+/// Returns the rate that maintenance traffic on a link is measured against.
+pub(super) fn limit(link: &Advert) -> Option<u64> {
+    let rate = link.rate.or(link.is_slow.then_some(SLOW_RATE));
+    rate.map(|rate| rate.max(1))
+}
+
+/// Returns the cost of a link after a measurement. Jitter must not cause advertisements, so it
+/// changes only by more than a quarter and 20 ms. No link is free, so that each hop counts.
+pub(super) fn steady(old: Option<Duration>, measured: Duration) -> Duration {
+    let is_close = |old: &Duration| {
+        let tolerance = (*old / 4).max(Duration::from_millis(20));
+        old.abs_diff(measured) <= tolerance
+    };
+    let rounded = Duration::from_millis(measured.as_millis().max(1) as u64);
+    old.filter(is_close).unwrap_or(rounded)
+}
+
+/// Returns whether a route, given in pieces, visits no peer twice.
+pub(super) fn is_simple(pieces: &[&[Public]]) -> bool {
+    let hops = pieces.iter().flat_map(|piece| piece.iter());
+    let mut numbered = hops.clone().enumerate();
+    numbered.all(|(at, hop)| hops.clone().take(at).all(|earlier| earlier != hop))
+}
+
+/// All routes that a gateway can forward on, by destination, the cheapest first.
+pub(super) struct Candidates(BTreeMap<Public, Vec<(Vec<Public>, Advert)>>);
+
+impl Candidates {
+    pub(super) fn new(gateway: &Gateway, uplinks: &BTreeMap<Public, Uplink>) -> Self {
+        let mut all = BTreeMap::<Public, Vec<_>>::new();
+        for (key, client) in &gateway.clients {
+            let direct = (vec![*key], client.link.clone());
+            // A neighbour forwards for this gateway only if each is the other's client.
+            let further = uplinks.get(key).into_iter().flat_map(|it| it.routes(*key));
+            let further = further.filter(|(hops, _)| hops.len() <= MAX_HOPS);
+            for route in further.chain([direct]) {
+                let to = route.0[route.0.len() - 1];
+                all.entry(to).or_default().push(route);
+            }
+        }
+        for routes in all.values_mut() {
+            routes.sort_by_cached_key(|(hops, advert)| (advert.rtt, hops.len()));
+        }
+        Self(all)
+    }
+
+    /// Returns the table for a client. `is_gateway`: it also forwards for other senders.
+    pub(super) fn table(&self, gateway: &Gateway, client: Public, is_gateway: bool) -> Table {
+        let mut choices = [const { Vec::new() }; 3];
+        for (to, routes) in &self.0 {
+            let allowed = |(hops, advert): &(Vec<Public>, Advert)| {
+                let mut advert = advert.clone();
+                if let Some((policy, is_inside)) = gateway.border(client, hops[0]) {
+                    let allow = policy.leaving(is_inside);
+                    let filter = match &advert.filter {
+                        Some(further) => allow.filter.and(further),
+                        None => allow.filter.clone(),
+                    };
+                    let sender = (!is_gateway).then_some(client);
+                    if !allow.links(sender, *to) || filter.is_empty() {
+                        return None;
+                    }
+                    advert.filter = Some(Arc::new(filter));
+                }
+                (!hops.contains(&client)).then(|| (hops.clone(), advert))
+            };
+            let routes: Vec<_> = routes.iter().filter_map(allowed).collect();
+            let cheapest = routes.first();
+            let shortest = routes.iter().min_by_key(|(hops, _)| hops.len());
+            let other = routes.iter().find(|(hops, _)| hops[0] != routes[0].0[0]);
+            for (list, choice) in choices.iter_mut().zip([shortest, cheapest, other]) {
+                list.extend(choice.cloned());
+            }
+        }
+        // In a full table, one route to each peer matters more than a second route to any.
+        let mut table = Table::new();
+        for (hops, advert) in choices.into_iter().flatten() {
+            if table.len() < MAX_ROUTES {
+                table.insert(hops, advert);
+            }
+        }
+        table
+    }
+}

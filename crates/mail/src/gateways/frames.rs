@@ -1,0 +1,190 @@
+//! Frames on routes: at their sender, at each gateway, and at their receiver.
+//!
+//! A peer takes frames of other senders only from gateways that it uses. A gateway forwards only
+//! between its clients. Each hop moves one key from `ahead` to `behind`, so no frame can circle.
+
+use peerglass_core::{Cx, Peer, Protocol};
+
+use super::OPERATION;
+use super::adverts::is_simple;
+use super::policy::Label;
+use super::routed::is_route;
+use super::wire::{Envelope, Packet};
+use crate::control::Channel;
+use crate::credits::FORWARDED;
+use crate::endpoint::{Endpoint, Priority};
+use crate::frame::{Frame, Message, UNIT, units};
+use crate::keys::Public;
+use crate::paths::Path;
+
+impl Endpoint {
+    /// Sends a frame of the delivery layer, through a gateway if its path is a route.
+    pub(crate) fn route(&mut self, to: Peer, message: Message, cx: &mut Cx<'_, Self>) {
+        if !is_route(message.carrier) {
+            return cx.send(to, message);
+        }
+        let Some(known) = self.mail.routed.known.get(&to) else {
+            return;
+        };
+        let label = known.is_labelled.then(|| match message.frame {
+            Frame::Part { parcel, .. } => self.mail.label(known.destination(), parcel),
+            Frame::Here { .. } | Frame::Got { .. } => Label::Protocol,
+        });
+        let gateway = known.hops[0];
+        let envelope = Envelope {
+            behind: Vec::new(),
+            ahead: known.hops[1..].to_vec(),
+            label,
+            frame: message.frame,
+        };
+        if let Some(path) = self.with_mail(cx, |mail, cx| mail.direct_path(gateway, cx)) {
+            self.send_envelope(gateway, path, envelope, cx);
+        }
+    }
+
+    /// Handles an envelope of `bytes` bytes from a neighbour.
+    pub(super) fn on_envelope(
+        &mut self,
+        from: Public,
+        mut envelope: Envelope,
+        bytes: usize,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let is_relayed = !envelope.behind.is_empty();
+        envelope.behind.push(from);
+        let outcome = if is_relayed && !self.gateways.uplinks.contains_key(&from) {
+            Err("unknown_gateway")
+        } else if !is_simple(&[&envelope.behind, &[self.mail.card.key], &envelope.ahead]) {
+            Err("loop")
+        } else if !envelope.ahead.is_empty() {
+            self.forward(from, envelope, bytes as u64, cx)
+        } else if is_relayed {
+            self.deliver(envelope, cx)
+        } else {
+            Err("no_route")
+        };
+        if let Err(reason) = outcome {
+            *self.gateways.dropped.entry(reason).or_default() += 1;
+            cx.step(OPERATION, |step| {
+                let step = step.named("drop").with("who", from.short());
+                step.with("why", reason)
+            });
+        }
+    }
+
+    fn forward(
+        &mut self,
+        from: Public,
+        mut envelope: Envelope,
+        bytes: u64,
+        cx: &mut Cx<'_, Self>,
+    ) -> Result<(), &'static str> {
+        let gateway = self.gateways.gateway.as_ref();
+        let gateway = gateway.filter(|gateway| gateway.clients.contains_key(&from));
+        let gateway = gateway.ok_or("unknown_client")?;
+        let ends = (envelope.behind[0], envelope.ahead[envelope.ahead.len() - 1]);
+        let next = envelope.ahead.remove(0);
+        let path = gateway.clients.get(&next).ok_or("no_route")?.path;
+        if let Some((policy, is_inside)) = gateway.border(from, next)
+            && !policy.passes(is_inside, ends, envelope.label.as_ref())
+        {
+            return Err("policy");
+        }
+        // The neighbour pays, because it alone is authenticated here.
+        let charged = self.charge(from, FORWARDED, bytes, cx);
+        charged.map_err(|_| "credits")?;
+        if !self.send_envelope(next, path, envelope, cx) {
+            return Err("queue_full");
+        }
+        self.gateways.forwarded_frames += 1;
+        self.gateways.forwarded_bytes += bytes;
+        Ok(())
+    }
+
+    /// Hands a frame that has reached its destination to the delivery layer.
+    fn deliver(&mut self, envelope: Envelope, cx: &mut Cx<'_, Self>) -> Result<(), &'static str> {
+        let (mut hops, label, frame) = (envelope.behind, envelope.label, envelope.frame);
+        if let Frame::Here { card, .. } = &frame
+            && ![hops[0], self.mail.card.key].contains(&card.key)
+        {
+            return Err("wrong_sender");
+        }
+        hops.reverse();
+        self.with_mail(cx, |mail, cx| {
+            let Path { carrier, peer } = mail.return_path(&hops, label.is_some(), cx);
+            mail.routed.arriving = label;
+            mail.on_message(peer, Message { carrier, frame }, cx);
+            mail.routed.arriving = None;
+        });
+        Ok(())
+    }
+
+    /// Sends an envelope over one link. Returns whether all of it was queued.
+    ///
+    /// A part that is too large for the link's carrier becomes several parts. The receiver then
+    /// reports which of them are missing, and one lost frame does not cost the whole part.
+    fn send_envelope(
+        &mut self,
+        to: Public,
+        path: Path,
+        envelope: Envelope,
+        cx: &mut Cx<'_, Self>,
+    ) -> bool {
+        let size = cx.config().carrier(path.carrier).map_or(0, |it| it.frame);
+        // One unit is left for the envelope and its encryption.
+        let frames = split(&envelope.frame, (units(size) - 1).max(1));
+        frames.into_iter().all(|frame| {
+            let packet = Packet::Envelope(Envelope {
+                behind: envelope.behind.clone(),
+                ahead: envelope.ahead.clone(),
+                label: envelope.label.clone(),
+                frame,
+            });
+            self.send_packet(to, path, &packet, cx)
+        })
+    }
+
+    /// Sends a packet to a neighbour. Returns whether it was queued.
+    pub(super) fn send_packet(
+        &mut self,
+        to: Public,
+        path: Path,
+        packet: &Packet,
+        cx: &mut Cx<'_, Self>,
+    ) -> bool {
+        // A busy link must not look dead.
+        let priority = match packet {
+            Packet::Envelope(_) => Priority::Normal,
+            _ => Priority::Urgent,
+        };
+        let body = packet.encode().into();
+        self.with_mail(cx, |mail, cx| {
+            mail.post_control(to, Channel::Gateways, body, path, priority, cx)
+        })
+    }
+}
+
+/// Splits a part into parts of at most `units` units. Other frames are small.
+fn split(frame: &Frame, units: usize) -> Vec<Frame> {
+    let Frame::Part {
+        parcel,
+        whole,
+        unit,
+        bytes,
+        asks,
+    } = frame
+    else {
+        return vec![frame.clone()];
+    };
+    let part = |start: usize| {
+        let end = bytes.len().min(start + units * UNIT);
+        Frame::Part {
+            parcel: *parcel,
+            whole: *whole,
+            unit: unit.saturating_add((start / UNIT) as u32),
+            bytes: bytes.slice(start..end),
+            asks: *asks && end == bytes.len(),
+        }
+    };
+    (0..bytes.len()).step_by(units * UNIT).map(part).collect()
+}

@@ -1,0 +1,322 @@
+//! Federation: allow lists between two networks.
+//!
+//! Topics are encrypted end to end, so a gateway cannot read them. Three parties enforce a list:
+//!
+//! 1. The sender learns the list with the route, and keeps other topics off the route.
+//! 2. The sender labels each frame with its topic, and the gateway drops other labels.
+//! 3. The receiver drops a parcel whose contents do not match the label.
+//!
+//! One honest end therefore suffices. Two ends that collude can put anything under a label.
+
+use crate::control::Channel;
+use crate::keys::Public;
+use crate::parcel::{Item, Kind};
+use crate::services::TOPIC;
+
+/// The maximum number of topics, and of services, in a list. Lists travel with routes.
+pub(super) const MAX_PATTERNS: usize = 32;
+/// The maximum length of a pattern or of a label, in bytes.
+pub(super) const MAX_TOPIC: usize = 255;
+
+/// The policy of a gateway between two networks, the *inside* and the *outside*.
+///
+/// Traffic within one network is not restricted. Nothing crosses that is not listed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Federation {
+    carriers: Vec<String>,
+    peers: Vec<Public>,
+    outbound: Allow,
+    inbound: Allow,
+}
+
+impl Federation {
+    /// Returns a policy with no peer inside and empty allow lists.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Puts the clients that are attached by these carriers inside.
+    #[must_use]
+    pub fn inside_carriers(mut self, names: impl IntoIterator<Item: Into<String>>) -> Self {
+        self.carriers.extend(names.into_iter().map(Into::into));
+        self
+    }
+
+    /// Puts these clients inside, whatever their carrier. Peers behind a client are on its side.
+    #[must_use]
+    pub fn inside_peers(mut self, keys: impl IntoIterator<Item = Public>) -> Self {
+        self.peers.extend(keys);
+        self
+    }
+
+    /// Sets what may cross from the inside to the outside.
+    #[must_use]
+    pub fn outbound(mut self, allow: Allow) -> Self {
+        self.outbound = allow;
+        self
+    }
+
+    /// Sets what may cross from the outside to the inside.
+    #[must_use]
+    pub fn inbound(mut self, allow: Allow) -> Self {
+        self.inbound = allow;
+        self
+    }
+
+    /// Checks the policy for a peer that has these carriers.
+    ///
+    /// # Errors
+    ///
+    /// When no peer can be inside, a carrier does not exist, or a list is invalid.
+    pub fn check(&self, carriers: &[String]) -> Result<(), FederationError> {
+        if self.carriers.is_empty() && self.peers.is_empty() {
+            return Err(FederationError::NoInside);
+        }
+        if let Some(name) = self.carriers.iter().find(|name| !carriers.contains(name)) {
+            return Err(FederationError::Carrier(name.clone()));
+        }
+        self.outbound.filter.check()?;
+        self.inbound.filter.check()
+    }
+
+    pub(super) fn is_inside(&self, client: Public, carrier: &str) -> bool {
+        self.peers.contains(&client) || self.carriers.iter().any(|name| name == carrier)
+    }
+
+    /// Returns the list for traffic that comes from one side.
+    pub(super) const fn leaving(&self, is_inside: bool) -> &Allow {
+        if is_inside {
+            &self.outbound
+        } else {
+            &self.inbound
+        }
+    }
+
+    /// Returns whether a frame may cross to the other side.
+    pub(super) fn passes(
+        &self,
+        is_from_inside: bool,
+        (from, to): (Public, Public),
+        label: Option<&Label>,
+    ) -> bool {
+        let (forth, back) = (self.leaving(is_from_inside), self.leaving(!is_from_inside));
+        match label {
+            Some(Label::Topic(topic)) => forth.links(Some(from), to) && forth.filter.allows(topic),
+            Some(Label::Protocol) => forth.links(Some(from), to) || back.links(Some(to), from),
+            None => false,
+        }
+    }
+}
+
+/// What may cross a [`Federation`] in one direction.
+///
+/// Acknowledgements and answers to it may cross in the other direction. A pattern is a name, or a
+/// prefix followed by `*`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Allow {
+    senders: Option<Vec<Public>>,
+    receivers: Option<Vec<Public>>,
+    pub(super) filter: Filter,
+}
+
+impl Allow {
+    /// Returns a list that allows no topic and no service.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Allows messages, requests and broadcasts whose topic matches one of these patterns.
+    #[must_use]
+    pub fn topics(mut self, patterns: impl IntoIterator<Item: Into<String>>) -> Self {
+        let patterns = patterns.into_iter().map(Into::into);
+        self.filter.topics.extend(patterns);
+        self
+    }
+
+    /// Allows finding and calling services on the other side whose name matches one of these
+    /// patterns.
+    #[must_use]
+    pub fn services(mut self, patterns: impl IntoIterator<Item: Into<String>>) -> Self {
+        let patterns = patterns.into_iter().map(Into::into);
+        self.filter.services.extend(patterns);
+        self
+    }
+
+    /// Allows only these senders. The default is any.
+    #[must_use]
+    pub fn senders(mut self, keys: impl IntoIterator<Item = Public>) -> Self {
+        self.senders.get_or_insert_default().extend(keys);
+        self
+    }
+
+    /// Allows only these receivers. The default is any.
+    #[must_use]
+    pub fn receivers(mut self, keys: impl IntoIterator<Item = Public>) -> Self {
+        self.receivers.get_or_insert_default().extend(keys);
+        self
+    }
+
+    /// Returns whether anything may go from one peer to another. `None`: the sender is not known.
+    pub(super) fn links(&self, from: Option<Public>, to: Public) -> bool {
+        let has =
+            |list: &Option<Vec<Public>>, key| list.as_ref().is_none_or(|it| it.contains(&key));
+        !self.filter.is_empty()
+            && from.is_none_or(|from| has(&self.senders, from))
+            && has(&self.receivers, to)
+    }
+}
+
+/// Why a [`Federation`] is invalid.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum FederationError {
+    /// All peers would be on one side, where no list applies.
+    #[error("the federation has no inside: set `inside_carriers` or `inside_peers`")]
+    NoInside,
+    /// The peer has no carrier of this name.
+    #[error("the federation names the carrier {0:?}, which this peer does not have")]
+    Carrier(String),
+    /// A pattern is malformed.
+    #[error(
+        "the pattern {0:?} is invalid: use a name, or a prefix followed by `*`, of at most \
+         {MAX_TOPIC} bytes"
+    )]
+    Pattern(String),
+    /// A list has this many patterns, which is too many.
+    #[error(
+        "an allow list has {0} patterns, and the limit is {MAX_PATTERNS}: use a prefix and `*`"
+    )]
+    TooMany(usize),
+}
+
+/// The topics and services that a route carries.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Filter {
+    pub(super) topics: Vec<String>,
+    pub(super) services: Vec<String>,
+}
+
+impl Filter {
+    pub(super) fn check(&self) -> Result<(), FederationError> {
+        for list in [&self.topics, &self.services] {
+            if list.len() > MAX_PATTERNS {
+                return Err(FederationError::TooMany(list.len()));
+            }
+            let has_inner_star = |it: &str| it.strip_suffix('*').unwrap_or(it).contains('*');
+            let mut patterns = list.iter();
+            if let Some(wrong) = patterns.find(|it| it.len() > MAX_TOPIC || has_inner_star(it)) {
+                return Err(FederationError::Pattern(wrong.clone()));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.topics.is_empty() && self.services.is_empty()
+    }
+
+    /// Returns whether a topic may pass. A call passes only as a service.
+    pub(super) fn allows(&self, topic: &str) -> bool {
+        let is_listed = match topic.strip_prefix(TOPIC) {
+            Some(service) => self.allows_service(service),
+            None => self.topics.iter().any(|pattern| matches(pattern, topic)),
+        };
+        is_listed && topic.len() <= MAX_TOPIC
+    }
+
+    pub(super) fn allows_service(&self, name: &str) -> bool {
+        self.services.iter().any(|pattern| matches(pattern, name))
+    }
+
+    /// Returns what both filters allow, as far as it fits into a list.
+    pub(super) fn and(&self, other: &Self) -> Self {
+        Self {
+            topics: intersect(&self.topics, &other.topics),
+            services: intersect(&self.services, &other.services),
+        }
+    }
+}
+
+fn matches(pattern: &str, name: &str) -> bool {
+    match pattern.strip_suffix('*') {
+        Some(prefix) => name.starts_with(prefix),
+        None => pattern == name,
+    }
+}
+
+/// Two patterns are either disjoint, or one covers the other.
+fn intersect(one: &[String], other: &[String]) -> Vec<String> {
+    let mut both = Vec::new();
+    for (narrow, wide) in [(one, other), (other, one)] {
+        for pattern in narrow {
+            if wide.iter().any(|wide| matches(wide, pattern)) && !both.contains(pattern) {
+                both.push(pattern.clone());
+            }
+        }
+    }
+    both.truncate(MAX_PATTERNS);
+    both
+}
+
+/// What the sender of a frame tells gateways about its contents.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Label {
+    /// Acknowledgements, answers, pings and cards: nothing that starts an exchange.
+    Protocol,
+    /// A message, request or broadcast.
+    Topic(String),
+}
+
+impl Label {
+    /// Returns the label of an item. `None`: no label could be verified, so it never crosses.
+    pub(super) fn of(item: &Item) -> Option<Self> {
+        match item {
+            Item::Ask { topic, .. } if topic.is_empty() => Some(Self::Protocol),
+            Item::Letter {
+                kind: Kind::Own,
+                topic,
+                ..
+            }
+            | Item::Ask { topic, .. }
+            | Item::Cast { topic, .. } => Some(Self::Topic(topic.clone())),
+            Item::Ack { .. } | Item::Answer { .. } | Item::Goodbye { .. } => Some(Self::Protocol),
+            Item::Control { channel, .. } if *channel == Channel::Credits => Some(Self::Protocol),
+            _ => None,
+        }
+    }
+
+    /// Returns whether an item may travel under this label.
+    pub(super) fn covers(&self, item: &Item) -> bool {
+        Self::of(item).is_some_and(|label| label == Self::Protocol || label == *self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn two_filters_in_a_row_allow_what_both_allow(
+            one in vec("[ab]{0,2}\\*?", 0..4),
+            other in vec("[ab]{0,2}\\*?", 0..4),
+            topic in "[ab*]{0,3}",
+        ) {
+            let [one, other] = [one, other].map(|topics| Allow::new().topics(topics).filter);
+            let expected = one.allows(&topic) && other.allows(&topic);
+            prop_assert_eq!(one.and(&other).allows(&topic), expected);
+        }
+    }
+
+    #[test]
+    fn a_wildcard_for_topics_opens_no_service() {
+        let filter = Allow::new().topics(["*"]).services(["weather"]).filter;
+        assert!(filter.allows("news") && filter.allows(&format!("{TOPIC}weather")));
+        assert!(!filter.allows(&format!("{TOPIC}payroll")));
+    }
+}

@@ -1,0 +1,309 @@
+//! Routes as paths of the delivery layer.
+//!
+//! A route is a [`Path`] whose carrier number is reserved, and whose handle is an index into the
+//! table here. No driver sees either: [`Config::carriers`](crate::Config::carriers) and the address
+//! table hold only real carriers and addresses.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::LazyLock;
+
+use peerglass_core::describe::Step;
+use peerglass_core::{Cx, Peer, Time};
+
+use super::policy::Label;
+use super::wire::Advert;
+use crate::flight::{Flight, What};
+use crate::keys::Public;
+use crate::mail::Mail;
+use crate::parcel::{Id, Item, Kind, Parcel};
+use crate::paths::{Path, Wish};
+use crate::talk::{Carrier, Tier};
+
+/// The carrier number of routes.
+const ROUTE: u8 = u8::MAX;
+/// Handles of routes have this bit, and those of addresses never do.
+const VIRTUAL: u32 = 1 << 31;
+/// The maximum number of return routes, which gateways can make up.
+const MAX_RETURNS: usize = 1_024;
+/// How long an unused return route is kept: as long as a request may wait for its answer.
+const RETURN_LIFE: Duration = Duration::from_secs(600);
+/// The number of broadcasts whose label is kept while their frames wait for their turn.
+const POSTED: usize = 1_024;
+
+/// Returns whether a carrier number stands for routes.
+pub(crate) const fn is_route(carrier: u8) -> bool {
+    carrier == ROUTE
+}
+
+/// Returns the description of routes, if the number is theirs. They are never private: every
+/// gateway learns who talks to whom.
+pub(crate) fn carrier(number: u8) -> Option<&'static Carrier> {
+    static CARRIER: LazyLock<Carrier> = LazyLock::new(|| Carrier {
+        frame: 16 << 10,
+        typical: Duration::from_millis(500),
+        patience: Duration::from_secs(3),
+        ..Carrier::new("gateway", Tier::Relayed)
+    });
+    is_route(number).then(|| &*CARRIER)
+}
+
+/// Adds the peer of a path to a record, unless the path is a route and so has none.
+pub(crate) fn with_peer(step: Step, path: Path) -> Step {
+    if is_route(path.carrier) {
+        step
+    } else {
+        step.with("peer", path.peer)
+    }
+}
+
+/// A route that the delivery layer may hold as a path.
+#[derive(Clone, Debug)]
+pub(super) struct Known {
+    /// The gateways, and then the destination.
+    pub(super) hops: Vec<Public>,
+    /// `None`: a *return route*, the reverse of one that a frame came by. Its policy is unknown, so
+    /// it carries only replies.
+    pub(super) advert: Option<Advert>,
+    /// Whether its frames need labels.
+    pub(super) is_labelled: bool,
+    used: Time,
+}
+
+impl Known {
+    pub(super) fn destination(&self) -> Public {
+        self.hops[self.hops.len() - 1]
+    }
+
+    fn is_open(&self) -> bool {
+        self.advert.as_ref().is_some_and(|it| it.filter.is_none())
+    }
+
+    fn carries(&self, label: Option<&Label>) -> bool {
+        let filter = self.advert.as_ref().and_then(|it| it.filter.as_ref());
+        match label {
+            Some(Label::Protocol) => true,
+            Some(Label::Topic(topic)) if filter.is_some_and(|it| it.allows(topic)) => true,
+            _ => self.is_open(),
+        }
+    }
+}
+
+/// What the delivery layer knows about routes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Routed {
+    pub(super) known: BTreeMap<Peer, Known>,
+    handles: BTreeMap<Vec<Public>, Peer>,
+    next: u32,
+    /// The labels of parcels that are sent once, by parcel number.
+    posted: VecDeque<(u64, Label)>,
+    /// The label of the frame that is being received.
+    pub(super) arriving: Option<Label>,
+}
+
+impl Routed {
+    /// Returns whether a handle stands for a route rather than an address.
+    pub(crate) const fn is_handle(peer: Peer) -> bool {
+        peer.0 & VIRTUAL != 0
+    }
+
+    /// Returns whether a parcel is what the gateways on its path were told: from the peer at the
+    /// start of the route, and within the label of its last frame.
+    pub(crate) fn admits(&self, path: Path, from: Public, parcel: &Parcel) -> bool {
+        let is_covered = |label: &Label| parcel.items.iter().all(|item| label.covers(item));
+        !is_route(path.carrier)
+            || self.get(path).is_some_and(|it| it.destination() == from)
+                && self.arriving.as_ref().is_none_or(is_covered)
+    }
+
+    /// Returns the label of a parcel, if `path` needs one.
+    pub(crate) fn label(&self, path: Path, items: &[Item]) -> Option<Label> {
+        self.get(path).filter(|known| known.is_labelled)?;
+        Label::of(items.first()?)
+    }
+
+    /// Notes the label of a parcel that is sent once.
+    pub(crate) fn posted(&mut self, parcel: u64, label: Option<Label>) {
+        if let Some(label @ Label::Topic(_)) = label {
+            if self.posted.len() == POSTED {
+                self.posted.pop_front();
+            }
+            self.posted.push_back((parcel, label));
+        }
+    }
+
+    fn get(&self, path: Path) -> Option<&Known> {
+        self.known.get(&path.peer)
+    }
+
+    fn entry(&mut self, hops: &[Public], now: Time) -> (Path, &mut Known) {
+        let peer = self.handles.get(hops).copied().unwrap_or_else(|| {
+            // The counter wraps after 2^31 routes, when an early one may still exist.
+            while self.known.contains_key(&Peer(VIRTUAL | self.next)) {
+                self.next = self.next.wrapping_add(1);
+            }
+            let peer = Peer(VIRTUAL | self.next);
+            self.next = self.next.wrapping_add(1);
+            self.handles.insert(hops.to_vec(), peer);
+            peer
+        });
+        let known = self.known.entry(peer).or_insert_with(|| Known {
+            hops: hops.to_vec(),
+            advert: None,
+            is_labelled: false,
+            used: now,
+        });
+        known.used = now;
+        (path(peer), known)
+    }
+}
+
+const fn path(peer: Peer) -> Path {
+    let carrier = ROUTE;
+    Path { carrier, peer }
+}
+
+impl Mail {
+    /// Returns one bit for each path to `who`, in their order, that is set if the path must not
+    /// carry `item`.
+    pub(crate) fn barred(&self, who: Public, item: &Item) -> u64 {
+        self.barred_for(who, || Label::of(item))
+    }
+
+    /// Returns the same for a parcel in flight.
+    pub(crate) fn barred_flight(&self, who: Public, id: Id) -> u64 {
+        let flight = || self.people.get(who)?.flights.get(&id);
+        self.barred_for(who, || self.label_of(id, flight()?))
+    }
+
+    /// Chooses among the paths that may carry `item`.
+    pub(crate) fn path_for(
+        &mut self,
+        who: Public,
+        item: &Item,
+        cx: &mut Cx<'_, Self>,
+    ) -> Option<Path> {
+        let wish = Wish {
+            barred: self.barred(who, item),
+            ..Wish::default()
+        };
+        self.path_to(who, wish, cx)
+    }
+
+    /// Draws the consequences for routes from an acknowledgement that came by `path`.
+    pub(crate) fn judge_routes(&mut self, who: Public, flight: &Flight, path: Path, now: Time) {
+        // A second attempt by another path must not hide that the first one loses everything.
+        if let [first, others @ ..] = &flight.paths[..]
+            && others.contains(&path)
+            && (is_route(first.carrier) || is_route(path.carrier))
+            && let Some(person) = self.people.get_mut(who)
+        {
+            person.paths.failed(*first, now);
+        }
+    }
+
+    fn barred_for(&self, who: Public, label: impl Fn() -> Option<Label>) -> u64 {
+        let person = self
+            .people
+            .get(who)
+            .filter(|_| !self.routed.known.is_empty());
+        let paths = person.into_iter().flat_map(|person| person.paths.iter());
+        let mut barred = 0;
+        for (at, measured) in paths.enumerate() {
+            let known = self.routed.get(measured.path);
+            if known.is_some_and(|known| !known.is_open() && !known.carries(label().as_ref())) {
+                barred |= 1 << at;
+            }
+        }
+        barred
+    }
+
+    fn label_of(&self, id: Id, flight: &Flight) -> Option<Label> {
+        match flight.what {
+            What::Draft(number) => {
+                let draft = self.outbox.get(number).filter(|it| it.kind == Kind::Own)?;
+                Some(Label::Topic(draft.topic.clone()))
+            }
+            What::Live => Label::of(&self.requests.item(id, Time::ZERO)?),
+        }
+    }
+
+    /// Returns the label for the parts of a parcel to `who`.
+    pub(super) fn label(&self, who: Public, parcel: u64) -> Label {
+        let mut flights = self.people.get(who).into_iter().flat_map(|it| &it.flights);
+        let label = match flights.find(|(_, flight)| flight.parcel == parcel) {
+            Some((id, flight)) => self.label_of(*id, flight),
+            None => {
+                let posted = self.routed.posted.iter().rfind(|it| it.0 == parcel);
+                posted.map(|(_, label)| label.clone())
+            }
+        };
+        label.unwrap_or(Label::Protocol)
+    }
+
+    /// Makes an advertised route a path to its destination, or confirms that it still is one.
+    pub(super) fn offer_route(&mut self, hops: &[Public], advert: &Advert, cx: &mut Cx<'_, Self>) {
+        let (path, known) = self.routed.entry(hops, cx.now());
+        let (who, before) = (known.destination(), known.advert.replace(advert.clone()));
+        known.is_labelled = advert.filter.is_some();
+        let Some(person) = self.people.get_mut(who) else {
+            return;
+        };
+        let is_path = person.paths.iter().any(|known| known.path == path);
+        // The gateway's word replaces the destination's own announcements.
+        person.paths.seen(path, cx.now());
+        if !is_path || before.as_ref() != Some(advert) {
+            person.paths.answered(path, Some(advert.rtt));
+            // Envelopes and their encryption take the rest.
+            self.set_path_rate(path, advert.rate.map(|rate| rate / 3 * 2));
+            self.maybe_alive(who, path, cx);
+            self.pump(who, cx);
+        }
+    }
+
+    /// Returns the path for replies to a frame, given the reverse of its route.
+    pub(super) fn return_path(
+        &mut self,
+        hops: &[Public],
+        is_labelled: bool,
+        cx: &mut Cx<'_, Self>,
+    ) -> Path {
+        if !self.routed.handles.contains_key(hops) {
+            let known = self.routed.known.iter();
+            let returns = known.filter(|(_, known)| known.advert.is_none());
+            if returns.clone().count() >= MAX_RETURNS
+                && let Some((oldest, _)) = returns.min_by_key(|(_, known)| known.used)
+            {
+                self.withdraw(*oldest, cx);
+            }
+        }
+        let (path, known) = self.routed.entry(hops, cx.now());
+        if known.advert.is_none() {
+            known.is_labelled = is_labelled;
+        }
+        path
+    }
+
+    /// Removes the routes that `keep` rejects, and return routes that have expired.
+    pub(super) fn retain_routes(&mut self, keep: impl Fn(&Known) -> bool, cx: &mut Cx<'_, Self>) {
+        let now = cx.now();
+        let is_expired = |known: &Known| known.advert.is_none() && known.used + RETURN_LIFE < now;
+        let known = self.routed.known.iter();
+        let gone = known.filter(|(_, known)| !keep(known) || is_expired(known));
+        for peer in gone.map(|(peer, _)| *peer).collect::<Vec<_>>() {
+            self.withdraw(peer, cx);
+        }
+    }
+
+    fn withdraw(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
+        let Some(known) = self.routed.known.remove(&peer) else {
+            return;
+        };
+        self.routed.handles.remove(&known.hops);
+        self.set_path_rate(path(peer), None);
+        self.lose(|path| path.peer == peer, cx);
+        if let Some(person) = self.people.get_mut(known.destination()) {
+            person.paths.forget(path(peer));
+        }
+    }
+}

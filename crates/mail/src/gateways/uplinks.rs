@@ -1,0 +1,369 @@
+//! The client's side: a session with each gateway that it uses, and the routes that it learns.
+//!
+//! ```text
+//!   down ──an update that answers a hello──▶ up ──15 s without an answer, or a bye──▶ down
+//! ```
+//!
+//! A link that goes down loses its routes, and starts again with a new session.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use peerglass_core::{Cx, Peer, Time};
+
+use super::adverts::{MAX_ROUTES, is_simple, limit, link, steady};
+use super::routed::{Known, is_route};
+use super::wire::{Advert, Change, Hello, Packet, Update};
+use super::{Gateways, OPERATION, Route, Timer};
+use crate::endpoint::{self, Endpoint};
+use crate::keys::Public;
+use crate::mail::Mail;
+use crate::paths::{Path, Wish};
+
+/// Bounds of the interval between keepalives.
+const SHORTEST_INTERVAL: Duration = Duration::from_secs(10);
+const LONGEST_INTERVAL: Duration = Duration::from_secs(600);
+/// A gateway that answers no hello for this long, and for this many attempts, is down.
+const SILENCE: Duration = Duration::from_secs(15);
+const ATTEMPTS: u32 = 3;
+/// The approximate size of a hello and its answer on the wire, in bytes.
+pub(super) const EXCHANGE: u64 = 480;
+/// The maximum number of routes to one contact, which leaves room for its direct paths.
+const MAX_PATHS: usize = 6;
+
+/// A session with a gateway.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Uplink {
+    pub(super) session: u64,
+    /// The number of pages that were applied.
+    pub(super) page: u64,
+    /// The stamp of the last hello, and of the last one before the latest answer.
+    stamp: u64,
+    answered: u64,
+    /// Whether the timer is the timeout of a hello, rather than the interval before the next.
+    is_waiting: bool,
+    /// The path of the last hello.
+    tried: Option<Path>,
+    /// The number of hellos that have timed out in a row, and the sum of their timeouts.
+    attempts: u32,
+    waited: Duration,
+    /// The number and the delay of the timer that counts.
+    timer: (u64, Duration),
+    /// The link to the gateway. `None`: it is down.
+    pub(super) link: Option<Advert>,
+    /// The gateway's routes, by the peers after the gateway.
+    pub(super) adverts: BTreeMap<Vec<Public>, Advert>,
+}
+
+impl Uplink {
+    pub(super) const fn is_up(&self) -> bool {
+        self.link.is_some()
+    }
+
+    /// Returns whole routes: the gateway, then the peers after it.
+    pub(super) fn routes(&self, gateway: Public) -> impl Iterator<Item = (Vec<Public>, Advert)> {
+        self.adverts.iter().filter_map(move |(hops, advert)| {
+            let advert = self.link.as_ref()?.then(advert);
+            Some(([&[gateway], &hops[..]].concat(), advert))
+        })
+    }
+}
+
+/// Returns the interval at which keepalives take 1 % of a link.
+fn interval(link: &Advert) -> Duration {
+    let secs = limit(link).map_or(0, |rate| EXCHANGE * 100 / rate);
+    Duration::from_secs(secs).clamp(SHORTEST_INTERVAL, LONGEST_INTERVAL)
+}
+
+impl Gateways {
+    pub(super) fn routes(&self) -> Vec<Route> {
+        let all = self.uplinks.iter();
+        let all = all.flat_map(|(gateway, uplink)| uplink.routes(*gateway));
+        let route = |(mut via, advert): (Vec<Public>, Advert)| {
+            Some(Route {
+                to: via.pop()?,
+                via,
+                rtt: advert.rtt,
+                is_slow: advert.is_slow,
+                is_filtered: advert.filter.is_some(),
+            })
+        };
+        let mut routes: Vec<Route> = all.filter_map(route).collect();
+        routes.sort_by_cached_key(|route| (route.to, route.rtt));
+        routes
+    }
+}
+
+impl Endpoint {
+    pub(super) fn use_gateway(&mut self, gateway: Public, cx: &mut Cx<'_, Self>) {
+        if gateway != self.mail.card.key && !self.gateways.uplinks.contains_key(&gateway) {
+            self.gateways.uplinks.insert(gateway, Uplink::default());
+            self.reset_uplink(gateway, cx);
+            self.send_hello(gateway, cx);
+        }
+    }
+
+    pub(super) fn leave_gateway(&mut self, gateway: Public, cx: &mut Cx<'_, Self>) {
+        let Some(Uplink { session, .. }) = self.gateways.uplinks.remove(&gateway) else {
+            return;
+        };
+        if let Some(path) = self.with_mail(cx, |mail, cx| mail.direct_path(gateway, cx)) {
+            self.send_packet(gateway, path, &Packet::Bye { session }, cx);
+        }
+        self.routes_changed(cx);
+    }
+
+    pub(super) fn on_gateway_bye(&mut self, gateway: Public, session: u64, cx: &mut Cx<'_, Self>) {
+        let uplink = self.gateways.uplinks.get(&gateway);
+        if uplink.is_some_and(|uplink| uplink.session == session) {
+            self.reset_uplink(gateway, cx);
+        }
+    }
+
+    /// Handles an announcement. One that asks for an answer may mean that its sender has restarted.
+    pub(crate) fn heard_for_gateways(&mut self, who: Public, asks: bool, cx: &mut Cx<'_, Self>) {
+        let uplink = self.gateways.uplinks.get(&who);
+        if uplink.is_some_and(|uplink| asks || !uplink.is_up()) {
+            self.send_hello(who, cx);
+        }
+    }
+
+    /// Checks at once on the gateways at an address that a carrier has lost.
+    pub(crate) fn unreachable_for_gateways(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
+        let is_lost = |it: &Uplink| !it.is_waiting && it.tried.is_some_and(|it| it.peer == peer);
+        let uplinks = self.gateways.uplinks.iter();
+        let lost = uplinks.filter_map(|(gateway, uplink)| is_lost(uplink).then_some(*gateway));
+        for gateway in lost.collect::<Vec<_>>() {
+            self.send_hello(gateway, cx);
+        }
+    }
+
+    /// Handles the timer of a link: a keepalive is due, or the last one has timed out.
+    pub(super) fn keep_alive(&mut self, gateway: Public, number: u64, cx: &mut Cx<'_, Self>) {
+        let uplink = self.gateways.uplinks.get_mut(&gateway);
+        let Some(uplink) = uplink.filter(|uplink| uplink.timer.0 == number) else {
+            return;
+        };
+        if core::mem::take(&mut uplink.is_waiting) {
+            uplink.attempts = uplink.attempts.saturating_add(1);
+            uplink.waited += uplink.timer.1;
+            if let Some((path, person)) = uplink.tried.zip(self.mail.people.get_mut(gateway)) {
+                person.paths.failed(path, cx.now());
+            }
+            if uplink.is_up() && uplink.waited >= SILENCE && uplink.attempts >= ATTEMPTS {
+                self.reset_uplink(gateway, cx);
+            }
+        }
+        self.send_hello(gateway, cx);
+    }
+
+    /// Sends a hello, and starts its timeout unless one is running.
+    fn send_hello(&mut self, gateway: Public, cx: &mut Cx<'_, Self>) {
+        let path = self.with_mail(cx, |mail, cx| mail.direct_path(gateway, cx));
+        let Some(uplink) = self.gateways.uplinks.get_mut(&gateway) else {
+            return;
+        };
+        let (mut timeout, mut properties) = (Duration::from_secs(1), Advert::default());
+        if let Some((path, person)) = path.zip(self.mail.people.get(gateway)) {
+            timeout = person.paths.patience(path, cx.config());
+            properties = link(&self.mail, path, cx.config());
+        }
+        let interval = interval(&properties);
+        uplink.stamp = cx.now().as_nanos().max(uplink.stamp + 1);
+        uplink.tried = path;
+        let hello = Hello {
+            session: uplink.session,
+            stamp: uplink.stamp,
+            page: uplink.page,
+            rtt: uplink.link.as_ref().unwrap_or(&properties).rtt,
+            life: interval + SILENCE.max(timeout * ATTEMPTS),
+        };
+        if !uplink.is_waiting {
+            uplink.is_waiting = true;
+            if !uplink.is_up() {
+                timeout = (timeout * (1 << uplink.attempts.min(10))).min(interval.max(timeout));
+            }
+            set_timer(uplink, gateway, timeout, cx);
+        }
+        let is_retry = uplink.attempts > 0 && !uplink.is_up();
+        match path {
+            Some(path) => drop(self.send_packet(gateway, path, &Packet::Hello(hello), cx)),
+            // Dials the addresses on the gateway's card.
+            None if is_retry => self.with_mail(cx, |mail, cx| mail.call_on(gateway, true, cx)),
+            None => {}
+        }
+    }
+
+    pub(super) fn on_update(
+        &mut self,
+        gateway: Public,
+        path: Path,
+        update: Update,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let uplink = self.gateways.uplinks.get_mut(&gateway);
+        let Some(uplink) = uplink.filter(|uplink| uplink.session == update.session) else {
+            return;
+        };
+        let is_answer = (uplink.answered + 1..=uplink.stamp).contains(&update.echo);
+        if is_answer && update.page == 0 {
+            self.reset_uplink(gateway, cx);
+            return self.send_hello(gateway, cx);
+        }
+        let mut is_changed = false;
+        if is_answer {
+            let rtt = cx.now().since(Time::from_nanos(update.echo));
+            is_changed = self.on_answer(gateway, path, rtt, cx);
+        }
+        let Some(uplink) = self.gateways.uplinks.get_mut(&gateway) else {
+            return;
+        };
+        let is_next = uplink.is_up() && update.page == uplink.page + 1;
+        let mut records = Vec::new();
+        if is_next {
+            uplink.page += 1;
+            let ends = [self.mail.card.key, gateway];
+            for change in update.changes {
+                match change {
+                    Change::Add(hops, advert) if is_simple(&[&ends, &hops]) => {
+                        let adverts = &mut uplink.adverts;
+                        if adverts.len() < MAX_ROUTES || adverts.contains_key(&hops) {
+                            adverts.insert(hops, advert);
+                        }
+                    }
+                    Change::Add(..) => {}
+                    Change::Remove(hops) => drop(uplink.adverts.remove(&hops)),
+                    Change::Service(record) => records.push(record),
+                }
+            }
+            self.send_hello(gateway, cx);
+        }
+        if is_next || is_changed {
+            self.routes_changed(cx);
+        } else if is_answer {
+            self.offer_routes(cx);
+        }
+        for record in records {
+            self.learn_service(gateway, record, cx);
+        }
+    }
+
+    /// Handles the answer to a hello. Returns whether the link's properties have changed.
+    fn on_answer(
+        &mut self,
+        gateway: Public,
+        path: Path,
+        rtt: Duration,
+        cx: &mut Cx<'_, Self>,
+    ) -> bool {
+        let mut link = link(&self.mail, path, cx.config());
+        let uplink = self.gateways.uplinks.get_mut(&gateway);
+        let Some((uplink, person)) = uplink.zip(self.mail.people.get_mut(gateway)) else {
+            return false;
+        };
+        person.paths.answered(path, Some(rtt));
+        let measured = person.paths.iter().find(|known| known.path == path);
+        let mean = measured.and_then(|known| known.rtt).unwrap_or(rtt);
+        link.rtt = steady(uplink.link.as_ref().map(|old| old.rtt), mean);
+        if !uplink.is_up() {
+            note("gateway_up", gateway, cx);
+        }
+        (uplink.answered, uplink.is_waiting) = (uplink.stamp, false);
+        (uplink.attempts, uplink.waited) = (0, Duration::ZERO);
+        set_timer(uplink, gateway, interval(&link), cx);
+        uplink.link.replace(link.clone()) != Some(link)
+    }
+
+    /// Forgets a gateway's routes, and draws a new session.
+    fn reset_uplink(&mut self, gateway: Public, cx: &mut Cx<'_, Self>) {
+        let Some(uplink) = self.gateways.uplinks.get_mut(&gateway) else {
+            return;
+        };
+        (uplink.session, uplink.page) = (cx.rng().bits(), 0);
+        uplink.adverts.clear();
+        if uplink.link.take().is_some() {
+            note("gateway_down", gateway, cx);
+            self.routes_changed(cx);
+        }
+    }
+
+    fn routes_changed(&mut self, cx: &mut Cx<'_, Self>) {
+        self.offer_routes(cx);
+        self.table_changed(cx);
+    }
+
+    /// Gives the delivery layer the best routes to its contacts, and takes the others away.
+    pub(super) fn offer_routes(&mut self, cx: &mut Cx<'_, Self>) {
+        if self.gateways.uplinks.is_empty() && self.mail.routed.known.is_empty() {
+            return;
+        }
+        let offers = self.best_routes();
+        let uplinks = self.gateways.uplinks.iter();
+        let up = uplinks.filter_map(|(gateway, uplink)| uplink.is_up().then_some(*gateway));
+        let up: BTreeSet<Public> = up.collect();
+        self.with_mail(cx, |mail, cx| {
+            for (hops, advert) in &offers {
+                mail.offer_route(hops, advert, cx);
+            }
+            let keep = |known: &Known| match known.advert {
+                Some(_) => offers.contains_key(&known.hops),
+                None => up.contains(&known.hops[0]),
+            };
+            mail.retain_routes(keep, cx);
+        });
+    }
+
+    /// Selects routes for each contact. Every gateway's best comes before any gateway's second, so
+    /// one gateway cannot displace the others by its claims.
+    fn best_routes(&self) -> BTreeMap<Vec<Public>, Advert> {
+        let mut by_contact = BTreeMap::<Public, Vec<_>>::new();
+        for (gateway, uplink) in &self.gateways.uplinks {
+            let is_wanted = |hops: &[Public]| self.mail.people.get(hops[hops.len() - 1]).is_some();
+            let routes = uplink.routes(*gateway).filter(|(hops, _)| is_wanted(hops));
+            let mut routes: Vec<_> = routes.collect();
+            routes.sort_by_cached_key(|(_, advert)| advert.rtt);
+            for (hops, advert) in routes {
+                let others = by_contact.entry(hops[hops.len() - 1]).or_default();
+                let rank = others.last().map_or(
+                    0,
+                    |(rank, via, _): &(usize, Vec<_>, _)| {
+                        if via[0] == *gateway { rank + 1 } else { 0 }
+                    },
+                );
+                others.push((rank, hops, advert));
+            }
+        }
+        let mut best = BTreeMap::new();
+        for mut routes in by_contact.into_values() {
+            routes.sort_by_cached_key(|(rank, _, advert)| (*rank, advert.rtt));
+            let routes = routes.into_iter().take(MAX_PATHS);
+            best.extend(routes.map(|(_, hops, advert)| (hops, advert)));
+        }
+        best
+    }
+}
+
+impl Mail {
+    /// Returns the best path to a contact that is not a route.
+    pub(super) fn direct_path(&mut self, who: Public, cx: &mut Cx<'_, Self>) -> Option<Path> {
+        let paths = self.people.get(who)?.paths.iter().enumerate();
+        let routes = paths.filter(|(_, known)| is_route(known.path.carrier));
+        let wish = Wish {
+            barred: routes.map(|(at, _)| 1 << at).sum(),
+            ..Wish::default()
+        };
+        self.path_to(who, wish, cx)
+    }
+}
+
+fn set_timer(uplink: &mut Uplink, gateway: Public, delay: Duration, cx: &mut Cx<'_, Endpoint>) {
+    uplink.timer = (cx.rng().bits(), delay);
+    let timer = Timer::Hello(gateway, uplink.timer.0);
+    cx.wake_in(delay, endpoint::Timer::Gateways(timer));
+}
+
+fn note(what: &'static str, gateway: Public, cx: &mut Cx<'_, Endpoint>) {
+    cx.step(OPERATION, |step| {
+        step.named(what).with("who", gateway.short())
+    });
+}

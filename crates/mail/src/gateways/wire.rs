@@ -1,0 +1,286 @@
+//! The control items of gateways and their clients, as Protocol Buffers.
+//!
+//! ```text
+//!   client                                     gateway
+//!   Hello   session, pages applied so far ──▶           every 10 s, and after each page
+//!           ◀── Update   the next page of changes       in reply, and when something changes
+//!   Envelope   one frame and its route ◀──▶
+//!   Bye ◀──▶
+//! ```
+//!
+//! Pages are numbered within a session and sent one at a time (stop-and-wait), so loss, duplication
+//! and reordering cannot make the two tables differ, and an unchanged table costs nothing.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use peerglass_core::wire::{FieldReader, FieldValue, WireError, put_bytes_field, put_varint_field};
+
+use super::MAX_HOPS;
+use super::policy::{Filter, Label, MAX_TOPIC};
+use crate::frame::Frame;
+use crate::keys::Public;
+
+/// The maximum length of an encoded packet.
+const MAX_PACKET: usize = 64 << 10;
+/// Longer durations are read as this one.
+const MAX_DURATION: Duration = Duration::from_secs(3600);
+
+/// One control item.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Packet {
+    Hello(Hello),
+    Update(Update),
+    /// The client or the gateway ends a session.
+    Bye {
+        session: u64,
+    },
+    Envelope(Envelope),
+}
+
+/// A client's keepalive.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Hello {
+    /// Drawn by the client whenever it starts with an empty table.
+    pub(super) session: u64,
+    /// The client's clock in nanoseconds. It grows with each hello, which exposes replays.
+    pub(super) stamp: u64,
+    /// The number of pages that the client has applied.
+    pub(super) page: u64,
+    /// The round-trip time of the link, as the client has measured it.
+    pub(super) rtt: Duration,
+    /// How long the gateway keeps the client without another hello.
+    pub(super) life: Duration,
+}
+
+/// A gateway's reply to a hello, or a page that it sends unasked.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Update {
+    pub(super) session: u64,
+    /// The stamp of the hello that this answers, or zero.
+    pub(super) echo: u64,
+    /// The number of the page in `changes`. Zero: the gateway does not know the session.
+    pub(super) page: u64,
+    pub(super) changes: Vec<Change>,
+}
+
+/// A change to a client's table. A route lists the peers after the gateway, the destination last.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Change {
+    Add(Vec<Public>, Advert),
+    Remove(Vec<Public>),
+    /// A signed service record.
+    Service(Bytes),
+}
+
+/// The properties of a route or of one link.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Advert {
+    pub(super) rtt: Duration,
+    /// Bytes a second on the slowest link. `None`: no link has a known limit.
+    pub(super) rate: Option<u64>,
+    pub(super) is_slow: bool,
+    /// `None`: no allow list applies.
+    pub(super) filter: Option<Arc<Filter>>,
+}
+
+/// A frame on its way. The route is `behind`, the two ends of this hop, and `ahead`.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Envelope {
+    pub(super) behind: Vec<Public>,
+    pub(super) ahead: Vec<Public>,
+    pub(super) label: Option<Label>,
+    pub(super) frame: Frame,
+}
+
+/// Decodes a control item and encodes it again, for fuzzing.
+///
+/// # Errors
+///
+/// When it is malformed.
+pub fn reencode(bytes: &[u8]) -> Result<Vec<u8>, WireError> {
+    Ok(Packet::decode(bytes)?.encode())
+}
+
+impl Packet {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        let mut numbers = |numbers: &[u64]| {
+            for (field, number) in (1..).zip(numbers).filter(|(_, number)| **number != 0) {
+                put_varint_field(&mut out, field, *number);
+            }
+        };
+        match self {
+            Self::Hello(it) => {
+                let (rtt, life) = (millis(it.rtt), millis(it.life));
+                numbers(&[1, it.session, it.stamp, it.page, rtt, life]);
+            }
+            Self::Update(it) => {
+                numbers(&[2, it.session, it.echo, it.page]);
+                for change in &it.changes {
+                    put_bytes_field(&mut out, 7, &change.encode());
+                }
+            }
+            Self::Bye { session } => numbers(&[3, *session]),
+            Self::Envelope(it) => {
+                numbers(&[4]);
+                put_keys(&mut out, 8, &it.behind);
+                put_keys(&mut out, 9, &it.ahead);
+                match &it.label {
+                    Some(Label::Protocol) => put_varint_field(&mut out, 10, 1),
+                    Some(Label::Topic(topic)) => put_bytes_field(&mut out, 11, topic.as_bytes()),
+                    None => {}
+                }
+                put_bytes_field(&mut out, 12, &it.frame.encode());
+            }
+        }
+        out
+    }
+
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, WireError> {
+        if bytes.len() > MAX_PACKET {
+            let (length, limit) = (bytes.len() as u64, MAX_PACKET as u64);
+            return Err(WireError::TooLong { length, limit });
+        }
+        let (mut numbers, mut changes) = ([0; 6], Vec::new());
+        let (mut behind, mut ahead, mut label, mut frame) = (Vec::new(), Vec::new(), None, &[][..]);
+        let mut fields = FieldReader::new(bytes);
+        while let Some((field, value)) = fields.next()? {
+            match field {
+                1..=6 => numbers[field as usize - 1] = value.varint()?,
+                7 => changes.push(Change::decode(value.bytes()?)?),
+                8 => behind = keys(value)?,
+                9 => ahead = keys(value)?,
+                10 => label = Some(Label::Protocol),
+                11 => label = Some(Label::Topic(text(value)?)),
+                12 => frame = value.bytes()?,
+                _ => {}
+            }
+        }
+        let [kind, session, stamp, page, rtt, life] = numbers;
+        match kind {
+            1 => Ok(Self::Hello(Hello {
+                session,
+                stamp,
+                page,
+                rtt: duration(rtt),
+                life: duration(life),
+            })),
+            2 => Ok(Self::Update(Update {
+                session,
+                echo: stamp,
+                page,
+                changes,
+            })),
+            3 => Ok(Self::Bye { session }),
+            4 if behind.len() + ahead.len() > MAX_HOPS => Err(TOO_FAR),
+            4 => Ok(Self::Envelope(Envelope {
+                behind,
+                ahead,
+                label,
+                frame: Frame::decode(frame)?,
+            })),
+            _ => Err(WireError::Invalid("an unknown kind of gateway packet")),
+        }
+    }
+}
+
+impl Change {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        match self {
+            Self::Remove(hops) => put_keys(&mut out, 1, hops),
+            Self::Service(record) => put_bytes_field(&mut out, 2, record),
+            Self::Add(hops, advert) => {
+                put_keys(&mut out, 1, hops);
+                put_varint_field(&mut out, 3, millis(advert.rtt));
+                if let Some(rate) = advert.rate {
+                    put_varint_field(&mut out, 4, rate);
+                }
+                if advert.is_slow {
+                    put_varint_field(&mut out, 5, 1);
+                }
+                if let Some(filter) = &advert.filter {
+                    put_bytes_field(&mut out, 6, &encode_filter(filter));
+                }
+            }
+        }
+        out
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Self, WireError> {
+        let (mut hops, mut advert, mut is_added) = (Vec::new(), Advert::default(), false);
+        let mut fields = FieldReader::new(bytes);
+        while let Some((field, value)) = fields.next()? {
+            match field {
+                1 => hops = keys(value)?,
+                2 => return Ok(Self::Service(Bytes::copy_from_slice(value.bytes()?))),
+                3 => (advert.rtt, is_added) = (duration(value.varint()?), true),
+                4 => advert.rate = Some(value.varint()?),
+                5 => advert.is_slow = value.varint()? != 0,
+                6 => advert.filter = Some(Arc::new(decode_filter(value.bytes()?)?)),
+                _ => {}
+            }
+        }
+        match (hops.is_empty(), is_added) {
+            (true, _) => Err(WireError::Invalid("a route has no destination")),
+            (false, true) => Ok(Self::Add(hops, advert)),
+            (false, false) => Ok(Self::Remove(hops)),
+        }
+    }
+}
+
+const TOO_FAR: WireError = WireError::Invalid("a route has too many hops");
+
+fn encode_filter(filter: &Filter) -> Vec<u8> {
+    let mut out = Vec::new();
+    for (field, patterns) in [(1, &filter.topics), (2, &filter.services)] {
+        for pattern in patterns {
+            put_bytes_field(&mut out, field, pattern.as_bytes());
+        }
+    }
+    out
+}
+
+fn decode_filter(bytes: &[u8]) -> Result<Filter, WireError> {
+    let (mut filter, mut fields) = (Filter::default(), FieldReader::new(bytes));
+    while let Some((field, value)) = fields.next()? {
+        match field {
+            1 => filter.topics.push(text(value)?),
+            2 => filter.services.push(text(value)?),
+            _ => {}
+        }
+    }
+    let checked = filter.check().map(|()| filter);
+    checked.map_err(|_| WireError::Invalid("a route's allow list is too long or malformed"))
+}
+
+fn put_keys(out: &mut Vec<u8>, field: u32, keys: &[Public]) {
+    if !keys.is_empty() {
+        let bytes: Vec<u8> = keys.iter().flat_map(|key| key.to_bytes()).collect();
+        put_bytes_field(out, field, &bytes);
+    }
+}
+
+fn keys(value: FieldValue<'_>) -> Result<Vec<Public>, WireError> {
+    match value.bytes()?.as_chunks() {
+        (keys, []) if keys.len() > MAX_HOPS => Err(TOO_FAR),
+        (keys, []) => Ok(keys.iter().copied().map(Public::from_bytes).collect()),
+        _ => Err(WireError::Invalid("a key in a route is not 32 bytes long")),
+    }
+}
+
+fn text(value: FieldValue<'_>) -> Result<String, WireError> {
+    let text = core::str::from_utf8(value.bytes()?).ok();
+    let text = text.filter(|text| text.len() <= MAX_TOPIC).map(Into::into);
+    text.ok_or(WireError::Invalid("a topic is too long or not UTF-8"))
+}
+
+fn millis(duration: Duration) -> u64 {
+    duration.min(MAX_DURATION).as_millis() as u64
+}
+
+fn duration(millis: u64) -> Duration {
+    Duration::from_millis(millis).min(MAX_DURATION)
+}
