@@ -3,21 +3,22 @@
 //! both use one per peer, so an application cannot tell them apart.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use bytes::Bytes;
-use peerglass_mail::endpoint::{self, Reply, Request, Tag};
-use peerglass_mail::{Card, Command, Contact, Draft, Event, Id, Public, State, Unanswered, Unsent};
+use peerglass_mail::endpoint::{self, Headers, Priority, Reply, Request, Tag};
+use peerglass_mail::{Card, Command, Contact, Event, Id, Public, State, Unanswered, Unsent};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::failure::DialFailure;
-use crate::message::{Broadcast, Item, Question, Received, Stranger};
+use crate::log::{TARGET, trace};
+use crate::message::{Incoming, Message, Question, Received, ReceivedBroadcast, Stranger};
+use crate::net::Query;
+use crate::payload::Payload;
+use crate::topics::Queues;
 
-/// Broadcasts and strangers that may wait for the application. More are lost: nobody has promised
-/// them.
-const WAITING: usize = 4_096;
+/// The id of a request, and its outcome.
+type Answered = (Option<Id>, Result<Payload, Unanswered>);
 
 /// What a message is told to whoever sent it.
 pub(crate) type Watched = (Id, watch::Receiver<State>);
@@ -30,20 +31,17 @@ pub(crate) enum Call {
     Request(Tag, Request, mpsc::UnboundedSender<Reply>),
     Send {
         to: Public,
-        draft: Draft,
+        message: Message,
         reply: oneshot::Sender<Result<Watched, Unsent>>,
     },
     Ask {
         to: Public,
-        topic: String,
-        body: Bytes,
-        patience: Duration,
-        is_repeatable: bool,
-        reply: oneshot::Sender<Result<Bytes, Unanswered>>,
+        query: Query,
+        reply: oneshot::Sender<Answered>,
     },
     Cast {
         topic: String,
-        body: Bytes,
+        payload: Payload,
         reply: oneshot::Sender<usize>,
     },
     People {
@@ -76,8 +74,8 @@ impl From<Command> for Call {
 /// The application's end of a desk.
 pub(crate) struct Ends {
     pub(crate) calls: mpsc::UnboundedSender<Call>,
-    pub(crate) items: mpsc::UnboundedReceiver<Item>,
-    pub(crate) waiting: Arc<AtomicUsize>,
+    pub(crate) queues: Arc<Queues>,
+    pub(crate) max_request: usize,
     pub(crate) card: watch::Receiver<Card>,
 }
 
@@ -85,13 +83,13 @@ pub(crate) struct Ends {
 #[derive(Debug)]
 pub(crate) struct Desk {
     calls: mpsc::WeakUnboundedSender<Call>,
-    items: mpsc::UnboundedSender<Item>,
-    /// Items that the application has not fetched.
-    waiting: Arc<AtomicUsize>,
+    /// Weak, because unread items hold `calls` and would keep the peer running.
+    queues: Weak<Queues>,
+    key: Public,
     card: watch::Sender<Card>,
     tags: u64,
     sends: BTreeMap<u64, oneshot::Sender<Result<Watched, Unsent>>>,
-    asks: BTreeMap<u64, oneshot::Sender<Result<Bytes, Unanswered>>>,
+    asks: BTreeMap<u64, oneshot::Sender<Answered>>,
     casts: BTreeMap<u64, oneshot::Sender<usize>>,
     people: BTreeMap<u64, oneshot::Sender<Vec<Contact>>>,
     replies: BTreeMap<Tag, mpsc::UnboundedSender<Reply>>,
@@ -112,15 +110,17 @@ pub(crate) enum Wanted {
 
 impl Desk {
     /// A desk, where its calls come in, and the application's end of it.
-    pub(crate) fn new(card: Card) -> (Self, mpsc::UnboundedReceiver<Call>, Ends) {
+    pub(crate) fn new(
+        card: Card,
+        max_request: usize,
+    ) -> (Self, mpsc::UnboundedReceiver<Call>, Ends) {
         let (calls, called) = mpsc::unbounded_channel();
-        let (items, fetched) = mpsc::unbounded_channel();
+        let (queues, key) = (Arc::default(), card.key);
         let (card, seen) = watch::channel(card);
-        let waiting = Arc::new(AtomicUsize::new(0));
         let desk = Self {
             calls: calls.downgrade(),
-            items,
-            waiting: Arc::clone(&waiting),
+            queues: Arc::downgrade(&queues),
+            key,
             card,
             tags: 0,
             sends: BTreeMap::new(),
@@ -133,8 +133,8 @@ impl Desk {
         };
         let ends = Ends {
             calls,
-            items: fetched,
-            waiting,
+            queues,
+            max_request,
             card: seen,
         };
         (desk, called, ends)
@@ -144,14 +144,14 @@ impl Desk {
     pub(crate) fn take(&mut self, call: Call) -> Wanted {
         self.tags += 1;
         let tag = self.tags;
-        let command = match call {
+        let (command, headers) = match call {
             Call::Command(endpoint::Command::Mail(Command::Replace { who, card }, _)) => {
                 self.follow(who, card.key);
-                Command::Replace { who, card }
+                (Command::Replace { who, card }, Headers::default())
             }
             Call::Command(endpoint::Command::Mail(Command::Cancel { to, id }, _)) => {
                 let to = self.replaced.get(&to).copied().unwrap_or(to);
-                Command::Cancel { to, id }
+                (Command::Cancel { to, id }, Headers::default())
             }
             Call::Command(command) => {
                 if let endpoint::Command::Abandon(tag) = &command {
@@ -163,48 +163,49 @@ impl Desk {
                 self.replies.insert(tag, replies);
                 return Wanted::Command(endpoint::Command::Request(tag, request));
             }
-            Call::Send { to, draft, reply } => {
+            Call::Send { to, message, reply } => {
                 self.sends.insert(tag, reply);
-                Command::Send { tag, to, draft }
+                let Message { draft, headers } = message;
+                (Command::Send { tag, to, draft }, headers)
             }
-            Call::Ask {
-                to,
-                topic,
-                body,
-                patience,
-                is_repeatable,
-                reply,
-            } => {
+            Call::Ask { to, query, reply } => {
                 self.asks.insert(tag, reply);
-                Command::Ask {
+                let (body, headers) = query.payload.into_parts(query.priority);
+                let command = Command::Ask {
                     tag,
                     to,
-                    topic,
+                    topic: query.topic,
                     body,
-                    patience,
-                    is_repeatable,
-                }
+                    patience: query.timeout,
+                    is_repeatable: query.is_repeatable,
+                };
+                (command, headers)
             }
-            Call::Cast { topic, body, reply } => {
+            Call::Cast {
+                topic,
+                payload,
+                reply,
+            } => {
                 self.casts.insert(tag, reply);
-                Command::Cast { tag, topic, body }
+                let (body, headers) = payload.into_parts(Priority::Normal);
+                (Command::Cast { tag, topic, body }, headers)
             }
             Call::People { reply } => {
                 self.people.insert(tag, reply);
-                Command::People { tag }
+                (Command::People { tag }, Headers::default())
             }
             Call::Wake { after, reply } => return Wanted::Wake(after, reply),
             Call::Metrics { reply } => return Wanted::Metrics(reply),
             Call::Failures { who, reply } => return Wanted::Failures(who, reply),
             Call::Stop => return Wanted::Stop,
         };
-        Wanted::Command(command.into())
+        Wanted::Command(endpoint::Command::Mail(command, headers))
     }
 
     /// Hands an event to whoever waits for it. Whoever has stopped waiting need not be told.
     pub(crate) fn tell(&mut self, event: endpoint::Event) {
         match event {
-            endpoint::Event::Mail(event, _) => self.tell_of_mail(event),
+            endpoint::Event::Mail(event, headers) => self.tell_of_mail(event, headers),
             endpoint::Event::Reply(tag, reply) => {
                 if let Some(replies) = self.replies.get(&tag) {
                     let _ = replies.send(reply);
@@ -214,18 +215,22 @@ impl Desk {
         }
     }
 
-    fn tell_of_mail(&mut self, event: Event) {
+    fn tell_of_mail(&mut self, event: Event, headers: Headers) {
+        trace(self.key, &event, &headers);
         match event {
             Event::Card(card) => drop(self.card.send(card)),
             Event::Queued { tag, to, id, state } => self.queued(tag, (to, id), state),
             Event::Refused { tag, why } => answer(&mut self.sends, tag, Err(why)),
             Event::Progress { to, id, state } => self.progress((to, id), state),
-            Event::Answered { tag, answer: said } => answer(&mut self.asks, tag, said),
+            Event::Answered { tag, answer: body } => {
+                let payload = body.map(|body| Payload::from_parts(body, headers.content_type));
+                answer(&mut self.asks, tag, (headers.id, payload));
+            }
             Event::Told { tag, reached } => answer(&mut self.casts, tag, reached),
             Event::People { tag, people } => answer(&mut self.people, tag, people),
             Event::Letter(letter) => {
                 if let Some(calls) = self.calls.upgrade() {
-                    self.hand(Item::Message(Received { letter, calls }));
+                    self.hand(Incoming::Message(Received::new(calls, letter, headers)));
                 }
             }
             Event::Asked {
@@ -234,24 +239,21 @@ impl Desk {
                 topic,
                 body,
             } => {
-                let calls = self.calls.upgrade();
-                self.hand(Item::Question(Question {
-                    number,
-                    from,
-                    topic,
-                    body,
-                    calls,
-                }));
+                if let Some(calls) = self.calls.upgrade() {
+                    let request = Question::new(calls, number, from, topic, body, headers);
+                    self.hand(Incoming::Request(request));
+                }
             }
             Event::Heard { from, topic, body } => {
-                self.hand_if_room(Item::Broadcast(Broadcast { from, topic, body }));
+                let broadcast = ReceivedBroadcast::new(from, topic, body, headers);
+                self.hand(Incoming::Broadcast(broadcast));
             }
             Event::Stranger {
                 card,
                 has_written,
                 namesake,
             } => {
-                self.hand_if_room(Item::Stranger(Stranger {
+                self.hand(Incoming::Stranger(Stranger {
                     card,
                     has_written,
                     namesake,
@@ -291,16 +293,26 @@ impl Desk {
         }
     }
 
-    fn hand_if_room(&self, item: Item) {
-        if self.waiting.load(Ordering::Relaxed) < WAITING {
-            self.hand(item);
+    /// Queues an item for the application. If that has ended, messages return at the next start.
+    fn hand(&self, item: Incoming) {
+        match self.queues.upgrade().and_then(|queues| queues.push(item)) {
+            Some(Incoming::Request(request)) => {
+                request.refuse("the application has too many unread requests: try again later");
+            }
+            Some(Incoming::Broadcast(broadcast)) => {
+                let id = broadcast.id();
+                tracing::info!(target: TARGET, %id, "broadcast dropped: too many are unread");
+            }
+            _ => {}
         }
     }
+}
 
-    fn hand(&self, item: Item) {
-        self.waiting.fetch_add(1, Ordering::Relaxed);
-        // Without an application there is nobody to tell; what it did not accept comes again.
-        let _ = self.items.send(item);
+impl Drop for Desk {
+    fn drop(&mut self) {
+        if let Some(queues) = self.queues.upgrade() {
+            queues.close();
+        }
     }
 }
 

@@ -3,12 +3,16 @@
 //! Each line is a record. Records about a message carry its `id`, which is the same at sender and
 //! receiver, on every transport and across restarts. Message contents are never logged.
 
+mod events;
+
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
 use peerglass_record::json::put_record;
 use peerglass_record::{Capture, Record, Recorder};
+
+pub(crate) use self::events::{TARGET, trace};
 
 /// Appends records to a file, each at once: a program that is killed has told all that it did.
 pub(crate) struct Log {

@@ -1,15 +1,17 @@
 //! The messages, requests and broadcasts that applications send and receive.
 
-use std::fmt;
+mod incoming;
+
 use std::time::Duration;
 
 use bytes::Bytes;
-use peerglass_mail::{Card, Command, Draft, Id, Letter, Public};
-use tokio::sync::mpsc;
+use peerglass_mail::endpoint::{Headers, Priority};
+use peerglass_mail::{Card, Draft, Public};
 
-use crate::desk::Call;
+pub use self::incoming::{Incoming, Question, Received, ReceivedBroadcast};
+use crate::payload::Payload;
 
-/// A message to be sent. Text and bytes become one by themselves; the methods add to it.
+/// An outgoing message. Strings, bytes and a [`Payload`] convert into one; the methods set options.
 ///
 /// ```
 /// use std::time::Duration;
@@ -18,57 +20,74 @@ use crate::desk::Call;
 /// let order = Message::from("17 rolls").topic("orders").expires(Duration::from_secs(3600)).key("order-17");
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Message(pub(crate) Draft);
+pub struct Message {
+    pub(crate) draft: Draft,
+    pub(crate) headers: Headers,
+}
 
 impl Message {
-    /// A message that says this.
+    /// Creates a message with this payload.
     #[must_use]
-    pub fn new(body: impl Into<Bytes>) -> Self {
-        Self(Draft {
-            body: body.into(),
+    pub fn new(body: impl Into<Payload>) -> Self {
+        let (body, headers) = body.into().into_parts(Priority::Normal);
+        let draft = Draft {
+            body,
             ..Draft::default()
-        })
+        };
+        Self { draft, headers }
     }
 
-    /// What it is about, for the other's application.
+    /// Sets the topic, by which the receiver routes the message.
     #[must_use]
     pub fn topic(mut self, topic: impl Into<String>) -> Self {
-        self.0.topic = topic.into();
+        self.draft.topic = topic.into();
         self
     }
 
-    /// How long it is kept until it has arrived: 7 days by default.
+    /// Sets how long the message is retransmitted: 7 days by default.
     #[must_use]
     pub fn expires(mut self, after: Duration) -> Self {
-        self.0.life = Some(after);
+        self.draft.life = Some(after);
         self
     }
 
-    /// A name for it. Sent again under the same name, by a program that was killed before it knew,
-    /// say, it remains one message.
+    /// Sets an idempotency key: all sends with the same key are one message, also across restarts.
     #[must_use]
     pub fn key(mut self, key: impl Into<String>) -> Self {
-        self.0.key = Some(key.into());
+        self.draft.key = Some(key.into());
         self
     }
 
-    /// Nobody may learn who talks to whom: it goes by private carriers, or not at all.
+    /// Sets the priority among the messages that wait for a transport.
+    #[must_use]
+    pub fn priority(mut self, priority: Priority) -> Self {
+        self.headers.priority = priority;
+        self
+    }
+
+    /// Restricts the message to transports that hide who talks to whom.
     #[must_use]
     pub fn private(mut self) -> Self {
-        self.0.is_private = true;
+        self.draft.is_private = true;
         self
+    }
+}
+
+impl From<Payload> for Message {
+    fn from(payload: Payload) -> Self {
+        Self::new(payload)
     }
 }
 
 impl From<&str> for Message {
     fn from(text: &str) -> Self {
-        Self::new(text.to_owned())
+        Self::new(Payload::text(text))
     }
 }
 
 impl From<String> for Message {
     fn from(text: String) -> Self {
-        Self::new(text)
+        Self::new(Payload::text(text))
     }
 }
 
@@ -98,126 +117,10 @@ pub enum Item {
     Stranger(Stranger),
 }
 
-/// A message that came. It stays on disk until it is accepted, and comes again after a restart.
-pub struct Received {
-    pub(crate) letter: Letter,
-    pub(crate) calls: mpsc::UnboundedSender<Call>,
-}
-
-impl Received {
-    /// Who says it: proved.
-    #[must_use]
-    pub fn from(&self) -> Public {
-        self.letter.from
-    }
-
-    /// Its id: the same in each copy.
-    #[must_use]
-    pub fn id(&self) -> Id {
-        self.letter.id
-    }
-
-    /// What it is about.
-    #[must_use]
-    pub fn topic(&self) -> &str {
-        &self.letter.topic
-    }
-
-    /// What it says.
-    #[must_use]
-    pub fn body(&self) -> &Bytes {
-        &self.letter.body
-    }
-
-    /// What it says, if that is text.
-    #[must_use]
-    pub fn text(&self) -> Option<&str> {
-        std::str::from_utf8(&self.letter.body).ok()
-    }
-
-    /// Whether it may have come before the program was started anew.
-    #[must_use]
-    pub fn is_again(&self) -> bool {
-        self.letter.is_again
-    }
-
-    /// It is not needed here any more: it leaves the inbox, and never comes again. Do this when
-    /// whatever it leads to is done.
-    pub fn accept(self) {
-        // Without a peer there is no inbox either; it comes again when there is one.
-        let _ = self.calls.send(Command::Accept(self.letter.number).into());
-    }
-}
-
-impl fmt::Debug for Received {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.letter.fmt(f)
-    }
-}
-
-/// Somebody's question. If it is dropped without an answer, they are told so.
-pub struct Question {
-    pub(crate) number: u64,
-    pub(crate) from: Public,
-    pub(crate) topic: String,
-    pub(crate) body: Bytes,
-    /// `None`: it was answered.
-    pub(crate) calls: Option<mpsc::UnboundedSender<Call>>,
-}
-
-impl Question {
-    /// Who asks: proved.
-    #[must_use]
-    pub fn from(&self) -> Public {
-        self.from
-    }
-
-    /// What it is about.
-    #[must_use]
-    pub fn topic(&self) -> &str {
-        &self.topic
-    }
-
-    /// What it says.
-    #[must_use]
-    pub fn body(&self) -> &Bytes {
-        &self.body
-    }
-
-    /// Answers it.
-    pub fn answer(mut self, answer: impl Into<Bytes>) {
-        self.reply(Ok(answer.into()));
-    }
-
-    /// Says why there is no answer.
-    pub fn refuse(mut self, why: impl Into<String>) {
-        self.reply(Err(why.into()));
-    }
-
-    fn reply(&mut self, answer: Result<Bytes, String>) {
-        let number = self.number;
-        if let Some(calls) = self.calls.take() {
-            // Without a peer there is nobody to answer.
-            let _ = calls.send(Command::Answer { number, answer }.into());
-        }
-    }
-}
-
-impl Drop for Question {
-    fn drop(&mut self) {
-        self.reply(Err("the application did not handle the request".to_owned()));
-    }
-}
-
-impl fmt::Debug for Question {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut out = f.debug_struct("Question");
-        out.field("from", &self.from).field("topic", &self.topic);
-        out.finish_non_exhaustive()
-    }
-}
-
-/// Something that somebody told everybody. It is kept nowhere.
+/// A message to all of the sender's online contacts. It is not stored.
+///
+/// For its content type, read it from [`Net::broadcasts`](crate::Net::broadcasts) or
+/// [`Net::receive`](crate::Net::receive).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broadcast {
     /// Who: proved.

@@ -1,21 +1,29 @@
 //! [`Net`]: the messaging API for applications.
 
+mod query;
+
+use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::{Either, select};
 use peerglass_mail::endpoint;
 use peerglass_mail::{Card, Command, Contact, Id, Public, Refusal, State, Unanswered, Unsent};
 use thiserror::Error;
-use tokio::sync::{Mutex, mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
+pub use self::query::{Answer, Query, QueryError};
 use crate::desk::{Call, Ends};
 use crate::failure::DialFailure;
-use crate::message::{Item, Message};
+use crate::log::TARGET;
+use crate::message::{Incoming, Item, Message};
+use crate::payload::Payload;
+use crate::topics::Queues;
 
-/// How long a question waits for its answer if nothing is said.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// How long a request waits for its answer by default.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// One's end of the network: an identity, contacts, messages. Clones are handles to the same one;
 /// when the last is dropped, the peer stops.
@@ -26,9 +34,10 @@ pub struct Net {
     pub(crate) calls: mpsc::UnboundedSender<Call>,
     /// The number of requests so far.
     pub(crate) tags: Arc<AtomicU64>,
-    items: Arc<Mutex<mpsc::UnboundedReceiver<Item>>>,
-    waiting: Arc<AtomicUsize>,
-    card: watch::Receiver<Card>,
+    pub(crate) queues: Arc<Queues>,
+    /// The maximum size of a request in bytes.
+    pub(crate) max_request: usize,
+    pub(crate) card: watch::Receiver<Card>,
     end: Arc<std::sync::OnceLock<String>>,
 }
 
@@ -92,12 +101,24 @@ pub enum Undelivered {
     Stopped(#[from] Stopped),
 }
 
+/// Why [`Net::timeout`] stopped waiting.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum TimeoutError {
+    /// The time has passed.
+    #[error("the operation did not complete within {0:?}")]
+    Elapsed(Duration),
+    /// The peer has stopped, and its clock with it.
+    #[error(transparent)]
+    Stopped(#[from] Stopped),
+}
+
 /// A message that is on this peer's disk, and on its way.
 #[derive(Clone, Debug)]
 pub struct Sent {
     id: Id,
     to: Public,
-    state: watch::Receiver<State>,
+    pub(crate) state: watch::Receiver<State>,
 }
 
 impl Sent {
@@ -140,15 +161,15 @@ impl Net {
     pub(crate) fn new(ends: Ends, end: Arc<std::sync::OnceLock<String>>) -> Self {
         let Ends {
             calls,
-            items,
-            waiting,
+            queues,
+            max_request,
             card,
         } = ends;
         Self {
             calls,
             tags: Arc::default(),
-            items: Arc::new(Mutex::new(items)),
-            waiting,
+            queues,
+            max_request,
             card,
             end,
         }
@@ -205,7 +226,7 @@ impl Net {
     ///
     /// When the peer has stopped.
     pub async fn people(&self) -> Result<Vec<Contact>, Stopped> {
-        self.call(|reply| Call::People { reply }).await
+        self.dispatch(|reply| Call::People { reply }).await
     }
 
     /// Sends a message. When this returns it is on disk, and will be sent until it has arrived or its
@@ -215,8 +236,8 @@ impl Net {
     ///
     /// When it is not taken: the receiver is no contact, it is too long, too much waits already.
     pub async fn send(&self, to: Public, message: impl Into<Message>) -> Result<Sent, SendError> {
-        let draft = message.into().0;
-        let sent = self.call(|reply| Call::Send { to, draft, reply });
+        let message = message.into();
+        let sent = self.dispatch(|reply| Call::Send { to, message, reply });
         let (id, state) = sent.await??;
         Ok(Sent { id, to, state })
     }
@@ -228,7 +249,8 @@ impl Net {
     }
 
     /// Asks somebody who is there now, and waits ten seconds for the answer. It runs once at most,
-    /// also if a copy arrives late or the receiver restarts.
+    /// also if a copy arrives late or the receiver restarts. [`Net::query`] has more options, and
+    /// also returns the answer's content type.
     ///
     /// # Errors
     ///
@@ -237,9 +259,9 @@ impl Net {
         &self,
         to: Public,
         topic: impl Into<String>,
-        body: impl Into<Bytes>,
+        body: impl Into<Payload>,
     ) -> Result<Bytes, AskError> {
-        self.ask(to, topic, body, PATIENCE, false).await
+        self.ask(to, topic, body, DEFAULT_TIMEOUT, false).await
     }
 
     /// The same with a patience of one's own. What `is_repeatable` does no harm if it runs twice, so
@@ -252,20 +274,14 @@ impl Net {
         &self,
         to: Public,
         topic: impl Into<String>,
-        body: impl Into<Bytes>,
+        body: impl Into<Payload>,
         patience: Duration,
         is_repeatable: bool,
     ) -> Result<Bytes, AskError> {
-        let (topic, body) = (topic.into(), body.into());
-        let answer = self.call(|reply| Call::Ask {
-            to,
-            topic,
-            body,
-            patience,
-            is_repeatable,
-            reply,
-        });
-        Ok(answer.await??)
+        let mut query = Query::new(topic, body).timeout(patience);
+        query.is_repeatable = is_repeatable;
+        let (_, answer) = self.exchange(to, query).await;
+        Ok(answer?.body)
     }
 
     /// Whether there is a way to somebody now.
@@ -274,7 +290,9 @@ impl Net {
     ///
     /// When they do not answer within ten seconds. [`Net::reach`] also says why.
     pub async fn connect(&self, to: Public) -> Result<(), AskError> {
-        self.reach(to, PATIENCE).await.map_err(|why| why.error)
+        self.reach(to, DEFAULT_TIMEOUT)
+            .await
+            .map_err(|why| why.error)
     }
 
     /// Checks like [`Net::connect`] that there is a path to a contact, within `timeout`.
@@ -296,12 +314,12 @@ impl Net {
     /// address. They explain a request without an answer, or a message that waits. For a contact
     /// without an address they are those of friends. A peer that has stopped has none.
     pub async fn dial_failures(&self, who: Public) -> Vec<DialFailure> {
-        let failures = self.call(|reply| Call::Failures { who, reply });
+        let failures = self.dispatch(|reply| Call::Failures { who, reply });
         failures.await.unwrap_or_default()
     }
 
     /// Tells all contacts who are there now, and gives how many that were. Nothing is kept for
-    /// others.
+    /// others. A payload above [`Payload::MAX_LEN`] reaches no contact, and is logged.
     ///
     /// # Errors
     ///
@@ -309,24 +327,62 @@ impl Net {
     pub async fn broadcast(
         &self,
         topic: impl Into<String>,
-        body: impl Into<Bytes>,
+        body: impl Into<Payload>,
     ) -> Result<usize, Stopped> {
-        let (topic, body) = (topic.into(), body.into());
-        self.call(|reply| Call::Cast { topic, body, reply }).await
+        let (topic, payload) = (topic.into(), body.into());
+        if let Err(why) = payload.check_len(Payload::MAX_LEN) {
+            tracing::warn!(target: TARGET, ?topic, %why, "broadcast not sent");
+            return Ok(0);
+        }
+        let cast = |reply| Call::Cast {
+            topic,
+            payload,
+            reply,
+        };
+        self.dispatch(cast).await
     }
 
-    /// Waits for the next thing that comes. `None`: the peer has stopped.
+    /// Waits for the next item that has no [subscription](crate::topics). `None`: the peer has
+    /// stopped. Cancelling the call loses no item.
     pub async fn next(&self) -> Option<Item> {
-        let item = self.items.lock().await.recv().await?;
-        self.waiting.fetch_sub(1, Ordering::Relaxed);
-        Some(item)
+        self.receive().await.map(Item::from)
+    }
+
+    /// Waits like [`Net::next`], and keeps the content type and id of broadcasts.
+    pub async fn receive(&self) -> Option<Incoming> {
+        self.queues.next(None).await
+    }
+
+    /// Waits until [`Net::next`] has an item, without taking it. False: the peer has stopped.
+    pub async fn readable(&self) -> bool {
+        self.queues.readable(None).await
+    }
+
+    /// Awaits `future` for at most `limit` on the peer's clock, which is virtual in a
+    /// [`World`](crate::World).
+    ///
+    /// # Errors
+    ///
+    /// When the time passes or the peer stops first. The future is then dropped.
+    pub async fn timeout<F: Future>(
+        &self,
+        limit: Duration,
+        future: F,
+    ) -> Result<F::Output, TimeoutError> {
+        let after = limit;
+        let timer = self.dispatch(|reply| Call::Wake { after, reply });
+        match select(pin!(future), pin!(timer)).await {
+            Either::Left((output, _)) => Ok(output),
+            Either::Right((Ok(()), _)) => Err(TimeoutError::Elapsed(limit)),
+            Either::Right((Err(stopped), _)) => Err(stopped.into()),
+        }
     }
 
     /// Waits for a while, by the clock of whatever world this is.
     pub async fn sleep(&self, lasting: Duration) {
         let after = lasting;
         // Without a peer there is no clock, and nothing to wait for.
-        let _ = self.call(|reply| Call::Wake { after, reply }).await;
+        let _ = self.dispatch(|reply| Call::Wake { after, reply }).await;
     }
 
     /// How the peer stands, in the text format of OpenMetrics, which Prometheus reads.
@@ -335,7 +391,7 @@ impl Net {
     ///
     /// When the peer has stopped.
     pub async fn metrics(&self) -> Result<String, Stopped> {
-        self.call(|reply| Call::Metrics { reply }).await
+        self.dispatch(|reply| Call::Metrics { reply }).await
     }
 
     /// Stops the peer, for all handles to it, and waits until its file is free.
@@ -356,7 +412,10 @@ impl Net {
         Stopped(self.end.get().cloned())
     }
 
-    async fn call<T>(&self, make: impl FnOnce(oneshot::Sender<T>) -> Call) -> Result<T, Stopped> {
+    async fn dispatch<T>(
+        &self,
+        make: impl FnOnce(oneshot::Sender<T>) -> Call,
+    ) -> Result<T, Stopped> {
         let (reply, answer) = oneshot::channel();
         let sent = self.calls.send(make(reply)).is_ok();
         let answer = if sent { answer.await.ok() } else { None };

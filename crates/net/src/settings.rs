@@ -351,7 +351,7 @@ impl Settings {
         }
         let [secret, dice] = seeds;
         let mail = Mail::new(&secret, name.as_deref().unwrap_or_default());
-        let (desk, called, ends) = Desk::new(mail.card().clone());
+        let (desk, called, ends) = Desk::new(mail.card().clone(), config.longest);
         let mut driver = Driver::new(Parts {
             runtime: Runtime::new(Endpoint::new(mail)),
             config,

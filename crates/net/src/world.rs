@@ -189,7 +189,8 @@ impl World {
             self.programs.push(Program::default());
             self.sim.run_until(now);
         }
-        let (desk, called, ends) = Desk::new(self.card(peer));
+        let longest = self.topology.config(peer).longest;
+        let (desk, called, ends) = Desk::new(self.card(peer), longest);
         let program = &mut self.programs[peer.index()];
         program.desk = Some((desk, called));
         program.end = Arc::default();

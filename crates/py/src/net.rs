@@ -1,32 +1,35 @@
 //! Messages between programs, for `peerglass.net`.
 //!
-//! Nothing but starting and closing waits here: each call is given a function that gets the result,
+//! Nothing but starting waits here: each call is given a function that gets the result,
 //! from another thread. `python/peerglass/net` makes awaitables of that.
 
 mod credits;
 mod gateways;
+mod items;
 mod open;
 mod services;
 mod testing;
 
-use std::sync::{Mutex, PoisonError};
+use std::future::pending;
 use std::time::Duration;
 
-use peerglass_net::{
-    AskError, Card, Item, Message, Net, Public, Question, Received, Sent, Unanswered,
-};
+use futures::FutureExt;
+use peerglass_net::topics::Query;
+use peerglass_net::{AskError, Card, Message, Net, Payload, Public, Sent, Unanswered};
 use pyo3::prelude::*;
-use pyo3::types::PyTuple;
+use pyo3::pybacked::PyBackedBytes;
 
+use self::items::NetStream;
+pub(crate) use self::items::{Shown, read_payload, read_priority};
 use crate::call::{Call, Done, Executor};
 use crate::error::{PeerglassError, raise};
 use crate::runtime::runtime;
 
 /// Adds the classes and functions of messaging to the module.
 pub(super) fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
-    module.add_class::<NetItem>()?;
     module.add_class::<NetPeer>()?;
     module.add_class::<NetSent>()?;
+    items::register(module)?;
     services::register(module)?;
     gateways::register(module)?;
     credits::register(module)?;
@@ -50,6 +53,9 @@ async fn dial_failures(net: &Net, who: Public) -> String {
     let failures = net.dial_failures(who).await;
     failures.iter().map(|why| format!("; {why}")).collect()
 }
+
+/// A body and its content type, as `encode` returns them in Python.
+type Encoded = (PyBackedBytes, Option<String>);
 
 /// A running peer.
 #[pyclass(frozen, module = "peerglass._native")]
@@ -104,14 +110,18 @@ impl NetPeer {
     fn send(
         &self,
         to: &str,
-        body: &[u8],
-        topic: String,
-        expires: Option<f64>,
-        key: Option<String>,
+        payload: Encoded,
+        options: (String, Option<f64>, Option<String>, String, bool),
         done: Done,
     ) -> PyResult<Call> {
         let (net, executor, to) = (self.0.clone(), self.1.clone(), read_key(to)?);
-        let mut message = Message::new(body.to_vec()).topic(topic);
+        let (topic, expires, key, priority, is_private) = options;
+        let mut message = Message::new(read_payload(&payload.0, payload.1.as_deref())?)
+            .topic(topic)
+            .priority(read_priority(&priority)?);
+        if is_private {
+            message = message.private();
+        }
         if let Some(expires) = expires {
             message = message.expires(seconds(expires, "set the expiry")?);
         }
@@ -133,57 +143,63 @@ impl NetPeer {
         self.0.cancel(&sent.0);
     }
 
-    /// The answer, or why there is none: what became of the question, and the same in words.
+    /// Gives the request's id, and either the answer or the outcome and reason of the failure.
     fn request(
         &self,
         to: &str,
-        topic: String,
-        body: &[u8],
-        patience: f64,
-        is_repeatable: bool,
+        payload: Encoded,
+        options: (String, f64, bool, String),
         done: Done,
     ) -> PyResult<Call> {
-        let (net, to, body) = (self.0.clone(), read_key(to)?, body.to_vec());
-        let patience = seconds(patience, "set the timeout")?;
+        let (net, to) = (self.0.clone(), read_key(to)?);
+        let (topic, timeout, is_repeatable, priority) = options;
+        let mut query = Query::new(topic, read_payload(&payload.0, payload.1.as_deref())?)
+            .timeout(seconds(timeout, "set the timeout")?)
+            .priority(read_priority(&priority)?);
+        if is_repeatable {
+            query = query.repeatable();
+        }
         self.1.spawn(done, async move {
-            let answer = net.ask(to, topic, body, patience, is_repeatable).await;
-            let became = match answer {
-                Ok(answer) => return Ok((Some(answer.to_vec()), "", String::new())),
-                Err(AskError::Unanswered(Unanswered::NotSent)) => "not sent",
-                Err(AskError::Unanswered(Unanswered::Refused(_))) => "refused",
-                Err(_) => "may have run",
-            };
-            let why = answer.err().map(|why| why.to_string());
-            let why = why.unwrap_or_default() + &dial_failures(&net, to).await;
-            Ok((None, became, why))
-        })
-    }
-
-    fn broadcast(&self, topic: String, body: &[u8], done: Done) -> PyResult<Call> {
-        let (net, body) = (self.0.clone(), body.to_vec());
-        self.1.spawn(done, async move {
-            let reached = net.broadcast(topic, body).await;
-            reached.map_err(|why| raise("tell everybody", &why))
-        })
-    }
-
-    /// The next thing that comes: what it is, and the fields of its class. `None`: the peer has
-    /// stopped.
-    fn next(&self, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
-        self.1.spawn(done, async move {
-            loop {
-                match net.next().await {
-                    None => return Ok(None),
-                    Some(item) => {
-                        let shown = Shown::of(item);
-                        if shown.is_some() {
-                            return Ok(shown);
-                        }
-                    }
+            Ok(match net.query(to, query).await {
+                Ok(answer) => {
+                    let payload = answer.payload();
+                    let payload = (payload.body().to_vec(), payload.content_type().to_owned());
+                    (Some(answer.id().to_string()), Some(payload), None)
                 }
-            }
+                Err(why) => {
+                    let became = match why.kind() {
+                        AskError::Unanswered(Unanswered::NotSent) => "not sent",
+                        AskError::Unanswered(Unanswered::Refused(_)) => "refused",
+                        _ => "may have run",
+                    };
+                    let id = why.id().map(|id| id.to_string());
+                    (id, None, Some((became, why.to_string())))
+                }
+            })
         })
+    }
+
+    fn broadcast(&self, topic: String, payload: Encoded, done: Done) -> PyResult<Call> {
+        let (net, payload) = (
+            self.0.clone(),
+            read_payload(&payload.0, payload.1.as_deref())?,
+        );
+        let fits = payload.check_len(Payload::MAX_LEN);
+        fits.map_err(|why| raise("broadcast", &why))?;
+        self.1.spawn(done, async move {
+            let reached = net.broadcast(topic, payload).await;
+            reached.map_err(|why| raise("broadcast", &why))
+        })
+    }
+
+    /// Returns the stream of the items that have no subscription.
+    fn unrouted(&self) -> NetStream {
+        NetStream::unrouted(&self.0, &self.1)
+    }
+
+    /// Returns the streams of a topic's messages, requests and broadcasts.
+    fn subscribe(&self, topic: &str) -> (NetStream, NetStream, NetStream) {
+        NetStream::of_topic(&self.0, topic, &self.1)
     }
 
     fn metrics(&self, done: Done) -> PyResult<Call> {
@@ -194,12 +210,21 @@ impl NetPeer {
         })
     }
 
-    /// Stops the peer, and returns when its file is free.
-    fn close(&self, py: Python<'_>) -> PyResult<()> {
-        py.detach(|| {
-            runtime()?.block_on(self.0.clone().close());
+    /// Waits until the peer has stopped.
+    fn stopped(&self, done: Done) -> PyResult<Call> {
+        let net = self.0.clone();
+        self.1.spawn(done, async move {
+            // Only the end of the peer's clock ends this wait.
+            let _ = net.timeout(Duration::MAX, pending::<()>()).await;
             Ok(())
         })
+    }
+
+    /// Stops the peer, and waits until its file is free.
+    fn close(&self, done: Done) -> PyResult<Call> {
+        // The first poll stops the peer, even if the caller is cancelled at once.
+        self.0.clone().close().now_or_never();
+        self.1.spawn(done, self.0.clone().close().map(Ok))
     }
 }
 
@@ -246,114 +271,5 @@ impl NetSent {
         let (to, net) = (self.0.to(), self.2.clone());
         let failures = async move { Ok(dial_failures(&net, to).await) };
         self.1.spawn(done, failures)
-    }
-}
-
-/// Something that came, as Python gets it: the name of a class of `peerglass.net`, and its fields.
-enum Shown {
-    Message([String; 2], Vec<u8>, bool, NetItem),
-    Question([String; 2], Vec<u8>, NetItem),
-    Broadcast([String; 2], Vec<u8>),
-    Stranger([String; 3], bool, Option<String>),
-}
-
-impl Shown {
-    /// `None`: there is nothing in Python that it could be.
-    fn of(item: Item) -> Option<Self> {
-        let open = |open| NetItem(Mutex::new(Some(open)));
-        Some(match item {
-            Item::Message(message) => {
-                let about = [message.from().to_string(), message.topic().to_owned()];
-                let (body, is_again) = (message.body().to_vec(), message.is_again());
-                Self::Message(about, body, is_again, open(Open::Message(message)))
-            }
-            Item::Question(question) => {
-                let about = [question.from().to_string(), question.topic().to_owned()];
-                let body = question.body().to_vec();
-                Self::Question(about, body, open(Open::Question(question)))
-            }
-            Item::Broadcast(news) => {
-                let about = [news.from.to_string(), news.topic];
-                Self::Broadcast(about, news.body.to_vec())
-            }
-            Item::Stranger(stranger) => {
-                let (key, text) = (stranger.card.key.to_string(), stranger.card.to_string());
-                Self::Stranger(
-                    [key, stranger.card.name, text],
-                    stranger.has_written,
-                    stranger.namesake.map(|key| key.to_string()),
-                )
-            }
-            _ => return None,
-        })
-    }
-}
-
-impl<'py> IntoPyObject<'py> for Shown {
-    type Target = PyTuple;
-    type Output = Bound<'py, PyTuple>;
-    type Error = PyErr;
-
-    fn into_pyobject(self, py: Python<'py>) -> PyResult<Self::Output> {
-        match self {
-            Self::Message([from, topic], body, is_again, open) => {
-                ("Message", from, topic, body, is_again, open).into_pyobject(py)
-            }
-            Self::Question([from, topic], body, open) => {
-                ("Question", from, topic, body, open).into_pyobject(py)
-            }
-            Self::Broadcast([from, topic], body) => {
-                ("Broadcast", from, topic, body).into_pyobject(py)
-            }
-            Self::Stranger([key, name, card], has_written, namesake) => {
-                ("Stranger", key, name, card, has_written, namesake).into_pyobject(py)
-            }
-        }
-    }
-}
-
-/// Something that waits for what becomes of it.
-enum Open {
-    Message(Received),
-    Question(Question),
-}
-
-/// The same, until it is settled.
-#[pyclass(frozen, module = "peerglass._native")]
-pub(crate) struct NetItem(Mutex<Option<Open>>);
-
-#[pymethods]
-impl NetItem {
-    /// A message is not needed here any more.
-    fn accept(&self) {
-        if let Some(Open::Message(message)) = self.take() {
-            message.accept();
-        }
-    }
-
-    /// Answers a question. False: it was answered before.
-    fn answer(&self, answer: &[u8]) -> bool {
-        let open = self.take();
-        if let Some(Open::Question(question)) = open {
-            question.answer(answer.to_vec());
-            return true;
-        }
-        false
-    }
-
-    /// Says why a question has no answer. False: it was answered before.
-    fn refuse(&self, why: String) -> bool {
-        let open = self.take();
-        if let Some(Open::Question(question)) = open {
-            question.refuse(why);
-            return true;
-        }
-        false
-    }
-}
-
-impl NetItem {
-    fn take(&self) -> Option<Open> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 }

@@ -21,7 +21,7 @@ class _Base:
 
 
 async def _result(call: Callable[..., _native.Call], *arguments: Any) -> Any:
-    """What a call of the glue leads to, which is told from another thread."""
+    """Awaits a native call, which passes its result to a callback from another thread."""
     loop = asyncio.get_running_loop()
     future: asyncio.Future[Any] = loop.create_future()
 

@@ -1,0 +1,297 @@
+//! What applications receive: messages, requests and broadcasts, with their payloads.
+
+use std::fmt;
+
+use bytes::Bytes;
+use peerglass_mail::endpoint::{self, Headers, Priority};
+use peerglass_mail::{Command, Id, Letter, Public};
+use tokio::sync::mpsc;
+use tracing::{debug, warn};
+
+use super::{Broadcast, Item, Stranger};
+use crate::desk::Call;
+use crate::log::TARGET;
+use crate::payload::Payload;
+
+/// An [`Item`] whose broadcasts have a content type and an id too, from
+/// [`Net::receive`](crate::Net::receive).
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Incoming {
+    /// A message.
+    Message(Received),
+    /// A request that waits for its answer.
+    Request(Question),
+    /// A broadcast.
+    Broadcast(ReceivedBroadcast),
+    /// An unknown peer was discovered nearby, or has sent a message.
+    Stranger(Stranger),
+}
+
+impl From<Incoming> for Item {
+    fn from(item: Incoming) -> Self {
+        match item {
+            Incoming::Message(message) => Self::Message(message),
+            Incoming::Request(request) => Self::Question(request),
+            Incoming::Broadcast(ReceivedBroadcast(content)) => Self::Broadcast(Broadcast {
+                from: content.from,
+                topic: content.topic,
+                body: content.payload.body,
+            }),
+            Incoming::Stranger(stranger) => Self::Stranger(stranger),
+        }
+    }
+}
+
+/// The fields that messages, requests and broadcasts share.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Content {
+    from: Public,
+    id: Id,
+    topic: String,
+    payload: Payload,
+    priority: Priority,
+}
+
+impl Content {
+    fn new(from: Public, topic: String, body: Bytes, headers: Headers) -> Self {
+        Self {
+            from,
+            // The endpoint sets the id of everything that it receives.
+            id: headers.id.unwrap_or(Id([0; 16])),
+            topic,
+            payload: Payload::from_parts(body, headers.content_type),
+            priority: headers.priority,
+        }
+    }
+}
+
+/// A received message. It stays on disk, and is redelivered after a restart, until it is accepted.
+pub struct Received {
+    number: u64,
+    content: Content,
+    is_again: bool,
+    calls: mpsc::UnboundedSender<Call>,
+}
+
+impl Received {
+    pub(crate) fn new(
+        calls: mpsc::UnboundedSender<Call>,
+        letter: Letter,
+        headers: Headers,
+    ) -> Self {
+        let content = Content::new(letter.from, letter.topic, letter.body, headers);
+        let id = letter.id;
+        Self {
+            number: letter.number,
+            content: Content { id, ..content },
+            is_again: letter.is_again,
+            calls,
+        }
+    }
+
+    /// Returns the authenticated sender.
+    #[must_use]
+    pub fn from(&self) -> Public {
+        self.content.from
+    }
+
+    /// Returns the id, which the sender sees as [`Sent::id`](crate::Sent::id).
+    #[must_use]
+    pub fn id(&self) -> Id {
+        self.content.id
+    }
+
+    /// Returns the topic, which is empty unless the sender set one.
+    #[must_use]
+    pub fn topic(&self) -> &str {
+        &self.content.topic
+    }
+
+    /// Returns the body with its content type.
+    #[must_use]
+    pub fn payload(&self) -> &Payload {
+        &self.content.payload
+    }
+
+    /// Returns the encoded body.
+    #[must_use]
+    pub fn body(&self) -> &Bytes {
+        self.payload().body()
+    }
+
+    /// Returns the body if it is UTF-8.
+    #[must_use]
+    pub fn text(&self) -> Option<&str> {
+        self.payload().as_str().ok()
+    }
+
+    /// Returns the priority that the sender chose.
+    #[must_use]
+    pub fn priority(&self) -> Priority {
+        self.content.priority
+    }
+
+    /// Returns whether the message may have been delivered before a restart.
+    #[must_use]
+    pub fn is_again(&self) -> bool {
+        self.is_again
+    }
+
+    /// Removes the message from the inbox. Call this after it is fully processed.
+    pub fn accept(self) {
+        debug!(target: TARGET, id = %self.id(), "message accepted");
+        // If the peer has stopped, the message is redelivered after the next start.
+        let _ = self.calls.send(Command::Accept(self.number).into());
+    }
+}
+
+impl fmt::Debug for Received {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Received").field(&self.content).finish()
+    }
+}
+
+/// An incoming request. Dropping it without an answer refuses it.
+pub struct Question {
+    number: u64,
+    content: Content,
+    /// `None`: it was answered.
+    calls: Option<mpsc::UnboundedSender<Call>>,
+}
+
+impl Question {
+    pub(crate) fn new(
+        calls: mpsc::UnboundedSender<Call>,
+        number: u64,
+        from: Public,
+        topic: String,
+        body: Bytes,
+        headers: Headers,
+    ) -> Self {
+        Self {
+            number,
+            content: Content::new(from, topic, body, headers),
+            calls: Some(calls),
+        }
+    }
+
+    /// Returns the authenticated requester.
+    #[must_use]
+    pub fn from(&self) -> Public {
+        self.content.from
+    }
+
+    /// Returns the id, which the requester sees as [`Answer::id`](crate::Answer::id).
+    #[must_use]
+    pub fn id(&self) -> Id {
+        self.content.id
+    }
+
+    /// Returns the topic.
+    #[must_use]
+    pub fn topic(&self) -> &str {
+        &self.content.topic
+    }
+
+    /// Returns the body with its content type.
+    #[must_use]
+    pub fn payload(&self) -> &Payload {
+        &self.content.payload
+    }
+
+    /// Returns the encoded body.
+    #[must_use]
+    pub fn body(&self) -> &Bytes {
+        self.payload().body()
+    }
+
+    /// Returns the priority that the requester chose. The answer has it too.
+    #[must_use]
+    pub fn priority(&self) -> Priority {
+        self.content.priority
+    }
+
+    /// Sends the response. One above [`Payload::MAX_LEN`] becomes a refusal that says so.
+    pub fn answer(mut self, answer: impl Into<Payload>) {
+        let answer = answer.into();
+        match answer.check_len(Payload::MAX_LEN) {
+            Ok(()) => self.reply(Ok(answer)),
+            Err(why) => {
+                warn!(target: TARGET, id = %self.id(), %why, "answer not sent");
+                self.refuse(format!("the answer cannot be sent: {why}"));
+            }
+        }
+    }
+
+    /// Rejects the request with a reason.
+    pub fn refuse(mut self, why: impl Into<String>) {
+        self.reply(Err(why.into()));
+    }
+
+    fn reply(&mut self, answer: Result<Payload, String>) {
+        let Some(calls) = self.calls.take() else {
+            return;
+        };
+        let (answer, headers, outcome) = match answer {
+            Ok(payload) => {
+                let (body, headers) = payload.into_parts(self.priority());
+                (Ok(body), headers, "answered")
+            }
+            Err(why) => (Err(why), self.priority().into(), "refused"),
+        };
+        debug!(target: TARGET, id = %self.id(), "request {outcome}");
+        let number = self.number;
+        let command = endpoint::Command::Mail(Command::Answer { number, answer }, headers);
+        // If the peer has stopped, the requester times out.
+        let _ = calls.send(Call::Command(command));
+    }
+}
+
+impl Drop for Question {
+    fn drop(&mut self) {
+        if self.calls.is_some() {
+            self.reply(Err("the application did not handle the request".to_owned()));
+        }
+    }
+}
+
+impl fmt::Debug for Question {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Question").field(&self.content).finish()
+    }
+}
+
+/// A [`Broadcast`] with its content type and id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReceivedBroadcast(Content);
+
+impl ReceivedBroadcast {
+    pub(crate) fn new(from: Public, topic: String, body: Bytes, headers: Headers) -> Self {
+        Self(Content::new(from, topic, body, headers))
+    }
+
+    /// Returns the authenticated sender.
+    #[must_use]
+    pub fn from(&self) -> Public {
+        self.0.from
+    }
+
+    /// Returns the id, which is the same at all receivers and in a duplicate.
+    #[must_use]
+    pub fn id(&self) -> Id {
+        self.0.id
+    }
+
+    /// Returns the topic.
+    #[must_use]
+    pub fn topic(&self) -> &str {
+        &self.0.topic
+    }
+
+    /// Returns the body with its content type.
+    #[must_use]
+    pub fn payload(&self) -> &Payload {
+        &self.0.payload
+    }
+}

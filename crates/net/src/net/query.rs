@@ -1,0 +1,151 @@
+//! [`Query`]: a request with all its options, and its [`Answer`].
+
+use std::time::Duration;
+
+use peerglass_mail::endpoint::Priority;
+use peerglass_mail::{Id, Public, Unanswered};
+use thiserror::Error;
+
+use super::{AskError, DEFAULT_TIMEOUT, Net};
+use crate::desk::Call;
+use crate::payload::Payload;
+
+/// An outgoing request, for [`Net::query`].
+///
+/// ```
+/// use std::time::Duration;
+/// use peerglass_net::{Payload, Priority, Query};
+///
+/// let query = Query::new("weather", Payload::text("Oslo"))
+///     .timeout(Duration::from_secs(2))
+///     .priority(Priority::Urgent)
+///     .repeatable();
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "request")]
+pub struct Query {
+    pub(crate) topic: String,
+    pub(crate) payload: Payload,
+    pub(crate) timeout: Duration,
+    pub(crate) is_repeatable: bool,
+    pub(crate) priority: Priority,
+}
+
+impl Query {
+    /// Creates a request that runs at most once, with normal priority and a timeout of 10 seconds.
+    #[must_use]
+    pub fn new(topic: impl Into<String>, payload: impl Into<Payload>) -> Self {
+        Self {
+            topic: topic.into(),
+            payload: payload.into(),
+            timeout: DEFAULT_TIMEOUT,
+            is_repeatable: false,
+            priority: Priority::Normal,
+        }
+    }
+
+    /// Sets how long to wait for the answer.
+    #[must_use]
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+
+    /// Marks the request as idempotent, so that it also runs if it may have run before.
+    #[must_use]
+    pub fn repeatable(mut self) -> Self {
+        self.is_repeatable = true;
+        self
+    }
+
+    /// Sets the priority of the request and of its answer.
+    #[must_use]
+    pub fn priority(mut self, priority: Priority) -> Self {
+        self.priority = priority;
+        self
+    }
+}
+
+/// The response to a [`Query`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Answer {
+    id: Id,
+    payload: Payload,
+}
+
+impl Answer {
+    /// Returns the request's id, which the responder sees as [`Question::id`](crate::Question::id).
+    #[must_use]
+    pub fn id(&self) -> Id {
+        self.id
+    }
+
+    /// Returns the body with its content type.
+    #[must_use]
+    pub fn payload(&self) -> &Payload {
+        &self.payload
+    }
+}
+
+/// Why a [`Query`] has no answer. The text also names the failed dials.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{reason}")]
+pub struct QueryError {
+    kind: AskError,
+    id: Option<Id>,
+    reason: String,
+}
+
+impl QueryError {
+    /// Returns the outcome, which tells whether the request may have run.
+    #[must_use]
+    pub fn kind(&self) -> &AskError {
+        &self.kind
+    }
+
+    /// Returns the request's id, unless it failed before it got one.
+    #[must_use]
+    pub fn id(&self) -> Option<Id> {
+        self.id
+    }
+}
+
+impl Net {
+    /// Sends a request to an online contact, and returns the answer with its content type.
+    ///
+    /// # Errors
+    ///
+    /// When the request is too large, is refused, or is not answered in time.
+    pub async fn query(&self, to: Public, query: Query) -> Result<Answer, QueryError> {
+        let fits = query.payload.check_len(self.max_request);
+        let (id, answer) = self.exchange(to, query).await;
+        let kind = match answer {
+            Ok(payload) => {
+                let id = id.unwrap_or(Id([0; 16]));
+                return Ok(Answer { id, payload });
+            }
+            Err(kind) => kind,
+        };
+        let reason = match (fits, &kind) {
+            (Err(why), AskError::Unanswered(Unanswered::NotSent)) => why.to_string(),
+            _ => {
+                let failures = self.dial_failures(to).await;
+                let failures: String = failures.iter().map(|why| format!("; {why}")).collect();
+                format!("{kind}{failures}")
+            }
+        };
+        Err(QueryError { kind, id, reason })
+    }
+
+    /// Sends a request, and returns its id and its outcome.
+    pub(super) async fn exchange(
+        &self,
+        to: Public,
+        query: Query,
+    ) -> (Option<Id>, Result<Payload, AskError>) {
+        match self.dispatch(|reply| Call::Ask { to, query, reply }).await {
+            Ok((id, answer)) => (id, answer.map_err(AskError::from)),
+            Err(stopped) => (None, Err(stopped.into())),
+        }
+    }
+}

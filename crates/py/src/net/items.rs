@@ -1,0 +1,222 @@
+//! Received items and their payloads, as `python/peerglass/net/_items.py` gets them.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use peerglass_net::payload::Format;
+use peerglass_net::topics::{Incoming, ReceivedBroadcast, Subscription};
+use peerglass_net::{Id, Net, Payload, Priority, Public, Question, Received};
+use pyo3::exceptions::PyValueError;
+use pyo3::prelude::*;
+use pyo3::types::{PyBytes, PyDict};
+
+use crate::call::{Call, Done, Executor};
+use crate::error::{PeerglassError, raise};
+
+/// Adds this file's classes and functions to the module.
+pub(super) fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
+    module.add_class::<NetItem>()?;
+    module.add_class::<NetStream>()?;
+    module.add_function(wrap_pyfunction!(check_payload, module)?)
+}
+
+/// Builds a payload from what `encode` returns in Python.
+pub(crate) fn read_payload(body: &[u8], content_type: Option<&str>) -> PyResult<Payload> {
+    let body = body.to_vec();
+    match content_type {
+        None => Ok(body.into()),
+        Some(stated) => Payload::new(body, stated).map_err(|why| raise("send the payload", &why)),
+    }
+}
+
+/// Parses the name of a priority.
+pub(crate) fn read_priority(name: &str) -> PyResult<Priority> {
+    let found = Priority::ALL.into_iter().find(|one| one.name() == name);
+    found.ok_or_else(|| {
+        let names = Priority::ALL.map(Priority::name).join(", ");
+        PeerglassError::new_err(format!("unknown priority {name:?}: choose from {names}"))
+    })
+}
+
+/// Returns the format of a valid payload, so that both languages refuse the same ones.
+#[pyfunction]
+fn check_payload(body: &[u8], content_type: &str) -> PyResult<&'static str> {
+    let checked = Payload::new(body.to_vec(), content_type)
+        .and_then(|payload| payload.validate().map(|()| payload.format()));
+    match checked.map_err(|why| PyValueError::new_err(why.to_string()))? {
+        Format::Text => Ok("text"),
+        Format::Json => Ok("json"),
+        Format::MessagePack => Ok("msgpack"),
+        Format::Protobuf => Ok("protobuf"),
+        _ => Ok("bytes"),
+    }
+}
+
+/// Where a [`NetStream`] gets its items.
+trait Source: Send + Sync {
+    fn readable(&self) -> BoxFuture<'_, bool>;
+    fn take(&self) -> Option<Shown>;
+}
+
+impl Source for Net {
+    fn readable(&self) -> BoxFuture<'_, bool> {
+        self.readable().boxed()
+    }
+
+    fn take(&self) -> Option<Shown> {
+        self.receive().now_or_never()?.map(Shown)
+    }
+}
+
+impl<T: Into<Shown>> Source for Subscription<T> {
+    fn readable(&self) -> BoxFuture<'_, bool> {
+        self.readable().boxed()
+    }
+
+    fn take(&self) -> Option<Shown> {
+        self.next().now_or_never()?.map(T::into)
+    }
+}
+
+/// A stream of items. Waiting and taking are separate calls, so a cancelled task loses no item.
+#[pyclass(frozen, module = "peerglass._native")]
+pub(crate) struct NetStream(Arc<dyn Source>, Executor);
+
+impl NetStream {
+    /// Returns the items that have no subscription.
+    pub(super) fn unrouted(net: &Net, executor: &Executor) -> Self {
+        Self(Arc::new(net.clone()), executor.clone())
+    }
+
+    /// Returns the messages, the requests and the broadcasts of a topic.
+    pub(super) fn of_topic(net: &Net, topic: &str, executor: &Executor) -> (Self, Self, Self) {
+        (
+            Self(Arc::new(net.messages(topic)), executor.clone()),
+            Self(Arc::new(net.requests(topic)), executor.clone()),
+            Self(Arc::new(net.broadcasts(topic)), executor.clone()),
+        )
+    }
+}
+
+#[pymethods]
+impl NetStream {
+    /// Waits until there is an item. False: the peer has stopped.
+    fn readable(&self, done: Done) -> PyResult<Call> {
+        let source = Arc::clone(&self.0);
+        self.1
+            .spawn(done, async move { Ok(source.readable().await) })
+    }
+
+    /// Returns the next item, if there is one.
+    fn take(&self) -> Option<Shown> {
+        self.0.take()
+    }
+}
+
+/// An item. It converts into the fields of its Python class, with the name of that as `kind`.
+pub(crate) struct Shown(Incoming);
+
+impl From<Received> for Shown {
+    fn from(message: Received) -> Self {
+        Self(Incoming::Message(message))
+    }
+}
+
+impl From<Question> for Shown {
+    fn from(request: Question) -> Self {
+        Self(Incoming::Request(request))
+    }
+}
+
+impl From<ReceivedBroadcast> for Shown {
+    fn from(broadcast: ReceivedBroadcast) -> Self {
+        Self(Incoming::Broadcast(broadcast))
+    }
+}
+
+impl<'py> IntoPyObject<'py> for Shown {
+    type Target = PyDict;
+    type Output = Bound<'py, PyDict>;
+    type Error = PyErr;
+
+    fn into_pyobject(self, py: Python<'py>) -> PyResult<Self::Output> {
+        let fields = PyDict::new(py);
+        let set_content = |from: Public, id: Id, topic: &str, payload: &Payload| {
+            fields.set_item("sender", from.to_string())?;
+            fields.set_item("id", id.to_string())?;
+            fields.set_item("topic", topic)?;
+            fields.set_item("body", PyBytes::new(py, payload.body()))?;
+            fields.set_item("content_type", payload.content_type())
+        };
+        let kind = match &self.0 {
+            Incoming::Message(item) => {
+                set_content(item.from(), item.id(), item.topic(), item.payload())?;
+                fields.set_item("priority", item.priority().name())?;
+                fields.set_item("again", item.is_again())?;
+                "Message"
+            }
+            Incoming::Request(item) => {
+                set_content(item.from(), item.id(), item.topic(), item.payload())?;
+                fields.set_item("priority", item.priority().name())?;
+                "Question"
+            }
+            Incoming::Broadcast(item) => {
+                set_content(item.from(), item.id(), item.topic(), item.payload())?;
+                "Broadcast"
+            }
+            Incoming::Stranger(item) => {
+                fields.set_item("key", item.card.key.to_string())?;
+                fields.set_item("name", &item.card.name)?;
+                fields.set_item("card", item.card.to_string())?;
+                fields.set_item("has_written", item.has_written)?;
+                fields.set_item("namesake", item.namesake.map(|key| key.to_string()))?;
+                "Stranger"
+            }
+            _ => return Err(PeerglassError::new_err("the item has no class in Python")),
+        };
+        fields.set_item("kind", kind)?;
+        if matches!(self.0, Incoming::Message(_) | Incoming::Request(_)) {
+            fields.set_item("_item", NetItem(Mutex::new(Some(self.0))))?;
+        }
+        Ok(fields)
+    }
+}
+
+/// A message or request until it is settled. Each method returns false if it already was.
+#[pyclass(frozen, module = "peerglass._native")]
+pub(crate) struct NetItem(Mutex<Option<Incoming>>);
+
+#[pymethods]
+impl NetItem {
+    fn accept(&self) -> bool {
+        let Some(Incoming::Message(message)) = self.take() else {
+            return false;
+        };
+        message.accept();
+        true
+    }
+
+    fn answer(&self, body: &[u8], content_type: Option<&str>) -> PyResult<bool> {
+        let answer = read_payload(body, content_type)?;
+        let Some(Incoming::Request(request)) = self.take() else {
+            return Ok(false);
+        };
+        request.answer(answer);
+        Ok(true)
+    }
+
+    fn refuse(&self, why: String) -> bool {
+        let Some(Incoming::Request(request)) = self.take() else {
+            return false;
+        };
+        request.refuse(why);
+        true
+    }
+}
+
+impl NetItem {
+    fn take(&self) -> Option<Incoming> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+}

@@ -1,0 +1,158 @@
+"""Handlers by topic: `Net.on` and `Net.run`."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import traceback
+from collections.abc import AsyncIterable, Callable
+from dataclasses import dataclass
+from typing import Any, TypeVar
+
+from peerglass._native import PeerglassError
+from peerglass.net._base import _Base, _result
+from peerglass.net._items import Broadcast, Message, Question, _Stream
+from peerglass.net._log import logger
+from peerglass.net._payload import Format
+
+Handler = Callable[[Any], object]
+H = TypeVar("H", bound=Handler)
+
+# The maximum number of requests that one handler serves at a time.
+_MAX_CONCURRENT = 64
+# The maximum number of characters of an exception that a refusal quotes.
+_MAX_REASON = 500
+
+
+@dataclass
+class _Route:
+    handler: Handler
+    format: Format | None
+    streams: tuple[_Stream, ...] = ()
+    """The topic's messages, requests and broadcasts, once the peer has started."""
+
+
+class _Handlers(_Base):
+    def __init__(self) -> None:
+        self._routes: dict[str, _Route] = {}
+        self._start_route: Callable[[_Route], None] | None = None
+
+    def on(self, topic: str, *, format: Format | None = None) -> Callable[[H], H]:
+        """Returns a decorator that registers the handler of a topic, for `run` to call.
+
+        The handler, a function or coroutine function, gets each `Message`, `Question` and
+        `Broadcast` of the topic, including unread ones that arrived earlier. A message is accepted
+        when the handler returns. A request is answered with the return value, encoded in `format`,
+        or refused with the exception. Items of other topics remain for `async for`.
+        """
+        if not isinstance(topic, str):
+            raise TypeError('`on` takes a topic: write @peer.on("topic")')
+
+        def register(handler: H) -> H:
+            if topic in self._routes:
+                raise PeerglassError(f"the topic {topic!r} already has a handler: use only one")
+            route = self._routes[topic] = _Route(handler, format)
+            if self._started is not None:
+                self._subscribe()
+            if self._start_route is not None:
+                self._start_route(route)
+            return handler
+
+        return register
+
+    async def run(self) -> None:
+        """Runs the handlers registered with `on`, also later ones, until the peer stops.
+
+        A topic's messages are handled one at a time, in order, and its requests concurrently. An
+        exception in a handler is logged and affects only its item: a message then stays in the
+        inbox, and is redelivered after a restart.
+        """
+        peer = self._peer
+        if self._start_route is not None:
+            raise PeerglassError("the handlers are already running: call `run` once")
+        tasks: list[asyncio.Task[None]] = []
+        async with asyncio.TaskGroup() as group:
+
+            def start(route: _Route) -> None:
+                messages, requests, broadcasts = route.streams
+                for loop in (
+                    _handle_all(messages, route.handler),
+                    _answer_all(requests, route.handler, route.format),
+                    _handle_all(broadcasts, route.handler),
+                ):
+                    tasks.append(group.create_task(loop))
+
+            self._start_route = start
+            try:
+                for route in self._routes.values():
+                    start(route)
+                await _result(peer.stopped)
+            finally:
+                self._start_route = None
+            for task in tasks:
+                task.cancel()
+
+    def _subscribe(self) -> None:
+        """Keeps the items of the registered topics from `async for`."""
+        for topic, route in self._routes.items():
+            route.streams = route.streams or tuple(map(_Stream, self._peer.subscribe(topic)))
+
+
+async def _handle_all(items: AsyncIterable[Message | Broadcast], handler: Handler) -> None:
+    async for item in items:
+        try:
+            await _call(handler, item)
+        except Exception as why:
+            _log_failure(item, why)
+        else:
+            if isinstance(item, Message):
+                item.accept()
+
+
+async def _answer_all(
+    questions: AsyncIterable[Question], handler: Handler, format: Format | None = None
+) -> None:
+    """Answers requests concurrently. Those beyond the limit wait in the peer's bounded queue."""
+    slots = asyncio.Semaphore(_MAX_CONCURRENT)
+    async with asyncio.TaskGroup() as group:
+        await slots.acquire()
+        async for question in questions:
+            task = group.create_task(_answer(handler, question, format))
+            task.add_done_callback(lambda _: slots.release())
+            await slots.acquire()
+
+
+async def _answer(handler: Handler, question: Question, format: Format | None = None) -> None:
+    """Answers with the handler's result or refuses with its exception, unless it did so itself."""
+    try:
+        question._try_answer(await _call(handler, question), format)
+    except Exception as why:
+        _log_failure(question, why)
+        reason = f"{type(why).__name__}: {why}"[:_MAX_REASON]
+        question._try_refuse(reason.encode(errors="replace").decode())
+    finally:
+        question._try_refuse("the handler was cancelled")
+
+
+async def _call(handler: Handler, item: object) -> object:
+    try:
+        result = handler(item)
+        return await result if inspect.isawaitable(result) else result
+    except asyncio.CancelledError as why:
+        task = asyncio.current_task()
+        if task is None or task.cancelling():
+            raise
+        # Unless it becomes an ordinary failure, it ends the topic's loop without a trace.
+        raise PeerglassError("the handler awaited a task that was cancelled") from why
+
+
+def _log_failure(item: Message | Question | Broadcast, why: Exception) -> None:
+    """Logs the type and the traceback of an exception. Its text may quote the body."""
+    logger.error(
+        "handler failed id=%s topic=%r error=%s\n%s",
+        item.id,
+        item.topic,
+        type(why).__name__,
+        "".join(traceback.format_tb(why.__traceback__)).rstrip(),
+        extra={"correlation_id": item.id},
+    )

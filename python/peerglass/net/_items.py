@@ -1,0 +1,219 @@
+"""What a peer sends and receives."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from dataclasses import dataclass, field
+from typing import Any, Literal, Self
+
+from peerglass import _native
+from peerglass._native import PeerglassError
+from peerglass.net._base import _result
+from peerglass.net._log import _log, logger
+from peerglass.net._payload import _BYTES, Format, _Decodable, encode
+
+Priority = Literal["urgent", "normal", "bulk"]
+
+
+def _header(default: str) -> Any:
+    """A field that takes no part in equality and positional patterns."""
+    return field(default=default, kw_only=True, compare=False, repr=False)
+
+
+@dataclass(frozen=True)
+class _Content:
+    """The fields common to messages, requests and broadcasts."""
+
+    sender: str
+    """The sender's authenticated public key."""
+    topic: str
+    body: bytes
+    content_type: str = _header(_BYTES)
+    """The media type of the body, as the sender stated it."""
+    id: str = _header("")
+    """The correlation ID, which is the same at the sender."""
+
+
+@dataclass(frozen=True)
+class Message(_Content, _Decodable):
+    """A received message. It stays on disk, and is redelivered after a restart, until accepted."""
+
+    again: bool
+    """Whether it may already have been delivered before a restart."""
+    _item: _native.NetItem = field(repr=False)
+    priority: Priority = _header("normal")
+
+    def accept(self) -> None:
+        """Removes the message from the inbox. Call this after it is fully processed."""
+        if self._item.accept():
+            _log("message accepted", self.id)
+
+
+@dataclass(frozen=True)
+class Question(_Content, _Decodable):
+    """An incoming request. If it is never answered, the requester is notified."""
+
+    _item: _native.NetItem = field(repr=False)
+    priority: Priority = _header("normal")
+
+    def answer(self, answer: object, *, format: Format | None = None) -> None:
+        """Sends the response, encoded as by `Net.send`."""
+        if not self._try_answer(answer, format):
+            raise PeerglassError(_SETTLED)
+
+    def refuse(self, why: str) -> None:
+        """Rejects the request with a reason."""
+        if not self._try_refuse(why):
+            raise PeerglassError(_SETTLED)
+
+    def _try_answer(self, answer: object, format: Format | None) -> bool:
+        if is_first := self._item.answer(*encode(answer, format)):
+            _log("request answered", self.id)
+        return is_first
+
+    def _try_refuse(self, why: str) -> bool:
+        if is_first := self._item.refuse(why):
+            _log("request refused", self.id)
+        return is_first
+
+
+_SETTLED = "the request was already answered or refused"
+
+
+@dataclass(frozen=True)
+class Broadcast(_Content, _Decodable):
+    """A message to all of the sender's online contacts. It is not stored."""
+
+
+@dataclass(frozen=True)
+class Stranger:
+    """An unknown peer that was discovered nearby or has sent a message."""
+
+    key: str
+    name: str
+    card: str
+    """Its contact record, for `Net.add`."""
+    has_written: bool
+    """Whether it has sent messages. They are delivered once it is added."""
+    namesake: str | None
+    """The key of a contact of the same name: see `Net.replace`."""
+
+
+_CLASSES = {
+    "Message": (Message, "message received"),
+    "Question": (Question, "request received"),
+    "Broadcast": (Broadcast, "broadcast received"),
+}
+
+
+def _item(fields: dict[str, Any]) -> Any:
+    """Builds an item from the fields that the native module gives."""
+    kind = fields.pop("kind")
+    if kind == "Stranger":
+        return Stranger(**fields)
+    of, event = _CLASSES[kind]
+    item = of(**fields)
+    _log(
+        event,
+        item.id,
+        sender=item.sender,
+        topic=item.topic,
+        bytes=len(item.body),
+        content_type=item.content_type,
+    )
+    return item
+
+
+class _Stream:
+    """Iterates over items. Cancelling a wait loses none, and concurrent readers take turns."""
+
+    def __init__(self, stream: _native.NetStream) -> None:
+        self._stream = stream
+        self._turn = asyncio.Lock()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> Any:
+        async with self._turn:
+            while await _result(self._stream.readable):
+                if fields := self._stream.take():
+                    return _item(fields)
+        raise StopAsyncIteration
+
+
+@dataclass(frozen=True)
+class Person:
+    """A contact."""
+
+    key: str
+    name: str
+    here: bool
+    """Whether the contact has responded recently."""
+    waiting: int
+    """The number of undelivered messages to the contact."""
+
+
+class Unanswered(PeerglassError):
+    """A request got no response."""
+
+    became: Literal["not sent", "may have run", "refused"]
+    """The outcome of the request."""
+    id: str | None
+    """The ID of the request, unless it failed before it got one."""
+
+    def __init__(
+        self,
+        became: Literal["not sent", "may have run", "refused"],
+        why: str,
+        id: str | None = None,
+    ) -> None:
+        super().__init__(why)
+        self.became, self.id = became, id
+
+
+@dataclass(frozen=True)
+class Sent:
+    """An outgoing message that is stored on the local disk."""
+
+    _sent: _native.NetSent = field(repr=False)
+    _logged: set[str] = field(default_factory=set, init=False, compare=False, repr=False)
+
+    @property
+    def id(self) -> str:
+        """The message ID, which is the same in every retransmission and at the receiver."""
+        return self._sent.id()
+
+    @property
+    def state(self) -> str:
+        """`queued`, `sent`, `held`, `delivered`, `refused`, `expired` or `cancelled`."""
+        return self._sent.state()
+
+    async def delivered(self, timeout: float | None = None) -> None:
+        """Waits until the message is on the receiver's disk.
+
+        Raises `TimeoutError` after `timeout` seconds; sending continues.
+        """
+        try:
+            async with asyncio.timeout(timeout):
+                await _result(self._sent.delivered)
+        except TimeoutError:
+            failures = await _result(self._sent.dial_failures)
+            late = f"the message is not delivered after {timeout} s, and is still being sent"
+            raise TimeoutError(late + failures) from None
+        finally:
+            self._log_outcome()
+
+    def _watch(self) -> None:
+        """Logs the outcome even if the application never waits for it."""
+        if logger.isEnabledFor(logging.INFO):
+            loop = asyncio.get_running_loop()
+            self._sent.delivered(lambda *_: loop.call_soon_threadsafe(self._log_outcome))
+
+    def _log_outcome(self) -> None:
+        state = self.state
+        if state not in ("queued", "sent", "held", *self._logged):
+            self._logged.add(state)
+            level = logging.DEBUG if state == "delivered" else logging.INFO
+            _log(f"message {state}", self.id, level)
