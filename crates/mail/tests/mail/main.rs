@@ -6,6 +6,7 @@
 )]
 
 mod anything;
+mod calls;
 mod cards;
 mod carriers;
 mod clocks;

@@ -1,0 +1,189 @@
+//! Requests between two endpoints: their headers, and their cost in writes, frames and waiting.
+
+use core::time::Duration;
+use std::collections::VecDeque;
+
+use peerglass_core::{Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Time};
+use peerglass_mail::endpoint::{self, Endpoint, Headers, Priority, Timer};
+use peerglass_mail::pacing::Report;
+use peerglass_mail::{Carrier, Command, Config, Event, Mail, Message, Tier};
+
+use crate::world::key;
+
+/// Two endpoints that echo requests. Frames take no time, and timers fire only in `wait`.
+struct Pair {
+    peers: [Endpoint; 2],
+    config: Config,
+    rng: Rng,
+    now: Time,
+    timers: Vec<(Time, usize, Timer)>,
+    wire: VecDeque<(usize, Message)>,
+    events: Vec<(Event, Headers)>,
+    frames: usize,
+    saves: usize,
+}
+
+impl Pair {
+    fn new() -> Self {
+        let mut pair = Self {
+            peers: [1, 2].map(|seed| Endpoint::new(Mail::new(&[seed; 32], ""))),
+            config: Config {
+                carriers: vec![
+                    Carrier::new("lan", Tier::Direct),
+                    Carrier::new("relay", Tier::Relayed),
+                ],
+                lan: vec![Peer(0), Peer(1)],
+                ..Config::default()
+            },
+            rng: Rng::new(1),
+            now: Time::ZERO,
+            timers: Vec::new(),
+            wire: VecDeque::new(),
+            events: Vec::new(),
+            frames: 0,
+            saves: 0,
+        };
+        (0..2).for_each(|who| pair.call(who, Endpoint::start));
+        for who in 0..2 {
+            let (card, is_friend) = (pair.peers[1 - who].mail().card().clone(), false);
+            pair.command(who, Command::Add { card, is_friend }, Headers::default());
+        }
+        pair.wait(Duration::from_secs(10));
+        (pair.frames, pair.saves, pair.events) = (0, 0, Vec::new());
+        pair
+    }
+
+    fn call(&mut self, who: usize, handler: impl FnOnce(&mut Endpoint, &mut Cx<'_, Endpoint>)) {
+        let (mut outcome, me) = (Outcome::default(), Peer(who as u32));
+        let (config, peers, rng) = (&self.config, Acquaintances::derived(0), &mut self.rng);
+        let mut cx = Cx::new(self.now, me, config, peers, rng, &mut outcome);
+        handler(&mut self.peers[who], &mut cx);
+        self.saves += outcome.saves.len();
+        for effect in outcome.effects {
+            match effect {
+                Effect::Send { to, message } if to != me => self.wire.push_back((who, message)),
+                Effect::Wake { delay, timer } => self.timers.push((self.now + delay, who, timer)),
+                Effect::Event(event) => self.on_event(who, *event),
+                _ => {}
+            }
+        }
+        self.deliver();
+    }
+
+    fn deliver(&mut self) {
+        while let Some((from, message)) = self.wire.pop_front() {
+            self.frames += 1;
+            self.call(1 - from, |peer, cx| {
+                peer.on_message(Peer(from as u32), message, cx)
+            });
+        }
+    }
+
+    fn on_event(&mut self, who: usize, event: endpoint::Event) {
+        let endpoint::Event::Mail(event, headers) = event else {
+            return;
+        };
+        self.events.push((event.clone(), headers));
+        if let Event::Asked { number, body, .. } = event {
+            // A real application answers after the driver has fired the timers that are due.
+            self.wait(Duration::ZERO);
+            let headers = Headers::new(Some("text/csv".to_owned()), Priority::Normal);
+            let answer = Ok(body);
+            self.command(who, Command::Answer { number, answer }, headers);
+        }
+    }
+
+    fn command(&mut self, who: usize, command: Command, headers: Headers) {
+        let command = endpoint::Command::Mail(command, headers);
+        self.call(who, |peer, cx| peer.on_command(command, cx));
+    }
+
+    fn wait(&mut self, lasting: Duration) {
+        let end = self.now + lasting;
+        while let Some(next) = (0..self.timers.len()).min_by_key(|at| self.timers[*at].0)
+            && self.timers[next].0 <= end
+        {
+            let (at, who, timer) = self.timers.remove(next);
+            self.now = at;
+            self.call(who, |peer, cx| peer.on_timer(timer, cx));
+        }
+        self.now = end;
+    }
+
+    fn ask(&mut self, is_repeatable: bool, headers: Headers) {
+        let ask = Command::Ask {
+            tag: 0,
+            to: key(1),
+            topic: "echo".to_owned(),
+            body: "hello".into(),
+            patience: Duration::from_secs(15),
+            is_repeatable,
+        };
+        self.command(0, ask, headers);
+    }
+}
+
+#[test]
+fn a_repeatable_request_costs_two_frames_no_write_and_no_timer() {
+    let mut pair = Pair::new();
+    (0..100).for_each(|_| pair.ask(true, Headers::default()));
+    let is_answer = |it: &&(Event, _)| matches!(it.0, Event::Answered { answer: Ok(_), .. });
+    assert_eq!(pair.events.iter().filter(is_answer).count(), 100);
+    assert_eq!((pair.frames, pair.saves), (200, 0));
+    // Only the last answer is still to be acknowledged, and nothing is retransmitted.
+    pair.wait(Duration::from_secs(10));
+    assert_eq!((pair.frames, pair.saves), (201, 0));
+    pair.ask(false, Headers::default());
+    assert_eq!(pair.saves, 1, "the id of a request that must not run twice");
+}
+
+#[test]
+fn a_request_and_its_answer_share_id_and_priority_but_not_the_content_type() {
+    let mut pair = Pair::new();
+    let json = Some("application/json".to_owned());
+    pair.ask(true, Headers::new(json.clone(), Priority::Urgent));
+    let [
+        (Event::Asked { .. }, asked),
+        (Event::Answered { .. }, answered),
+    ] = &pair.events[..]
+    else {
+        panic!("{:?}", pair.events);
+    };
+    assert!(asked.id.is_some() && asked.id == answered.id);
+    assert_eq!(
+        (&asked.content_type, asked.priority),
+        (&json, Priority::Urgent)
+    );
+    assert_eq!(answered.content_type.as_deref(), Some("text/csv"));
+    assert_eq!(answered.priority, Priority::Urgent);
+}
+
+#[test]
+fn an_oversized_content_type_is_not_sent() {
+    let mut pair = Pair::new();
+    let long = "x".repeat(Headers::MAX_CONTENT_TYPE + 1);
+    pair.ask(true, Headers::new(Some(long), Priority::Normal));
+    assert!(matches!(
+        pair.events[..],
+        [(Event::Answered { answer: Err(_), .. }, _)]
+    ));
+    assert_eq!(pair.frames, 0);
+}
+
+#[test]
+fn a_carrier_that_never_has_room_is_left_for_another() {
+    let mut pair = Pair::new();
+    let (carrier, at) = (1, vec![Peer(1)]);
+    pair.command(0, Command::Announce { carrier, at }, Headers::default());
+    let (carrier, has_room) = (0, false);
+    let full = endpoint::Command::Link(Report::Room { carrier, has_room });
+    pair.call(0, |peer, cx| peer.on_command(full, cx));
+    pair.ask(false, Headers::default());
+    pair.wait(Duration::from_secs(9));
+    assert!(pair.events.is_empty());
+    pair.wait(Duration::from_secs(2));
+    assert!(matches!(
+        pair.events[..],
+        [_, (Event::Answered { answer: Ok(_), .. }, _)]
+    ));
+}

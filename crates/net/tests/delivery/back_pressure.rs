@@ -1,0 +1,95 @@
+//! The real driver with a transport that takes frames only when the test lets it.
+
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, Waker};
+
+use peerglass_net::carriers::Hub;
+use peerglass_net::{About, Address, Carrier, Item, Message, Net, Priority, Settings, Signal};
+
+/// How many frames the transport still takes, and who waits for more.
+#[derive(Clone)]
+struct Valve(Arc<Mutex<(usize, Option<Waker>)>>);
+
+impl Valve {
+    fn set(&self, frames: usize) {
+        let (room, waker) = &mut *self.0.lock().unwrap();
+        *room = frames;
+        waker.take().into_iter().for_each(Waker::wake);
+    }
+}
+
+struct Throttled(Box<dyn Carrier>, Valve);
+
+impl Carrier for Throttled {
+    fn about(&self) -> About {
+        self.0.about()
+    }
+
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Signal> {
+        self.0.poll(cx)
+    }
+
+    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let (room, waker) = &mut *self.1.0.lock().unwrap();
+        *waker = Some(cx.waker().clone());
+        if *room > 0 {
+            Poll::Ready(())
+        } else {
+            Poll::Pending
+        }
+    }
+
+    fn send(&mut self, to: &Address, frame: Vec<u8>) -> Result<(), String> {
+        let (room, _) = &mut *self.1.0.lock().unwrap();
+        *room = room.checked_sub(1).expect("a frame was sent without room");
+        self.0.send(to, frame)
+    }
+}
+
+/// Alice, whose first transport has a valve, and bob.
+async fn pair(folder: &tempfile::TempDir) -> (Net, Net, Valve) {
+    let hub = Hub::default();
+    let valve = Valve(Arc::new(Mutex::new((usize::MAX, None))));
+    let alice = Settings::new(folder.path().join("alice"))
+        .carrier(Throttled(Box::new(hub.plug()), valve.clone()));
+    let bob = Settings::new(folder.path().join("bob")).carrier(hub.plug());
+    let (alice, bob) = (alice.start().await.unwrap(), bob.start().await.unwrap());
+    alice.add(bob.card());
+    bob.add(alice.card());
+    let mut sent = alice.send(bob.key(), "hello").await.unwrap();
+    sent.delivered().await.unwrap();
+    assert_eq!(next(&bob).await, "");
+    (alice, bob, valve)
+}
+
+/// Returns the topic of the next message.
+async fn next(net: &Net) -> String {
+    loop {
+        if let Item::Message(message) = net.next().await.unwrap() {
+            return message.topic().to_owned();
+        }
+    }
+}
+
+#[tokio::test]
+async fn frames_wait_above_a_full_transport_and_leave_by_priority() {
+    let folder = tempfile::tempdir().unwrap();
+    let (alice, bob, valve) = pair(&folder).await;
+    valve.set(0);
+    let bulk = |number| (format!("{number:02}"), Priority::Bulk);
+    for (topic, priority) in (0..30)
+        .map(bulk)
+        .chain([("fire".to_owned(), Priority::Urgent)])
+    {
+        let message = Message::from("text").topic(topic).priority(priority);
+        alice.send(bob.key(), message).await.unwrap();
+    }
+    valve.set(usize::MAX);
+    let mut topics = Vec::new();
+    for _ in 0..31 {
+        topics.push(next(&bob).await);
+    }
+    let urgent = topics.iter().position(|topic| topic == "fire").unwrap();
+    topics.remove(urgent);
+    assert!(urgent <= 1 && topics.is_sorted(), "{urgent} {topics:?}");
+}
