@@ -206,7 +206,7 @@ impl Flight {
 
     /// Notes that such a frame has left. Returns whether that has started the timers.
     pub(crate) fn resume(&mut self, now: Time, timeout: Duration, hedge: Duration) -> bool {
-        self.queued = self.queued.saturating_sub(1);
+        self.dequeue();
         if self.is_queued() || self.rests() {
             return false;
         }
@@ -215,6 +215,11 @@ impl Flight {
         }
         (self.sent, self.again, self.due) = (now, None, now + self.slack + timeout);
         true
+    }
+
+    /// Notes that such a frame waits no longer.
+    pub(crate) fn dequeue(&mut self) {
+        self.queued = self.queued.saturating_sub(1);
     }
 
     pub(crate) const fn is_queued(&self) -> bool {

@@ -319,12 +319,16 @@ impl Mail {
             return true;
         };
         if let Some(person) = self.people.get_mut(who)
-            && let Some(flight) = person.flights.get(&id).filter(|it| it.parcel == parcel)
+            && let Some(flight) = person.flights.get_mut(&id).filter(|it| it.parcel == parcel)
         {
-            if flight.what != What::Live || self.requests.is_open(id, cx.now()) {
+            if flight.what == What::Live && !self.requests.is_open(id, cx.now()) {
+                person.flights.remove(&id);
+            } else if flight.rests() {
+                // The receiver is silent, and the link is better spent on others.
+                flight.dequeue();
+            } else {
                 return true;
             }
-            person.flights.remove(&id);
         }
         self.pacer.dropped += 1;
         false

@@ -15,9 +15,11 @@
 //! Each priority has these windows to itself, so an urgent message never waits for a slot that bulk
 //! traffic holds.
 
+mod retries;
+
 use core::time::Duration;
 
-use peerglass_core::{Cx, Operation, Time};
+use peerglass_core::{Cx, Operation};
 
 use crate::flight::{Flight, What};
 use crate::frame::{Frame, Message};
@@ -30,19 +32,14 @@ use crate::outbox::{Draft, Outbox};
 use crate::parcel::{Id, Item, Kind, Parcel, Refusal};
 use crate::paths::{Change, Path, Wish};
 use crate::people::{Pace, Person, Turn};
-use crate::presence::SHORTEST_SILENCE;
 use crate::seal::Sealer;
-use crate::talk::{Event, State, Timer};
+use crate::talk::{Event, State};
 
 /// Bodies of this size and more let words pass.
 pub(crate) const LARGE: usize = 16 << 10;
 /// Messages that are on their way to one person at once, and large ones of them.
 pub(crate) const AT_ONCE: usize = 20;
 const LARGE_AT_ONCE: usize = 2;
-/// So many times the patience with a path, and somebody counts as silent.
-const SILENCE: u32 = 4;
-/// Maximum pause between attempts at a peer that is present but acknowledges nothing.
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
 impl Mail {
     /// Sends what can be sent to somebody now.
@@ -375,212 +372,6 @@ impl Mail {
                     self.pass_card(to, sender, cx);
                 }
             }
-        }
-    }
-
-    /// The alarm of somebody went off.
-    pub(crate) fn look_after(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let now = cx.now();
-        let Some(person) = self.people.get_mut(who) else {
-            return;
-        };
-        if person.alarm.is_none_or(|alarm| alarm > now) {
-            return;
-        }
-        person.alarm = None;
-        self.go_on(who, cx);
-        self.hedge(who, cx);
-        let lost = self.lost_flights(who, now);
-        if !lost.is_empty() && !self.fall_silent(who, cx) {
-            for id in lost {
-                self.try_again(who, id, cx);
-            }
-        }
-        self.pump(who, cx);
-    }
-
-    /// Sends the next rounds of large parcels whose last rounds are over.
-    fn go_on(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let now = cx.now();
-        let Some(person) = self.people.get(who) else {
-            return;
-        };
-        let is_over = |it: &Flight| !it.is_queued() && it.again.is_some_and(|again| again <= now);
-        let over = person.flights.iter().filter(|(_, flight)| is_over(flight));
-        let over = over.filter_map(|(id, flight)| Some((*id, *flight.paths.first()?)));
-        for (id, path) in over.collect::<Vec<_>>() {
-            self.launch(who, id, path, cx);
-        }
-    }
-
-    /// Sends by a second path what takes long by the first.
-    fn hedge(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let now = cx.now();
-        let Some(person) = self.people.get_mut(who) else {
-            return;
-        };
-        let mut late = Vec::new();
-        for (id, flight) in &mut person.flights {
-            let is_awaited = flight.due > now || flight.is_queued();
-            if flight.hedge.is_some_and(|hedge| hedge <= now) && is_awaited {
-                flight.hedge = None;
-                late.push((
-                    *id,
-                    flight.paths.first().copied(),
-                    flight.what,
-                    flight.len(),
-                ));
-            }
-        }
-        for (id, except, what, bytes) in late {
-            let wish = Wish {
-                bytes,
-                is_private: self.is_private(what),
-                except,
-                barred: self.barred_flight(who, id),
-            };
-            if let Some(path) = self.path_to(who, wish, cx) {
-                self.launch(who, id, path, cx);
-            }
-        }
-    }
-
-    fn is_private(&self, what: What) -> bool {
-        match what {
-            What::Draft(number) => self
-                .outbox
-                .get(number)
-                .is_some_and(|draft| draft.is_private),
-            What::Live => false,
-        }
-    }
-
-    /// Flights that nobody has answered in time. Each path has failed once, however many there are.
-    fn lost_flights(&mut self, who: Public, now: Time) -> Vec<Id> {
-        let Some(person) = self.people.get_mut(who) else {
-            return Vec::new();
-        };
-        let (mut lost, mut failed) = (Vec::new(), Vec::new());
-        for (id, flight) in &mut person.flights {
-            if flight.due <= now && !flight.is_queued() {
-                failed.append(&mut flight.paths);
-                flight.lose();
-                lost.push(*id);
-            }
-        }
-        failed.sort_unstable();
-        failed.dedup();
-        failed
-            .into_iter()
-            .for_each(|path| person.paths.failed(path, now));
-        lost
-    }
-
-    /// Sends something again. False if there is no path for it: then it rests.
-    fn try_again(&mut self, who: Public, id: Id, cx: &mut Cx<'_, Self>) -> bool {
-        let person = self.people.get(who);
-        let flight = person.and_then(|person| person.flights.get(&id));
-        let Some((what, bytes)) = flight.map(|flight| (flight.what, flight.len())) else {
-            return false;
-        };
-        if what == What::Live {
-            // It is sealed anew, because it says how old it is; or not, if nobody waits for it.
-            if let Some(person) = self.people.get_mut(who) {
-                person.flights.remove(&id);
-                person.live.push_back(id);
-            }
-            return true;
-        }
-        let wish = Wish {
-            bytes,
-            is_private: self.is_private(what),
-            except: None,
-            barred: self.barred_flight(who, id),
-        };
-        let path = self.path_to(who, wish, cx);
-        if let Some(path) = path {
-            self.launch(who, id, path, cx);
-        } else if let Some(person) = self.people.get_mut(who) {
-            if wish.barred != 0 {
-                // As a flight that rests, it would hold up those that the routes do carry.
-                person.flights.remove(&id);
-                self.put_back(who, id, what);
-                return true;
-            }
-            person.flights.entry(id).and_modify(Flight::rest);
-        }
-        path.is_some()
-    }
-
-    /// Whether somebody has not answered for so long that it makes no sense to go on.
-    fn fall_silent(&mut self, who: Public, cx: &mut Cx<'_, Self>) -> bool {
-        let (now, config) = (cx.now(), cx.config());
-        let Some(person) = self.people.get_mut(who) else {
-            return false;
-        };
-        let patience = person.paths.iter().filter(|path| path.heard.is_some());
-        let patience = patience
-            .map(|it| {
-                person.paths.patience(it.path, config) + self.pacer.limits(it.path, config).slack
-            })
-            .max();
-        let patience = patience.unwrap_or_default() * SILENCE;
-        if person.unanswered.is_none_or(|since| now < since + patience) {
-            return false;
-        }
-        person.flights.values_mut().for_each(Flight::rest);
-        (person.unanswered, person.is_away) = (None, true);
-        person.pause = (person.pause * 2).clamp(SHORTEST_SILENCE, LONGEST_PAUSE);
-        person.pace = Pace::Silent {
-            delay: person.pause,
-            next: now + person.pause,
-        };
-        let waiting = person.open.len();
-        cx.step(operation(), |step| {
-            let step = step.named("silent").with("who", who.short());
-            step.with("waiting", waiting)
-        });
-        true
-    }
-
-    /// A carrier says that nobody is at some addresses: what is on its way there goes elsewhere.
-    pub(crate) fn lose(&mut self, is_lost: impl Fn(Path) -> bool, cx: &mut Cx<'_, Self>) {
-        let now = cx.now();
-        let mut affected = Vec::new();
-        for (who, person) in &mut self.people.known {
-            let paths = person.paths.iter().map(|known| known.path);
-            let lost: Vec<Path> = paths.filter(|path| is_lost(*path)).collect();
-            for path in &lost {
-                person.paths.lost(*path, now);
-            }
-            for flight in person.flights.values_mut() {
-                if !flight.rests() && flight.paths.iter().any(|path| lost.contains(path)) {
-                    flight.hedge = Some(now);
-                    affected.push(*who);
-                }
-            }
-        }
-        affected.dedup();
-        for who in affected {
-            self.set_alarm(who, cx);
-        }
-    }
-
-    /// Sees to it that somebody is looked after when something is next to be done.
-    pub(crate) fn set_alarm(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let now = cx.now();
-        let Some(person) = self.people.get_mut(who) else {
-            return;
-        };
-        let next = match person.pace {
-            Pace::Silent { next, .. } => person.is_wanted().then_some(next),
-            _ => person.flights.values().map(Flight::next).min(),
-        };
-        if let Some(next) = next.filter(|next| *next < Time::MAX)
-            && person.alarm.is_none_or(|alarm| next < alarm)
-        {
-            person.alarm = Some(next);
-            cx.wake_in(next.since(now), Timer::Person(who));
         }
     }
 

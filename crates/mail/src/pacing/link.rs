@@ -8,6 +8,8 @@ use super::queue::{Class, Queue, Queued};
 use crate::flight::Limits;
 use crate::frame::UNIT;
 
+/// The shortest timer. A faster link releases several frames for each.
+const TICK: Duration = Duration::from_millis(1);
 /// Idle time that may be made up for. Timers are coarse, and a late one must not lower the rate.
 const BURST: Duration = Duration::from_millis(5);
 /// A frame takes a quarter of a second at most, because nothing overtakes one that has begun.
@@ -103,7 +105,7 @@ impl Link {
         } else {
             (
                 &mut self.has_rate_timer,
-                (self.free_at.since(now), Wait::Rate),
+                (self.free_at.since(now).max(TICK), Wait::Rate),
             )
         };
         (!core::mem::replace(is_set, true)).then_some(timer)

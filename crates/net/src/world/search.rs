@@ -133,6 +133,9 @@ impl<'a> Run<'a> {
             said: Vec::new(),
             ahead: Default::default(),
         };
+        if let Some((carrier, rate)) = plan.slow {
+            run.world.set_rate(CARRIERS[carrier], rate);
+        }
         for &(from, to, carrier) in &plan.missing {
             run.cut(from, to, carrier, Time::MAX);
             run.cut(to, from, carrier, Time::MAX);
@@ -179,7 +182,10 @@ impl<'a> Run<'a> {
 
     fn apply(&mut self, number: usize, step: &Step) {
         match *step {
-            Step::Send(from, to, bytes, is_private) => self.send(from, to, bytes, is_private),
+            Step::Send(from, to, bytes, is_private, priority) => {
+                let message = Message::new(vec![0; bytes]).priority(priority);
+                self.send(from, to, message, is_private);
+            }
             Step::Request(from, to) => self.request(from, to, number.to_string()),
             Step::Wait(lasting) => self.world.run_for(lasting),
             Step::Crash(who) => self.world.crash(NAMES[who]),
@@ -206,8 +212,8 @@ impl<'a> Run<'a> {
         self.world.run_for(MOMENT);
     }
 
-    fn send(&mut self, from: usize, to: usize, bytes: usize, is_private: bool) {
-        let message = Message::new(vec![0; bytes]).expires(LIFE);
+    fn send(&mut self, from: usize, to: usize, message: Message, is_private: bool) {
+        let message = message.expires(LIFE);
         let message = if is_private {
             message.private()
         } else {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use peerglass_core::Rng;
 
-use crate::Trouble;
+use crate::{Priority, Trouble};
 
 pub(super) const NAMES: [&str; 4] = ["alice", "bob", "carol", "dave"];
 /// The second carrier is private.
@@ -24,13 +24,15 @@ pub(super) struct Plan {
     pub(super) late: Vec<(usize, usize)>,
     /// A peer that goes down for good after the last step.
     pub(super) lost: Option<usize>,
+    /// A carrier that is paced, and its rate.
+    pub(super) slow: Option<(usize, u64)>,
     pub(super) steps: Vec<Step>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum Step {
-    /// Sender, receiver, size, and whether the message is private.
-    Send(usize, usize, usize, bool),
+    /// Sender, receiver, size, whether the message is private, and its priority.
+    Send(usize, usize, usize, bool, Priority),
     Request(usize, usize),
     Wait(Duration),
     Crash(usize),
@@ -65,6 +67,9 @@ impl Plan {
             missing,
             late: Self::pairs().filter(|_| rng.chance(0.1)).collect(),
             lost: rng.chance(0.3).then(|| rng.index(NAMES.len())),
+            slow: rng
+                .chance(0.4)
+                .then(|| (rng.index(CARRIERS.len()), 500 << rng.below(6))),
             steps,
         }
     }
@@ -121,7 +126,8 @@ impl Step {
         vec![match rng.below(21) {
             0..=4 => {
                 let bytes = [10, 10, 10, 10, 3_000, 34_000][rng.index(6)];
-                Self::Send(who, other, bytes, rng.chance(0.1))
+                let priority = Priority::ALL[rng.index(3)];
+                Self::Send(who, other, bytes, rng.chance(0.1), priority)
             }
             5 => Self::Request(who, other),
             // The first copy of a request is overtaken by its retransmission.
