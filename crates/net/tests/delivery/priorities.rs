@@ -11,6 +11,7 @@ use peerglass_record::Off;
 
 const RATE: usize = 2_000;
 const FULL: usize = 256 << 10;
+const MOMENT: Duration = Duration::from_micros(1);
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -33,7 +34,11 @@ impl Link {
         let (alice, bob) = (world.open("alice"), world.open("bob"));
         world.introduce("alice", "bob");
         world.run_for(SECOND * 20);
-        Self { world, alice, bob }
+        let mut link = Self { world, alice, bob };
+        // Until the first acknowledgement, only one message at a time is sent.
+        link.send("hello".into());
+        assert_eq!(link.receive_all(SECOND * 2).len(), 1);
+        link
     }
 
     fn send(&mut self, message: Message) -> Sent {
@@ -48,7 +53,7 @@ impl Link {
     /// Returns all messages that arrive within this time.
     fn receive_all(&mut self, lasting: Duration) -> Vec<Received> {
         self.world.run_for(lasting);
-        std::iter::from_fn(|| self.receive(Duration::ZERO)).collect()
+        std::iter::from_fn(|| self.receive(MOMENT)).collect()
     }
 }
 
@@ -154,7 +159,7 @@ fn peers_get_equal_shares_however_much_waits_for_them() {
         link.world.run(sending).unwrap().unwrap();
     }
     let to_bob = link.receive_all(SECOND * 60).len() * 3_000;
-    let to_carol = std::iter::from_fn(|| receive(&mut link.world, &carol, Duration::ZERO));
+    let to_carol = std::iter::from_fn(|| receive(&mut link.world, &carol, MOMENT));
     let to_carol = to_carol.count() * 800;
     // The envelope weighs more on carol's short messages.
     assert!(to_carol > 40_000 && to_bob > 48_000, "{to_bob} {to_carol}");
