@@ -16,6 +16,13 @@
 //! What keeps a pair from ever using one key and nonce for two texts: the ephemeral key is new
 //! whenever a sender starts, and nonces only count up.
 //!
+//! Pieces have consecutive nonces, so a text without its first pieces would decrypt too, under a
+//! later nonce. To rule that out, each text starts at a multiple of 2²⁰, and its sender says so by
+//! setting the nonce's highest bit. Senders of version 0.1.0 count from zero without gaps.
+//!
+//! What is not sent in frames, such as a file, is sealed under a label of its own as the Noise
+//! prologue, and opens under no other.
+//!
 //! The pattern has two weaknesses (section 7.7). A parcel can be replayed, so the receiver saves
 //! the ids of messages and requests. And whoever has the receiver's sealing key can forge parcels
 //! to it from any sender (key-compromise impersonation), until that key expires.
@@ -42,6 +49,11 @@ const TAG: usize = 16;
 const PIECE: usize = 32 << 10;
 /// Headers that are remembered.
 const REMEMBERED: usize = 512;
+/// The first nonce of a sender, and the distance between the first nonces of two texts.
+const FIRST_NONCE: u64 = 1 << 63;
+const NONCE_STEP: u64 = 1 << 20;
+/// The label of parcels.
+const NO_LABEL: &str = "";
 
 type Header = [u8; HEADER];
 
@@ -86,10 +98,36 @@ impl CryptoResolver for Seeded {
     }
 }
 
-fn builder<'a>(seed: [u8; 32]) -> Option<Builder<'a>> {
+fn builder(label: &str, seed: [u8; 32]) -> Option<Builder<'_>> {
     let pattern: NoiseParams = PATTERN.parse().ok()?;
     let resolver: BoxedCryptoResolver = Box::new(Seeded(seed));
-    Some(Builder::with_resolver(pattern, resolver))
+    let builder = Builder::with_resolver(pattern, resolver);
+    builder.prologue(label.as_bytes()).ok()
+}
+
+/// Seals one text under a label. `seed` is as for [`Sealer::new`].
+pub(crate) fn seal_in(
+    label: &str,
+    secret: &Secret,
+    to: [u8; 32],
+    seed: [u8; 32],
+    text: &[u8],
+) -> Option<Vec<u8>> {
+    Sealer::labelled(label, secret, to, seed)?.seal(text)
+}
+
+/// Opens what [`seal_in`] has sealed under the same label.
+pub(crate) fn open_in(
+    label: &str,
+    secret: &Secret,
+    ring: &Ring,
+    sealed: &[u8],
+) -> Result<Opened, Unopened> {
+    let (hint, header, pieces) = split(sealed)?;
+    if !pieces.starts_with(&FIRST_NONCE.to_be_bytes()) {
+        return Err(Unopened::Wrong);
+    }
+    introduce(label, secret, ring, hint, header)?.read(ring, pieces)
 }
 
 /// Seals what one sender has for one receiver.
@@ -105,8 +143,12 @@ pub(crate) struct Sealer {
 impl Sealer {
     /// `seed` has to be fit for a key, and new. `None` if `to` is no key that anybody can have.
     pub(crate) fn new(secret: &Secret, to: [u8; 32], seed: [u8; 32]) -> Option<Self> {
+        Self::labelled(NO_LABEL, secret, to, seed)
+    }
+
+    fn labelled(label: &str, secret: &Secret, to: [u8; 32], seed: [u8; 32]) -> Option<Self> {
         let own = secret.agreement();
-        let builder = builder(seed)?.local_private_key(&own).ok()?;
+        let builder = builder(label, seed)?.local_private_key(&own).ok()?;
         let mut noise = builder
             .remote_public_key(&to)
             .ok()?
@@ -119,7 +161,7 @@ impl Sealer {
             to,
             header,
             state: Arc::new(noise.into_stateless_transport_mode().ok()?),
-            nonce: 0,
+            nonce: FIRST_NONCE,
         })
     }
 
@@ -139,6 +181,7 @@ impl Sealer {
             piece.ok()?;
             self.nonce += 1;
         }
+        self.nonce = self.nonce.checked_next_multiple_of(NONCE_STEP)?;
         Some(sealed)
     }
 }
@@ -171,6 +214,31 @@ struct Known {
     state: Arc<StatelessTransportState>,
 }
 
+impl Known {
+    /// Decrypts what follows the header: a nonce and the pieces.
+    fn read(&self, ring: &Ring, pieces: &[u8]) -> Result<Opened, Unopened> {
+        let (nonce, pieces) = pieces.split_first_chunk::<NONCE>().ok_or(Unopened::Wrong)?;
+        let mut nonce = u64::from_be_bytes(*nonce);
+        let lacks_start = nonce >= FIRST_NONCE && !nonce.is_multiple_of(NONCE_STEP);
+        if lacks_start || pieces.len() % (PIECE + TAG) < TAG {
+            return Err(Unopened::Wrong);
+        }
+        let mut text = Vec::with_capacity(pieces.len());
+        for piece in pieces.chunks(PIECE + TAG) {
+            let start = text.len();
+            text.resize(start + piece.len(), 0);
+            let read = self.state.read_message(nonce, piece, &mut text[start..]);
+            text.truncate(start + read.map_err(|_| Unopened::Wrong)?);
+            nonce = nonce.wrapping_add(1);
+        }
+        Ok(Opened {
+            from: self.from,
+            text,
+            is_newest: self.key == ring.newest().number,
+        })
+    }
+}
+
 /// Opens what was sealed for this peer.
 #[derive(Clone, Default)]
 pub(crate) struct Opener {
@@ -188,36 +256,18 @@ impl Opener {
         sealed: &[u8],
         remember: impl FnOnce(Public) -> bool,
     ) -> Result<Opened, Unopened> {
-        let (hint, rest) = sealed.split_first_chunk::<HINT>().ok_or(Unopened::Wrong)?;
-        let (header, rest) = rest.split_first_chunk::<HEADER>().ok_or(Unopened::Wrong)?;
-        let (nonce, rest) = rest.split_first_chunk::<NONCE>().ok_or(Unopened::Wrong)?;
+        let (hint, header, pieces) = split(sealed)?;
         let known = match self.known.get(header) {
             Some(known) => known.clone(),
             None => {
-                let known = introduce(secret, ring, *hint, header)?;
+                let known = introduce(NO_LABEL, secret, ring, hint, header)?;
                 if remember(known.from) {
                     self.remember(*header, known.clone());
                 }
                 known
             }
         };
-        if rest.len() % (PIECE + TAG) < TAG {
-            return Err(Unopened::Wrong);
-        }
-        let mut text = Vec::with_capacity(rest.len());
-        let mut nonce = u64::from_be_bytes(*nonce);
-        for piece in rest.chunks(PIECE + TAG) {
-            let start = text.len();
-            text.resize(start + piece.len(), 0);
-            let read = known.state.read_message(nonce, piece, &mut text[start..]);
-            text.truncate(start + read.map_err(|_| Unopened::Wrong)?);
-            nonce = nonce.wrapping_add(1);
-        }
-        Ok(Opened {
-            from: known.from,
-            text,
-            is_newest: known.key == ring.newest().number,
-        })
+        known.read(ring, pieces)
     }
 
     fn remember(&mut self, header: Header, known: Known) {
@@ -237,8 +287,16 @@ impl Opener {
     }
 }
 
+/// Returns the hint, the header, and what follows them.
+fn split(sealed: &[u8]) -> Result<([u8; HINT], &Header, &[u8]), Unopened> {
+    let (hint, rest) = sealed.split_first_chunk().ok_or(Unopened::Wrong)?;
+    let (header, rest) = rest.split_first_chunk().ok_or(Unopened::Wrong)?;
+    Ok((*hint, header, rest))
+}
+
 /// Learns from a header who seals.
 fn introduce(
+    label: &str,
     secret: &Secret,
     ring: &Ring,
     hint: [u8; 4],
@@ -247,7 +305,9 @@ fn introduce(
     let mut why = Unopened::Key(hint);
     for key in ring.hinted(hint) {
         let open = || {
-            let builder = builder([0; 32])?.local_private_key(&key.secret).ok()?;
+            let builder = builder(label, [0; 32])?
+                .local_private_key(&key.secret)
+                .ok()?;
             let mut noise = builder.build_responder().ok()?;
             let mut identity = [0; 64];
             let length = noise.read_message(header, &mut identity).ok()?;
@@ -329,6 +389,33 @@ mod tests {
     }
 
     #[test]
+    fn a_text_without_its_first_piece_is_refused_and_nonces_of_older_senders_are_not() {
+        let (mut sealer, bob, ring) = sealer(1);
+        for _ in 0..2 {
+            let sealed = sealer.seal(&[1; PIECE + 5]).unwrap();
+            let (start, pieces) = sealed.split_at(HINT + HEADER + NONCE);
+            let mut rest = [start, &pieces[PIECE + TAG..]].concat();
+            rest[HINT + HEADER + NONCE - 1] += 1;
+            assert_eq!(open(&mut Opener::default(), &bob, &ring, &rest), None);
+        }
+        sealer.nonce = 7;
+        let sealed = sealer.seal(b"old").unwrap();
+        assert!(open(&mut Opener::default(), &bob, &ring, &sealed).is_some());
+    }
+
+    #[test]
+    fn a_text_opens_only_under_its_own_label() {
+        let (mut sealer, bob, ring) = sealer(1);
+        let (alice, to) = (Secret::new(&[1; 32]), ring.newest().public);
+        let labelled = seal_in("one", &alice, to, [3; 32], b"text").unwrap();
+        let opened = |label, sealed: &[u8]| Some(open_in(label, &bob, &ring, sealed).ok()?.text);
+        assert_eq!(opened("one", &labelled), Some(b"text".to_vec()));
+        assert_eq!(opened("other", &labelled), None);
+        assert_eq!(opened("one", &sealer.seal(b"text").unwrap()), None);
+        assert_eq!(open(&mut Opener::default(), &bob, &ring, &labelled), None);
+    }
+
+    #[test]
     fn only_the_receiver_opens_it_and_others_are_told_for_whom_it_is() {
         let (mut sealer, bob, ring) = sealer(1);
         let sealed = sealer.seal(b"for bob").unwrap();
@@ -345,7 +432,7 @@ mod tests {
         // The library reads it in one go, as a handshake and a message after it.
         let (mut sealer, _, ring) = sealer(1);
         let sealed = sealer.seal(b"hello").unwrap();
-        let builder = builder([0; 32]).unwrap();
+        let builder = builder(NO_LABEL, [0; 32]).unwrap();
         let key = ring.newest().secret;
         let mut noise = builder
             .local_private_key(&key)
@@ -354,11 +441,9 @@ mod tests {
             .unwrap();
         let (mut identity, mut text) = ([0; 64], [0; 64]);
         noise.read_message(&sealed[4..132], &mut identity).unwrap();
-        let state = noise.into_transport_mode();
-        let length = state
-            .unwrap()
-            .read_message(&sealed[140..], &mut text)
-            .unwrap();
+        let mut state = noise.into_transport_mode().unwrap();
+        state.set_receiving_nonce(u64::from_be_bytes(sealed[132..140].try_into().unwrap()));
+        let length = state.read_message(&sealed[140..], &mut text).unwrap();
         assert_eq!(&text[..length], b"hello");
         assert_eq!(identity[..32], Secret::new(&[1; 32]).public().to_bytes());
     }
