@@ -1,36 +1,301 @@
-//! SKELETON.
-#![allow(unused, reason = "SKELETON")]
+//! Bundles: messages as a file, for peers that never meet (a sneakernet).
+//!
+//! ```text
+//!   alice ──export──▶ [ her waiting messages ] ──import──▶ bob    stores them, and their receipts
+//!   alice ◀──import── [ his receipts         ] ◀──export── bob    alice: delivered
+//! ```
+//!
+//! A bundle is one parcel with all that waits for one contact. It takes the receive path of any
+//! other parcel, so a message arrives once however many files and carriers bring it. Exporting
+//! removes nothing: a message is in every bundle until its acknowledgement has come.
+//!
+//! A file shows who writes to whom, so it never holds a private message.
 
-use peerglass_core::{Cx, Describe, Peer, Saved};
+mod format;
+mod receipts;
+#[cfg(test)]
+mod tests;
 
-use crate::control::Control;
-use crate::endpoint::{Endpoint, Headers, Sample, Tag};
-use crate::frame::Message;
+use bytes::Bytes;
+use peerglass_core::wire::FieldReader;
+use peerglass_core::{Cx, Describe};
+use thiserror::Error;
+
+use self::format::Envelope;
+use self::receipts::Receipt;
+pub(crate) use self::receipts::Receipts;
+use crate::card::Card;
+use crate::endpoint::{self, Endpoint, Event, Tag};
 use crate::keys::Public;
+use crate::mail::Mail;
+use crate::parcel::{Item, Kind, Parcel};
+use crate::receiving::Origin;
+use crate::seal::{Unopened, open_in, seal_in};
+use crate::talk::{State, Strangers};
 
-/// SKELETON.
+const DOMAIN: &str = "mail-bundle-v1";
+/// Maximum size of a bundle in bytes.
+pub const MAX_BUNDLE: usize = 32 << 20;
+/// Maximum size of the messages in a bundle. The rest is for receipts, the card and the cipher.
+const MAX_CONTENT: usize = MAX_BUNDLE - (1 << 20);
+/// Maximum number of messages in a bundle, and of acknowledgements.
+const MAX_MESSAGES: usize = 10_000;
+
+/// What the application asks of this layer.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub enum Request {}
-
-impl Describe for Request {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
+pub enum Request {
+    /// Writes the bundle for a contact.
+    Export(Public),
+    /// Reads a bundle.
+    Import(Bytes),
 }
 
-/// SKELETON.
+/// The one reply to a [`Request`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub enum Reply {}
+pub enum Reply {
+    /// The bundle.
+    Exported(Exported),
+    /// What the bundle held, which is on disk.
+    Imported(Imported),
+    /// The request has failed.
+    Invalid(InvalidBundle),
+}
 
-impl Describe for Reply {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
+/// A bundle for one contact.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Exported {
+    /// The content of the file.
+    pub bytes: Bytes,
+    /// The number of messages in it.
+    pub messages: usize,
+    /// The number of acknowledgements in it.
+    pub acknowledgements: usize,
+    /// The number of waiting messages that are left out because they are private.
+    pub private: usize,
+    /// The number of waiting messages that did not fit, and wait for a later bundle.
+    pub remaining: usize,
+}
+
+/// What an import has done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Imported {
+    /// The authenticated key of the sender.
+    pub from: Public,
+    /// The number of new messages.
+    pub messages: usize,
+    /// The number of messages that had arrived before, and are not delivered again.
+    pub duplicates: usize,
+    /// The number of messages that exceed this peer's size limit.
+    pub refused: usize,
+    /// The number of messages for which the inbox has no room. Accept some, and import again.
+    pub deferred: usize,
+    /// The number of this peer's own messages that have become delivered.
+    pub delivered: usize,
+}
+
+/// Why a bundle is not written or read.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum InvalidBundle {
+    /// The recipient of an export is no contact.
+    #[error("the peer {0} is not a contact: add its card first")]
+    NoContact(Public),
+    /// The contact's card has a key that nothing can be encrypted for.
+    #[error("the contact's card has no usable encryption key: ask for a new card")]
+    UnusableCard,
+    /// The file is larger than [`MAX_BUNDLE`].
+    #[error("the file exceeds the 32 MiB that a bundle may have: pass one that `export` wrote")]
+    TooLarge,
+    /// The file is something else.
+    #[error("the file is not a Peerglass bundle: pass one that `export` wrote")]
+    Format,
+    /// A later version has written it.
+    #[error("the bundle has the unknown format version {0}: upgrade Peerglass")]
+    Version(u8),
+    /// Its checksum or its authentication has failed.
+    #[error("the bundle is damaged, cut short or forged: copy or export it again")]
+    Damaged,
+    /// It is for the peer with this key.
+    #[error("the bundle is for another peer, {0}: import it there")]
+    Foreign(Public),
+    /// It is encrypted for a key that this peer has deleted.
+    #[error(
+        "the bundle is encrypted for a key that has expired: export a bundle for its sender, who \
+         learns the current key from it and can export again"
+    )]
+    ExpiredKey,
+    /// Its sender, whose card this is, is no contact.
+    #[error("the bundle's sender is not a contact: add this card if you trust it: {0}")]
+    Stranger(Box<Card>),
 }
 
 impl Endpoint {
     pub(crate) fn on_bundles_request(&mut self, tag: Tag, request: Request, cx: &mut Cx<'_, Self>) {
+        let reply = self.with_mail(cx, |mail, cx| match request {
+            Request::Export(to) => mail.export(to, cx).map(Reply::Exported),
+            Request::Import(file) => mail.import(&file, cx).map(Reply::Imported),
+        });
+        let reply = endpoint::Reply::Bundles(reply.unwrap_or_else(Reply::Invalid));
+        cx.emit(Event::Reply(tag, reply));
+    }
+}
+
+impl Mail {
+    fn export(&mut self, to: Public, cx: &mut Cx<'_, Self>) -> Result<Exported, InvalidBundle> {
+        let person = self.people.get(to).ok_or(InvalidBundle::NoContact(to))?;
+        let (key, waiting) = (person.card.sealing, person.open.clone());
+        let date = self.date(cx);
+        let acks: Vec<Item> = self.receipts.items(to, date).collect();
+        let mut exported = Exported {
+            acknowledgements: acks.len(),
+            ..Exported::default()
+        };
+        // The encodings of parcels concatenate to that of one parcel.
+        let encode = |items| Parcel { card: None, items }.encode();
+        let (mut text, mut numbers) = (Vec::new(), Vec::new());
+        for turn in waiting {
+            let draft = self.outbox.get(turn.1);
+            let Some(draft) = draft.filter(|draft| draft.kind == Kind::Own) else {
+                continue;
+            };
+            if draft.is_private {
+                exported.private += 1;
+                continue;
+            }
+            let letter = encode(Vec::from_iter(self.letter(to, turn, cx)));
+            // Once one is left out, so are those after it, to keep their order.
+            let is_full = numbers.len() == MAX_MESSAGES || text.len() + letter.len() > MAX_CONTENT;
+            if is_full || exported.remaining > 0 {
+                exported.remaining += 1;
+            } else {
+                text.extend(letter);
+                numbers.push(turn.1);
+            }
+        }
+        text.extend(encode(acks));
+        let sealed = seal_in(DOMAIN, &self.secret, key, self.pool.draw(cx.rng()), &text);
+        let sealed = &sealed.ok_or(InvalidBundle::UnusableCard)?;
+        let card = self.card.clone();
+        exported.bytes = Envelope { to, card, sealed }.encode().into();
+        exported.messages = numbers.len();
+        for number in numbers {
+            self.advance(number, State::Sent, cx);
+        }
+        Ok(exported)
+    }
+
+    fn import(&mut self, file: &[u8], cx: &mut Cx<'_, Self>) -> Result<Imported, InvalidBundle> {
+        let (origin, items) = self.open_bundle(file, cx)?;
+        let (from, date) = (origin.who, self.date(cx));
+        let mut imported = Imported {
+            from,
+            messages: 0,
+            duplicates: 0,
+            refused: 0,
+            deferred: 0,
+            delivered: 0,
+        };
+        let (mut receipts, mut acks) = (Vec::new(), Vec::new());
+        for item in items {
+            match item {
+                Item::Letter { id, kind, .. } if kind == Kind::Own => {
+                    let is_known = self.inbox.has(from, id);
+                    let (card, items) = (None, vec![item]);
+                    let taken = self.take_parcel(origin, Parcel { card, items }, cx);
+                    let Some(&(_, refused)) = taken.as_ref().and_then(|acks| acks.first()) else {
+                        imported.deferred += 1;
+                        continue;
+                    };
+                    match refused {
+                        Some(_) => imported.refused += 1,
+                        None if is_known => imported.duplicates += 1,
+                        None => imported.messages += 1,
+                    }
+                    let until = date + cx.config().longest_life;
+                    receipts.push(Receipt { id, refused, until });
+                }
+                Item::Ack { id, refused } => {
+                    let draft = self
+                        .outbox
+                        .find(from, id)
+                        .and_then(|it| self.outbox.get(it));
+                    let is_news = draft.is_some_and(|draft| draft.state != State::Delivered);
+                    imported.delivered += usize::from(is_news && refused.is_none());
+                    acks.push(item);
+                }
+                // Requests and the like are answered at once or not at all.
+                _ => {}
+            }
+        }
+        let (card, items) = (None, acks);
+        self.take_parcel(origin, Parcel { card, items }, cx);
+        self.receipts.add(from, receipts, date, cx);
+        Ok(imported)
+    }
+
+    /// Decrypts a bundle, and learns its sender's card.
+    fn open_bundle(
+        &mut self,
+        file: &[u8],
+        cx: &mut Cx<'_, Self>,
+    ) -> Result<(Origin, Vec<Item>), InvalidBundle> {
+        let Envelope { to, card, sealed } = Envelope::decode(file)?;
+        if to != self.card.key {
+            return Err(InvalidBundle::Foreign(to));
+        }
+        let (who, is_contact) = (card.key, self.people.get(card.key).is_some());
+        if is_contact {
+            self.add_person(card.clone(), None, cx);
+        }
+        let opened = match open_in(DOMAIN, &self.secret, &self.ring, sealed) {
+            Ok(opened) if opened.from == who && has_few_items(&opened.text) => opened,
+            Err(Unopened::Key(_)) => return Err(InvalidBundle::ExpiredKey),
+            _ => return Err(InvalidBundle::Damaged),
+        };
+        let parcel = Parcel::decode(&opened.text).map_err(|_| InvalidBundle::Damaged)?;
+        if !is_contact && cx.config().strangers == Strangers::Welcome {
+            self.add_person(card.clone(), None, cx);
+        }
+        if self.people.get(who).is_none() {
+            return Err(InvalidBundle::Stranger(Box::new(card)));
+        }
+        // A file may be old, so it does not show which card its sender has now.
+        let (path, is_newest) = (None, false);
+        let origin = Origin {
+            who,
+            path,
+            is_newest,
+        };
+        Ok((origin, parcel.items))
+    }
+}
+
+/// A decoded item takes many times the memory of the shortest encoding.
+fn has_few_items(parcel: &[u8]) -> bool {
+    let mut fields = FieldReader::new(parcel);
+    let mut fields = core::iter::from_fn(|| fields.next().ok().flatten());
+    fields.nth(2 * MAX_MESSAGES).is_none()
+}
+
+impl Describe for Request {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Export(_) => "export",
+            Self::Import(_) => "import",
+        }
+    }
+}
+
+impl Describe for Reply {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Exported(_) => "exported",
+            Self::Imported(_) => "imported",
+            Self::Invalid(_) => "invalid_bundle",
+        }
     }
 }

@@ -1,78 +1,219 @@
-//! SKELETON.
-#![allow(unused, reason = "SKELETON")]
+//! Credits: how much of its resources a peer lets others use.
+//!
+//! Each contact has a token bucket for each resource, and all strangers share one, because keys
+//! cost nothing (the Sybil attack). Beside its bucket a peer may have extra credit, from access
+//! tickets, from grants, and from work that it has done for this peer. All of it is local: there is
+//! no currency, and no balance that others have to agree on.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `allowance`, `account` | the parameters of a bucket, and its state |
+//! | `ledger`, `rows` | all buckets, and how they are stored |
+//! | `charging` | who pays and who earns; charges for store and forward |
+//! | `ticket`, `issuer`, `redemption` | access tickets: the token, accepting it, sending it |
 
-use peerglass_core::{Cx, Describe, Peer, Saved};
+mod account;
+mod allowance;
+mod charging;
+mod issuer;
+mod ledger;
+mod redemption;
+mod rows;
+#[cfg(test)]
+pub(crate) mod tests;
+mod ticket;
 
-use crate::control::Control;
-use crate::endpoint::{Endpoint, Headers, Sample, Tag};
-use crate::frame::Message;
+use core::time::Duration;
+
+use peerglass_core::{Cx, Describe, Saved};
+
+pub use self::allowance::Allowance;
+use self::issuer::Spent;
+pub(crate) use self::ledger::Ledger;
+use self::redemption::Attempts;
+pub use self::redemption::Redemption;
+pub use self::ticket::{AccessTicket, InvalidTicket};
+use crate::endpoint::{self, Endpoint, Event, Sample, Tag};
 use crate::keys::Public;
 
-/// SKELETON.
+/// The resource of bytes that a gateway forwards.
+pub const FORWARDED: &str = "forwarded";
+/// The resource of bytes that a peer accepts for store and forward.
+pub const HELD: &str = "held";
+/// The resource of calls to a peer's services.
+pub const CALLS: &str = "calls";
+
+/// What the application asks of this layer.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub enum Request {}
-
-impl Describe for Request {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
+pub enum Request {
+    /// Sets or removes the allowance of a resource, and stores that. No reply.
+    SetAllowance(String, Option<Allowance>),
+    /// Sets an allowance from the settings, which are read again at each start. No reply.
+    Configure(String, Allowance),
+    /// Asks what a peer has of a resource: [`Reply::Balance`].
+    Balance(Public, String),
+    /// Charges a peer for an amount, once for each key if there is one: [`Reply::Charged`].
+    Charge(Public, String, u64, Option<String>),
+    /// Gives a peer extra credit: [`Reply::Granted`].
+    Grant(Public, String, u64),
+    /// Signs a ticket for an amount, with a lifetime: [`Reply::Issued`].
+    Issue(String, u64, Duration),
+    /// Checks a ticket of this peer without spending it: [`Reply::Verdict`].
+    Check(AccessTicket),
+    /// Spends a ticket of this peer, and credits its holder: [`Reply::Verdict`].
+    Accept(AccessTicket, Option<Public>),
+    /// Redeems a ticket at its issuer within a timeout: [`Reply::Verdict`], [`Reply::NoContact`] or
+    /// [`Reply::Unanswered`].
+    Redeem(AccessTicket, Duration),
 }
 
-/// SKELETON.
-#[derive(Clone, Debug)]
+/// The one reply to a [`Request`].
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Reply {}
-
-impl Describe for Reply {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
+pub enum Reply {
+    /// The units that can be charged now. `None`: the resource is free.
+    Balance(Option<u64>),
+    /// The error is the time until the charge would succeed, or `None` for never.
+    Charged(Result<(), Option<Duration>>),
+    /// The credit is stored.
+    Granted,
+    /// The new ticket.
+    Issued(Result<AccessTicket, InvalidTicket>),
+    /// Whether the issuer accepts the ticket.
+    Verdict(Result<(), InvalidTicket>),
+    /// The ticket's issuer is no contact.
+    NoContact,
+    /// The ticket's issuer has not answered in time.
+    Unanswered,
 }
 
-/// SKELETON.
+/// The timers of this layer.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
-pub enum Timer {}
-
-impl Describe for Timer {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
+pub enum Timer {
+    /// The redemption with this number is to be retransmitted, or has timed out.
+    Redeem(u64),
 }
 
+/// The state of tickets. The ledger is part of `Mail`, which charges for store and forward.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Credits {}
-
-impl Credits {
-    pub(crate) fn sample(&self, samples: &mut Vec<Sample>) {}
+pub(crate) struct Credits {
+    spent: Spent,
+    attempts: Attempts,
 }
 
 impl Endpoint {
-    pub(crate) fn on_credits_request(&mut self, tag: Tag, request: Request, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn start_credits(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {
+        self.mail.ledger = Ledger::restore(saved, cx.now());
+        self.credits.spent = Spent::restore(saved);
     }
 
-    pub(crate) fn start_credits(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {}
+    pub(crate) fn on_credits_request(&mut self, tag: Tag, request: Request, cx: &mut Cx<'_, Self>) {
+        let mail = &mut self.mail;
+        let outcome = match request {
+            Request::SetAllowance(name, allowance) => {
+                return mail.ledger.set_allowance(&name, allowance, true, cx);
+            }
+            Request::Configure(name, allowance) => {
+                return mail.ledger.set_allowance(&name, Some(allowance), false, cx);
+            }
+            Request::Balance(who, name) => {
+                Reply::Balance(mail.ledger.available(mail.payer(who), &name, cx.now()))
+            }
+            Request::Charge(who, name, amount, None) => {
+                Reply::Charged(mail.ledger.charge(mail.payer(who), &name, amount, cx))
+            }
+            Request::Charge(who, name, amount, Some(key)) => {
+                Reply::Charged(self.with_mail(cx, |mail, cx| {
+                    mail.charge_once(who, (&name, amount), key.as_bytes(), cx)
+                }))
+            }
+            Request::Grant(who, name, amount) => {
+                mail.ledger.grant(who, &name, amount, cx);
+                Reply::Granted
+            }
+            Request::Issue(name, amount, life) => {
+                Reply::Issued(self.issue_ticket((&name, amount), life, cx))
+            }
+            Request::Check(ticket) => Reply::Verdict(self.check_ticket(&ticket, None, cx)),
+            Request::Accept(ticket, holder) => {
+                Reply::Verdict(self.accept_ticket(&ticket, holder, 0, cx))
+            }
+            Request::Redeem(ticket, timeout) => return self.redeem(tag, ticket, timeout, cx),
+        };
+        reply(tag, outcome, cx);
+    }
 
-    pub(crate) fn on_credits_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {}
+    pub(crate) fn on_credits_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
+        let Timer::Redeem(number) = timer;
+        self.send_attempt(number, cx);
+    }
 
-    pub(crate) fn on_credits_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {}
-
-    /// Charges `who` for `amount` of a resource, if the allowance covers it.
+    /// Charges `who` for `amount` of a resource, if its balance covers that.
     ///
-    /// The error is the time after which it will. A resource without an allowance is free.
+    /// The error is the time after which it will, or [`Duration::MAX`] for never. A resource
+    /// without an allowance is free.
     pub(crate) fn charge(
         &mut self,
         who: Public,
         resource: &str,
         amount: u64,
         cx: &mut Cx<'_, Self>,
-    ) -> Result<(), core::time::Duration> {
-        Ok(())
+    ) -> Result<(), Duration> {
+        let payer = self.mail.payer(who);
+        let charged = self.mail.ledger.charge(payer, resource, amount, cx);
+        charged.map_err(|wait| wait.unwrap_or(Duration::MAX))
+    }
+
+    /// Rewards `who` for `amount` of work that an end-to-end acknowledgement has proved.
+    pub(crate) fn reward(&mut self, who: Public, resource: &str, amount: u64, cx: &Cx<'_, Self>) {
+        self.mail.reward(who, resource, amount, cx.now());
+    }
+
+    pub(crate) fn sample_credits(&self, samples: &mut Vec<Sample>) {
+        self.mail.ledger.sample(samples);
+        let (help, accepted) = ("Access tickets accepted", self.credits.spent.accepted);
+        samples.push(Sample::counter("tickets_accepted", help, accepted as f64));
     }
 }
 
-/// The resource of bytes that a gateway forwards.
-pub(crate) const FORWARDED: &str = "forwarded";
-/// The resource of calls to this peer's services.
-pub(crate) const CALLS: &str = "calls";
+fn reply(tag: Tag, reply: Reply, cx: &mut Cx<'_, Endpoint>) {
+    cx.emit(Event::Reply(tag, endpoint::Reply::Credits(reply)));
+}
+
+impl Describe for Request {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::SetAllowance(..) | Self::Configure(..) => "set_allowance",
+            Self::Balance(..) => "balance",
+            Self::Charge(..) => "charge",
+            Self::Grant(..) => "grant",
+            Self::Issue(..) => "issue_ticket",
+            Self::Check(_) => "check_ticket",
+            Self::Accept(..) => "accept_ticket",
+            Self::Redeem(..) => "redeem_ticket",
+        }
+    }
+}
+
+impl Describe for Reply {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Balance(_) => "balance",
+            Self::Charged(Ok(())) => "charged",
+            Self::Charged(Err(_)) => "charge_refused",
+            Self::Granted => "granted",
+            Self::Issued(Ok(_)) => "ticket_issued",
+            Self::Verdict(Ok(())) => "ticket_valid",
+            Self::Issued(Err(_)) | Self::Verdict(Err(_)) => "ticket_invalid",
+            Self::NoContact | Self::Unanswered => "issuer_unreachable",
+        }
+    }
+}
+
+impl Describe for Timer {
+    fn name(&self) -> &'static str {
+        "redeem_ticket"
+    }
+}

@@ -1,33 +1,113 @@
-//! SKELETON.
-#![allow(unused, reason = "SKELETON")]
+//! Encrypting and signing data outside a message, with the keys and the cipher of messages.
+//!
+//! ```text
+//!   ciphertext = "pge" ‖ version ‖ sealed data, with the Noise prologue "mail-data-v1"
+//!   signature  = Ed25519 signature of "mail-data-v1" ‖ 0 ‖ data
+//! ```
+//!
+//! Parcels, bundles, cards, service records and tickets have other labels. So an application that
+//! encrypts or signs bytes that others have chosen produces none of those, and an application that
+//! decrypts what others hand it opens none.
+//!
+//! Data is encrypted for the recipient's current sealing key and becomes unreadable when that key
+//! is deleted. A key that lasted longer would give up forward secrecy.
 
-use peerglass_core::{Cx, Describe, Peer, Saved};
+#[cfg(test)]
+mod tests;
 
-use crate::control::Control;
-use crate::endpoint::{Endpoint, Headers, Sample, Tag};
-use crate::frame::Message;
+use bytes::Bytes;
+use peerglass_core::{Cx, Describe};
+use thiserror::Error;
+
+use crate::endpoint::{self, Endpoint, Event, Tag};
 use crate::keys::Public;
+use crate::mail::Mail;
+use crate::seal::{Unopened, open_in, seal_in, sealed_len};
+use crate::talk::Strangers;
 
-/// SKELETON.
+const MAGIC: &[u8] = b"pge";
+const VERSION: u8 = 1;
+const DOMAIN: &str = "mail-data-v1";
+/// Maximum number of bytes that are encrypted or signed. The peer does nothing else meanwhile.
+pub const MAX_DATA: usize = 32 << 20;
+
+/// What the application asks of this layer.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub enum Request {}
-
-impl Describe for Request {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
+pub enum Request {
+    /// Encrypts data for a contact.
+    Encrypt(Public, Bytes),
+    /// Decrypts a ciphertext.
+    Decrypt(Bytes),
+    /// Signs data.
+    Sign(Bytes),
 }
 
-/// SKELETON.
+/// The one reply to a [`Request`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub enum Reply {}
+pub enum Reply {
+    /// The ciphertext.
+    Encrypted(Vec<u8>),
+    /// The data and its sender.
+    Decrypted(Decrypted),
+    /// The signature.
+    Signed([u8; 64]),
+    /// The request has failed.
+    Invalid(InvalidData),
+}
 
-impl Describe for Reply {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
+/// Data that was encrypted for this peer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Decrypted {
+    /// The authenticated key of the peer that has encrypted it.
+    pub from: Public,
+    /// The plaintext.
+    pub data: Vec<u8>,
+}
+
+/// Why data is not encrypted, decrypted, signed or verified.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum InvalidData {
+    /// The recipient or the sender is no contact.
+    #[error("the peer {0} is not a contact: add its card first")]
+    NoContact(Public),
+    /// The contact's card has a key that nothing can be encrypted for.
+    #[error("the contact's card has no usable encryption key: ask for a new card")]
+    UnusableCard,
+    /// There is more data than [`MAX_DATA`].
+    #[error("the data exceeds 32 MiB: split it, or sign its hash")]
+    TooLong,
+    /// The bytes are something else.
+    #[error("the data is not a Peerglass ciphertext: pass the bytes that `encrypt` returned")]
+    Format,
+    /// A later version has written it.
+    #[error("the ciphertext has the unknown format version {0}: upgrade Peerglass")]
+    Version(u8),
+    /// This peer does not have the key.
+    #[error(
+        "the ciphertext is for another peer, or for a key that has expired: give the sender your \
+         current card, and have the data encrypted again"
+    )]
+    UnknownKey,
+    /// Authentication has failed.
+    #[error("the ciphertext is damaged, cut short or forged: get it again from its sender")]
+    Damaged,
+    /// The signature does not match.
+    #[error("the signature does not match the data and the key: do not trust the data")]
+    Signature,
+}
+
+/// Checks that `signer` has signed `data`.
+///
+/// # Errors
+///
+/// [`InvalidData::Signature`] if it has not.
+pub fn verify(signer: Public, data: &[u8], signature: &[u8]) -> Result<(), InvalidData> {
+    let is_valid = signer.has_signed_in(DOMAIN, data, signature);
+    is_valid.then_some(()).ok_or(InvalidData::Signature)
 }
 
 impl Endpoint {
@@ -37,5 +117,74 @@ impl Endpoint {
         request: Request,
         cx: &mut Cx<'_, Self>,
     ) {
+        let mail = &mut self.mail;
+        let reply = match request {
+            Request::Encrypt(_, data) | Request::Sign(data) if data.len() > MAX_DATA => {
+                Err(InvalidData::TooLong)
+            }
+            Request::Encrypt(to, data) => {
+                let seed = mail.pool.draw(cx.rng());
+                mail.encrypt(to, seed, &data).map(Reply::Encrypted)
+            }
+            Request::Decrypt(ciphertext) => {
+                let decrypted = mail.decrypt(&ciphertext, cx.config().strangers);
+                decrypted.map(Reply::Decrypted)
+            }
+            Request::Sign(data) => Ok(Reply::Signed(mail.secret.sign_in(DOMAIN, &data))),
+        };
+        let reply = endpoint::Reply::Detached(reply.unwrap_or_else(Reply::Invalid));
+        cx.emit(Event::Reply(tag, reply));
+    }
+}
+
+impl Mail {
+    fn encrypt(&self, to: Public, seed: [u8; 32], data: &[u8]) -> Result<Vec<u8>, InvalidData> {
+        let person = self.people.get(to).ok_or(InvalidData::NoContact(to))?;
+        let sealed = seal_in(DOMAIN, &self.secret, person.card.sealing, seed, data);
+        let sealed = sealed.ok_or(InvalidData::UnusableCard)?;
+        Ok([MAGIC, &[VERSION], &sealed].concat())
+    }
+
+    /// Accepts the senders whose messages would be accepted.
+    fn decrypt(&self, ciphertext: &[u8], strangers: Strangers) -> Result<Decrypted, InvalidData> {
+        let rest = ciphertext.strip_prefix(MAGIC).ok_or(InvalidData::Format)?;
+        let (&version, sealed) = rest.split_first().ok_or(InvalidData::Damaged)?;
+        if version != VERSION {
+            return Err(InvalidData::Version(version));
+        }
+        if sealed.len() > sealed_len(MAX_DATA) {
+            return Err(InvalidData::TooLong);
+        }
+        let opened =
+            open_in(DOMAIN, &self.secret, &self.ring, sealed).map_err(|why| match why {
+                Unopened::Key(_) => InvalidData::UnknownKey,
+                Unopened::Wrong => InvalidData::Damaged,
+            })?;
+        let (from, data) = (opened.from, opened.text);
+        if strangers != Strangers::Welcome && self.people.get(from).is_none() {
+            return Err(InvalidData::NoContact(from));
+        }
+        Ok(Decrypted { from, data })
+    }
+}
+
+impl Describe for Request {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Encrypt(..) => "encrypt",
+            Self::Decrypt(_) => "decrypt",
+            Self::Sign(_) => "sign",
+        }
+    }
+}
+
+impl Describe for Reply {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Encrypted(_) => "encrypted",
+            Self::Decrypted(_) => "decrypted",
+            Self::Signed(_) => "signed",
+            Self::Invalid(_) => "invalid_data",
+        }
     }
 }

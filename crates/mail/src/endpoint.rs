@@ -68,7 +68,7 @@ impl Endpoint {
         self.mail.pacer.sample(&mut samples);
         self.services.sample(&mut samples);
         self.gateways.sample(&mut samples);
-        self.credits.sample(&mut samples);
+        self.sample_credits(&mut samples);
         samples
     }
 

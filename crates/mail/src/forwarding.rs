@@ -64,6 +64,7 @@ impl Mail {
         if self.outbox.held() + body.len() > config.held || self.outbox.open() >= config.all {
             return Err(Refusal::Full);
         }
+        self.charge_holding(from, (id, to), body.len(), cx)?;
         self.note_id(from, id, left, cx);
         let draft = Draft {
             id: forward,
@@ -136,6 +137,7 @@ impl Mail {
         cx: &mut Cx<'_, Self>,
     ) -> Result<bool, Refusal> {
         let (origin, parcel) = self.unseal_held(body)?;
+        self.reward_courier(friend, origin.who, &parcel, cx);
         let Some(acks) = self.take_parcel(origin, parcel, cx) else {
             return Ok(false);
         };

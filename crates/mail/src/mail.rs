@@ -7,9 +7,11 @@ use bytes::Bytes;
 use peerglass_core::{Cx, Key, Peer, Protocol, Save, Saved, Time};
 
 use crate::arriving::Arriving;
+use crate::bundles::Receipts;
 use crate::calendar::Calendar;
 use crate::card::{Card, Hint};
 use crate::control::Control;
+use crate::credits::Ledger;
 use crate::frame::Message;
 use crate::gateways::Routed;
 use crate::headers::Headers;
@@ -51,6 +53,8 @@ pub struct Mail {
     pub(crate) pacer: Pacer,
     pub(crate) presence: Presence,
     pub(crate) routed: Routed,
+    pub(crate) ledger: Ledger,
+    pub(crate) receipts: Receipts,
     /// Broadcasts that came.
     pub(crate) casts: VecDeque<Id>,
     /// Where the card was shown, and when.
@@ -124,6 +128,8 @@ impl Mail {
             pacer: Pacer::default(),
             presence: Presence::default(),
             routed: Routed::default(),
+            ledger: Ledger::default(),
+            receipts: Receipts::default(),
             casts: VecDeque::new(),
             shown: VecDeque::new(),
             places: BTreeMap::new(),
@@ -166,6 +172,7 @@ impl Mail {
     /// Waiting messages keep the rest of their lives. A driver that cannot tell such a correction
     /// from a suspended machine does not call this, and the step counts as elapsed time.
     pub fn clock_stepped(&mut self, step: Duration, cx: &mut Cx<'_, Self>) {
+        self.ledger.skip(step);
         let before = self.calendar.read(cx.now() - step);
         let skipped = self.date(cx).since(before);
         for (number, row) in self.outbox.postpone(skipped) {
@@ -212,6 +219,7 @@ impl Mail {
     /// Does the periodic work for all contacts, at each announcement.
     fn tick(&mut self, cx: &mut Cx<'_, Self>) {
         self.announce(cx);
+        self.ledger.checkpoint(cx);
         // A timer that fires while the clock stands still finds nothing due, and is not set again.
         self.keep_up_if_due(cx);
         for who in self.people.known.keys().copied().collect::<Vec<_>>() {
@@ -467,6 +475,7 @@ impl Mail {
         mail.upgraded = saved.get(VERSION.0).is_none().then(|| cx.now());
         mail.people = People::restore(saved);
         mail.outbox = Outbox::restore(saved);
+        mail.receipts = Receipts::restore(saved);
         mail.restore_inbox(saved, cx);
         mail.line_up(cx);
         mail.begin(cx);

@@ -1,0 +1,102 @@
+//! Who is charged and rewarded, and how a repeated message is charged once.
+
+use core::time::Duration;
+
+use peerglass_core::{Cx, Time};
+
+use super::HELD;
+use super::ledger::Payer;
+use crate::holding::hold_id;
+use crate::keys::Public;
+use crate::mail::Mail;
+use crate::parcel::{Id, Item, Kind, Parcel, Refusal};
+
+/// Maximum size of a parcel that only acknowledges a forwarded message: a card, and one id.
+const LONGEST_ACK: usize = 2048;
+/// By how many powers of two a parcel may shrink when its sender encrypts it again without a card.
+const SHRINKAGE: u32 = 3;
+
+impl Mail {
+    /// A peer that `Strangers::Welcome` has added is still a stranger: keys cost nothing.
+    pub(super) fn payer(&self, key: Public) -> Payer {
+        let is_stranger = self.people.get(key).is_none_or(|person| person.is_welcomed);
+        Payer { key, is_stranger }
+    }
+
+    /// Charges like [`Ledger::charge`](super::Ledger::charge), unless `key` was charged before.
+    pub(super) fn charge_once(
+        &mut self,
+        who: Public,
+        (resource, amount): (&str, u64),
+        key: &[u8],
+        cx: &mut Cx<'_, Self>,
+    ) -> Result<(), Option<Duration>> {
+        let receipt = self.receipt(resource, key);
+        if self.ledger.allowance(resource).is_some() && !self.inbox.has(who, receipt) {
+            self.ledger.charge(self.payer(who), resource, amount, cx)?;
+            self.note_id(who, receipt, cx.config().longest_life, cx);
+        }
+        Ok(())
+    }
+
+    /// Returns the id under which a charge is remembered, among those of the payer's messages. It
+    /// is secret, because a message with this id would make the charge free.
+    fn receipt(&self, resource: &str, key: &[u8]) -> Id {
+        Id::of(&[b"receipt", &self.secret.seed(), resource.as_bytes(), key])
+    }
+
+    /// Charges `from` for holding a parcel of `length` bytes for `to`.
+    ///
+    /// A sender repeats its request until the receiver's acknowledgement returns, each time with a
+    /// new ciphertext. Repetitions are free unless the parcel has grown past a power of two.
+    pub(crate) fn charge_holding(
+        &mut self,
+        from: Public,
+        (id, to): (Id, Public),
+        length: usize,
+        cx: &mut Cx<'_, Self>,
+    ) -> Result<(), Refusal> {
+        if self.ledger.allowance(HELD).is_none() {
+            return Ok(());
+        }
+        // The sender has paid for the message, and its acknowledgement must get through.
+        let forwarded = self.outbox.find(from, hold_id(self.card.key, to, id));
+        let forwarded = forwarded.and_then(|number| self.outbox.get(number));
+        let is_ack = length <= LONGEST_ACK && forwarded.is_some_and(|it| it.kind == Kind::Forward);
+        let key = |size: u32| [&id.0[..], &to.to_bytes(), &size.to_be_bytes()].concat();
+        let is_paid = |size| self.inbox.has(from, self.receipt(HELD, &key(size)));
+        let size = length.max(1).ilog2();
+        if is_ack || (size..=size + SHRINKAGE).any(is_paid) {
+            return Ok(());
+        }
+        let charged = self.charge_once(from, (HELD, length as u64), &key(size), cx);
+        charged.map_err(|_| Refusal::Full)
+    }
+
+    /// Rewards `friend` for the waiting messages that `receiver` acknowledges in a parcel that the
+    /// friend has brought. Only the receiver can have written that, and a message waits once.
+    pub(crate) fn reward_courier(
+        &mut self,
+        friend: Public,
+        receiver: Public,
+        parcel: &Parcel,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let acknowledged = parcel.items.iter().filter_map(|item| match item {
+            Item::Ack { id, refused: None } => self.outbox.find(receiver, *id),
+            _ => None,
+        });
+        // A message that is over has no body any more.
+        let bodies = acknowledged.filter_map(|number| Some(self.outbox.get(number)?.body.len()));
+        let bytes = bodies.sum::<usize>() as u64;
+        self.reward(friend, HELD, bytes, cx.now());
+    }
+
+    /// Rewards `who` for work that an acknowledgement has proved. Strangers earn nothing, so that
+    /// many keys gain no more than one.
+    pub(crate) fn reward(&mut self, who: Public, resource: &str, amount: u64, now: Time) {
+        if !self.payer(who).is_stranger {
+            self.ledger.reward(who, resource, amount, now);
+        }
+    }
+}

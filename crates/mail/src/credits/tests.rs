@@ -1,0 +1,212 @@
+mod crashes;
+pub(crate) mod machine;
+mod tickets;
+
+use peerglass_core::Time;
+use proptest::prelude::*;
+
+use self::machine::{DAY, Machine};
+use super::*;
+use crate::Strangers;
+use crate::frame::Message;
+use crate::presence::here;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+impl Machine {
+    fn credits(&mut self, request: Request) -> Option<Reply> {
+        match self.request(endpoint::Request::Credits(request))? {
+            endpoint::Reply::Credits(reply) => Some(reply),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn allow(&mut self, resource: &str, allowance: Allowance) {
+        self.credits(Request::SetAllowance(resource.into(), Some(allowance)));
+    }
+
+    fn charge(&mut self, who: Public, resource: &str, amount: u64) -> Result<(), Duration> {
+        self.call(|endpoint, cx| endpoint.charge(who, resource, amount, cx))
+            .unwrap()
+    }
+
+    fn balance(&mut self, who: Public, resource: &str) -> Option<u64> {
+        match self.credits(Request::Balance(who, resource.into())) {
+            Some(Reply::Balance(units)) => units,
+            other => panic!("{other:?}"),
+        }
+    }
+}
+
+fn fresh_key(number: u64) -> Public {
+    Public::from_bytes(peerglass_core::Key::of(&number.to_be_bytes()).to_bytes())
+}
+
+#[test]
+fn a_thousand_fresh_keys_get_what_one_stranger_gets_and_take_nothing_from_a_contact() {
+    let granted = |keys: u64| {
+        let (mut host, contact) = Machine::pair();
+        host.allow(CALLS, Allowance::new(50).refill(10, SECOND));
+        let served = (0..1000).filter(|turn| {
+            host.now += SECOND / 100;
+            host.charge(fresh_key(turn % keys), CALLS, 1).is_ok()
+        });
+        let served = served.count();
+        assert_eq!(host.balance(contact.key(), CALLS), Some(50));
+        assert_eq!(host.disk.row("account").count(), 1);
+        served
+    };
+    // The burst, and the refill between the first call and the last, 9.99 s later.
+    assert_eq!([granted(1), granted(1000)], [149, 149]);
+}
+
+#[test]
+fn a_welcomed_peer_stays_a_stranger_until_the_application_adds_it() {
+    let (mut host, guest) = (Machine::new(1), Machine::new(2));
+    host.config.strangers = Strangers::Welcome;
+    host.allow(CALLS, Allowance::new(10).strangers(3, 0));
+    let (carrier, frame) = (0, here(&guest.endpoint.mail.card, false));
+    host.call(|endpoint, cx| {
+        use peerglass_core::{Peer, Protocol};
+        endpoint.on_message(Peer(1), Message { carrier, frame }, cx);
+        endpoint.reward(guest.key(), CALLS, 5, cx);
+    });
+    assert!(host.endpoint.mail.people.get(guest.key()).is_some());
+    host.charge(fresh_key(0), CALLS, 2).unwrap();
+    assert_eq!(host.balance(guest.key(), CALLS), Some(1));
+    host.restart(host.now);
+    assert_eq!(host.balance(guest.key(), CALLS), Some(1));
+    host.add(&guest);
+    host.restart(host.now);
+    assert_eq!(host.balance(guest.key(), CALLS), Some(10));
+}
+
+#[test]
+fn only_running_time_refills() {
+    let (mut host, contact) = Machine::pair();
+    let who = contact.key();
+    host.allow("jobs", Allowance::new(100).refill(1, SECOND));
+    host.charge(who, "jobs", 100).unwrap();
+    for clock in [host.now + DAY, Time::ZERO, host.now] {
+        host.restart(clock);
+        assert_eq!(host.balance(who, "jobs"), Some(0));
+    }
+    host.now += DAY + SECOND;
+    host.call(|endpoint, cx| endpoint.with_mail(cx, |mail, cx| mail.clock_stepped(DAY, cx)));
+    assert_eq!(host.balance(who, "jobs"), Some(1));
+    host.wait(SECOND * 59);
+    host.restart(host.now);
+    assert_eq!(host.balance(who, "jobs"), Some(60));
+    host.wait(SECOND * 40);
+    assert_eq!(host.disk.row("account").count(), 0);
+}
+
+#[test]
+fn forwarding_does_not_write_for_each_frame() {
+    for pause in [SECOND / 1000, Duration::ZERO] {
+        let (mut host, contact) = Machine::pair();
+        host.allow(FORWARDED, Allowance::new(1 << 20).refill(1 << 20, SECOND));
+        let before = host.writes;
+        let frames = (0..5000).filter(|_| {
+            host.now += pause;
+            host.charge(contact.key(), FORWARDED, 1024).is_ok()
+        });
+        let counts = (frames.count(), host.writes - before);
+        assert_eq!(
+            counts,
+            if pause.is_zero() {
+                (1024, 16)
+            } else {
+                (5000, 1)
+            }
+        );
+    }
+}
+
+#[test]
+fn rewards_stop_at_the_burst_and_are_spent_after_the_bucket() {
+    let (mut host, contact) = Machine::pair();
+    let who = contact.key();
+    host.allow(HELD, Allowance::new(10).refill(1, SECOND));
+    host.call(|endpoint, cx| endpoint.reward(who, HELD, 500, cx));
+    assert_eq!(host.charge(who, HELD, 21), Err(Duration::MAX));
+    host.charge(who, HELD, 13).unwrap();
+    assert_eq!(host.charge(who, HELD, 9), Err(SECOND * 2));
+    host.wait(DAY);
+    host.restart(host.now);
+    assert_eq!(host.balance(who, HELD), Some(17));
+}
+
+#[test]
+fn a_repeated_request_to_hold_is_free_unless_the_parcel_has_grown() {
+    let (mut host, sender) = Machine::pair();
+    let (from, request) = (sender.key(), (crate::Id([1; 16]), fresh_key(0)));
+    host.allow(HELD, Allowance::new(10_000));
+    for (length, left) in [(1100, 8900), (1100, 8900), (300, 8900), (5000, 3900)] {
+        let charge = |mail: &mut crate::Mail, cx: &mut Cx<'_, _>| {
+            mail.charge_holding(from, request, length, cx)
+        };
+        assert_eq!(host.call(|it, cx| it.with_mail(cx, charge)), Some(Ok(())));
+        host.restart(host.now);
+        assert_eq!(host.balance(from, HELD), Some(left));
+    }
+}
+
+#[test]
+fn an_allowance_from_the_settings_ends_with_them_and_what_was_used_does_not() {
+    let (mut host, who) = (Machine::new(1), fresh_key(0));
+    let configure = || Request::Configure("jobs".into(), Allowance::new(5));
+    host.allow("jobs", Allowance::new(9));
+    host.credits(configure());
+    host.charge(who, "jobs", 2).unwrap();
+    host.restart(host.now);
+    host.wait(DAY);
+    assert_eq!(host.balance(who, "jobs"), None);
+    host.credits(configure());
+    assert_eq!(host.balance(who, "jobs"), Some(3));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
+    #[test]
+    fn a_refused_charge_succeeds_after_the_time_that_it_names_and_not_before(
+        burst in 1..u64::MAX, refill in 1_000_000..u64::MAX, period in 1..1_000_000u64, part: u64,
+    ) {
+        let (mut host, who, amount) = (Machine::new(1), fresh_key(0), part % burst + 1);
+        host.allow(CALLS, Allowance::new(burst).refill(refill, Duration::from_nanos(period)));
+        host.charge(who, CALLS, burst).unwrap();
+        let wait = host.charge(who, CALLS, amount).unwrap_err();
+        prop_assume!(wait < DAY * 100_000);
+        let instant = Duration::from_nanos(1);
+        host.now += wait - instant;
+        prop_assert_eq!(host.charge(who, CALLS, amount), Err(instant));
+        host.now += instant;
+        prop_assert_eq!(host.charge(who, CALLS, amount), Ok(()));
+    }
+
+    #[test]
+    fn a_restart_never_raises_a_balance(
+        steps in prop::collection::vec((0..6u8, 0..400u64, any::<bool>()), 0..40),
+    ) {
+        let (mut host, contact) = Machine::pair();
+        let peers = [contact.key(), fresh_key(0)];
+        host.allow(FORWARDED, Allowance::new(1000).refill(7, SECOND));
+        for (kind, amount, is_stranger) in steps {
+            let who = peers[usize::from(is_stranger)];
+            match kind {
+                0 => host.now += SECOND / 8 * amount as u32,
+                1 => drop(host.wait(SECOND)),
+                2 => drop(host.credits(Request::Grant(who, FORWARDED.into(), amount))),
+                3 => drop(host.call(|endpoint, cx| endpoint.reward(who, FORWARDED, amount, cx))),
+                _ => drop(host.charge(who, FORWARDED, amount * 3)),
+            }
+            let mut restored = Ledger::restore(&host.disk, host.now + DAY);
+            for who in peers {
+                let payer = host.endpoint.mail.payer(who);
+                let after = restored.available(payer, FORWARDED, host.now + DAY);
+                prop_assert!(after.is_some() && after <= host.balance(who, FORWARDED));
+            }
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! [`AccessTicket`]: a signed grant that is redeemed once, encoded as one token to paste.
+//!
+//! ```text
+//!   pga1 ‖ base64url( body ‖ Ed25519 signature of "mail-ticket-v1" ‖ 0 ‖ body )
+//!   body = protobuf { 1: version, 2: resource, 3: issuer, 4: id, 5: amount, 5: expiry }
+//! ```
+
+use core::fmt;
+use core::str::FromStr;
+use core::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use bytes::Bytes;
+use peerglass_core::Time;
+use thiserror::Error;
+
+use super::rows::Row;
+use crate::keys::{Public, Secret};
+use crate::parcel::Id;
+
+const PREFIX: &str = "pga1";
+/// What the tickets of shared files begin with.
+const FILE_PREFIX: &str = "pg1";
+const DOMAIN: &str = "mail-ticket-v1";
+/// Maximum length of a resource's name in a ticket, in bytes.
+const LONGEST_RESOURCE: usize = 64;
+/// Maximum length of a ticket as text.
+const LONGEST: usize = 512;
+
+/// A grant of an amount of a resource, signed by its issuer, who accepts it once. Whoever has the
+/// token can redeem it, so pass it on like a password.
+#[derive(Clone, PartialEq, Eq)]
+pub struct AccessTicket {
+    issuer: Public,
+    resource: String,
+    amount: u64,
+    pub(super) expiry: Time,
+    id: Id,
+    /// The body and its signature.
+    pub(super) raw: Bytes,
+}
+
+/// Why an access ticket is not issued, read or accepted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum InvalidTicket {
+    /// The text is something else.
+    #[error("an access ticket begins with `pga1`: paste the whole token that its issuer gave you")]
+    Prefix,
+    /// The text is the ticket of a shared file.
+    #[error(
+        "this is the ticket of a shared file (`pg1`), not an access ticket (`pga1`): pass it to \
+         `peerglass get`"
+    )]
+    FileTicket,
+    /// It is malformed, or its signature is wrong.
+    #[error("the access ticket is damaged, cut short or forged: copy it again")]
+    Damaged,
+    /// The name of its resource is empty or too long.
+    #[error("the resource of an access ticket needs a name of 1 to 64 bytes")]
+    Resource,
+    /// Another peer has issued it.
+    #[error("the access ticket was issued by another peer: redeem it there")]
+    Foreign,
+    /// Its time is over, by the issuer's clock.
+    #[error("the access ticket has expired: ask its issuer for a new one")]
+    Expired,
+    /// It was accepted before.
+    #[error("the access ticket was already used: ask its issuer for a new one")]
+    Used,
+    /// It was accepted before, for the same holder.
+    #[error("the access ticket was already used by this holder, who was credited for it then")]
+    AlreadyCredited,
+}
+
+impl AccessTicket {
+    pub(super) fn sign(
+        secret: &Secret,
+        (resource, amount): (&str, u64),
+        expiry: Time,
+        id: Id,
+    ) -> Result<Self, InvalidTicket> {
+        let body = Row {
+            name: resource,
+            key: Some(secret.public()),
+            data: &id.0,
+            numbers: [amount, expiry.as_nanos()],
+        };
+        let body = body.encode();
+        Self::read(&[&body[..], &secret.sign_in(DOMAIN, &body)].concat())
+    }
+
+    /// Reads a ticket, and checks its signature.
+    pub(super) fn read(raw: &[u8]) -> Result<Self, InvalidTicket> {
+        let damaged = InvalidTicket::Damaged;
+        let (body, signature) = raw.split_last_chunk::<64>().ok_or(damaged)?;
+        let row = Row::decode(body).ok_or(damaged)?;
+        let issuer = row.key.ok_or(damaged)?;
+        if !issuer.has_signed_in(DOMAIN, body, signature) {
+            return Err(damaged);
+        }
+        if !(1..=LONGEST_RESOURCE).contains(&row.name.len()) {
+            return Err(InvalidTicket::Resource);
+        }
+        let [amount, expiry] = row.numbers;
+        Ok(Self {
+            issuer,
+            resource: row.name.to_owned(),
+            amount,
+            expiry: Time::from_nanos(expiry),
+            id: Id::read(row.data).map_err(|_| damaged)?,
+            raw: Bytes::copy_from_slice(raw),
+        })
+    }
+
+    /// Returns the peer that has signed the ticket, and accepts it.
+    #[must_use]
+    pub fn issuer(&self) -> Public {
+        self.issuer
+    }
+
+    /// Returns the name of the resource.
+    #[must_use]
+    pub fn resource(&self) -> &str {
+        &self.resource
+    }
+
+    /// Returns the number of units that it grants.
+    #[must_use]
+    pub fn amount(&self) -> u64 {
+        self.amount
+    }
+
+    /// Returns when it expires on the issuer's clock: the time since the Unix epoch, or since the
+    /// start of a simulation.
+    #[must_use]
+    pub fn expires(&self) -> Duration {
+        self.expiry.since(Time::ZERO)
+    }
+
+    /// Returns its id, which is no secret.
+    #[must_use]
+    pub fn id(&self) -> Id {
+        self.id
+    }
+}
+
+impl FromStr for AccessTicket {
+    type Err = InvalidTicket;
+
+    fn from_str(text: &str) -> Result<Self, InvalidTicket> {
+        let text = text.trim();
+        let Some(body) = text.strip_prefix(PREFIX) else {
+            let start = text.get(..FILE_PREFIX.len()).unwrap_or_default();
+            return Err(match start.eq_ignore_ascii_case(FILE_PREFIX) {
+                true => InvalidTicket::FileTicket,
+                false => InvalidTicket::Prefix,
+            });
+        };
+        if text.len() > LONGEST {
+            return Err(InvalidTicket::Damaged);
+        }
+        let raw = URL_SAFE_NO_PAD.decode(body);
+        Self::read(&raw.map_err(|_| InvalidTicket::Damaged)?)
+    }
+}
+
+impl fmt::Display for AccessTicket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{PREFIX}{}", URL_SAFE_NO_PAD.encode(&self.raw))
+    }
+}
+
+/// Omits the signature, without which the ticket cannot be redeemed.
+impl fmt::Debug for AccessTicket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (amount, resource, id) = (self.amount, &self.resource, self.id);
+        write!(f, "AccessTicket({amount} of {resource:?}, {id})")
+    }
+}
