@@ -147,7 +147,7 @@ impl Endpoint {
 
     pub(crate) fn on_credits_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
         let Timer::Redeem(number) = timer;
-        self.send_attempt(number, cx);
+        self.retry_redemption(number, cx);
     }
 
     /// Charges `who` for `amount` of a resource, if its balance covers that.

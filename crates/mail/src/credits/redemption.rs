@@ -105,11 +105,11 @@ impl Endpoint {
         // Zero marks a ticket that its issuer has accepted locally.
         let number = cx.rng().bits().max(1);
         self.credits.attempts.insert(number, attempt);
-        self.send_attempt(number, cx);
+        self.retry_redemption(number, cx);
     }
 
     /// Sends an attempt, unless it is answered or its time is over.
-    pub(super) fn send_attempt(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
+    pub(super) fn retry_redemption(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         let Some(attempt) = self.credits.attempts.get_mut(&number) else {
             return;
         };
@@ -130,7 +130,7 @@ impl Endpoint {
         let from = control.from;
         match Redemption::decode(&control.body) {
             Some(Redemption::Request(attempt, raw)) => {
-                let verdict = self.judge(&raw, from, attempt, cx);
+                let verdict = self.judge_redemption(&raw, from, attempt, cx);
                 self.send_redemption(from, &Redemption::Verdict(attempt, verdict), cx);
             }
             Some(Redemption::Verdict(number, verdict)) => {
@@ -144,7 +144,7 @@ impl Endpoint {
         }
     }
 
-    fn judge(
+    fn judge_redemption(
         &mut self,
         raw: &[u8],
         holder: Public,
