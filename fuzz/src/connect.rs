@@ -1,3 +1,11 @@
-//! SKELETON.
+//! Addresses, as users paste them and discovery reports them.
 
-pub(crate) fn address(_: &[u8]) {}
+use peerglass_net::connect::Target;
+
+/// Whatever parses means the same when it is printed and parsed again.
+pub(crate) fn address(bytes: &[u8]) {
+    match String::from_utf8_lossy(bytes).parse::<Target>() {
+        Ok(target) => assert_eq!(target.to_string().parse(), Ok(target)),
+        Err(error) => assert!(!error.to_string().contains(char::is_control)),
+    }
+}

@@ -27,7 +27,7 @@ pub const LONGEST_NAME: usize = 64;
 /// Hints on a card at most.
 pub const MOST_HINTS: usize = 4;
 /// The longest address in a hint.
-const LONGEST_ADDRESS: usize = 160;
+const LONGEST_ADDRESS: usize = 200;
 /// The longest card: it fits into one frame with room to spare.
 const LONGEST: usize = 900;
 /// What the signature, and the lengths of all, take at most.

@@ -1,70 +1,144 @@
-//! SKELETON.
-#![allow(unused, reason = "SKELETON")]
+//! Connecting to a bare address, with trust on first use.
+//!
+//! ```text
+//!   dialler                                     listener
+//!      │ ── HERE, asks ─────────────────────────▶ │
+//!      │ ◀───────────────────────── HERE: card ── │   anyone can replay a card
+//!      │ ── challenge, encrypted for the card ──▶ │
+//!      │ ◀──── its id, authenticated by the key ─ │   now the key is pinned
+//! ```
+//!
+//! The challenge is a request with an empty topic and a random id, which every version answers for
+//! its contacts. The peer becomes a contact here only when the proof has come back by the dialled
+//! address, so a failed dial leaves nothing behind.
+//!
+//! The layer also keeps the status of the carriers, and passes discovered addresses on.
 
-use peerglass_core::{Cx, Describe, Peer, Saved};
+mod pins;
+mod requests;
 
-use crate::control::Control;
-use crate::endpoint::{Endpoint, Headers, Sample, Tag};
-use crate::frame::Message;
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use peerglass_core::{Cx, Peer, Saved, Time};
+
+use self::pins::Pins;
+pub use self::requests::{Failure, Reply, Request, Timer};
+use crate::arriving::{Arriving, Came};
+use crate::card::{Card, Hint};
+use crate::endpoint::{self, Endpoint, Headers, Tag};
+use crate::frame::{Frame, Message};
 use crate::keys::Public;
+use crate::mail::Mail;
+use crate::parcel::{Id, Item, Parcel};
+use crate::paths::Path;
+use crate::presence::here;
+use crate::seal::Sealer;
+use crate::sending::send;
+use crate::talk::Config;
 
-/// SKELETON.
+/// Minimum interval between the attempts of a dial.
+const RETRY: Duration = Duration::from_millis(250);
+
+/// A dial in progress.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
-pub enum Request {
-    /// From the driver: a carrier is down for this reason, or up again.
-    CarrierStatus(u8, Option<String>),
-    /// From the driver: dialling failed for this reason.
-    DialFailed(crate::Path, String),
-}
-
-impl Describe for Request {
-    fn name(&self) -> &'static str {
-        "dialling"
-    }
-}
-
-/// SKELETON.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub enum Reply {}
-
-impl Describe for Reply {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
-}
-
-/// SKELETON.
-#[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
-pub enum Timer {}
-
-impl Describe for Timer {
-    fn name(&self) -> &'static str {
-        match *self {}
-    }
+struct Dial {
+    name: String,
+    candidates: Vec<(Hint, Path)>,
+    started: Time,
+    deadline: Time,
+    challenge: Id,
+    /// The card to challenge: the last one shown, or at first that of the pinned contact.
+    card: Option<Card>,
+    is_card_shown: bool,
+    /// Fragments of what may be the proof.
+    arriving: Arriving,
+    failures: BTreeMap<Path, String>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Dialling {}
+pub(crate) struct Dialling {
+    dials: BTreeMap<Tag, Dial>,
+    pins: Pins,
+    down: BTreeMap<u8, String>,
+    unavailable: Vec<(String, String)>,
+}
 
 impl Dialling {
-    pub(crate) fn peers(&self, visit: &mut dyn FnMut(Peer)) {}
+    pub(crate) fn peers(&self, visit: &mut dyn FnMut(Peer)) {
+        let paths = self.dials.values().flat_map(Dial::paths);
+        paths.for_each(|path| visit(path.peer));
+    }
+
+    pub(crate) fn abandon(&mut self, tag: Tag) {
+        self.dials.remove(&tag);
+    }
+
+    fn carriers(&self, config: &Config) -> Reply {
+        let started = (0..=u8::MAX).zip(&config.carriers);
+        let started = started.map(|(at, carrier)| (carrier.clone(), self.down.get(&at).cloned()));
+        Reply::Carriers {
+            started: started.collect(),
+            unavailable: self.unavailable.clone(),
+        }
+    }
+
+    fn note_failure(&mut self, path: Path, why: &str) {
+        for dial in self.dials.values_mut().filter(|dial| dial.uses(path)) {
+            dial.failures.insert(path, why.to_owned());
+        }
+    }
 }
 
 impl Endpoint {
+    /// Restores the pins. A contact's card may lack the address at which it was dialled.
+    pub(crate) fn start_dialling(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {
+        self.dialling.pins = Pins::restore(saved);
+        for (key, hint) in self.dialling.pins.addresses() {
+            if let Some(person) = self.mail.people.get_mut(key)
+                && let Some(path) = cx.config().places.find(hint)
+            {
+                person.paths.learn(path);
+            }
+        }
+    }
+
     pub(crate) fn on_dialling_request(
         &mut self,
         tag: Tag,
         request: Request,
         cx: &mut Cx<'_, Self>,
     ) {
+        match request {
+            Request::Dial {
+                name,
+                hints,
+                timeout,
+            } => self.start_dial(tag, name, hints, timeout, cx),
+            Request::Forget(name) => {
+                let was_pinned = self.dialling.pins.remove(&name, cx);
+                reply(tag, Reply::Forgotten(was_pinned), cx);
+            }
+            Request::Add(card) => self.with_mail(cx, |mail, cx| mail.adopt(card, None, cx)),
+            Request::MaxPeers(max) => self.mail.presence.max_peers = Some(max),
+            Request::Found(hints) => self.with_mail(cx, |mail, cx| mail.discover(&hints, cx)),
+            Request::Lost(hints) => self.mail.presence.forget(&hints, cx.config()),
+            Request::Carriers => reply(tag, self.dialling.carriers(cx.config()), cx),
+            Request::Unavailable(name, why) => self.dialling.unavailable.push((name, why)),
+            Request::CarrierStatus(at, Some(why)) => drop(self.dialling.down.insert(at, why)),
+            Request::CarrierStatus(at, None) => drop(self.dialling.down.remove(&at)),
+            Request::DialFailed(path, why) => self.dialling.note_failure(path, &why),
+        }
     }
 
-    pub(crate) fn start_dialling(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {}
-
-    pub(crate) fn on_dialling_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {}
+    pub(crate) fn on_dialling_timer(&mut self, Timer::Retry(tag): Timer, cx: &mut Cx<'_, Self>) {
+        match self.dialling.dials.get(&tag) {
+            Some(dial) if cx.now() < dial.deadline => self.attempt_dial(tag, cx),
+            Some(dial) => self.finish_dial(tag, Err(dial.timed_out()), cx),
+            None => {}
+        }
+    }
 
     /// Sees every frame from a carrier, and returns those that are for the delivery layer.
     pub(crate) fn intercept_for_dialling(
@@ -73,8 +147,204 @@ impl Endpoint {
         message: Message,
         cx: &mut Cx<'_, Self>,
     ) -> Option<Message> {
-        Some(message)
+        let (carrier, peer) = (message.carrier, from);
+        let path = Path { carrier, peer };
+        let dials = self.dialling.dials.iter();
+        let tags = dials.filter_map(|(tag, dial)| dial.uses(path).then_some(*tag));
+        let mut is_withheld = false;
+        for tag in tags.collect::<Vec<_>>() {
+            if let Frame::Here { card, .. } = &message.frame {
+                self.on_card_shown(tag, card, path, cx);
+                // The peer being dialled is neither reported as a stranger nor added unproved.
+                is_withheld = self.mail.people.get(card.key).is_none();
+            } else {
+                self.check_proof(tag, &message.frame, path, cx);
+            }
+        }
+        (!is_withheld).then_some(message)
     }
 
-    pub(crate) fn unreachable_for_dialling(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {}
+    fn start_dial(
+        &mut self,
+        tag: Tag,
+        name: String,
+        hints: Vec<Hint>,
+        timeout: Duration,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let find = |hint: Hint| cx.config().places.find(&hint).map(|path| (hint, path));
+        let candidates: Vec<_> = hints.into_iter().filter_map(find).collect();
+        if candidates.is_empty() {
+            return reply(tag, Reply::Dialled(Err(Failure::NoCarrier)), cx);
+        }
+        let pinned = self.dialling.pins.key(&name);
+        let contact = pinned.and_then(|key| self.mail.people.get(key));
+        let dial = Dial {
+            name,
+            candidates,
+            started: cx.now(),
+            deadline: cx.now() + timeout,
+            challenge: Id::of(&[&self.mail.pool.draw(cx.rng())]),
+            card: contact.map(|contact| contact.card.clone()),
+            is_card_shown: false,
+            arriving: Arriving::default(),
+            failures: BTreeMap::new(),
+        };
+        self.dialling.dials.insert(tag, dial);
+        self.attempt_dial(tag, cx);
+    }
+
+    /// Asks for the card, repeats the challenge, and schedules the next attempt.
+    fn attempt_dial(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
+        let Some(dial) = self.dialling.dials.get(&tag) else {
+            return;
+        };
+        let delay = dial.retry_delay(cx.now(), cx.config());
+        cx.wake_in(delay, endpoint::Timer::Dialling(Timer::Retry(tag)));
+        let paths: Vec<Path> = dial.paths().collect();
+        let (card, id) = (dial.card.clone(), dial.challenge);
+        self.with_mail(cx, |mail, cx| {
+            for path in paths {
+                send(path, here(&mail.card, true), cx);
+                if let Some(card) = &card {
+                    mail.challenge(card, id, path, cx);
+                }
+            }
+        });
+    }
+
+    fn on_card_shown(&mut self, tag: Tag, card: &Card, path: Path, cx: &mut Cx<'_, Self>) {
+        let Some(dial) = self.dialling.dials.get_mut(&tag) else {
+            return;
+        };
+        if card.key == self.mail.card.key {
+            return self.finish_dial(tag, Err(Failure::Itself), cx);
+        }
+        if let Err(failure) = self.dialling.pins.check(&dial.name, card.key) {
+            return self.finish_dial(tag, Err(failure), cx);
+        }
+        dial.is_card_shown = true;
+        if dial.card.as_ref() != Some(card) {
+            dial.card = Some(card.clone());
+            let id = dial.challenge;
+            self.with_mail(cx, |mail, cx| mail.challenge(card, id, path, cx));
+        }
+    }
+
+    /// Completes the dial if `frame` completes the proof.
+    fn check_proof(&mut self, tag: Tag, frame: &Frame, path: Path, cx: &mut Cx<'_, Self>) {
+        let Some(dial) = self.dialling.dials.get_mut(&tag) else {
+            return;
+        };
+        let (Some(sealed), Some(card)) = (dial.reassemble(frame, path), dial.card.clone()) else {
+            return;
+        };
+        if !self.mail.is_proof(&sealed, card.key, dial.challenge) {
+            return;
+        }
+        // Another dial may have pinned the name in the meantime.
+        let key = card.key;
+        let checked = self.dialling.pins.check(&dial.name, key);
+        if checked.is_ok() {
+            let hints = dial.hints_of(path.carrier);
+            self.dialling.pins.insert(&dial.name, key, hints, cx);
+            self.with_mail(cx, |mail, cx| mail.adopt(card, Some(path), cx));
+        }
+        self.finish_dial(tag, checked.map(|()| key), cx);
+    }
+
+    fn finish_dial(&mut self, tag: Tag, result: Result<Public, Failure>, cx: &mut Cx<'_, Self>) {
+        self.dialling.dials.remove(&tag);
+        reply(tag, Reply::Dialled(result), cx);
+    }
+}
+
+fn reply(tag: Tag, reply: Reply, cx: &mut Cx<'_, Endpoint>) {
+    let reply = endpoint::Reply::Dialling(reply);
+    cx.emit(endpoint::Event::Reply(tag, reply));
+}
+
+impl Dial {
+    fn paths(&self) -> impl Iterator<Item = Path> {
+        self.candidates.iter().map(|(_, path)| *path)
+    }
+
+    fn uses(&self, path: Path) -> bool {
+        self.paths().any(|candidate| candidate == path)
+    }
+
+    fn hints_of(&self, carrier: u8) -> Vec<Hint> {
+        let all = self.candidates.iter();
+        let own = all.filter(|(_, path)| path.carrier == carrier);
+        own.map(|(hint, _)| hint.clone()).collect()
+    }
+
+    /// Returns two round trips of the slowest carrier, plus a backoff that grows with the age.
+    fn retry_delay(&self, now: Time, config: &Config) -> Duration {
+        let carriers = self.paths().filter_map(|path| config.carrier(path.carrier));
+        let round_trips = carriers.map(|carrier| carrier.typical.saturating_mul(2));
+        let delay = round_trips.fold(RETRY, Duration::max);
+        let delay = delay.saturating_add(now.since(self.started) / 8);
+        delay.min(self.deadline.since(now))
+    }
+
+    /// Returns the parcel that `frame` completes.
+    fn reassemble(&mut self, frame: &Frame, path: Path) -> Option<Bytes> {
+        let Frame::Part {
+            parcel,
+            whole,
+            unit,
+            bytes,
+            ..
+        } = frame.clone()
+        else {
+            return None;
+        };
+        match self.arriving.add(path, parcel, whole, unit, bytes) {
+            Came::Whole(sealed) => Some(sealed),
+            _ => None,
+        }
+    }
+
+    fn timed_out(&self) -> Failure {
+        match self.card.as_ref().filter(|_| self.is_card_shown) {
+            Some(card) => Failure::Unproved(card.key),
+            None => Failure::Silent(self.failures.values().cloned().collect()),
+        }
+    }
+}
+
+impl Mail {
+    /// Sends a request that only the owner of `card` can read, without making it a contact.
+    fn challenge(&mut self, card: &Card, id: Id, path: Path, cx: &mut Cx<'_, Self>) {
+        let parcel = Parcel {
+            card: Some(self.card.clone()),
+            items: vec![Item::Ask {
+                id,
+                topic: String::new(),
+                body: Bytes::new(),
+                headers: Headers::default(),
+                left: Duration::ZERO,
+                since: Duration::ZERO,
+                is_repeatable: true,
+            }],
+        };
+        let sealer = Sealer::new(&self.secret, card.sealing, self.pool.draw(cx.rng()));
+        if let Some(sealed) = sealer.and_then(|mut sealer| sealer.seal(&parcel.encode())) {
+            self.transmit(sealed, path, cx);
+        }
+    }
+
+    /// Returns whether `key` has authenticated a parcel that names the challenge.
+    fn is_proof(&mut self, sealed: &[u8], key: Public, challenge: Id) -> bool {
+        let names_it = |item: &Item| match item {
+            Item::Ack { id, .. } | Item::Answer { to: id, .. } => *id == challenge,
+            _ => false,
+        };
+        let opener = &mut self.opener;
+        let opened = opener.open(&self.secret, &self.ring, sealed, |from| from == key);
+        let opened = opened.ok().filter(|opened| opened.from == key);
+        let parcel = opened.and_then(|opened| Parcel::decode(&opened.text).ok());
+        parcel.is_some_and(|parcel| parcel.items.iter().any(names_it))
+    }
 }

@@ -205,7 +205,10 @@ impl Protocol for Endpoint {
             }
             Command::Link(report) => self.with_mail(cx, |mail, _| mail.on_link(report)),
             Command::Request(tag, request) => self.on_request(tag, request, cx),
-            Command::Abandon(tag) => self.abandon_for_services(tag, cx),
+            Command::Abandon(tag) => {
+                self.dialling.abandon(tag);
+                self.abandon_for_services(tag, cx);
+            }
         }
     }
 

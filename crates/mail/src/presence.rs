@@ -3,6 +3,7 @@
 //! | `HERE` goes to | when |
 //! |---|---|
 //! | every place of every carrier: broadcast addresses, open links | each announcement |
+//! | the addresses that discovery has reported | when reported, and each announcement |
 //! | the addresses of contacts that no place covers, which dials them | each announcement |
 //! | all addresses of a silent contact for whom something waits | after 1 s, 2 s … 5 min |
 //!
@@ -14,7 +15,7 @@ use std::collections::VecDeque;
 
 use peerglass_core::{Cx, Peer, Time};
 
-use crate::card::Card;
+use crate::card::{Card, Hint};
 use crate::frame::Frame;
 use crate::gateways::is_route;
 use crate::keys::Public;
@@ -31,6 +32,8 @@ const NOT_AGAIN: Duration = Duration::from_secs(5);
 /// Bounds of the interval between searches for a silent contact.
 pub(crate) const SHORTEST_SILENCE: Duration = Duration::from_secs(1);
 const LONGEST_SILENCE: Duration = Duration::from_secs(300);
+/// Maximum number of discovered addresses.
+const DISCOVERED: usize = 256;
 
 /// The limit on peers, and the addresses that discovery has reported.
 #[derive(Clone, Debug, Default)]
@@ -39,6 +42,8 @@ pub(crate) struct Presence {
     pub(crate) max_peers: Option<usize>,
     /// The oldest first.
     discovered: VecDeque<Path>,
+    /// While a contact is being added: the carrier by which it is connected already.
+    connected_by: Option<u8>,
 }
 
 impl Presence {
@@ -48,6 +53,13 @@ impl Presence {
         match config.strangers {
             Strangers::Welcome if is_full => Strangers::Ask,
             policy => policy,
+        }
+    }
+
+    /// Stops announcing at discovered addresses.
+    pub(crate) fn forget(&mut self, hints: &[Hint], config: &Config) {
+        for path in hints.iter().filter_map(|hint| config.places.find(hint)) {
+            self.discovered.retain(|other| *other != path);
         }
     }
 
@@ -75,6 +87,36 @@ impl Mail {
                 send(Path { carrier, peer }, here(&self.card, asks), cx);
             }
         }
+        // A discovered peer does not know this one, so it announces itself only when asked.
+        for &path in &self.presence.discovered {
+            send(path, here(&self.card, true), cx);
+        }
+    }
+
+    /// Announces this peer at discovered addresses, now and with every later announcement.
+    pub(crate) fn discover(&mut self, hints: &[Hint], cx: &mut Cx<'_, Self>) {
+        let (places, discovered) = (&cx.config().places, &mut self.presence.discovered);
+        for path in hints.iter().filter_map(|hint| places.find(hint)) {
+            if discovered.contains(&path) {
+                continue;
+            }
+            if discovered.len() >= DISCOVERED {
+                discovered.pop_front();
+            }
+            discovered.push_back(path);
+            send(path, here(&self.card, true), cx);
+        }
+    }
+
+    /// Adds a contact that the application has chosen, and that has just proved itself by `path`.
+    /// Its other addresses on that carrier are not dialled, which would waste its connections.
+    pub(crate) fn adopt(&mut self, card: Card, path: Option<Path>, cx: &mut Cx<'_, Self>) {
+        let who = card.key;
+        let is_friend = self.people.get(who).is_some_and(|person| person.is_friend);
+        self.presence.connected_by = path.map(|path| path.carrier);
+        self.add_person(card, Some(is_friend), cx);
+        self.presence.connected_by = None;
+        self.alive(who, path, cx);
     }
 
     /// Announces this peer at those addresses of a contact that no place covers.
@@ -92,7 +134,8 @@ impl Mail {
                 .places
                 .get(&path.carrier)
                 .map_or(&[][..], Vec::as_slice);
-            let is_heard = person.is_heard_since(path.carrier, lately);
+            let is_heard = person.is_heard_since(path.carrier, lately)
+                || self.presence.connected_by == Some(path.carrier);
             if places.is_empty() || !is_heard && !places.contains(&path.peer) {
                 send(path, here(&self.card, asks || !is_heard), cx);
             }

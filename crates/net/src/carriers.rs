@@ -10,6 +10,7 @@
 mod lan;
 pub(crate) mod libp2p;
 mod memory;
+mod room;
 mod websocket;
 
 pub use lan::Lan;

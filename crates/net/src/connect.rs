@@ -1,1 +1,246 @@
-//! SKELETON.
+//! Connecting to a peer by its address, and the status of the transports.
+//!
+//! ```no_run
+//! # async fn app() -> Result<(), Box<dyn std::error::Error>> {
+//! use peerglass_net::Settings;
+//! use peerglass_net::connect::Mode;
+//!
+//! let net = Settings::new("a.db").mode(Mode::Hybrid).max_peers(100).start().await?;
+//! let peer = net.dial("ws://127.0.0.1:8008").await?;
+//! net.send(peer, "hello").await?;
+//! # Ok(()) }
+//! ```
+//!
+//! An address says nothing about who is behind it, so it is trusted on first use, as in SSH: the
+//! key that is proved there is pinned, and any other key at that address is an error from then on.
+
+mod target;
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use peerglass_core::plain::one_line;
+use peerglass_mail::dialling::{Failure, Reply, Request};
+use peerglass_mail::{Carrier as About, Hint, Public, endpoint};
+use thiserror::Error;
+
+use self::target::Kind;
+pub use self::target::Target;
+use crate::net::{Net, Stopped};
+pub use crate::settings::Mode;
+
+/// The default timeout of a dial.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The reason why a peer could not be connected to.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{message}")]
+pub struct ConnectError {
+    kind: ErrorKind,
+    message: String,
+}
+
+/// The category of a [`ConnectError`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// The text is no address, card or key, or the address is this peer's own.
+    InvalidAddress,
+    /// No transport that is enabled here can be used.
+    NoTransport,
+    /// No peer answered in time.
+    Unreachable,
+    /// A peer showed its card but did not prove its key, usually because it accepts no strangers.
+    NotAccepted,
+    /// The address is pinned to another key. See [`Net::forget`].
+    KeyChanged,
+    /// This peer has stopped.
+    Stopped,
+}
+
+impl ConnectError {
+    pub(crate) fn new(kind: ErrorKind, message: impl Display) -> Self {
+        let message = message.to_string();
+        Self { kind, message }
+    }
+
+    /// Returns the category of this error.
+    #[must_use]
+    pub fn kind(&self) -> ErrorKind {
+        self.kind
+    }
+}
+
+impl From<Stopped> for ConnectError {
+    fn from(stopped: Stopped) -> Self {
+        Self::new(ErrorKind::Stopped, stopped)
+    }
+}
+
+/// The status of one transport.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct TransportStatus {
+    /// The transport's name.
+    pub name: String,
+    /// Its capabilities. `None`: it could not be started, and [`Mode::Hybrid`] went on without it.
+    pub about: Option<About>,
+    /// Why it cannot be used now. `None`: it is up.
+    pub problem: Option<String>,
+}
+
+impl Net {
+    /// Connects to a peer within ten seconds, adds it as a contact, and returns its key.
+    ///
+    /// `to` is an address, a card or a contact's key: see [`Target`]. The first key that is proved
+    /// at an address is pinned on disk.
+    ///
+    /// # Errors
+    ///
+    /// See [`ErrorKind`].
+    pub async fn dial(&self, to: &str) -> Result<Public, ConnectError> {
+        self.dial_within(to, TIMEOUT).await
+    }
+
+    /// Connects like [`Net::dial`], and keeps trying until `timeout` has passed.
+    ///
+    /// # Errors
+    ///
+    /// See [`ErrorKind`].
+    pub async fn dial_within(&self, to: &str, timeout: Duration) -> Result<Public, ConnectError> {
+        match to.parse::<Target>()?.0 {
+            Kind::Key(key) => self.dial_contact(key, timeout).await,
+            Kind::Card(card) => {
+                let key = card.key;
+                self.notify_dialling(Request::Add(card));
+                self.dial_contact(key, timeout).await
+            }
+            Kind::Address { text, pin, hints } => {
+                let request = Request::Dial {
+                    name: pin,
+                    hints: hints.clone(),
+                    timeout,
+                };
+                match self.ask_dialling(request).await? {
+                    Reply::Dialled(result) => result.map_err(|why| explain(why, &text, &hints)),
+                    _ => Err(self.stopped().into()),
+                }
+            }
+        }
+    }
+
+    /// Deletes the pin of an address, so that the next key there is trusted, and returns whether
+    /// there was one. The contact with the old key stays.
+    ///
+    /// # Errors
+    ///
+    /// When `address` is no address, or the peer has stopped.
+    pub async fn forget(&self, address: &str) -> Result<bool, ConnectError> {
+        let Kind::Address { pin, .. } = address.parse::<Target>()?.0 else {
+            let why = "a key or card has no pin: pass the address, or `remove` the contact";
+            return Err(ConnectError::new(ErrorKind::InvalidAddress, why));
+        };
+        let reply = self.ask_dialling(Request::Forget(pin)).await?;
+        Ok(matches!(reply, Reply::Forgotten(true)))
+    }
+
+    /// Returns the status of each transport, including those that could not be started.
+    ///
+    /// # Errors
+    ///
+    /// When the peer has stopped.
+    pub async fn transports(&self) -> Result<Vec<TransportStatus>, Stopped> {
+        let Reply::Carriers {
+            started,
+            unavailable,
+        } = self.ask_dialling(Request::Carriers).await?
+        else {
+            return Err(self.stopped());
+        };
+        let started = started.into_iter().map(|(about, problem)| TransportStatus {
+            name: about.name.clone(),
+            about: Some(about),
+            problem,
+        });
+        let unavailable = unavailable.into_iter().map(|(name, why)| TransportStatus {
+            name,
+            about: None,
+            problem: Some(why),
+        });
+        Ok(started.chain(unavailable).collect())
+    }
+
+    /// Adds strangers automatically only while there are fewer than `max` contacts.
+    /// [`Settings::max_peers`](crate::Settings::max_peers) does this, and also limits connections.
+    pub fn limit_contacts(&self, max: usize) {
+        self.notify_dialling(Request::MaxPeers(max));
+    }
+
+    async fn dial_contact(&self, key: Public, timeout: Duration) -> Result<Public, ConnectError> {
+        let Err(error) = self.reach(key, timeout).await else {
+            return Ok(key);
+        };
+        let people = self.people().await?;
+        let why = if people.iter().any(|person| person.card.key == key) {
+            let failures = error.failures().iter().map(|why| format!("; {why}"));
+            let failures: String = failures.collect();
+            format!("it did not answer: check that it runs and accepts this peer{failures}")
+        } else {
+            "it is not a contact: pass the card or address of another peer".to_owned()
+        };
+        let message = format!("cannot connect to {}: {why}", key.short());
+        Err(ConnectError::new(ErrorKind::Unreachable, message))
+    }
+
+    pub(crate) fn notify_dialling(&self, request: Request) {
+        self.notify(endpoint::Request::Dialling(request));
+    }
+
+    async fn ask_dialling(&self, request: Request) -> Result<Reply, Stopped> {
+        let mut replies = self.submit(endpoint::Request::Dialling(request));
+        match replies.next().await? {
+            endpoint::Reply::Dialling(reply) => Ok(reply),
+            _ => Err(self.stopped()),
+        }
+    }
+}
+
+fn explain(failure: Failure, address: &str, hints: &[Hint]) -> ConnectError {
+    let address = one_line(address);
+    let (kind, why) = match failure {
+        Failure::NoCarrier => {
+            let mut names: Vec<&str> = hints.iter().map(|hint| &*hint.carrier).collect();
+            names.dedup();
+            let names = names.join("` or `");
+            let why = format!("it needs the transport `{names}`: add that to `carriers`");
+            (ErrorKind::NoTransport, why)
+        }
+        Failure::Silent(reasons) if reasons.is_empty() => {
+            let why = "no peer answered: check that one listens there and accepts strangers";
+            (ErrorKind::Unreachable, why.to_owned())
+        }
+        Failure::Silent(reasons) => (ErrorKind::Unreachable, reasons.join("; ")),
+        Failure::Unproved(key) => {
+            let why = format!(
+                "the peer there showed the card of {} but did not accept this peer. It must add \
+                 this peer's card, or set `strangers` to `welcome` and be below its `max_peers`",
+                key.short()
+            );
+            (ErrorKind::NotAccepted, why)
+        }
+        Failure::KeyChanged { pinned, shown } => {
+            let why = format!(
+                "its key has changed from {} to {}, so it may be an impostor. If the change is \
+                 expected, call `forget(\"{address}\")` and connect again",
+                pinned.short(),
+                shown.short()
+            );
+            (ErrorKind::KeyChanged, why)
+        }
+        _ => {
+            let why = "it is this peer's own address: pass that of another peer";
+            (ErrorKind::InvalidAddress, why.to_owned())
+        }
+    };
+    ConnectError::new(kind, format!("cannot connect to {address}: {why}"))
+}

@@ -1,1 +1,80 @@
-//! SKELETON.
+//! [`Discovery`]: a source of peers' addresses, such as a registry, DNS or a file.
+//!
+//! Discovery only says where to look, and is not trusted. This peer announces itself at each
+//! address, as it does on a LAN. A contact that answers gains a path, and any other peer is subject
+//! to the policy for [strangers](crate::Strangers). Nothing is pinned.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::{Context, Poll};
+
+use futures::future::{Either, select};
+use peerglass_mail::Card;
+use peerglass_mail::dialling::Request;
+
+use crate::connect::{ConnectError, ErrorKind, Target, TransportStatus};
+use crate::net::Net;
+
+/// A change in what a [`Discovery`] knows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Change {
+    /// A peer may be at this address, or at the addresses on this card.
+    Found(Target),
+    /// The peer has left, so announcements to it stop. It stays a contact if it is one.
+    Lost(Target),
+}
+
+/// Finds peers, and publishes this one. [`Net::discover`] runs it.
+pub trait Discovery: Send {
+    /// Returns the next change, or `None` when the discovery has ended.
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Option<Change>>;
+
+    /// Publishes this peer's card. Called at the start, and whenever the card changes.
+    fn announce(&mut self, card: &Card) {
+        let _ = card;
+    }
+
+    /// Returns whether it hides this peer's location and interests from observers.
+    fn is_private(&self) -> bool {
+        false
+    }
+}
+
+impl Net {
+    /// Runs `discovery` until it ends or the future is dropped. The 256 addresses found last are
+    /// kept until they are lost or the peer stops.
+    ///
+    /// # Errors
+    ///
+    /// When the peer stops, or if all of its transports are private and `discovery` is not.
+    pub async fn discover(&self, mut discovery: impl Discovery) -> Result<(), ConnectError> {
+        let is_plain = |status: &TransportStatus| status.about.iter().any(|it| !it.is_private);
+        if !discovery.is_private() && !self.transports().await?.iter().any(is_plain) {
+            let why = "the discovery is not private, and would reveal this anonymous peer: use \
+                       one that is private";
+            return Err(ConnectError::new(ErrorKind::NoTransport, why));
+        }
+        let mut cards = self.card.clone();
+        cards.mark_changed();
+        loop {
+            let change = poll_fn(|cx| discovery.poll(cx));
+            let change = match select(pin!(cards.changed()), change).await {
+                Either::Left((changed, _)) => changed.map(|()| None).map_err(|_| self.stopped())?,
+                Either::Right((None, _)) => return Ok(()),
+                Either::Right((change, _)) => change,
+            };
+            let request = match change {
+                Some(Change::Found(target)) => Request::Found(target.hints()),
+                Some(Change::Lost(target)) => Request::Lost(target.hints()),
+                None => {
+                    discovery.announce(&self.card());
+                    continue;
+                }
+            };
+            self.notify_dialling(request);
+            // Waiting for the peer keeps a discovery that is always ready from flooding it.
+            self.transports().await?;
+        }
+    }
+}

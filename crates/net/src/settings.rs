@@ -1,7 +1,13 @@
 //! [`Settings`]: a peer's configuration, from code, a file and the environment.
 
+mod keys;
+mod mode;
+mod syntax;
+#[cfg(test)]
+mod tests;
 mod ways;
 
+use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,14 +15,17 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use peerglass_core::Rng;
-use peerglass_mail::endpoint::Endpoint;
-use peerglass_mail::{Config, Mail, Strangers};
+use peerglass_mail::endpoint::{Endpoint, Request};
+use peerglass_mail::{Card, Config, Mail, Strangers, dialling};
+use peerglass_node::{Node, Options};
 use peerglass_record::{Off, Tee};
 use peerglass_store::{SavedError, SavedFile};
 use peerglass_wired::runtime::Runtime;
-use serde::Deserialize;
 use thiserror::Error;
 
+use self::keys::Tables;
+pub use self::mode::Mode;
+use self::ways::{Started, Ways};
 use crate::carrier::Carrier;
 use crate::desk::Desk;
 use crate::driver::{BoxedRecorder, Driver, Parts};
@@ -24,10 +33,9 @@ use crate::log::Log;
 use crate::net::Net;
 use crate::places::Table;
 use crate::redact::redact;
-use crate::settings::ways::{Libp2pKeys, Ways, WebSocketKeys};
 
-/// What the names of variables in the environment begin with.
-const ENVIRONMENT: &str = "PEERGLASS_NET_";
+/// How long a listener may take to learn its addresses. libp2p waits up to ten seconds for a relay.
+const LISTENING: Duration = Duration::from_secs(15);
 
 /// How a peer is set up.
 ///
@@ -41,8 +49,10 @@ const ENVIRONMENT: &str = "PEERGLASS_NET_";
 pub struct Settings {
     file: PathBuf,
     name: Option<String>,
-    carriers: Vec<Box<dyn Carrier>>,
+    /// The secret key of a new peer, instead of a random one.
+    identity: Option<[u8; 32]>,
     ways: Ways,
+    tables: Tables,
     config: Config,
     recorder: BoxedRecorder,
     log: Option<PathBuf>,
@@ -93,7 +103,7 @@ pub enum SettingsError {
         /// What the system said.
         source: io::Error,
     },
-    /// It is no valid TOML, or has a key that does not exist.
+    /// It is no valid TOML or YAML, or has a key that does not exist.
     #[error("invalid settings in {path}: {why}", path = .path.display())]
     Syntax {
         /// Which file.
@@ -113,26 +123,22 @@ pub enum SettingsError {
     },
 }
 
-/// A file of settings.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Keys {
-    file: Option<PathBuf>,
-    log: Option<PathBuf>,
-    name: Option<String>,
-    carriers: Option<Vec<String>>,
-    prefer: Option<String>,
-    strangers: Option<String>,
-    life_secs: Option<u64>,
-    longest: Option<usize>,
-    waiting: Option<usize>,
-    room: Option<usize>,
-    held: Option<usize>,
-    websocket: Option<WebSocketKeys>,
-    libp2p: Option<Libp2pKeys>,
-    gateway: Option<crate::gateways::Keys>,
-    credits: Option<crate::credits::Keys>,
-    retry: Option<crate::services::RetryKeys>,
+impl OpenError {
+    fn carrier(name: &str, why: impl Into<String>) -> Self {
+        let (name, why) = (name.to_owned(), why.into());
+        Self::Carrier { name, why }
+    }
+}
+
+impl SettingsError {
+    /// Returns the error for an invalid value, which may be a proxy's under the wrong key.
+    fn value(name: &str, value: &str, expected: &'static str) -> Self {
+        Self::Value {
+            name: name.to_owned(),
+            value: redact(value),
+            expected,
+        }
+    }
 }
 
 impl Settings {
@@ -142,112 +148,13 @@ impl Settings {
         Self {
             file: file.into(),
             name: None,
-            carriers: Vec::new(),
+            identity: None,
             ways: Ways::default(),
+            tables: Tables::default(),
             config: Config::default(),
             recorder: Box::new(Off),
             log: None,
         }
-    }
-
-    /// Reads settings from a TOML file. Paths in it are relative to where it is.
-    ///
-    /// # Errors
-    ///
-    /// When it cannot be read or makes no sense.
-    pub fn read(path: &Path) -> Result<Self, SettingsError> {
-        let (file, whole) = (path.to_owned(), std::fs::read(path));
-        let bytes = whole.map_err(|source| SettingsError::File { path: file, source })?;
-        let wrong = |why: String| SettingsError::Syntax {
-            path: path.to_owned(),
-            why,
-        };
-        let text = peerglass_core::text::decode(&bytes);
-        let text =
-            text.ok_or_else(|| wrong("unknown text encoding: save the file as UTF-8".to_owned()))?;
-        let mut keys: Keys =
-            toml::from_str(&text).map_err(|error| wrong(describe(&error, &text)))?;
-        let folder = path.parent().unwrap_or(Path::new(""));
-        let file = keys
-            .file
-            .as_ref()
-            .map_or_else(|| path.with_extension("db"), |file| folder.join(file));
-        let node = keys.libp2p.as_mut().and_then(|keys| keys.folder.as_mut());
-        if let Some(node) = node {
-            *node = folder.join(&node);
-        }
-        keys.log = keys.log.map(|log| folder.join(log));
-        Self::new(file).with(keys)
-    }
-
-    /// Takes over what the environment says: `PEERGLASS_NET_NAME`, `_CARRIERS` (with commas between
-    /// them), `_PREFER`, `_STRANGERS`, `_LOG`, and for WebSockets `_LISTEN`, `_ADDRESS` and `_PROXY`. It
-    /// counts more than a file, and less than what is called after this.
-    ///
-    /// # Errors
-    ///
-    /// When a variable makes no sense.
-    pub fn environment(self) -> Result<Self, SettingsError> {
-        self.variables(|name| std::env::var(format!("{ENVIRONMENT}{name}")).ok())
-    }
-
-    fn variables(self, variable: impl Fn(&str) -> Option<String>) -> Result<Self, SettingsError> {
-        let list = |text: String| text.split(',').map(|name| name.trim().to_owned()).collect();
-        let before = &self.ways.websocket;
-        let websocket = WebSocketKeys {
-            listen: variable("LISTEN").or_else(|| before.listen.clone()),
-            address: variable("ADDRESS").or_else(|| before.address.clone()),
-            proxy: variable("PROXY").or_else(|| before.proxy.clone()),
-        };
-        self.with(Keys {
-            websocket: Some(websocket),
-            name: variable("NAME"),
-            log: variable("LOG").map(PathBuf::from),
-            carriers: variable("CARRIERS").map(list),
-            prefer: variable("PREFER"),
-            strangers: variable("STRANGERS"),
-            ..Keys::default()
-        })
-    }
-
-    fn with(mut self, keys: Keys) -> Result<Self, SettingsError> {
-        let wrong = |name: &str, value: String, expected| SettingsError::Value {
-            name: name.to_owned(),
-            value,
-            expected,
-        };
-        let config = &mut self.config;
-        match keys.prefer.as_deref() {
-            None => {}
-            Some("measured") => config.is_ordered = false,
-            Some("order") => config.is_ordered = true,
-            Some(other) => {
-                return Err(wrong("prefer", other.to_owned(), "`measured` or `order`"));
-            }
-        }
-        config.strangers = match keys.strangers.as_deref() {
-            None => config.strangers,
-            Some("ask") => Strangers::Ask,
-            Some("welcome") => Strangers::Welcome,
-            Some("ignore") => Strangers::Ignore,
-            Some(other) => {
-                let expected = "`ask`, `welcome` or `ignore`";
-                return Err(wrong("strangers", other.to_owned(), expected));
-            }
-        };
-        if let Some(names) = keys.carriers {
-            self.ways.name(names)?;
-        }
-        self.ways.websocket = keys.websocket.unwrap_or(self.ways.websocket);
-        self.ways.libp2p = keys.libp2p.unwrap_or(self.ways.libp2p);
-        self.name = keys.name.or(self.name);
-        self.log = keys.log.or(self.log);
-        config.life = keys.life_secs.map_or(config.life, Duration::from_secs);
-        config.longest = keys.longest.unwrap_or(config.longest);
-        config.all = keys.waiting.unwrap_or(config.all);
-        config.room = keys.room.unwrap_or(config.room);
-        config.held = keys.held.unwrap_or(config.held);
-        Ok(self)
     }
 
     /// What others see as its name.
@@ -257,7 +164,8 @@ impl Settings {
         self
     }
 
-    /// Takes the carriers of these names, in this order: `lan`, `libp2p`, `websocket`.
+    /// Takes the carriers of these names, in this order: `lan`, `libp2p`, `websocket`, and those
+    /// that were [added](Self::carrier) before.
     ///
     /// # Errors
     ///
@@ -274,8 +182,44 @@ impl Settings {
     /// Adds a carrier, after those that have [names](Self::carriers). Without any there is the LAN.
     #[must_use]
     pub fn carrier(mut self, carrier: impl Carrier + 'static) -> Self {
-        self.carriers.push(Box::new(carrier));
+        self.ways.added.push(Box::new(carrier));
         self
+    }
+
+    /// Notes that a custom transport failed to start. That is an error, except in hybrid mode.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn failed_carrier(mut self, name: String, why: String) -> Self {
+        self.ways.failed.push((name, why));
+        self
+    }
+
+    /// Selects the kinds of transport. Unless [`Settings::carriers`] names some, the hybrid and the
+    /// direct mode use all that are built in.
+    #[must_use]
+    pub fn mode(mut self, mode: Mode) -> Self {
+        self.ways.mode = Some(mode);
+        self
+    }
+
+    /// Limits the open connections of each transport, and adds strangers automatically only while
+    /// there are fewer than `max` contacts.
+    #[must_use]
+    pub fn max_peers(mut self, max: usize) -> Self {
+        self.ways.max_peers = Some(max);
+        self
+    }
+
+    /// Listens at an address and enables its transport: `websocket` for `0.0.0.0:8008` or
+    /// `ws://127.0.0.1:8008`, and `libp2p` for a multiaddr. Port 0 selects a free port. The card has
+    /// the address when [`Settings::start`] returns.
+    ///
+    /// # Errors
+    ///
+    /// When the address is invalid, or is the second for `websocket`.
+    pub fn listen(mut self, address: &str) -> Result<Self, SettingsError> {
+        self.ways.listen(address)?;
+        Ok(self)
     }
 
     /// Takes the first carrier that works, in the order in which they were added, instead of the one
@@ -323,8 +267,9 @@ impl Settings {
         let Self {
             file,
             name,
-            carriers: added,
-            mut ways,
+            identity,
+            ways,
+            tables,
             mut config,
             mut recorder,
             log,
@@ -333,14 +278,17 @@ impl Settings {
             let log = Log::open(&path).map_err(|source| OpenError::File { path, source })?;
             recorder = Box::new(Tee(recorder, log));
         }
-        if added.is_empty() && ways.names.is_empty() {
-            ways.names.push("lan".to_owned());
-        }
-        let mut carriers = ways.open(&file).await?;
-        carriers.extend(added);
+        let (max_peers, listening) = (ways.max_peers, ways.listening.clone());
+        let Started {
+            carriers,
+            unavailable,
+        } = ways.open(&file).await?;
         config.carriers = carriers.iter().map(|carrier| carrier.about()).collect();
         let names = config.carriers.iter().map(|carrier| carrier.name.clone());
-        let table = Table::new(names.collect());
+        let names: Vec<String> = names.collect();
+        let mut requests = transport_requests(max_peers, unavailable);
+        requests.extend(tables.requests(&names)?);
+        let table = Table::new(names);
         config.places = Arc::new(table.clone());
 
         let path = file.clone();
@@ -350,7 +298,10 @@ impl Settings {
             getrandom::fill(seed)?;
         }
         let [secret, dice] = seeds;
-        let mail = Mail::new(&secret, name.as_deref().unwrap_or_default());
+        let mut mail = Mail::new(&secret, name.as_deref().unwrap_or_default());
+        if let Some(identity) = identity {
+            mail = mail.with_identity(&identity);
+        }
         let (desk, called, ends) = Desk::new(mail.card().clone(), config.longest);
         let mut driver = Driver::new(Parts {
             runtime: Runtime::new(Endpoint::new(mail)),
@@ -368,6 +319,7 @@ impl Settings {
         }
         let end = Arc::new(OnceLock::new());
         let net = Net::new(ends, Arc::clone(&end));
+        requests.into_iter().for_each(|request| net.notify(request));
         if let Some(name) = name {
             net.rename(name);
         }
@@ -377,29 +329,58 @@ impl Settings {
                 let _ = end.set(why.to_string());
             }
         });
+        await_addresses(&net, &listening).await;
         Ok(net)
+    }
+
+    /// Makes this the peer of a chat: sets its file, its secret key and the default transports.
+    pub(crate) fn embed(&mut self, file: PathBuf, identity: [u8; 32]) {
+        (self.file, self.identity) = (file, Some(identity));
+        if self.ways.is_unspecified() {
+            self.ways.names = vec!["libp2p".to_owned(), "websocket".to_owned()];
+        }
+    }
+
+    /// Returns a function that applies the settings of `libp2p`, except its folder, to the options
+    /// of a node. `None`: that transport is not selected, or the mode forbids it.
+    pub(crate) fn node_overrides(
+        &self,
+    ) -> Result<Option<impl Fn(Options) -> Options + use<>>, OpenError> {
+        let ways = &self.ways;
+        let is_selected = ways.selected().iter().any(|name| name == "libp2p");
+        let is_used = is_selected && ways.mode.is_none_or(Mode::allows_built_in);
+        let overrides = is_used.then(|| ways.libp2p.overrides(ways.max_peers));
+        let overrides = overrides.transpose();
+        overrides.map_err(|why| OpenError::carrier("libp2p", why))
+    }
+
+    /// Runs the transport `libp2p` on this node, instead of starting one.
+    pub(crate) fn use_node(&mut self, node: Node) {
+        self.ways.node = Some(node);
     }
 }
 
-/// Describes a TOML error by its position. The line is not quoted, and a quoted value loses its
-/// login: either may hold the password of a proxy.
-fn describe(error: &toml::de::Error, text: &str) -> String {
-    let mut why = error.message().to_owned();
-    if let Some(quote) = why.find(['"', '`']) {
-        let (mark, rest) = why[quote..].split_at(1);
-        let length = rest
-            .rfind(&format!("{mark}, expected"))
-            .or_else(|| rest.rfind(mark));
-        let quoted = &rest[..length.unwrap_or(rest.len())];
-        let (range, shown) = (quote + 1..quote + 1 + quoted.len(), redact(quoted));
-        why.replace_range(range, &shown);
+fn transport_requests(max_peers: Option<usize>, failed: Vec<(String, String)>) -> Vec<Request> {
+    let failed = failed.into_iter().map(|(name, why)| {
+        tracing::warn!(transport = name, why, "the transport is unavailable");
+        dialling::Request::Unavailable(name, why)
+    });
+    let limit = max_peers.map(dialling::Request::MaxPeers);
+    let all = limit.into_iter().chain(failed);
+    all.map(Request::Dialling).collect()
+}
+
+/// Waits until the card has the addresses that the transports knew at their start, and one for each
+/// of `listening`. A peer that stops meanwhile reports that on its first use.
+async fn await_addresses(net: &Net, listening: &BTreeSet<&str>) {
+    // The second reply comes after all that the driver's first turn has emitted.
+    for _ in 0..2 {
+        let _ = net.transports().await;
     }
-    let Some(before) = error.span().and_then(|span| text.get(..span.start)) else {
-        return why;
-    };
-    let line = before.matches('\n').count() + 1;
-    let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
-    format!("line {line}, column {column}: {why}")
+    let has = |card: &Card, name: &str| card.hints.iter().any(|hint| hint.carrier == name);
+    let mut card = net.card.clone();
+    let listens = card.wait_for(|card| listening.iter().all(|name| has(card, name)));
+    let _ = tokio::time::timeout(LISTENING, listens).await;
 }
 
 /// Opens the file of a peer, which nobody else may read.
@@ -424,103 +405,5 @@ impl Net {
     /// When its file or one of its carriers cannot be used.
     pub async fn open(file: impl Into<PathBuf>) -> Result<Self, OpenError> {
         Settings::new(file).environment()?.start().await
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn read(text: &str) -> Result<Settings, SettingsError> {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("alice.toml");
-        std::fs::write(&path, text).unwrap();
-        Settings::read(&path)
-    }
-
-    #[test]
-    fn a_file_says_what_is_not_as_usual() {
-        let settings = read("name = \"alice\"\nprefer = \"order\"\nlife_secs = 60\n").unwrap();
-        assert_eq!(settings.name.as_deref(), Some("alice"));
-        assert!(settings.file.ends_with("alice.db"));
-        assert!(settings.config.is_ordered);
-        assert_eq!(settings.config.life, Duration::from_secs(60));
-    }
-
-    #[test]
-    fn a_file_in_another_folder_and_from_notepad_means_the_same() {
-        let folder = tempfile::tempdir_in(".").unwrap();
-        let path = Path::new(folder.path().file_name().unwrap()).join("alice.toml");
-        let text = "\u{feff}name = \"Zoë\"\r\n".encode_utf16();
-        std::fs::write(&path, text.flat_map(u16::to_le_bytes).collect::<Vec<u8>>()).unwrap();
-        let settings = Settings::read(&path).unwrap();
-        assert_eq!(settings.name.as_deref(), Some("Zoë"));
-        assert_eq!(settings.file, path.with_extension("db"));
-    }
-
-    #[test]
-    fn the_environment_counts_more_than_a_file() {
-        let file = "carriers = [\"lan\"]\n[websocket]\nlisten = \"0.0.0.0:80\"\nproxy = \"a:1\"\n";
-        let variable = |name: &str| match name {
-            "CARRIERS" => Some("websocket, libp2p".to_owned()),
-            "PROXY" => Some("http://b:2".to_owned()),
-            _ => None,
-        };
-        let settings = read(file).unwrap().variables(variable).unwrap();
-        assert_eq!(settings.ways.names, ["websocket", "libp2p"]);
-        let WebSocketKeys { listen, proxy, .. } = settings.ways.websocket;
-        assert_eq!(listen.as_deref(), Some("0.0.0.0:80"));
-        assert_eq!(proxy.as_deref(), Some("http://b:2"));
-    }
-
-    #[test]
-    fn mistakes_are_named_with_what_would_be_right() {
-        for (text, expected) in [
-            (
-                "strangers = \"maybe\"",
-                "must be `ask`, `welcome` or `ignore`",
-            ),
-            ("carriers = [\"pigeon\"]", "must be `lan`, `libp2p`"),
-            ("carriers = [\"lan\", \"lan\"]", "must be listed only once"),
-            ("colour = 1", "unknown field `colour`"),
-        ] {
-            let error = read(text).err().unwrap().to_string();
-            assert!(error.contains(expected), "{error}");
-        }
-    }
-
-    #[tokio::test]
-    async fn a_proxy_under_another_key_is_refused_without_its_password() {
-        for proxy in ["http://u:SECRET@a:1", "a:1:u:SECRET"] {
-            for (carrier, line) in [
-                ("websocket", format!("listen = {proxy:?}")),
-                ("websocket", format!("address = {proxy:?}")),
-                ("libp2p", format!("listen = [{proxy:?}]")),
-            ] {
-                let settings = read(&format!("carriers = [{carrier:?}]\n[{carrier}]\n{line}"));
-                let error = settings.unwrap().start().await.unwrap_err().to_string();
-                assert!(
-                    error.contains("***") && !error.contains("SECRET"),
-                    "{error}"
-                );
-            }
-        }
-    }
-
-    #[test]
-    fn a_syntax_error_names_its_line_and_no_password() {
-        for text in [
-            "[websocket]\nproxy = \"http://u:SECRET@a:1\n",
-            "[websocket]\nproxi = \"http://u:SECRET@a:1\"\n",
-            "[websocket]\nproxy = http://u:SECRET@a:1\n",
-            "\nwebsocket = \"http://u:SECRET@a:1\"\n",
-            "\n\"http://u:SECRET@a:1\" = 1\n",
-            "\nwebsocket = \"a:1:u:SECRET\"\n",
-            "[libp2p]\nlisten = \"a:1:u:SECRET\"\n",
-        ] {
-            let error = read(text).err().unwrap();
-            assert!(error.to_string().contains("line 2, column"), "{error}");
-            assert!(!format!("{error:?}").contains("SECRET"), "{error}");
-        }
     }
 }

@@ -8,7 +8,8 @@
 //!
 //! An address is a multiaddr that ends in a peer ID, or a comma-separated list of them for one
 //! peer. For a peer that has been connected before, `/p2p/` and the ID are enough: its last
-//! addresses are stored beside the node's key.
+//! addresses are stored beside the node's key. A multiaddr without an ID stands for whichever node
+//! answers there.
 
 mod ferry;
 mod harbour;
@@ -28,6 +29,7 @@ use tokio::sync::mpsc;
 use self::ferry::{Ferry, Frames};
 use self::harbour::Harbour;
 pub(crate) use self::harbour::is_address;
+use super::room::Room;
 use crate::carrier::{Address, Carrier, Signal};
 use crate::failure::DialFailure;
 
@@ -52,6 +54,7 @@ pub struct Libp2p {
     /// Wrapped, so that this released type keeps its auto traits.
     node: AssertUnwindSafe<Node>,
     frames: mpsc::Sender<(Address, Vec<u8>)>,
+    room: Room,
     signals: mpsc::Receiver<Signal>,
 }
 
@@ -96,7 +99,7 @@ impl Libp2p {
         Ok(Self::carrying(kind, node, Some(folder)).await?)
     }
 
-    async fn carrying(
+    pub(crate) async fn carrying(
         kind: &'static str,
         node: Node,
         folder: Option<PathBuf>,
@@ -106,11 +109,13 @@ impl Libp2p {
         let (tell, signals) = mpsc::channel(QUEUE);
         let id = node.id().to_string();
         let harbour = Harbour::new(node.clone(), running, tell, folder);
-        tokio::spawn(harbour.run(out));
+        let room = Room::new();
+        tokio::spawn(harbour.run(out, room.clone()));
         Ok(Self {
             id,
             node: AssertUnwindSafe(node),
             frames,
+            room,
             signals,
         })
     }
@@ -147,6 +152,10 @@ impl Carrier for Libp2p {
     fn send(&mut self, to: &Address, frame: Vec<u8>) -> Result<(), String> {
         let sent = self.frames.try_send((Arc::clone(to), frame));
         sent.map_err(|error| format!("cannot queue the frame for the node: {error}"))
+    }
+
+    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        self.room.poll([&self.frames].into_iter(), cx)
     }
 
     fn take_failure(&mut self, address: &Address) -> Option<DialFailure> {

@@ -17,6 +17,7 @@
 
 mod dial;
 mod link;
+mod slots;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -32,7 +33,9 @@ use tokio::sync::mpsc;
 
 pub use self::dial::ProxyError;
 use self::dial::{DialError, Dialler};
-use self::link::{LONGEST, News};
+use self::link::{LONGEST, News, Shared};
+use self::slots::Slots;
+use super::room::Room;
 use crate::carrier::{Address, Carrier, Signal};
 use crate::failure::DialFailure;
 use crate::udp::interfaces;
@@ -72,7 +75,7 @@ struct Link {
 #[derive(Debug)]
 pub struct WebSocket {
     links: BTreeMap<Address, Link>,
-    tell: mpsc::Sender<News>,
+    shared: Shared,
     news: mpsc::Receiver<News>,
     dialler: Dialler,
     listens: Option<SocketAddr>,
@@ -98,7 +101,11 @@ impl WebSocket {
         let (tell, news) = mpsc::channel(QUEUE);
         Self {
             links: BTreeMap::new(),
-            tell,
+            shared: Shared {
+                tell,
+                room: Room::new(),
+                slots: Slots::new(),
+            },
             news,
             dialler: Dialler::default(),
             listens: None,
@@ -131,7 +138,7 @@ impl WebSocket {
         let failed = |source| ListenError { address, source };
         let listener = TcpListener::bind(address).await.map_err(failed)?;
         let bound = listener.local_addr().map_err(failed)?;
-        tokio::spawn(link::accept(listener, self.tell.clone()));
+        tokio::spawn(link::accept(listener, self.shared.clone()));
         self.listens = Some(bound);
         self.hints.get_or_insert(hints(bound).map_err(failed)?);
         Ok(self)
@@ -162,7 +169,7 @@ impl WebSocket {
         }
         let (frames, out) = mpsc::channel(QUEUE);
         let (address, dialler) = (Arc::clone(to), self.dialler.clone());
-        tokio::spawn(link::keep(dialler, address, out, self.tell.clone()));
+        tokio::spawn(link::keep(dialler, address, out, self.shared.clone()));
         let is_open = false;
         self.links.insert(Arc::clone(to), Link { frames, is_open });
         Ok(())
@@ -265,6 +272,15 @@ impl Carrier for WebSocket {
         let link = self.links.get(to).ok_or("not connected")?;
         let sent = link.frames.try_send(frame);
         sent.map_err(|error| format!("cannot queue the frame for {to}: {error}"))
+    }
+
+    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let open = self.links.values().filter(|link| link.is_open);
+        self.shared.room.poll(open.map(|link| &link.frames), cx)
+    }
+
+    fn limit_connections(&mut self, max: usize) {
+        self.shared.slots.set_limit(max);
     }
 
     fn take_failure(&mut self, address: &Address) -> Option<DialFailure> {

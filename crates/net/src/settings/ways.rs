@@ -1,27 +1,44 @@
-//! [`Ways`]: transports selected by name, as settings files and the environment specify them.
+//! [`Ways`]: selects the transports by name and mode, and starts them.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use peerglass_node::Options;
+use peerglass_node::{Multiaddr, Node, Options};
 use serde::Deserialize;
 
-use super::{OpenError, SettingsError};
+use super::{Mode, OpenError, SettingsError};
 use crate::carrier::Carrier;
 use crate::carriers::{Lan, Libp2p, WebSocket};
 use crate::redact::redact;
 
-/// All names that there are.
-const NAMES: [&str; 3] = ["lan", "libp2p", "websocket"];
+/// The names of the built-in transports.
+const BUILT_IN: [&str; 3] = ["lan", "libp2p", "websocket"];
 
-/// What is said of carriers, and not yet opened.
-#[derive(Clone, Debug, Default)]
+/// The settings of the transports, before they are started.
+#[derive(Default)]
 pub(super) struct Ways {
-    /// Which, in this order.
+    /// The selected transports, in order of preference.
     pub(super) names: Vec<String>,
+    /// The transports that were added in code.
+    pub(super) added: Vec<Box<dyn Carrier>>,
+    /// The names of added transports that failed to start, each with the reason.
+    pub(super) failed: Vec<(String, String)>,
+    /// The transports that [`Ways::listen`] has enabled.
+    pub(super) listening: BTreeSet<&'static str>,
+    pub(super) mode: Option<Mode>,
+    pub(super) max_peers: Option<usize>,
     pub(super) websocket: WebSocketKeys,
     pub(super) libp2p: Libp2pKeys,
+    /// The node for `libp2p`, if it does not start its own.
+    pub(super) node: Option<Node>,
+}
+
+/// The started transports.
+pub(super) struct Started {
+    pub(super) carriers: Vec<Box<dyn Carrier>>,
+    /// The names of those that hybrid mode goes on without, each with the reason.
+    pub(super) unavailable: Vec<(String, String)>,
 }
 
 /// The table `[websocket]` of a file.
@@ -45,14 +62,6 @@ pub(super) struct Libp2pKeys {
     pub(super) upnp: bool,
 }
 
-fn wrong(name: &str, value: &str, expected: &'static str) -> SettingsError {
-    SettingsError::Value {
-        name: name.to_owned(),
-        value: value.to_owned(),
-        expected,
-    }
-}
-
 /// Describes an invalid address, which may be a proxy's under the wrong key.
 fn invalid(what: &str, address: &str, example: &str) -> String {
     format!(
@@ -62,54 +71,170 @@ fn invalid(what: &str, address: &str, example: &str) -> String {
 }
 
 impl Ways {
-    /// Takes over which carriers there are, if they exist.
+    /// Selects the transports of these names.
     pub(super) fn name(&mut self, names: Vec<String>) -> Result<(), SettingsError> {
         let mut seen = BTreeSet::new();
         for name in &names {
-            if !NAMES.contains(&&**name) {
+            if !BUILT_IN.contains(&&**name) && !self.is_added(name) {
                 let expected = "`lan`, `libp2p` or `websocket`; other transports are added in code";
-                return Err(wrong("carriers", name, expected));
+                return Err(SettingsError::value("carriers", name, expected));
             }
             if !seen.insert(name) {
-                return Err(wrong("carriers", name, "listed only once"));
+                return Err(SettingsError::value("carriers", name, "listed only once"));
             }
         }
         self.names = names;
         Ok(())
     }
 
-    /// Opens all carriers, for a peer in this file.
-    pub(super) async fn open(self, file: &Path) -> Result<Vec<Box<dyn Carrier>>, OpenError> {
-        let has = |name: &str| self.names.iter().any(|other| other == name);
-        let failed = |name: &str, why: &str| OpenError::Carrier {
-            name: name.to_owned(),
-            why: why.to_owned(),
+    /// Makes the transport that `address` belongs to listen there.
+    pub(super) fn listen(&mut self, address: &str) -> Result<(), SettingsError> {
+        let place = address.strip_prefix("ws://").unwrap_or(address);
+        let place = place.trim_end_matches('/');
+        let place = place.replace("localhost:", "127.0.0.1:");
+        if address.starts_with('/') && address.parse::<Multiaddr>().is_ok() {
+            self.libp2p.listen.push(address.to_owned());
+            self.listening.insert("libp2p");
+        } else if place.parse::<SocketAddr>().is_err() {
+            let expected = "like `0.0.0.0:8008`, `ws://127.0.0.1:8008` or `/ip4/0.0.0.0/tcp/4001`";
+            return Err(SettingsError::value("listen", address, expected));
+        } else if self.listening.insert("websocket") {
+            self.websocket.listen = Some(place);
+        } else {
+            let expected = "the only WebSocket address; `0.0.0.0` covers all interfaces";
+            return Err(SettingsError::value("listen", address, expected));
+        }
+        Ok(())
+    }
+
+    /// Returns whether nothing says which transports to use.
+    pub(super) fn is_unspecified(&self) -> bool {
+        let has_added = !self.added.is_empty() || !self.failed.is_empty();
+        self.names.is_empty() && !has_added && self.mode.is_none()
+    }
+
+    /// Returns the names of the transports to use, except those that are added and not named.
+    pub(super) fn selected(&self) -> Vec<String> {
+        let defaults = match self.mode {
+            _ if self.is_unspecified() => &BUILT_IN[..1],
+            Some(mode) if mode.allows_built_in() && self.names.is_empty() => &BUILT_IN[..],
+            _ => &[],
         };
-        for (name, is_set_up) in [
-            ("websocket", self.websocket != WebSocketKeys::default()),
-            ("libp2p", self.libp2p != Libp2pKeys::default()),
-        ] {
-            if is_set_up && !has(name) {
-                let why = "it is configured but not enabled: add its name to `carriers`";
-                return Err(failed(name, why));
+        let mut names = self.names.clone();
+        let defaults = defaults.iter().filter(|name| !self.is_added(name));
+        for name in defaults.chain(&self.listening) {
+            if !names.iter().any(|other| other == name) {
+                names.push((*name).to_owned());
             }
         }
-        let mut carriers: Vec<Box<dyn Carrier>> = Vec::new();
-        for name in &self.names {
-            let failed = |why: String| failed(name, &why);
-            carriers.push(match &**name {
-                "lan" => Box::new(Lan::open().map_err(|why| failed(why.to_string()))?),
-                "libp2p" => Box::new(self.libp2p.open(file).await.map_err(failed)?),
-                _ => Box::new(self.websocket.open().await.map_err(failed)?),
-            });
+        names
+    }
+
+    fn is_added(&self, name: &str) -> bool {
+        let has_failed = self.failed.iter().any(|(other, _)| other == name);
+        has_failed || self.added.iter().any(|added| added.about().name == name)
+    }
+
+    /// Starts the transports of the peer in `file`.
+    pub(super) async fn open(mut self, file: &Path) -> Result<Started, OpenError> {
+        let names = self.selected();
+        self.check(&names)?;
+        let (mut carriers, mut unavailable) = (Vec::new(), Vec::new());
+        let is_hybrid = self.mode == Some(Mode::Hybrid);
+        for name in names {
+            if !BUILT_IN.contains(&&*name) {
+                let at = self.added.iter().position(|it| it.about().name == name);
+                carriers.extend(at.map(|at| self.added.remove(at)));
+                continue;
+            }
+            match self.open_built_in(&name, file).await {
+                Ok(carrier) => carriers.push(carrier),
+                Err(why) if is_hybrid && !self.is_configured(&name) => {
+                    unavailable.push((name, why));
+                }
+                Err(why) => return Err(OpenError::carrier(&name, why)),
+            }
         }
-        Ok(carriers)
+        carriers.append(&mut self.added);
+        unavailable.append(&mut self.failed);
+        if let Some((name, why)) = unavailable.first()
+            && (carriers.is_empty() || !is_hybrid)
+        {
+            return Err(OpenError::carrier(name, why));
+        }
+        if let Some(max) = self.max_peers {
+            carriers.iter_mut().for_each(|it| it.limit_connections(max));
+        }
+        Ok(Started {
+            carriers,
+            unavailable,
+        })
+    }
+
+    /// Checks the selection before any socket is opened.
+    fn check(&self, names: &[String]) -> Result<(), OpenError> {
+        if self.max_peers == Some(0) {
+            return Err(SettingsError::value("max_peers", "0", "at least 1").into());
+        }
+        if let Some(mode) = self.mode {
+            let built_in = names.iter().find(|name| BUILT_IN.contains(&name.as_str()));
+            if let Some(name) = built_in.filter(|_| !mode.allows_built_in()) {
+                return Err(mode.refuse(name));
+            }
+            if names.is_empty() && self.added.is_empty() && self.failed.is_empty() {
+                return Err(mode.lacks_transport());
+            }
+            if mode == Mode::Direct && !self.libp2p.relay.is_empty() {
+                let why = "the mode `direct` allows no relay: remove `libp2p.relay`";
+                return Err(OpenError::carrier("libp2p", why));
+            }
+            self.added.iter().try_for_each(|it| mode.check(&**it))?;
+        }
+        for name in BUILT_IN {
+            if self.is_configured(name) && !names.iter().any(|other| other == name) {
+                let why = "it is configured but not enabled: add its name to `carriers`";
+                return Err(OpenError::carrier(name, why));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether a transport has settings of its own. Its failure is then never tolerated: a
+    /// listener whose port is taken must not run on as if it listened.
+    fn is_configured(&self, name: &str) -> bool {
+        match name {
+            "websocket" => self.websocket != WebSocketKeys::default(),
+            "libp2p" => self.libp2p != Libp2pKeys::default(),
+            _ => false,
+        }
+    }
+
+    async fn open_built_in(&mut self, name: &str, file: &Path) -> Result<Box<dyn Carrier>, String> {
+        Ok(match name {
+            "lan" => Box::new(Lan::open().map_err(|why| why.to_string())?),
+            "libp2p" => Box::new(match self.node.take() {
+                Some(node) => Libp2p::on(node).await.map_err(|why| why.to_string())?,
+                None => self.libp2p.open(file, self.max_peers).await?,
+            }),
+            _ => Box::new(self.websocket.open(self.max_peers).await?),
+        })
     }
 }
 
 impl WebSocketKeys {
-    async fn open(&self) -> Result<WebSocket, String> {
+    /// Returns these keys, with those of `other` where they are not set.
+    pub(super) fn or(self, other: Self) -> Self {
+        Self {
+            listen: self.listen.or(other.listen),
+            address: self.address.or(other.address),
+            proxy: self.proxy.or(other.proxy),
+        }
+    }
+
+    async fn open(&self, max_peers: Option<usize>) -> Result<WebSocket, String> {
         let mut web = WebSocket::new();
+        // The listener accepts connections from the moment it is bound.
+        web.limit_connections(max_peers.unwrap_or(usize::MAX));
         if let Some(proxy) = &self.proxy {
             web = web.through(proxy).map_err(|why| why.to_string())?;
         }
@@ -130,27 +255,40 @@ impl WebSocketKeys {
 }
 
 impl Libp2pKeys {
-    async fn open(&self, file: &Path) -> Result<Libp2p, String> {
+    async fn open(&self, file: &Path, max_peers: Option<usize>) -> Result<Libp2p, String> {
         let folder = self.folder.clone();
         let folder = folder.unwrap_or_else(|| file.with_extension("node"));
+        let apply = self.overrides(max_peers)?;
+        let opened = Libp2p::start(|| apply(Options::new(&folder))).await;
+        opened.map_err(|why| why.to_string())
+    }
+
+    /// Returns a function that applies these keys, except `folder`, to the options of a node.
+    pub(super) fn overrides(
+        &self,
+        max_peers: Option<usize>,
+    ) -> Result<impl Fn(Options) -> Options + use<>, String> {
         let read = |list: &[String]| {
             let read = |text: &String| {
                 let why = invalid("multiaddr", text, "/ip4/192.0.2.1/tcp/4001");
                 text.parse().map_err(|_| why)
             };
-            list.iter().map(read).collect::<Result<Vec<_>, String>>()
+            let all = list.iter().map(read);
+            all.collect::<Result<Vec<Multiaddr>, String>>()
         };
         let (listen, relays) = (read(&self.listen)?, read(&self.relay)?);
         let (announce, bootstrap) = (read(&self.announce)?, read(&self.bootstrap)?);
-        let options = || Options {
-            listen: listen.clone(),
-            announce: announce.clone(),
-            bootstrap: bootstrap.clone(),
-            relays: relays.clone(),
-            forwarding: self.upnp,
-            ..Options::new(&folder)
-        };
-        let opened = Libp2p::start(options).await;
-        opened.map_err(|why| why.to_string())
+        let upnp = self.upnp;
+        Ok(move |mut options: Options| {
+            options.listen.extend_from_slice(&listen);
+            options.announce.extend_from_slice(&announce);
+            options.bootstrap.extend_from_slice(&bootstrap);
+            options.relays.extend_from_slice(&relays);
+            options.forwarding |= upnp;
+            if let Some(max) = max_peers {
+                options.limits.connections = max.try_into().unwrap_or(u32::MAX);
+            }
+            options
+        })
     }
 }

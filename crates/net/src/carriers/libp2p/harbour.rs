@@ -1,18 +1,20 @@
 //! [`Harbour`]: the adapter task between a node and the transport. It translates between the
 //! transport's addresses and the node's handles.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_core::Peer;
-use peerglass_node::{News, Node, PeerInfo, Running};
+use peerglass_node::{Multiaddr, News, Node, PeerInfo, Running};
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 use tokio::time::interval;
 
 use super::ferry::{Ferry, Ship, Told};
 use crate::carrier::{Address, Signal};
+use crate::carriers::room::Room;
 
 /// How often it is looked where others can reach the node.
 const LOOK: Duration = Duration::from_secs(10);
@@ -22,6 +24,8 @@ const HINTS: usize = 3;
 const KEPT: usize = 256;
 /// The file with them, in the node's folder: a line each, the last one met last.
 const FILE: &str = "met";
+/// Maximum number of concurrent dials of addresses without an ID.
+const DIALS: usize = 64;
 
 pub(super) struct Harbour {
     node: Node,
@@ -30,6 +34,12 @@ pub(super) struct Harbour {
     /// Handles in the node's address book.
     addresses: BTreeMap<Peer, Address>,
     peers: BTreeMap<Address, Peer>,
+    /// The addresses without an ID that are being dialled, and the tasks that do so.
+    unresolved: BTreeSet<Address>,
+    dials: JoinSet<(Address, Vec<u8>)>,
+    /// The address without an ID under which a peer's frames are reported, because it was dialled
+    /// there.
+    aliases: BTreeMap<Peer, Address>,
     /// Who is connected and runs the same.
     met: Vec<Address>,
     hints: Vec<String>,
@@ -60,6 +70,9 @@ impl Harbour {
             tell,
             addresses: BTreeMap::new(),
             peers: BTreeMap::new(),
+            unresolved: BTreeSet::new(),
+            dials: JoinSet::new(),
+            aliases: BTreeMap::new(),
             met: Vec::new(),
             hints: Vec::new(),
             file,
@@ -68,7 +81,7 @@ impl Harbour {
     }
 
     /// Runs until the carrier is gone or the node has stopped.
-    pub(super) async fn run(mut self, mut out: mpsc::Receiver<(Address, Vec<u8>)>) {
+    pub(super) async fn run(mut self, mut out: mpsc::Receiver<(Address, Vec<u8>)>, room: Room) {
         // Behind a router, the address that matters is the one that a relay gives. If the node has
         // stopped, the news says so.
         let _ = self.node.settled().await;
@@ -77,14 +90,16 @@ impl Harbour {
             let signal = tokio::select! {
                 frame = out.recv() => {
                     let Some((to, frame)) = frame else { break };
+                    room.wake();
                     self.ship(to, frame).await
                 }
+                Some(Ok((to, frame))) = self.dials.join_next() => self.dialled(to, frame).await,
                 news = self.running.next() => match news {
                     Ok(news) => self.hear(news).await,
                     Err(why) => {
                         // If the carrier is gone, nobody needs to know.
                         let _ = self.tell.send(Signal::Down(why.to_string())).await;
-                        return;
+                        break;
                     }
                 },
                 _ = look.tick() => self.look().await,
@@ -95,16 +110,69 @@ impl Harbour {
                 break;
             }
         }
+        drop(out);
+        room.wake();
     }
 
     async fn ship(&mut self, to: Address, frame: Vec<u8>) -> Option<Signal> {
         let Some(peer) = self.handle(&to).await else {
-            return Some(Signal::Lost(to));
+            return self.dial(to, frame);
         };
+        if !to.contains("/p2p/") {
+            self.aliases.insert(peer, to);
+        } else if !to.starts_with("/p2p/") {
+            self.aliases.remove(&peer);
+        }
         let frame = frame.into();
         // If the node has stopped, the news says so.
         let _ = self.running.command(Ship { to: peer, frame }).await;
         None
+    }
+
+    /// Starts dialling an address without an ID. Only the first frame waits for the connection.
+    fn dial(&mut self, to: Address, frame: Vec<u8>) -> Option<Signal> {
+        let Some(place) = without_id(&to).filter(|_| self.dials.len() < DIALS) else {
+            return Some(Signal::Lost(to));
+        };
+        if self.unresolved.insert(Arc::clone(&to)) {
+            let node = self.node.clone();
+            self.dials.spawn(async move {
+                // Joining is the node's only way to dial an unknown ID. Its status has the result.
+                let _ = node.join(vec![place]).await;
+                (to, frame)
+            });
+        }
+        None
+    }
+
+    async fn dialled(&mut self, to: Address, frame: Vec<u8>) -> Option<Signal> {
+        self.unresolved.remove(&to);
+        match self.handle(&to).await {
+            Some(_) => self.ship(to, frame).await,
+            None => Some(Signal::Lost(to)),
+        }
+    }
+
+    /// Resolves the addresses that are being dialled, before their peers' first frames are reported.
+    async fn resolve(&mut self) {
+        for address in self.unresolved.clone() {
+            if let Some(peer) = self.handle(&address).await {
+                self.unresolved.remove(&address);
+                self.aliases.insert(peer, address);
+            }
+        }
+    }
+
+    /// Returns the peer to which the node has a connection that it dialled at `place`.
+    async fn connected_at(&self, place: Multiaddr) -> Option<PeerInfo> {
+        let peers = self.node.status().await.ok()?.peers;
+        let (id, _) = peers.into_iter().find(|(id, connections)| {
+            let with_id = place.clone().with_p2p(*id).ok();
+            let mut dialled = connections.iter().filter(|connection| connection.dialled);
+            dialled.any(|it| it.address == place || Some(&it.address) == with_id.as_ref())
+        })?;
+        let addresses = vec![place];
+        Some(PeerInfo { id, addresses })
     }
 
     /// The handle of an address.
@@ -112,7 +180,10 @@ impl Harbour {
         if let Some(peer) = self.peers.get(address) {
             return Some(*peer);
         }
-        let mut info = info(address)?;
+        let mut info = match without_id(address) {
+            Some(place) => self.connected_at(place).await?,
+            None => info(address)?,
+        };
         let id = short(&info);
         // Where they were, after where they are said to be now.
         let before = self.kept.iter().find(|(kept, _)| *kept == id);
@@ -139,6 +210,7 @@ impl Harbour {
     async fn hear(&mut self, news: News<Told>) -> Option<Signal> {
         match news {
             News::Met(peer) => {
+                self.resolve().await;
                 let address = self.address(peer).await?;
                 self.keep(peer, &address).await;
                 if !self.met.contains(&address) {
@@ -147,7 +219,11 @@ impl Harbour {
                 Some(Signal::Places(self.met.clone()))
             }
             News::Event(Told::Came { from, frame }) => {
-                let from = self.address(from).await?;
+                if !self.addresses.contains_key(&from) {
+                    self.resolve().await;
+                }
+                let address = self.address(from).await?;
+                let from = self.aliases.get(&from).cloned().unwrap_or(address);
                 Some(Signal::Frame { from, frame })
             }
             News::Event(Told::Lost(peer)) => {
@@ -159,10 +235,15 @@ impl Harbour {
                 for (other, _) in asked.filter(|(other, _)| **other != address) {
                     self.tell.send(Signal::Lost(Arc::clone(other))).await.ok()?;
                 }
+                // Another node may answer at an address without an ID the next time.
+                self.aliases.remove(&peer);
+                self.peers
+                    .retain(|address, other| *other != peer || address.contains("/p2p/"));
                 Some(Signal::Lost(address))
             }
             News::Event(Told::Forgotten(peer)) => {
                 self.addresses.remove(&peer);
+                self.aliases.remove(&peer);
                 self.peers.retain(|_, other| *other != peer);
                 None
             }
@@ -219,6 +300,12 @@ impl Harbour {
 /// Whether this is an address of this carrier.
 pub(crate) fn is_address(text: &str) -> bool {
     info(text).is_some()
+}
+
+/// Parses a multiaddr that names no peer.
+fn without_id(text: &str) -> Option<Multiaddr> {
+    let is_place = !text.is_empty() && !text.contains("/p2p/");
+    is_place.then(|| text.parse().ok())?
 }
 
 /// A peer by its addresses, with commas between them.

@@ -56,6 +56,10 @@ pub(super) enum DialError {
     Handshake(String),
     #[error("timed out after {0} s")]
     Timeout(u64),
+    #[error("this peer has `max_peers` connections already: raise that limit")]
+    Limit,
+    #[error("the listener responded 503: it is at its `max_peers`, or down behind its proxy")]
+    Full,
 }
 
 impl DialError {
@@ -74,8 +78,9 @@ impl DialError {
             Self::ProxyRefused(..) => "proxy_refused",
             Self::Connect(_) => "connect",
             Self::Tls(_) => "tls",
-            Self::Handshake(_) => "handshake",
+            Self::Handshake(_) | Self::Full => "handshake",
             Self::Timeout(_) => "timeout",
+            Self::Limit => "max_peers",
         };
         DialFailure::new(Arc::clone(address), cause, self.to_string())
     }
@@ -87,6 +92,7 @@ impl From<tungstenite::Error> for DialError {
         match error {
             tungstenite::Error::Tls(error) => Self::Tls(error.to_string()),
             tungstenite::Error::Io(error) if is_tls(&error) => Self::Tls(error.to_string()),
+            tungstenite::Error::Http(answer) if answer.status() == 503 => Self::Full,
             error => Self::Handshake(error.to_string()),
         }
     }

@@ -5,17 +5,19 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{SinkExt, StreamExt};
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpListener;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{Instant, interval, timeout};
+use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
-use tokio_tungstenite::tungstenite::{self, Message};
 use tokio_tungstenite::{WebSocketStream, accept_async_with_config};
 
 use super::dial::{DialError, Dialler};
+use super::slots::Slots;
 use super::{LINKS, QUEUE};
 use crate::carrier::Address;
+use crate::carriers::room::Room;
 
 /// The longest frame.
 pub(super) const LONGEST: usize = 64 << 10;
@@ -29,6 +31,8 @@ const AT_FIRST: Duration = Duration::from_secs(60);
 /// How often the other end is asked whether it is still there, and when it counts as dead.
 const PING: Duration = Duration::from_secs(20);
 const DEAD: Duration = Duration::from_secs(55);
+/// The answer of a listener that has no free slot.
+const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n";
 
 /// Something that happens to a link.
 #[derive(Debug)]
@@ -46,6 +50,14 @@ pub(super) enum News {
     Ended(Address),
 }
 
+/// What the tasks of all links share with the transport.
+#[derive(Clone, Debug)]
+pub(super) struct Shared {
+    pub(super) tell: mpsc::Sender<News>,
+    pub(super) room: Room,
+    pub(super) slots: Slots,
+}
+
 pub(super) fn limits() -> WebSocketConfig {
     let limits = WebSocketConfig::default();
     limits
@@ -54,7 +66,7 @@ pub(super) fn limits() -> WebSocketConfig {
 }
 
 /// Takes links until the carrier is gone.
-pub(super) async fn accept(listener: TcpListener, tell: mpsc::Sender<News>) {
+pub(super) async fn accept(listener: TcpListener, shared: Shared) {
     let (mut number, room) = (0u64, Arc::new(Semaphore::new(LINKS)));
     loop {
         let taken = tokio::select! {
@@ -63,17 +75,22 @@ pub(super) async fn accept(listener: TcpListener, tell: mpsc::Sender<News>) {
                 let place = Arc::clone(&room).acquire_owned().await.ok();
                 (place, listener.accept().await)
             } => taken,
-            () = tell.closed() => return,
+            () = shared.tell.closed() => return,
         };
         let (place, Ok((stream, from))) = taken else {
             // Out of file descriptors, say: others may be free in a while.
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };
+        let Some(slot) = shared.slots.take() else {
+            // A client that is refused can say so, which one in the backlog cannot.
+            tokio::spawn(refuse(stream, place));
+            continue;
+        };
         number += 1;
-        let (tell, address) = (tell.clone(), Address::from(format!("{from}#{number}")));
+        let (shared, address) = (shared.clone(), Address::from(format!("{from}#{number}")));
         tokio::spawn(async move {
-            let _place = place;
+            let (_permits, tell) = ((place, slot), &shared.tell);
             // It is only slower without.
             let _ = stream.set_nodelay(true);
             let accepting = accept_async_with_config(stream, Some(limits()));
@@ -83,7 +100,7 @@ pub(super) async fn accept(listener: TcpListener, tell: mpsc::Sender<News>) {
             let (frames, mut out) = mpsc::channel(QUEUE);
             let news = News::Taken(Arc::clone(&address), frames);
             if tell.send(news).await.is_ok() {
-                carry(link, &address, None, &mut out, &tell).await;
+                carry(link, &address, None, &mut out, &shared).await;
                 // If the carrier is gone, nobody needs to know.
                 let _ = tell.send(News::Ended(address)).await;
             }
@@ -91,22 +108,38 @@ pub(super) async fn accept(listener: TcpListener, tell: mpsc::Sender<News>) {
     }
 }
 
+/// Answers a connection beyond the limit with 503, after its request: closing with unread bytes
+/// would reset the connection and lose the answer.
+async fn refuse(mut stream: TcpStream, _place: Option<OwnedSemaphorePermit>) {
+    let answer = async {
+        let _ = stream.read(&mut [0; 2048]).await?;
+        stream.write_all(FULL).await
+    };
+    // The client fails either way.
+    let _ = timeout(Duration::from_secs(1), answer).await;
+}
+
 /// Dials an address and carries what there is. It is dialled again when that fails or breaks.
 pub(super) async fn keep(
     dialler: Dialler,
     address: Address,
     mut out: mpsc::Receiver<Vec<u8>>,
-    tell: mpsc::Sender<News>,
+    shared: Shared,
 ) {
+    let tell = &shared.tell;
     let (mut first, mut pause, mut until) = (None, AGAIN[0], Instant::now() + AT_FIRST);
     loop {
-        let dialled = timeout(DIALLING, dialler.connect(&address)).await;
+        let dialled = timeout(DIALLING, async {
+            let slot = shared.slots.take().ok_or(DialError::Limit)?;
+            Ok((dialler.connect(&address).await?, slot))
+        });
+        let dialled = dialled.await;
         match dialled.unwrap_or(Err(DialError::Timeout(DIALLING.as_secs()))) {
-            Ok(link) => {
+            Ok((link, _slot)) => {
                 if tell.send(News::Open(Arc::clone(&address))).await.is_err() {
                     return;
                 }
-                carry(link, &address, first.take(), &mut out, &tell).await;
+                carry(link, &address, first.take(), &mut out, &shared).await;
                 (pause, until) = (AGAIN[0], Instant::now() + FOR_SO_LONG);
             }
             // If the carrier is gone, the next report ends this task.
@@ -141,28 +174,33 @@ async fn carry<S: AsyncRead + AsyncWrite + Unpin>(
     address: &Address,
     first: Option<Vec<u8>>,
     out: &mut mpsc::Receiver<Vec<u8>>,
-    tell: &mpsc::Sender<News>,
+    Shared { tell, room, .. }: &Shared,
 ) {
     let (mut sink, mut stream) = link.split();
     let write = async {
         let mut ping = interval(PING);
-        if let Some(frame) = first {
-            sink.send(Message::Binary(frame.into())).await?;
-        }
+        let mut next = first.map(|frame| Message::Binary(frame.into()));
         loop {
-            tokio::select! {
-                frame = out.recv() => {
-                    let Some(frame) = frame else { break };
-                    sink.feed(Message::Binary(frame.into())).await?;
-                    while let Ok(frame) = out.try_recv() {
-                        sink.feed(Message::Binary(frame.into())).await?;
-                    }
-                    sink.flush().await?;
+            let message = match next.take() {
+                Some(message) => message,
+                None => tokio::select! {
+                    frame = out.recv() => Message::Binary(frame?.into()),
+                    _ = ping.tick() => Message::Ping(Bytes::new()),
+                },
+            };
+            next = out.try_recv().ok().map(|it| Message::Binary(it.into()));
+            room.wake();
+            let written = async {
+                match next {
+                    Some(_) => sink.feed(message).await,
+                    None => sink.send(message).await,
                 }
-                _ = ping.tick() => sink.send(Message::Ping(Bytes::new())).await?,
+            };
+            // A peer that reads nothing would otherwise exert back-pressure for ever.
+            if !matches!(timeout(DEAD, written).await, Ok(Ok(()))) {
+                return Some(());
             }
         }
-        Ok::<(), tungstenite::Error>(())
     };
     let read = async {
         while let Ok(Some(Ok(message))) = timeout(DEAD, stream.next()).await {

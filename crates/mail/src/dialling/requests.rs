@@ -1,0 +1,143 @@
+//! The requests, replies and timers of the dialling layer.
+
+use core::time::Duration;
+
+use peerglass_core::{Describe, Fields};
+
+use crate::card::{Card, Hint};
+use crate::endpoint::Tag;
+use crate::keys::Public;
+use crate::paths::Path;
+use crate::talk::Carrier;
+
+/// What the application or the driver asks of this layer.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Request {
+    /// Connects to an address. The reply is [`Reply::Dialled`].
+    Dial {
+        /// The name under which the key is pinned.
+        name: String,
+        /// The addresses that the name may stand for. All are tried at once.
+        hints: Vec<Hint>,
+        /// How long to keep trying.
+        timeout: Duration,
+    },
+    /// Deletes the pin of this name. The reply is [`Reply::Forgotten`].
+    Forget(String),
+    /// Adds a contact. An existing friend stays a friend.
+    Add(Card),
+    /// Limits the number of contacts up to which strangers are added automatically.
+    MaxPeers(usize),
+    /// Starts announcing this peer at discovered addresses.
+    Found(Vec<Hint>),
+    /// Stops announcing this peer at discovered addresses.
+    Lost(Vec<Hint>),
+    /// Asks for [`Reply::Carriers`].
+    Carriers,
+    /// From the driver: the carrier of this name could not be started, for this reason.
+    Unavailable(String, String),
+    /// From the driver: a carrier is down for this reason, or up again.
+    CarrierStatus(u8, Option<String>),
+    /// From the driver: dialling failed for this reason.
+    DialFailed(Path, String),
+}
+
+/// What this layer replies.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Reply {
+    /// The key that was proved at the address.
+    Dialled(Result<Public, Failure>),
+    /// Whether there was a pin.
+    Forgotten(bool),
+    /// The status of the carriers.
+    Carriers {
+        /// Those that were started, each with the reason if it is down.
+        started: Vec<(Carrier, Option<String>)>,
+        /// The names of the others, each with the reason.
+        unavailable: Vec<(String, String)>,
+    },
+}
+
+/// Why a dial failed.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Failure {
+    /// None of the addresses belongs to a carrier of this peer.
+    NoCarrier,
+    /// Nothing answered. The carriers gave these reasons.
+    Silent(Vec<String>),
+    /// A card with this key was shown, but the challenge was not answered.
+    Unproved(Public),
+    /// The card has another key than the pin.
+    KeyChanged {
+        /// The key of the pin.
+        pinned: Public,
+        /// The key of the card.
+        shown: Public,
+    },
+    /// The address is this peer's own.
+    Itself,
+}
+
+/// The timers of this layer.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Timer {
+    /// The next attempt of a dial is due, or its deadline.
+    Retry(Tag),
+}
+
+impl Describe for Request {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Dial { .. } => "dial",
+            Self::Forget(_) => "forget",
+            Self::Add(_) => "add",
+            Self::MaxPeers(_) => "max_peers",
+            Self::Found(_) => "found",
+            Self::Lost(_) => "lost",
+            Self::Carriers => "carriers",
+            Self::Unavailable(..) => "unavailable",
+            Self::CarrierStatus(..) => "carrier_status",
+            Self::DialFailed(..) => "dial_failed",
+        }
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        match self {
+            Self::Dial { name, .. } | Self::Forget(name) => fields.add("address", name.as_str()),
+            Self::Add(card) => fields.add("who", card.key.short()),
+            Self::Unavailable(name, why) => {
+                fields.add("carrier", name.as_str());
+                fields.add("why", why.as_str());
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Describe for Reply {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Dialled(Ok(_)) => "connected",
+            Self::Dialled(Err(Failure::KeyChanged { .. })) => "key_changed",
+            Self::Dialled(Err(_)) => "not_connected",
+            Self::Forgotten(_) => "forgotten",
+            Self::Carriers { .. } => "carriers",
+        }
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        if let Self::Dialled(Ok(key) | Err(Failure::KeyChanged { shown: key, .. })) = self {
+            fields.add("who", key.short());
+        }
+    }
+}
+
+impl Describe for Timer {
+    fn name(&self) -> &'static str {
+        "redial"
+    }
+}

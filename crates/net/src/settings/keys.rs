@@ -1,0 +1,201 @@
+//! The keys of settings files and the environment, and how they apply to [`Settings`].
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use peerglass_mail::Strangers;
+use peerglass_mail::endpoint::Request;
+use serde::Deserialize;
+
+use super::syntax::{from_toml, from_yaml, line_in_yaml};
+use super::ways::{Libp2pKeys, WebSocketKeys};
+use super::{Settings, SettingsError};
+
+/// The prefix of the environment variables.
+const ENVIRONMENT: &str = "PEERGLASS_NET_";
+
+/// A settings file, or the environment.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Keys {
+    file: Option<PathBuf>,
+    log: Option<PathBuf>,
+    name: Option<String>,
+    carriers: Option<Vec<String>>,
+    mode: Option<String>,
+    max_peers: Option<usize>,
+    prefer: Option<String>,
+    strangers: Option<String>,
+    life_secs: Option<u64>,
+    longest: Option<usize>,
+    waiting: Option<usize>,
+    room: Option<usize>,
+    held: Option<usize>,
+    websocket: Option<WebSocketKeys>,
+    libp2p: Option<Libp2pKeys>,
+    gateway: Option<crate::gateways::Keys>,
+    credits: Option<crate::credits::Keys>,
+    retry: Option<crate::services::RetryKeys>,
+}
+
+/// The tables that configure other layers. They apply when the peer starts.
+#[derive(Debug, Default)]
+pub(super) struct Tables {
+    gateway: Option<crate::gateways::Keys>,
+    credits: Option<crate::credits::Keys>,
+    retry: Option<crate::services::RetryKeys>,
+}
+
+impl Tables {
+    /// Returns the requests that apply the tables to a peer with these transports. Credits come
+    /// first, so that nothing is forwarded without its allowance.
+    pub(super) fn requests(self, carriers: &[String]) -> Result<Vec<Request>, SettingsError> {
+        let tables = [
+            self.credits.map(|keys| keys.requests()),
+            self.retry.map(|keys| keys.requests()),
+            self.gateway.map(|keys| keys.requests(carriers)),
+        ];
+        let tables: Result<Vec<_>, _> = tables.into_iter().flatten().collect();
+        Ok(tables?.into_iter().flatten().collect())
+    }
+}
+
+impl Settings {
+    /// Reads settings from a file: YAML if its name ends in `.yaml` or `.yml`, and TOML otherwise.
+    /// Paths in it are relative to its directory.
+    ///
+    /// # Errors
+    ///
+    /// When the file cannot be read or is invalid.
+    pub fn read(path: &Path) -> Result<Self, SettingsError> {
+        let (file, whole) = (path.to_owned(), std::fs::read(path));
+        let bytes = whole.map_err(|source| SettingsError::File { path: file, source })?;
+        let wrong = |why: String| SettingsError::Syntax {
+            path: path.to_owned(),
+            why,
+        };
+        let text = peerglass_core::text::decode(&bytes);
+        let text =
+            text.ok_or_else(|| wrong("unknown text encoding: save the file as UTF-8".to_owned()))?;
+        let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
+        if extension != "yaml" && extension != "yml" {
+            return Self::from_file(path, from_toml(&text).map_err(wrong)?);
+        }
+        let settings = Self::from_file(path, from_yaml(&text).map_err(wrong)?);
+        settings.map_err(|error| {
+            let line = match &error {
+                SettingsError::Value { name, .. } => line_in_yaml(&text, name),
+                _ => None,
+            };
+            let located = line.map(|line| wrong(format!("line {line}: {error}")));
+            located.unwrap_or(error)
+        })
+    }
+
+    fn from_file(path: &Path, mut keys: Keys) -> Result<Self, SettingsError> {
+        let folder = path.parent().unwrap_or(Path::new(""));
+        let file = keys.file.as_ref().map(|file| folder.join(file));
+        let file = file.unwrap_or_else(|| path.with_extension("db"));
+        let node = keys.libp2p.as_mut().and_then(|keys| keys.folder.as_mut());
+        if let Some(node) = node {
+            *node = folder.join(&node);
+        }
+        keys.log = keys.log.map(|log| folder.join(log));
+        Self::new(file).with(keys)
+    }
+
+    /// Applies the keys of a settings file that are given as a JSON object, for Python's `open`.
+    #[doc(hidden)]
+    pub fn arguments(self, json: &str) -> Result<Self, SettingsError> {
+        // JSON is YAML, whose errors name the key. The position would mean nothing to the caller.
+        let keys = from_yaml(json).map_err(|why| SettingsError::Syntax {
+            path: "the arguments".into(),
+            why: match why.split_once(": ") {
+                Some((position, rest)) if position.starts_with("line ") => rest.to_owned(),
+                _ => why,
+            },
+        });
+        self.with(keys?)
+    }
+
+    /// Applies the environment: `PEERGLASS_NET_NAME`, `_CARRIERS` (separated by commas), `_MODE`,
+    /// `_MAX_PEERS`, `_PREFER`, `_STRANGERS`, `_LOG`, and for WebSockets `_LISTEN`, `_ADDRESS` and
+    /// `_PROXY`. It overrides a file, and later calls override it.
+    ///
+    /// # Errors
+    ///
+    /// When a variable is invalid.
+    pub fn environment(self) -> Result<Self, SettingsError> {
+        self.variables(|name| std::env::var(format!("{ENVIRONMENT}{name}")).ok())
+    }
+
+    pub(super) fn variables(
+        self,
+        variable: impl Fn(&str) -> Option<String>,
+    ) -> Result<Self, SettingsError> {
+        let list = |text: String| text.split(',').map(|name| name.trim().to_owned()).collect();
+        let number = |text: String| {
+            let wrong = |_| SettingsError::value("PEERGLASS_NET_MAX_PEERS", &text, "a number");
+            text.parse().map_err(wrong)
+        };
+        self.with(Keys {
+            websocket: Some(WebSocketKeys {
+                listen: variable("LISTEN"),
+                address: variable("ADDRESS"),
+                proxy: variable("PROXY"),
+            }),
+            name: variable("NAME"),
+            log: variable("LOG").map(PathBuf::from),
+            carriers: variable("CARRIERS").map(list),
+            mode: variable("MODE"),
+            max_peers: variable("MAX_PEERS").map(number).transpose()?,
+            prefer: variable("PREFER"),
+            strangers: variable("STRANGERS"),
+            ..Keys::default()
+        })
+    }
+
+    fn with(mut self, keys: Keys) -> Result<Self, SettingsError> {
+        let (config, ways, tables) = (&mut self.config, &mut self.ways, &mut self.tables);
+        config.is_ordered = match keys.prefer.as_deref() {
+            None => config.is_ordered,
+            Some("measured") => false,
+            Some("order") => true,
+            Some(other) => {
+                let expected = "`measured` or `order`";
+                return Err(SettingsError::value("prefer", other, expected));
+            }
+        };
+        config.strangers = match keys.strangers.as_deref() {
+            None => config.strangers,
+            Some("ask") => Strangers::Ask,
+            Some("welcome") => Strangers::Welcome,
+            Some("ignore") => Strangers::Ignore,
+            Some(other) => {
+                let expected = "`ask`, `welcome` or `ignore`";
+                return Err(SettingsError::value("strangers", other, expected));
+            }
+        };
+        config.life = keys.life_secs.map_or(config.life, Duration::from_secs);
+        config.longest = keys.longest.unwrap_or(config.longest);
+        config.all = keys.waiting.unwrap_or(config.all);
+        config.room = keys.room.unwrap_or(config.room);
+        config.held = keys.held.unwrap_or(config.held);
+        if let Some(names) = keys.carriers {
+            ways.name(names)?;
+        }
+        if let Some(mode) = keys.mode {
+            ways.mode = Some(mode.parse()?);
+        }
+        ways.max_peers = keys.max_peers.or(ways.max_peers);
+        let websocket = keys.websocket.unwrap_or_default();
+        ways.websocket = websocket.or(ways.websocket.clone());
+        ways.libp2p = keys.libp2p.unwrap_or_else(|| ways.libp2p.clone());
+        tables.gateway = keys.gateway.or(tables.gateway.take());
+        tables.credits = keys.credits.or(tables.credits.take());
+        tables.retry = keys.retry.or(tables.retry.take());
+        self.name = keys.name.or(self.name);
+        self.log = keys.log.or(self.log);
+        Ok(self)
+    }
+}

@@ -1,0 +1,182 @@
+//! Tests of settings files and the environment.
+
+use super::ways::WebSocketKeys;
+use super::*;
+
+fn read(text: &str) -> Result<Settings, SettingsError> {
+    read_as("alice.toml", text)
+}
+
+fn yaml_error(text: &str) -> String {
+    read_as("alice.yaml", text).err().unwrap().to_string()
+}
+
+fn read_as(name: &str, text: impl AsRef<[u8]>) -> Result<Settings, SettingsError> {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join(name);
+    std::fs::write(&path, text).unwrap();
+    Settings::read(&path)
+}
+
+#[test]
+fn a_file_says_what_is_not_as_usual() {
+    let settings = read("name = \"alice\"\nprefer = \"order\"\nlife_secs = 60\n").unwrap();
+    assert_eq!(settings.name.as_deref(), Some("alice"));
+    assert!(settings.file.ends_with("alice.db"));
+    assert!(settings.config.is_ordered);
+    assert_eq!(settings.config.life, Duration::from_secs(60));
+}
+
+#[test]
+fn a_file_in_another_folder_and_from_notepad_means_the_same() {
+    let folder = tempfile::tempdir_in(".").unwrap();
+    let path = Path::new(folder.path().file_name().unwrap()).join("alice.toml");
+    let text = "\u{feff}name = \"Zoë\"\r\n".encode_utf16();
+    std::fs::write(&path, text.flat_map(u16::to_le_bytes).collect::<Vec<u8>>()).unwrap();
+    let settings = Settings::read(&path).unwrap();
+    assert_eq!(settings.name.as_deref(), Some("Zoë"));
+    assert_eq!(settings.file, path.with_extension("db"));
+}
+
+#[test]
+fn the_environment_counts_more_than_a_file() {
+    let file = "carriers = [\"lan\"]\n[websocket]\nlisten = \"0.0.0.0:80\"\nproxy = \"a:1\"\n";
+    let variable = |name: &str| match name {
+        "CARRIERS" => Some("websocket, libp2p".to_owned()),
+        "PROXY" => Some("http://b:2".to_owned()),
+        _ => None,
+    };
+    let settings = read(file).unwrap().variables(variable).unwrap();
+    assert_eq!(settings.ways.names, ["websocket", "libp2p"]);
+    let WebSocketKeys { listen, proxy, .. } = settings.ways.websocket;
+    assert_eq!(listen.as_deref(), Some("0.0.0.0:80"));
+    assert_eq!(proxy.as_deref(), Some("http://b:2"));
+}
+
+#[test]
+fn mistakes_are_named_with_what_would_be_right() {
+    for (text, expected) in [
+        (
+            "strangers = \"maybe\"",
+            "must be `ask`, `welcome` or `ignore`",
+        ),
+        ("carriers = [\"pigeon\"]", "must be `lan`, `libp2p`"),
+        ("carriers = [\"lan\", \"lan\"]", "must be listed only once"),
+        ("colour = 1", "unknown field `colour`"),
+    ] {
+        let error = read(text).err().unwrap().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn a_proxy_under_another_key_is_refused_without_its_password() {
+    for proxy in ["http://u:SECRET@a:1", "a:1:u:SECRET"] {
+        for (carrier, line) in [
+            ("websocket", format!("listen = {proxy:?}")),
+            ("websocket", format!("address = {proxy:?}")),
+            ("libp2p", format!("listen = [{proxy:?}]")),
+        ] {
+            let settings = read(&format!("carriers = [{carrier:?}]\n[{carrier}]\n{line}"));
+            let error = settings.unwrap().start().await.unwrap_err().to_string();
+            assert!(
+                error.contains("***") && !error.contains("SECRET"),
+                "{error}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_syntax_error_names_its_line_and_no_password() {
+    for text in [
+        "[websocket]\nproxy = \"http://u:SECRET@a:1\n",
+        "[websocket]\nproxi = \"http://u:SECRET@a:1\"\n",
+        "[websocket]\nproxy = http://u:SECRET@a:1\n",
+        "\nwebsocket = \"http://u:SECRET@a:1\"\n",
+        "\n\"http://u:SECRET@a:1\" = 1\n",
+        "\nwebsocket = \"a:1:u:SECRET\"\n",
+        "[libp2p]\nlisten = \"a:1:u:SECRET\"\n",
+    ] {
+        let error = read(text).err().unwrap();
+        assert!(error.to_string().contains("line 2, column"), "{error}");
+        assert!(!format!("{error:?}").contains("SECRET"), "{error}");
+    }
+}
+
+#[test]
+fn yaml_means_the_same_in_every_encoding() {
+    let text = "name: Zoë\nmode: hybrid\nmax_peers: 100\ncarriers: [libp2p, websocket]\n\
+                websocket:\n  listen: &here 0.0.0.0:8008\n  address: *here\n";
+    let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let utf16 = |bytes: fn(u16) -> [u8; 2]| windows.encode_utf16().flat_map(bytes).collect();
+    let (little, big) = (utf16(u16::to_le_bytes), utf16(u16::to_be_bytes));
+    let files: [Vec<u8>; 4] = [text.into(), windows.clone().into(), little, big];
+    for bytes in files {
+        let Settings { name, ways, .. } = read_as("alice.YML", bytes).unwrap();
+        assert_eq!(name.as_deref(), Some("Zoë"));
+        assert_eq!((ways.mode, ways.max_peers), (Some(Mode::Hybrid), Some(100)));
+        assert_eq!(ways.names, ["libp2p", "websocket"]);
+        assert_eq!(ways.websocket.address.as_deref(), Some("0.0.0.0:8008"));
+    }
+    for empty in ["", "# nothing\n", "---\n"] {
+        assert!(read_as("alice.yaml", empty).unwrap().ways.is_unspecified());
+    }
+}
+
+#[test]
+fn a_yaml_error_names_its_line_and_key() {
+    for (text, line, expected) in [
+        ("colour: 1", 1, "unknown field `colour`"),
+        ("name: a\nmax_peers: many", 2, "max_peers: invalid type"),
+        ("libp2p:\n  upnp: 7", 2, "libp2p.upnp: invalid type"),
+        ("# mode: x\nname: a\nmode: fast", 3, "for `mode`"),
+        ("\ncarriers:\n  - pigeon", 2, "for `carriers`"),
+        ("websocket:\n\tlisten: a", 2, "spaces, not tabs"),
+        ("\nname: !!python/object/apply:os.system [a]", 2, "name"),
+        ("\nname: !secret a", 2, "without a tag"),
+    ] {
+        let error = yaml_error(text);
+        assert!(error.contains(&format!(": line {line}")), "{error}");
+        assert!(error.contains(expected), "{error}");
+    }
+    assert!(yaml_error("name: a\nname: b").contains("duplicate field `name`"));
+}
+
+#[test]
+fn a_yaml_error_quotes_no_password() {
+    for text in [
+        "websocket:\n  proxy: \"http://u:SECRET@a:1\n",
+        "websocket:\n  proxi: http://u:SECRET@a:1\n",
+        "websocket:\n  proxy:http://u:SECRET@a:1\n",
+        "websocket: http://u:SECRET@a:1\n",
+        "http://u:SECRET@a:1: 1\n",
+        "http://u:SECRET@a:1: !tag 1\n",
+        "http://u:SECRET@a:1\n",
+        "libp2p:\n  listen: a:1:u:SECRET\n",
+        "carriers: ['http://u:SECRET@a:1']\n",
+        "mode: http://u:SECRET@a:1\n",
+    ] {
+        let error = yaml_error(text);
+        assert!(
+            error.contains("line ") && !error.contains("SECRET"),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn yaml_that_would_exhaust_memory_or_time_is_refused() {
+    let level = |n: usize| format!("a{}: &a{0} [{}]\n", n + 1, format!("*a{n},").repeat(9));
+    let laughs = format!("a0: &a0 x\n{}", (0..30).map(level).collect::<String>());
+    let error = yaml_error(&laughs);
+    assert!(
+        error.contains("aliases") || error.contains("repetition"),
+        "{error}"
+    );
+    let (long, repeated) = ("x".repeat(100_000), "*a,".repeat(10_000));
+    let wide = format!("name: &a {long}\ncarriers: [{repeated}]");
+    assert!(yaml_error(&wide).contains("aliases expand"));
+    assert!(yaml_error("carriers: &a [*a]").contains("recursion"));
+    assert!(yaml_error(&"[".repeat(100_000)).contains("nested"));
+}
