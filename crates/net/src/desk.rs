@@ -52,6 +52,10 @@ pub(crate) enum Call {
         after: Duration,
         reply: oneshot::Sender<()>,
     },
+    /// Reads the clock.
+    Now {
+        reply: oneshot::Sender<Duration>,
+    },
     /// Tells how the peer stands.
     Metrics {
         reply: oneshot::Sender<String>,
@@ -103,6 +107,7 @@ pub(crate) struct Desk {
 pub(crate) enum Wanted {
     Command(endpoint::Command),
     Wake(Duration, oneshot::Sender<()>),
+    Now(oneshot::Sender<Duration>),
     Metrics(oneshot::Sender<String>),
     Failures(Public, oneshot::Sender<Vec<DialFailure>>),
     Stop,
@@ -195,6 +200,7 @@ impl Desk {
                 (Command::People { tag }, Headers::default())
             }
             Call::Wake { after, reply } => return Wanted::Wake(after, reply),
+            Call::Now { reply } => return Wanted::Now(reply),
             Call::Metrics { reply } => return Wanted::Metrics(reply),
             Call::Failures { who, reply } => return Wanted::Failures(who, reply),
             Call::Stop => return Wanted::Stop,

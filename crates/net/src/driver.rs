@@ -18,7 +18,7 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 
-use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Save, Saved};
+use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Save, Saved, Time};
 use peerglass_mail::endpoint::{self, Endpoint, Event, Request, Tag};
 use peerglass_mail::pacing::Report;
 use peerglass_mail::{Command, Config, Frame, Hint, Mail, Message, Path, dialling};
@@ -223,6 +223,7 @@ impl Driver {
                     let at = self.clock.now() + after;
                     self.wakes.set(at, reply, Cause::NONE);
                 }
+                Wanted::Now(reply) => drop(reply.send(self.clock.now().since(Time::ZERO))),
                 // It ends the loop, and does not come here.
                 Wanted::Stop => {}
                 Wanted::Metrics(reply) => {

@@ -378,6 +378,16 @@ impl Net {
         }
     }
 
+    /// Returns the time on the peer's clock: since the Unix epoch, or in a
+    /// [`World`](crate::World) the virtual time since its start. It never goes back.
+    ///
+    /// # Errors
+    ///
+    /// When the peer has stopped.
+    pub async fn now(&self) -> Result<Duration, Stopped> {
+        self.dispatch(|reply| Call::Now { reply }).await
+    }
+
     /// Waits for a while, by the clock of whatever world this is.
     pub async fn sleep(&self, lasting: Duration) {
         let after = lasting;

@@ -35,12 +35,15 @@
 //! | `topology` | which peer has which carriers, addresses and settings |
 //! | `faults`, `packets` | fault injection; capturing, dropping and injecting frames |
 //! | `station` | the simulated driver of one peer |
+//! | `outlet`, `replay` | the peers' events; recording and replays |
 //! | `executor` | runs applications in step with the simulator |
 
 mod counts;
 mod executor;
 mod faults;
+mod outlet;
 mod packets;
+mod replay;
 #[cfg(test)]
 mod search;
 mod station;
@@ -53,17 +56,19 @@ use std::time::Duration;
 
 use peerglass_core::{Key, Peer, Time};
 use peerglass_mail::{Card, Carrier as About, Command, Config, Id, Mail, Public, Tier, Wire};
-use peerglass_record::Off;
 use peerglass_sim::{
-    Detection, Frames, Latency, LinkFault, Meddling, Network, PeerFault, Simulation, Start,
+    Detection, Frames, Latency, LinkFault, Meddling, Network, PeerFault, RuleId, Simulation, Start,
 };
 use tokio::sync::{mpsc, oneshot};
 
 use self::counts::Counts;
 pub use self::executor::Stuck;
-use self::executor::{Outlet, Running, Task};
+use self::executor::{Running, Task};
 pub use self::faults::Trouble;
+use self::outlet::Outlet;
 pub use self::packets::{Packet, Packets};
+pub use self::replay::NoReplay;
+use self::replay::Recording;
 use self::station::{Input, Station};
 use self::topology::Topology;
 use crate::desk::{Call, Desk};
@@ -88,7 +93,10 @@ struct Program {
 pub struct World {
     sim: Simulation<Station, Outlet, BoxedRecorder>,
     topology: Topology,
-    told: Outlet,
+    outlet: Outlet,
+    recording: Option<Recording>,
+    /// The rules that show cut links in replays, by sender and receiver.
+    cuts: BTreeMap<(Peer, Peer), RuleId>,
     counts: Counts,
     names: BTreeMap<String, Peer>,
     programs: Vec<Program>,
@@ -104,16 +112,23 @@ impl World {
     /// gives the same run.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        Self::with(
-            seed,
-            vec![About::new("lan", Tier::Direct)],
-            Config::default(),
-            Box::new(Off),
-        )
+        Self::with_carriers(seed, vec![About::new("lan", Tier::Direct)])
     }
 
-    /// Creates a world with other carriers, parameters and a recorder. A frame takes half of its
-    /// carrier's typical round-trip time.
+    /// Creates a world with other carriers. A frame takes half of its carrier's typical round-trip
+    /// time.
+    #[must_use]
+    pub fn with_carriers(seed: u64, carriers: Vec<About>) -> Self {
+        let recording = Recording::default();
+        let recorder = Box::new(recording.clone());
+        Self {
+            recording: Some(recording),
+            ..Self::with(seed, carriers, Config::default(), recorder)
+        }
+    }
+
+    /// Like [`World::with_carriers`], with other parameters for all peers, and with a recorder in
+    /// place of [`World::replay`].
     #[must_use]
     pub fn with(seed: u64, carriers: Vec<About>, config: Config, recorder: BoxedRecorder) -> Self {
         let counts = Counts::default();
@@ -142,7 +157,9 @@ impl World {
         Self {
             sim,
             topology,
-            told: Outlet::default(),
+            outlet: Outlet::default(),
+            recording: None,
+            cuts: BTreeMap::new(),
             counts,
             names: BTreeMap::new(),
             programs: Vec::new(),
@@ -184,7 +201,8 @@ impl World {
         } else {
             let mail = Mail::new(&Key::of(name.as_bytes()).to_bytes(), name);
             let now = self.sim.now();
-            self.sim.join_at(now, Station::new(mail), self.told.clone());
+            self.sim
+                .join_at(now, Station::new(mail), self.outlet.clone());
             self.names.insert(name.to_owned(), peer);
             self.programs.push(Program::default());
             self.sim.run_until(now);
@@ -269,8 +287,12 @@ impl World {
     ///
     /// # Errors
     ///
-    /// Names the first message that is not.
+    /// Names the first message that is not, or a peer whose messaging stack has panicked.
     pub fn check(&self) -> Result<(), String> {
+        if let Some(panic) = self.sim.panics().first() {
+            let name = self.topology.name(panic.peer);
+            return Err(format!("the messaging stack of {name} failed: {panic:?}"));
+        }
         for (peer, to, id) in &self.delivered {
             let from = self.card(*peer).key;
             let mut others = self.sim.peers().map(|(_, peer)| peer.endpoint.mail());

@@ -4,18 +4,18 @@
 
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use peerglass_core::{Peer, Time};
 use peerglass_mail::{Event, State, endpoint};
-use peerglass_sim::{Host, HostCx, Limits, Stop};
+use peerglass_sim::{Limits, Stop};
 use thiserror::Error;
 
 use super::World;
-use super::station::Station;
+use super::station::{Input, Station};
 use crate::desk::Wanted;
 
 /// The timeout of [`World::run`].
@@ -29,17 +29,6 @@ pub(super) type Task = Pin<Box<dyn Future<Output = ()>>>;
     "the future did not complete within 60 simulated days: it awaits an event that never occurs"
 )]
 pub struct Stuck;
-
-/// Collects the events of all peers.
-#[derive(Clone, Default)]
-pub(super) struct Outlet(Arc<Mutex<Vec<(Peer, endpoint::Event)>>>);
-
-impl Host<Station> for Outlet {
-    fn on_event(&mut self, event: endpoint::Event, world: &mut HostCx<'_, Station>) {
-        let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        told.push((world.me(), event));
-    }
-}
 
 /// Whether a task has something to do.
 struct Flag(AtomicBool);
@@ -165,6 +154,7 @@ impl World {
                         self.woken += 1;
                         self.wakes.insert((now + after, self.woken), reply);
                     }
+                    Wanted::Now(reply) => drop(reply.send(now.since(Time::ZERO))),
                     Wanted::Metrics(reply) => {
                         let text = self.sim.peer(peer).and_then(|Station { endpoint, .. }| {
                             let (mail, samples) = (endpoint.mail(), endpoint.samples());
@@ -181,7 +171,8 @@ impl World {
             }
         }
         for peer in stopped {
-            // What it asked for before takes hold.
+            self.command(peer, Input::Leave);
+            // Its earlier calls take effect too.
             self.sim.run_until(now);
             self.kill(peer);
         }
@@ -190,8 +181,7 @@ impl World {
 
     /// Hands what peers tell to their applications.
     pub(super) fn hear(&mut self) {
-        let mut told = self.told.0.lock().unwrap_or_else(PoisonError::into_inner);
-        for (peer, event) in told.drain(..) {
+        for (peer, event) in self.outlet.take() {
             self.counts.of(peer, |metrics| metrics.count(&event));
             if let endpoint::Event::Mail(Event::Progress { to, id, state }, _) = &event
                 && *state == State::Delivered

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_core::Peer;
-use peerglass_sim::{LinkFault, Meddling};
+use peerglass_sim::{LinkFault, LinkRule, Meddling, PeerSet, RuleId};
 
 use super::World;
 
@@ -36,25 +36,52 @@ impl World {
     /// Drops all frames between two peers, on every carrier, until [`World::heal`]. That includes
     /// frames in flight.
     pub fn cut(&mut self, one: &str, other: &str) {
-        self.topology
-            .set_cut(self.peer(one), self.peer(other), true);
+        let (one, other) = (self.peer(one), self.peer(other));
+        self.topology.set_cut(one, other, true);
+        for (from, to) in [(one, other), (other, one)] {
+            if !self.cuts.contains_key(&(from, to)) {
+                let rule = self.record_cut(&[from], &[to]);
+                self.cuts.insert((from, to), rule);
+            }
+        }
     }
 
     /// Restores a link that [`World::cut`] removed.
     pub fn heal(&mut self, one: &str, other: &str) {
-        self.topology
-            .set_cut(self.peer(one), self.peer(other), false);
+        let (one, other) = (self.peer(one), self.peer(other));
+        self.topology.set_cut(one, other, false);
+        for pair in [(one, other), (other, one)] {
+            if let Some(rule) = self.cuts.remove(&pair) {
+                self.sim.lift_at(self.sim.now(), rule);
+            }
+        }
     }
 
     /// Cuts these peers off from all others, on every carrier, for the next `lasting`.
     pub fn partition(&mut self, side: &[&str], lasting: Duration) {
         let side: Vec<Peer> = side.iter().map(|name| self.peer(name)).collect();
+        let others: Vec<Peer> = self.peers().filter(|it| !side.contains(it)).collect();
         let until = self.sim.now() + lasting;
+        for (from, to) in [(&side, &others), (&others, &side)] {
+            let rule = self.record_cut(from, to);
+            self.sim.lift_at(until, rule);
+        }
+        // Unlike the rules, this also covers peers that are opened later.
         self.sim.tap(Arc::new(move |packet| {
             let is_cut =
                 packet.time < until && side.contains(&packet.from) != side.contains(&packet.to);
             Vec::from_iter(is_cut.then_some(Meddling::Fault(LinkFault::Cut)))
         }));
+    }
+
+    /// Sets a rule of the simulator, which replays draw as a partition.
+    fn record_cut(&mut self, from: &[Peer], to: &[Peer]) -> RuleId {
+        let [from, to] = [from, to].map(|peers| PeerSet::of(peers.iter().copied()));
+        let what = LinkFault::Cut;
+        let rule = self
+            .sim
+            .rule_at(self.sim.now(), LinkRule { from, to, what });
+        rule.expect("a cut has no parameter that could be invalid")
     }
 
     /// Injects a fault into a carrier for the next `lasting`.

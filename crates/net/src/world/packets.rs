@@ -74,8 +74,8 @@ impl World {
     }
 
     /// Sends a captured frame again, possibly with changed fields. It bypasses the carrier's delay
-    /// and faults, but not [`World::cut`], and its sender must be running. A receiver ignores bytes
-    /// that are not a frame.
+    /// and faults, but not cuts or partitions, and its sender must be running. A receiver ignores
+    /// bytes that are not a frame.
     pub fn inject(&mut self, packet: &Packet) {
         let (from, to) = (self.peer(&packet.from), self.peer(&packet.to));
         let carrier = self.topology.carrier(&packet.carrier);

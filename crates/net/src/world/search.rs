@@ -278,9 +278,6 @@ impl<'a> Run<'a> {
 
     fn check(&self, coverage: &mut Coverage) -> Result<(), String> {
         let seen = self.seen.borrow();
-        if let Some(panic) = self.world.sim.panics().first() {
-            return Err(format!("{panic:?}"));
-        }
         self.world.check()?;
         for said in self.due() {
             let Said { from, to, id, .. } = *said;

@@ -28,6 +28,8 @@ pub(super) enum Input {
     Endpoint(endpoint::Command),
     /// The connections to this peer have closed.
     Disconnected(Peer),
+    /// The application closes the peer.
+    Leave,
 }
 
 #[derive(Clone, Copy)]
@@ -162,6 +164,7 @@ impl Protocol for Station {
             Input::Endpoint(command) => {
                 self.call(cx, |endpoint, cx| endpoint.on_command(command, cx));
             }
+            Input::Leave => self.call(cx, Endpoint::leave),
             Input::Disconnected(peer) => self.on_unreachable(peer, cx),
         }
     }
@@ -228,6 +231,7 @@ impl Describe for Input {
     fn name(&self) -> &'static str {
         match self {
             Self::Endpoint(command) => command.name(),
+            Self::Leave => "leave",
             Self::Disconnected(_) => "disconnected",
         }
     }
@@ -235,6 +239,7 @@ impl Describe for Input {
     fn fields(&self, fields: &mut Fields) {
         match self {
             Self::Endpoint(command) => command.fields(fields),
+            Self::Leave => {}
             Self::Disconnected(peer) => fields.add("peer", *peer),
         }
     }

@@ -82,7 +82,7 @@ impl World {
         number
     }
 
-    fn peers(&self) -> impl Iterator<Item = Peer> + use<> {
+    pub(super) fn peers(&self) -> impl Iterator<Item = Peer> + use<> {
         (0..self.programs.len() as u32).map(Peer)
     }
 
@@ -114,7 +114,8 @@ impl World {
         for peer in &all {
             for (carrier, link) in (0..).zip(self.topology.carriers(*peer).iter()) {
                 let has_discovery = self.topology.link(*link).has_discovery;
-                let hears = |other: &Peer| self.topology.carriers(*other).contains(link);
+                let hears =
+                    |other: &Peer| other != peer && self.topology.carriers(*other).contains(link);
                 let at = all.iter().copied();
                 let at = at.filter(|other| has_discovery && hears(other)).collect();
                 self.command(*peer, Command::Announce { carrier, at });

@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use peerglass_net::testing::Packet;
-use peerglass_net::{About, Config, Item, Net, Public, Strangers, Tier, World};
-use peerglass_record::Off;
+use peerglass_net::{About, Item, Net, Public, Strangers, Tier, World};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
 fn world_with(carriers: &[&str]) -> World {
     let carriers = carriers.iter().map(|name| About::new(name, Tier::Direct));
-    World::with(1, carriers.collect(), Config::default(), Box::new(Off))
+    World::with_carriers(1, carriers.collect())
 }
 
 fn is_delivered(world: &mut World, from: &Net, to: Public, bytes: usize) -> bool {

@@ -1,0 +1,93 @@
+//! [`Outlet`]: collects the events of simulated peers, and summarizes them for replays.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
+
+use peerglass_core::{Peer, Show};
+use peerglass_mail::{Event, Id, Public, State, endpoint};
+use peerglass_sim::{Host, HostCx};
+
+use super::station::Station;
+
+/// The number of outgoing messages that a peer shows.
+const SHOWN: usize = 12;
+
+/// Each peer has a clone of the world's.
+#[derive(Clone, Default)]
+pub(super) struct Outlet {
+    events: Rc<RefCell<Vec<(Peer, endpoint::Event)>>>,
+    /// The first letter of each peer's name.
+    initials: Rc<RefCell<BTreeMap<Public, char>>>,
+    activity: Activity,
+}
+
+impl Outlet {
+    /// Removes and returns the events of all peers.
+    pub(super) fn take(&self) -> Vec<(Peer, endpoint::Event)> {
+        self.events.take()
+    }
+}
+
+impl Host<Station> for Outlet {
+    fn on_event(&mut self, event: endpoint::Event, world: &mut HostCx<'_, Station>) {
+        if let endpoint::Event::Mail(event, _) = &event {
+            self.activity.note(event);
+            if let Event::Card(card) = event {
+                let initial = card.name.chars().next().map(|first| (card.key, first));
+                self.initials.borrow_mut().extend(initial);
+            }
+        }
+        self.events.borrow_mut().push((world.me(), event));
+    }
+
+    fn show(&self, show: &mut Show<'_>) {
+        self.activity.show(&self.initials.borrow(), show);
+    }
+}
+
+/// A peer's messages, as a replay draws them.
+#[derive(Clone, Default)]
+struct Activity {
+    name: String,
+    /// The latest outgoing messages, and whether each is delivered.
+    outgoing: VecDeque<((Public, Id), bool)>,
+    sent: u64,
+    received: u64,
+}
+
+impl Activity {
+    fn note(&mut self, event: &Event) {
+        match *event {
+            Event::Card(ref card) => self.name.clone_from(&card.name),
+            Event::Queued { to, id, state, .. } if state == State::Queued => {
+                self.sent += 1;
+                self.outgoing.push_back(((to, id), false));
+                if self.outgoing.len() > SHOWN {
+                    self.outgoing.pop_front();
+                }
+            }
+            Event::Progress { to, id, state } => {
+                let mut outgoing = self.outgoing.iter_mut();
+                if let Some((_, is_delivered)) = outgoing.find(|(key, _)| *key == (to, id)) {
+                    *is_delivered = state == State::Delivered;
+                }
+            }
+            Event::Letter(_) => self.received += 1,
+            _ => {}
+        }
+    }
+
+    /// Shows a box for each outgoing message, with its receiver's initial. It is solid once the
+    /// message is delivered.
+    fn show(&self, initials: &BTreeMap<Public, char>, show: &mut Show<'_>) {
+        show.role("name", &self.name);
+        show.value("received", self.received);
+        if !self.outgoing.is_empty() {
+            let initial = |to| initials.get(to).unwrap_or(&'?').to_string();
+            let cells = self.outgoing.iter();
+            let cells = cells.map(|((to, _), is_delivered)| (initial(to), *is_delivered));
+            show.cells("sent to", self.sent + 1 - self.outgoing.len() as u64, cells);
+        }
+    }
+}
