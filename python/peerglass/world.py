@@ -1,7 +1,7 @@
 """Deterministic simulation testing for `peerglass.net` applications.
 
 The application code is the same as on real transports. asyncio runs on simulated time, so `sleep`
-and `timeout` take no real time, and the same seed gives the same run.
+and `timeout` take no real time, and the same seed gives the same run. docs/testing.md is the manual.
 
 >>> async def thanks(peer):
 ...     async for item in peer:
@@ -18,29 +18,27 @@ b'thanks for the fish'
 from __future__ import annotations
 
 import asyncio
-import selectors
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Self, TypeVar
 
 from peerglass import _native, net
 from peerglass._native import PeerglassError
+from peerglass._world_loop import WorldLoop
+from peerglass.replay import Replay
+from peerglass.units import seconds
 
 __all__ = ["Packet", "World"]
 
 T = TypeVar("T")
 Application = Callable[[net.Net], Coroutine[Any, Any, object]]
 
-# Bounds of one simulation step, in seconds. The minimum keeps a task that never waits from
-# stopping the clock, and the maximum keeps Ctrl-C responsive.
-_LEAST, _MOST = 1e-6, 60.0
-
 
 @dataclass(frozen=True)
 class Packet:
     """A frame on a simulated transport, as it would be on the wire.
 
-    `kind` is `HERE` (an announcement), `PART` (encrypted data) or `GOT` (a fragment acknowledgement).
+    `kind` is `HERE` (an announcement), `PART` (encrypted data) or `GOT` (fragments received).
     """
 
     time: float
@@ -51,48 +49,40 @@ class Packet:
     data: bytes
 
 
-class _Selector(selectors.SelectSelector):
-    """A selector that advances the simulation instead of blocking."""
-
-    def __init__(self, world: _native.NetWorld) -> None:
-        super().__init__()
-        self._world = world
-
-    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        self._world.advance(_MOST if timeout is None else min(max(timeout, _LEAST), _MOST))
-        return super().select(0)
-
-
-class _Loop(asyncio.SelectorEventLoop):
-    def __init__(self, world: _native.NetWorld) -> None:
-        super().__init__(_Selector(world))
-        self._world = world
-
-    def time(self) -> float:
-        return self._world.now()
-
-
 class World:
-    """A simulated network, used in a `with` block. Times are in seconds.
+    """A simulated network, used in a `with` block or closed by `close`. Times are in seconds.
 
-    `carriers` maps the name of each transport to its round-trip time.
+    `carriers` maps the name of each transport to its round-trip time. `record=False` saves the time
+    and memory that `replay` needs. A notebook displays a world as its replay.
     """
 
-    def __init__(self, seed: int = 0, carriers: Mapping[str, float] | None = None) -> None:
+    def __init__(
+        self, seed: int = 0, carriers: Mapping[str, float] | None = None, *, record: bool = True
+    ) -> None:
+        self._record = record
         self._seed = seed
         self._carriers = dict(carriers or {"lan": 0.002})
-        self._world = _native.NetWorld(seed, list(self._carriers.items()))
-        self._runner = asyncio.Runner(loop_factory=lambda: _Loop(self._world))
+        self._world = _native.NetWorld(seed, list(self._carriers.items()), record)
+        self._runner = WorldLoop(self._world)
         self._applications: dict[str, Application | None] = {}
         self._own: dict[str, list[str]] = {}
         self._running: dict[str, asyncio.Task[None]] = {}
-        self._raised: asyncio.Future[Exception] = self._runner.get_loop().create_future()
+        self._raised: asyncio.Future[Exception] = self._runner.loop.create_future()
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Cancels all applications. `replay` and `check` remain available."""
         self._runner.close()
+
+    @property
+    def seed(self) -> int:
+        """The seed, which determines the run."""
+        return self._seed
 
     @property
     def now(self) -> float:
@@ -127,9 +117,7 @@ class World:
         """Starts a peer as `open` does, and an application on it. `run` raises its exceptions."""
         peer = self.open(name, carriers=carriers, strangers=strangers)
         self._applications[name] = application
-        self._running[name] = self._runner.get_loop().create_task(
-            self._host(name, application, peer)
-        )
+        self._running[name] = self._runner.loop.create_task(self._host(name, application, peer))
         return peer
 
     def introduce(self, one: str, other: str) -> str:
@@ -141,7 +129,7 @@ class World:
         return self._world.address(name, self._own_carrier(name, carrier))
 
     def listen(self, name: str, address: str, carrier: str | None = None) -> None:
-        """Gives a peer an address, such as `ws://127.0.0.1:8008`, by default on its first transport.
+        """Gives a peer an address such as `ws://127.0.0.1:8008`, by default on its first transport.
 
         Another peer that had the address loses it.
         """
@@ -176,7 +164,7 @@ class World:
         return packets
 
     def drop_if(self, condition: Callable[[Packet], object]) -> None:
-        """From now on, drops each frame for which `condition` is true. It must not call the world."""
+        """From now on, drops each frame for which `condition` is true. It cannot use the world."""
 
         def is_dropped(*fields: Any) -> bool:
             try:
@@ -218,7 +206,21 @@ class World:
         self._world.partition([self._peer(name) for name in _names(side)], lasting)
 
     def run(self, test: Awaitable[T], *, timeout: float | None = 86_400) -> T:
-        """Advances the simulation until `test` completes, and returns its result."""
+        """Advances the simulation until `test` completes, and returns its result.
+
+        It also works inside a running event loop, which waits meanwhile, and is not awaited there.
+        """
+        try:
+            self._runner.check_idle()
+            if asyncio.isfuture(test) and test.get_loop() is not self._runner.loop:
+                raise PeerglassError(
+                    "the task belongs to another event loop: call `asyncio.gather` or "
+                    "`create_task` inside an `async def`, and pass that to `world.run`"
+                )
+        except PeerglassError:
+            if asyncio.iscoroutine(test):
+                test.close()
+            raise
         return self._runner.run(self._watch(test, timeout))
 
     def run_for(self, lasting: float) -> None:
@@ -228,6 +230,28 @@ class World:
     def check(self) -> None:
         """Raises unless every message reported as delivered is on its receiver's disk."""
         self._world.check()
+
+    def replay(
+        self,
+        start: str | float | None = None,
+        end: str | float | None = None,
+        *,
+        filter: str | None = None,
+    ) -> Replay:
+        """Returns the replay of the run so far. The arguments are those of `Run.replay`.
+
+        Only the first 200,000 records are kept; the title says if that has cut the run short.
+        """
+        if not self._record:
+            raise PeerglassError("the world has no replay: create it without `record=False`")
+        first, last = (None if time is None else seconds(time) for time in (start, end))
+        return Replay(self._world.replay(first, last, filter))
+
+    def __repr__(self) -> str:
+        return f"<World: seed {self._seed}, {len(self._applications)} peers, at {self.now:g} s>"
+
+    def _repr_html_(self) -> str | None:
+        return self.replay()._repr_html_() if self._record and self._applications else None
 
     def _peer(self, name: str) -> str:
         return _known("peer", name, self._applications)
@@ -251,8 +275,11 @@ class World:
     async def _watch(self, test: Awaitable[T], timeout: float | None) -> T:
         task = asyncio.ensure_future(test)
         both: list[asyncio.Future[Any]] = [task, self._raised]
-        await asyncio.wait(both, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
-        is_late = task.cancel()
+        try:
+            await asyncio.wait(both, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            # Also after Ctrl-C, so that the next run does not continue this test.
+            is_late = task.cancel()
         if self._raised.done():
             raise self._raised.result()
         if is_late:

@@ -3,7 +3,8 @@
 //! A call returns at once and passes its result to a callback, on another thread.
 //! `peerglass.net` and `peerglass.files` turn that into an awaitable.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures::future::{AbortHandle, BoxFuture, FutureExt, abortable};
@@ -35,7 +36,27 @@ pub(crate) enum Executor {
     /// On the Tokio runtime.
     Runtime,
     /// In a simulated world, when it advances.
-    World(UnboundedSender<BoxFuture<'static, ()>>),
+    World(Arc<WorldCalls>),
+}
+
+/// The queue of calls for a simulated world.
+pub(crate) struct WorldCalls {
+    pub(crate) queue: UnboundedSender<BoxFuture<'static, ()>>,
+    /// Whether the world's event loop is running. On any other loop, a call would wait forever.
+    pub(crate) is_running: AtomicBool,
+}
+
+impl WorldCalls {
+    fn push(&self, call: BoxFuture<'static, ()>) -> PyResult<()> {
+        let ended = || PeerglassError::new_err("the world of this peer has ended");
+        if !self.queue.is_closed() && !self.is_running.load(Ordering::Relaxed) {
+            return Err(PeerglassError::new_err(
+                "this peer is simulated, and its world is not running: pass the call to \
+                 `world.run(...)` instead of awaiting it",
+            ));
+        }
+        self.queue.send(call).map_err(|_| ended())
+    }
 }
 
 impl Executor {
@@ -58,9 +79,7 @@ impl Executor {
         });
         match self {
             Self::Runtime => drop(runtime()?.spawn(call)),
-            Self::World(calls) => calls
-                .send(call.map(drop).boxed())
-                .map_err(|_| PeerglassError::new_err("the world of this peer has ended"))?,
+            Self::World(calls) => calls.push(call.map(drop).boxed())?,
         }
         Ok(Call(handle))
     }

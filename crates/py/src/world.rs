@@ -1,5 +1,8 @@
 //! The simulated world of `peerglass.net`: `python/peerglass/world.py` runs asyncio on its clock.
 
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -8,15 +11,16 @@ use peerglass_trace::Off;
 use pyo3::prelude::*;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-use crate::call::Executor;
-use crate::error::PeerglassError;
+use crate::call::{Executor, WorldCalls};
+use crate::error::{PeerglassError, raise};
 use crate::net::{NetPeer, seconds};
+use crate::replay::{Replay, selection};
 
 /// A world, and the calls that wait for it. The package sees to it that names exist.
 #[pyclass(unsendable, module = "peerglass._native")]
 pub(crate) struct NetWorld {
     world: World,
-    executor: Executor,
+    executor: Arc<WorldCalls>,
     called: UnboundedReceiver<BoxFuture<'static, ()>>,
     calls: FuturesUnordered<BoxFuture<'static, ()>>,
 }
@@ -25,7 +29,7 @@ pub(crate) struct NetWorld {
 impl NetWorld {
     /// Each carrier has a name, and the seconds that an answer takes by it.
     #[new]
-    fn new(seed: u64, carriers: Vec<(String, f64)>) -> PyResult<Self> {
+    fn new(seed: u64, carriers: Vec<(String, f64)>, record: bool) -> PyResult<Self> {
         let about = |(name, answer): (String, f64)| {
             let typical = seconds(answer, "set the transport's round-trip time")?;
             Ok(About {
@@ -34,10 +38,16 @@ impl NetWorld {
             })
         };
         let carriers = carriers.into_iter().map(about).collect::<PyResult<_>>()?;
-        let (calls, called) = unbounded_channel();
+        let world = if record {
+            World::with_carriers(seed, carriers)
+        } else {
+            World::with(seed, carriers, Config::default(), Box::new(Off))
+        };
+        let (queue, called) = unbounded_channel();
+        let is_running = false.into();
         Ok(Self {
-            world: World::with(seed, carriers, Config::default(), Box::new(Off)),
-            executor: Executor::World(calls),
+            world,
+            executor: Arc::new(WorldCalls { queue, is_running }),
             called,
             calls: FuturesUnordered::new(),
         })
@@ -52,7 +62,7 @@ impl NetWorld {
             Some(carriers) => self.world.open_on(name, &borrowed(carriers)),
             None => self.world.open(name),
         };
-        NetPeer(net, self.executor.clone())
+        NetPeer(net, Executor::World(Arc::clone(&self.executor)))
     }
 
     fn set_strangers(&mut self, name: &str, policy: &str) -> PyResult<()> {
@@ -144,6 +154,24 @@ impl NetWorld {
             self.world.run_within(most, self.calls.next());
         }
         Ok(())
+    }
+
+    fn set_running(&self, is_running: bool) {
+        self.executor
+            .is_running
+            .store(is_running, Ordering::Relaxed);
+    }
+
+    fn replay(
+        &self,
+        start: Option<f64>,
+        end: Option<f64>,
+        filter: Option<&str>,
+    ) -> PyResult<Replay> {
+        let replay = self.world.replay_part(selection(start, end, filter, None)?);
+        replay
+            .map(Replay)
+            .map_err(|why| raise("build the replay", &why))
     }
 
     fn check(&self) -> PyResult<()> {
