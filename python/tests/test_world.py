@@ -138,7 +138,7 @@ def test_a_closed_peer_says_goodbye() -> None:
         world.introduce("alice", "bob")
         world.run_for(10)
         assert world.run(alice.broadcast("news", "one")) == 1
-        world.run(bob.close())
+        world.run(bob.__aexit__(None, None, None))
         world.run_for(1)
         assert world.run(alice.broadcast("news", "two")) == 0
 
