@@ -1,7 +1,7 @@
 //! Control items: what the layers of an [`Endpoint`](crate::endpoint::Endpoint) send each other.
 //!
-//! They are encrypted and authenticated like messages, but neither stored nor acknowledged. They may
-//! be lost, duplicated, reordered and replayed.
+//! They are encrypted and authenticated like messages, but neither stored nor acknowledged. They
+//! may be lost, duplicated, reordered and replayed.
 
 use bytes::Bytes;
 use peerglass_core::Cx;

@@ -230,40 +230,7 @@ impl Mail {
     fn take_item(&mut self, origin: Origin, item: Item, cx: &mut Cx<'_, Self>) -> Taken {
         let who = origin.who;
         match item {
-            Item::Letter {
-                id,
-                kind,
-                left,
-                after,
-                to,
-                topic,
-                body,
-                headers,
-            } => {
-                let outcome = match kind {
-                    Kind::Own if self.inbox.has(who, id) => Ok(true),
-                    Kind::Own if body.len() > cx.config().longest => Err(Refusal::TooLong),
-                    Kind::Own if self.inbox.bytes() + body.len() > cx.config().room => Ok(false),
-                    Kind::Own => {
-                        self.keep((who, id, after), left, (topic, body, headers), cx);
-                        Ok(true)
-                    }
-                    Kind::Hold => self
-                        .hold(who, (id, to), left, (body, headers.priority), cx)
-                        .map(|()| true),
-                    Kind::Forward => self.open_held(who, id, left, &body, cx),
-                };
-                if outcome == Ok(false)
-                    && let (Kind::Forward, Some(path)) = (kind, origin.path)
-                {
-                    self.post(who, vec![Item::Later { id }], path, cx);
-                }
-                match outcome {
-                    Ok(true) => Taken::Ack(id, None),
-                    Ok(false) => Taken::NotYet,
-                    Err(why) => Taken::Ack(id, Some(why)),
-                }
-            }
+            Item::Letter { .. } => self.take_letter(origin, item, cx),
             Item::Later { id } => {
                 self.defer(who, id);
                 Taken::Nothing
@@ -333,6 +300,47 @@ impl Mail {
                 }
                 Taken::Nothing
             }
+        }
+    }
+
+    /// Takes an [`Item::Letter`].
+    fn take_letter(&mut self, origin: Origin, item: Item, cx: &mut Cx<'_, Self>) -> Taken {
+        let Item::Letter {
+            id,
+            kind,
+            left,
+            after,
+            to,
+            topic,
+            body,
+            headers,
+        } = item
+        else {
+            return Taken::Nothing;
+        };
+        let who = origin.who;
+        let outcome = match kind {
+            Kind::Own if self.inbox.has(who, id) => Ok(true),
+            Kind::Own if body.len() > cx.config().longest => Err(Refusal::TooLong),
+            Kind::Own if self.inbox.bytes() + body.len() > cx.config().room => Ok(false),
+            Kind::Own => {
+                self.keep((who, id, after), left, (topic, body, headers), cx);
+                Ok(true)
+            }
+            Kind::Hold => self
+                .hold(who, (id, to), left, (body, headers.priority), cx)
+                .map(|()| true),
+            Kind::Forward => self.open_held(who, id, left, &body, cx),
+        };
+        if outcome == Ok(false)
+            && let (Kind::Forward, Some(path)) = (kind, origin.path)
+        {
+            self.post(who, vec![Item::Later { id }], path, cx);
+        }
+        match outcome {
+            Ok(true) => Taken::Ack(id, None),
+            Ok(false) => Taken::NotYet,
+            Err(why) => Taken::Ack(id, Some(why)),
         }
     }
 
@@ -424,8 +432,8 @@ impl Mail {
         self.post_as(who, items, path, None, cx);
     }
 
-    /// Sends a parcel once. With a priority it takes its turn with messages, and false is returned if
-    /// the queue of a slow carrier has no room.
+    /// Sends a parcel once. With a priority it takes its turn with messages. Returns false if the
+    /// queue of a slow carrier has no room.
     pub(crate) fn post_as(
         &mut self,
         who: Public,

@@ -1,5 +1,5 @@
-//! The timers of flights: further rounds, hedging on a second path, retransmission, and giving up on
-//! a silent contact. Each contact has one alarm, set for the earliest of them.
+//! The timers of flights: further rounds, hedging on a second path, retransmission, and giving up
+//! on a silent contact. Each contact has one alarm, set for the earliest of them.
 
 use core::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Priorities on a simulated link of 2,000 bytes a second. The world models it as a serial line with
-//! a queue of its own, so frames that are released too early delay the others.
+//! Priorities on a simulated link of 2,000 bytes a second. The world models it as a serial line
+//! with a queue of its own, so frames that are released too early delay the others.
 
 use std::time::Duration;
 
