@@ -19,7 +19,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `uplinks` | the client's side: keepalives, and the routes that it has learned |
-//! | `clients`, `adverts` | the gateway's side: its clients, and what it tells them |
+//! | `clients`, `adverts`, `feed` | the gateway's side: its clients, and what it tells them |
 //! | `frames` | sending, forwarding and receiving frames |
 //! | `routed` | routes as paths of the delivery layer |
 //! | `policy` | allow lists between two networks |
@@ -27,6 +27,7 @@
 
 mod adverts;
 mod clients;
+mod feed;
 mod frames;
 mod policy;
 mod routed;

@@ -1,16 +1,15 @@
-//! The gateway's side: its clients, and the pages of changes that it sends them.
+//! The gateway's side: its clients, and when it sends them changes.
 
 use core::time::Duration;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use peerglass_core::{Cx, Time};
 
 use super::Timer;
-use super::adverts::{Candidates, Table, limit, link, steady};
+use super::adverts::{Candidates, limit, link, steady};
+use super::feed::Feed;
 use super::policy::{Federation, FederationError};
-use super::uplinks::EXCHANGE;
-use super::wire::{Advert, Change, Hello, Packet, Update};
+use super::wire::{Advert, Hello, Packet, Update};
 use crate::endpoint::{self, Endpoint};
 use crate::keys::Public;
 use crate::paths::Path;
@@ -21,15 +20,6 @@ const MAX_CLIENTS: usize = 1_024;
 const COLLECT: Duration = Duration::from_millis(10);
 /// The interval between sweeps.
 const SWEEP: Duration = Duration::from_secs(2);
-/// A page takes no further change once it has this many bytes, on a limited link and on others.
-const SMALL_PAGE: usize = 700;
-const LARGE_PAGE: usize = 4 << 10;
-/// On a limited link, pages take this many bytes at once, and then this percentage of its rate.
-const BURST: u64 = 8 << 10;
-const PERCENT: u64 = 2;
-
-/// A service record: its provider, name, counter and bytes.
-type Record = (Public, String, u64, Bytes);
 
 /// The state of a peer that is a gateway.
 #[derive(Clone, Debug, Default)]
@@ -57,111 +47,10 @@ pub(super) struct Client {
     pub(super) path: Path,
     carrier: String,
     pub(super) link: Advert,
-    session: u64,
+    /// The stamp of its last hello.
     stamp: u64,
     expires: Time,
-    /// The number of the last page, and its changes until the client has applied them.
-    page: u64,
-    pending: Option<Vec<Change>>,
-    /// The client's table after that page.
-    routes: Table,
-    /// The counters of the records that it has got, each with the number of its page.
-    records: BTreeMap<(Public, String), (u64, u64)>,
-    /// Whether its table may differ from what it should be.
-    is_stale: bool,
-    /// When the pages so far are paid for, on a limited link.
-    paid: Time,
-}
-
-impl Client {
-    fn is_ready(&self, now: Time) -> bool {
-        self.is_stale && self.pending.is_none() && self.paid <= now + self.price(BURST)
-    }
-
-    /// Returns the time in which the link earns this many bytes for pages.
-    fn price(&self, bytes: u64) -> Duration {
-        let millis = limit(&self.link).map_or(0, |rate| bytes * 100_000 / PERCENT / rate);
-        Duration::from_millis(millis)
-    }
-
-    /// Starts the next page, unless the client is up to date. Returns whether it has.
-    fn next_page(&mut self, table: &Table, records: &[Record], now: Time) -> bool {
-        let room = limit(&self.link).map_or(LARGE_PAGE, |_| SMALL_PAGE);
-        let (mut page, mut bytes) = (Vec::new(), 0);
-        self.is_stale = false;
-        for (change, record) in self.changes(table, records) {
-            if bytes >= room {
-                self.is_stale = true;
-                break;
-            }
-            match (&change, record) {
-                (Change::Add(hops, it), _) => drop(self.routes.insert(hops.clone(), it.clone())),
-                (Change::Remove(hops), _) => drop(self.routes.remove(hops)),
-                (_, Some((provider, name, counter, _))) => {
-                    let told = (*counter, self.page + 1);
-                    self.records.insert((*provider, name.clone()), told);
-                }
-                (_, None) => {}
-            }
-            bytes += change.encode().len();
-            page.push(change);
-        }
-        // The first page is sent even if it is empty, as it confirms the session.
-        if page.is_empty() && self.page > 0 {
-            return false;
-        }
-        self.paid = self.paid.max(now) + self.price(bytes as u64 + EXCHANGE * 3 / 2);
-        (self.page, self.pending) = (self.page + 1, Some(page));
-        true
-    }
-
-    /// Returns all outstanding changes. Removals come first, so that the table stays within its
-    /// bound, and records last, after the routes to their providers.
-    fn changes<'a>(
-        &mut self,
-        table: &Table,
-        records: &'a [Record],
-    ) -> Vec<(Change, Option<&'a Record>)> {
-        let removed = self.routes.keys().filter(|hops| !table.contains_key(*hops));
-        let removed = removed.map(|hops| Change::Remove(hops.clone()));
-        let added = table.iter();
-        let added = added.filter(|(hops, advert)| self.routes.get(*hops) != Some(advert));
-        let added = added.map(|(hops, advert)| Change::Add(hops.clone(), advert.clone()));
-        let mut changes: Vec<_> = removed.chain(added).map(|change| (change, None)).collect();
-
-        let mut filters = BTreeMap::<Public, Vec<_>>::new();
-        for (hops, advert) in table {
-            let to = hops[hops.len() - 1];
-            filters.entry(to).or_default().push(&advert.filter);
-        }
-        let (mut current, mut due) = (BTreeSet::new(), Vec::new());
-        for record @ (provider, name, counter, _) in records {
-            let mut filters = filters.get(provider).into_iter().flatten();
-            if filters.any(|it| it.as_ref().is_none_or(|it| it.allows_service(name))) {
-                let key = (*provider, name.clone());
-                match self.records.get(&key) {
-                    Some((told, _)) if told == counter => {}
-                    told => due.push((told.map(|(_, page)| *page), record)),
-                }
-                current.insert(key);
-            }
-        }
-        self.records.retain(|key, _| current.contains(key));
-        // The record that has waited longest goes first, so that a slow link starves none.
-        due.sort_by_cached_key(|(page, _)| *page);
-        let due = due.into_iter();
-        changes.extend(due.map(|(_, it)| (Change::Service(it.3.clone()), Some(it))));
-        changes
-    }
-
-    fn update(&self, echo: u64) -> Packet {
-        Packet::Update(Update {
-            session: self.session,
-            echo,
-            page: self.page,
-            changes: self.pending.clone().unwrap_or_default(),
-        })
-    }
+    feed: Feed,
 }
 
 impl Endpoint {
@@ -186,7 +75,8 @@ impl Endpoint {
 
     pub(super) fn stop_gateway(&mut self, cx: &mut Cx<'_, Self>) {
         let clients = self.gateways.gateway.take().unwrap_or_default().clients;
-        for (key, Client { path, session, .. }) in clients {
+        for (key, Client { path, feed, .. }) in clients {
+            let session = feed.session;
             self.send_packet(key, path, &Packet::Bye { session }, cx);
         }
     }
@@ -206,7 +96,7 @@ impl Endpoint {
         if known.map_or(is_full, |client| hello.stamp <= client.stamp) {
             return;
         }
-        let is_new = known.is_none_or(|client| client.session != hello.session);
+        let is_new = known.is_none_or(|client| !client.feed.continues(hello));
         if is_new && hello.page > 0 {
             let unknown = Update {
                 session: hello.session,
@@ -221,25 +111,20 @@ impl Endpoint {
         let carrier = cx.config().carrier(path.carrier).map(|it| it.name.clone());
         let carrier = carrier.unwrap_or_default();
         let is_changed = known.is_none_or(|it| it.link != link || it.carrier != carrier);
-        let mut client = Client {
+        let mut feed = match gateway.clients.remove(&from) {
+            Some(client) if !is_new => client.feed,
+            _ => Feed::new(hello.session, cx.rng()),
+        };
+        feed.acknowledge(hello.page);
+        feed.rate = limit(&link);
+        let client = Client {
             path,
             carrier,
             link,
-            session: hello.session,
             stamp: hello.stamp,
             expires: cx.now() + hello.life,
-            page: 0,
-            pending: None,
-            routes: Table::new(),
-            records: BTreeMap::new(),
-            is_stale: true,
-            paid: Time::ZERO,
+            feed,
         };
-        if let Some(old) = gateway.clients.remove(&from).filter(|_| !is_new) {
-            client.pending = old.pending.filter(|_| hello.page != old.page);
-            (client.page, client.routes, client.records) = (old.page, old.routes, old.records);
-            (client.is_stale, client.paid) = (old.is_stale, old.paid);
-        }
         gateway.clients.insert(from, client);
         if is_changed {
             self.table_changed(cx);
@@ -250,7 +135,7 @@ impl Endpoint {
     }
 
     pub(super) fn on_client_bye(&mut self, from: Public, session: u64, cx: &mut Cx<'_, Self>) {
-        self.retain_clients(|_, key, it| key != from || it.session != session, cx);
+        self.retain_clients(|_, key, it| key != from || it.feed.session != session, cx);
     }
 
     pub(super) fn remove_former_contacts(&mut self, cx: &mut Cx<'_, Self>) {
@@ -298,7 +183,7 @@ impl Endpoint {
             return;
         };
         for client in gateway.clients.values_mut() {
-            client.is_stale = true;
+            client.feed.is_stale = true;
         }
         if !core::mem::replace(&mut self.gateways.is_advertise_due, true) {
             cx.wake_in(COLLECT, endpoint::Timer::Gateways(Timer::Advertise));
@@ -319,7 +204,12 @@ impl Endpoint {
         let Some(gateway) = &self.gateways.gateway else {
             return Vec::new();
         };
-        let is_ready = |key: &Public| gateway.clients.get(key).is_some_and(|it| it.is_ready(now));
+        let is_ready = |key: &Public| {
+            gateway
+                .clients
+                .get(key)
+                .is_some_and(|it| it.feed.is_ready(now))
+        };
         let mut ready: Vec<Public> = clients.iter().copied().filter(is_ready).collect();
         if ready.is_empty() {
             return ready;
@@ -331,7 +221,7 @@ impl Endpoint {
             ready.retain(|key| {
                 let table = candidates.table(gateway, *key, uplinks.contains_key(key));
                 let client = gateway.clients.get_mut(key);
-                client.is_some_and(|client| client.next_page(&table, &records, now))
+                client.is_some_and(|client| client.feed.next_page(&table, &records, now))
             });
         }
         ready
@@ -340,7 +230,7 @@ impl Endpoint {
     fn send_update(&mut self, to: Public, echo: u64, cx: &mut Cx<'_, Self>) {
         let gateway = self.gateways.gateway.as_ref();
         if let Some(client) = gateway.and_then(|gateway| gateway.clients.get(&to)) {
-            let (path, update) = (client.path, client.update(echo));
+            let (path, update) = (client.path, client.feed.update(echo));
             self.send_packet(to, path, &update, cx);
         }
     }

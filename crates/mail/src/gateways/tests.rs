@@ -6,9 +6,10 @@ use std::collections::VecDeque;
 use peerglass_core::{Acquaintances, Cx, Effect, Key, Peer, Protocol, Rng, Time};
 
 use super::adverts::MAX_ROUTES;
+use super::clients::Gateway;
 use super::policy::Label;
 use super::uplinks::Uplink;
-use super::wire::{Advert, Change, Envelope, Packet, Update};
+use super::wire::{Advert, Change, Envelope, Hello, Packet, Update};
 use super::{Allow, Federation, Request, Timer};
 use crate::endpoint::{self, Endpoint, Headers};
 use crate::frame::Frame;
@@ -234,6 +235,23 @@ fn a_gateway_cannot_forge_an_acknowledgement_even_if_it_knows_the_id() {
         });
         assert_eq!(state, Some(expected));
     }
+}
+
+#[test]
+fn a_page_from_before_a_restart_does_not_leave_a_client_with_a_wrong_table() {
+    let mut star = Star::new(|_| None);
+    let gateway = star.key(GATEWAY);
+    star.peers[GATEWAY].gateways.gateway = Some(Gateway::default());
+    // A delayed copy of the session's first hello reaches the new gateway.
+    let hello = Hello {
+        session: star.peers[ALICE].gateways.uplinks[&gateway].session,
+        life: Duration::from_secs(60),
+        ..Hello::default()
+    };
+    star.send(ALICE, GATEWAY, &Packet::Hello(hello));
+    star.call(ALICE, |peer, cx| peer.heard_for_gateways(gateway, true, cx));
+    assert!(star.peers[ALICE].gateways.uplinks[&gateway].is_up());
+    assert_eq!(star.peers[ALICE].gateways.routes(), []);
 }
 
 #[test]

@@ -35,7 +35,7 @@ const MAX_PATHS: usize = 6;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Uplink {
     pub(super) session: u64,
-    /// The number of pages that were applied.
+    /// The number of the last page that was applied, or zero.
     pub(super) page: u64,
     /// The stamp of the last hello, and of the last one before the latest answer.
     stamp: u64,
@@ -218,10 +218,14 @@ impl Endpoint {
         let Some(uplink) = self.gateways.uplinks.get_mut(&gateway) else {
             return;
         };
-        let is_next = uplink.is_up() && update.page == uplink.page + 1;
+        let follows = match uplink.page {
+            0 => update.page > 0,
+            last => update.page == last.wrapping_add(1),
+        };
+        let is_next = uplink.is_up() && follows;
         let mut records = Vec::new();
         if is_next {
-            uplink.page += 1;
+            uplink.page = update.page;
             let ends = [self.mail.card.key, gateway];
             for change in update.changes {
                 match change {

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   client                                     gateway
-//!   Hello   session, pages applied so far ──▶           every 10 s, and after each page
+//!   Hello   session, last page applied ──▶              every 10 s, and after each page
 //!           ◀── Update   the next page of changes       in reply, and when something changes
 //!   Envelope   one frame and its route ◀──▶
 //!   Bye ◀──▶
@@ -46,7 +46,7 @@ pub(super) struct Hello {
     pub(super) session: u64,
     /// The client's clock in nanoseconds. It grows with each hello, which exposes replays.
     pub(super) stamp: u64,
-    /// The number of pages that the client has applied.
+    /// The number of the last page that the client has applied, or zero.
     pub(super) page: u64,
     /// The round-trip time of the link, as the client has measured it.
     pub(super) rtt: Duration,

@@ -1,0 +1,158 @@
+//! [`Feed`]: keeps one client's table in step with the gateway's, by pages of changes.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use peerglass_core::{Rng, Time};
+
+use super::adverts::Table;
+use super::uplinks::EXCHANGE;
+use super::wire::{Change, Hello, Packet, Update};
+use crate::keys::Public;
+
+/// A page takes no further change once it has this many bytes, on a limited link and on others.
+const SMALL_PAGE: usize = 700;
+const LARGE_PAGE: usize = 4 << 10;
+/// On a limited link, pages take this many bytes at once, and then this percentage of its rate.
+const BURST: u64 = 8 << 10;
+const PERCENT: u64 = 2;
+
+/// A service record: its provider, name, counter and bytes.
+pub(super) type Record = (Public, String, u64, Bytes);
+
+/// What a client has been told in one session.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Feed {
+    pub(super) session: u64,
+    /// The rate of the link in bytes a second, if it is limited.
+    pub(super) rate: Option<u64>,
+    /// Whether the client's table may differ from what it should be.
+    pub(super) is_stale: bool,
+    /// The number of the last page that the client has applied, or zero.
+    acknowledged: u64,
+    /// The number of the last page, and its changes until the client has applied them.
+    page: u64,
+    pending: Option<Vec<Change>>,
+    /// The client's table after that page.
+    routes: Table,
+    /// The counters of the records that it has got, each with the number of its page.
+    records: BTreeMap<(Public, String), (u64, u64)>,
+    /// When the pages so far are paid for, on a limited link.
+    paid: Time,
+}
+
+impl Feed {
+    /// Starts at a random page number, so that a page from before the gateway's restart cannot be
+    /// taken for one of this feed.
+    pub(super) fn new(session: u64, rng: &mut Rng) -> Self {
+        Self {
+            session,
+            is_stale: true,
+            page: rng.below(1 << 32),
+            ..Self::default()
+        }
+    }
+
+    /// Returns whether the client's table is one that this feed has produced.
+    pub(super) fn continues(&self, hello: &Hello) -> bool {
+        hello.session == self.session && [self.acknowledged, self.page].contains(&hello.page)
+    }
+
+    pub(super) fn acknowledge(&mut self, page: u64) {
+        if page == self.page {
+            (self.acknowledged, self.pending) = (page, None);
+        }
+    }
+
+    /// Returns whether a page may be due.
+    pub(super) fn is_ready(&self, now: Time) -> bool {
+        self.is_stale && self.pending.is_none() && self.paid <= now + self.price(BURST)
+    }
+
+    /// Returns the time in which the link earns this many bytes for pages.
+    fn price(&self, bytes: u64) -> Duration {
+        let millis = self.rate.map_or(0, |rate| bytes * 100_000 / PERCENT / rate);
+        Duration::from_millis(millis)
+    }
+
+    /// Starts the next page, unless the client is up to date. Returns whether it has.
+    pub(super) fn next_page(&mut self, table: &Table, records: &[Record], now: Time) -> bool {
+        let room = self.rate.map_or(LARGE_PAGE, |_| SMALL_PAGE);
+        let (mut page, mut bytes) = (Vec::new(), 0);
+        self.is_stale = false;
+        for (change, record) in self.changes(table, records) {
+            if bytes >= room {
+                self.is_stale = true;
+                break;
+            }
+            match (&change, record) {
+                (Change::Add(hops, it), _) => drop(self.routes.insert(hops.clone(), it.clone())),
+                (Change::Remove(hops), _) => drop(self.routes.remove(hops)),
+                (_, Some((provider, name, counter, _))) => {
+                    let told = (*counter, self.page + 1);
+                    self.records.insert((*provider, name.clone()), told);
+                }
+                (_, None) => {}
+            }
+            bytes += change.encode().len();
+            page.push(change);
+        }
+        // The first page is sent even if it is empty, as it confirms the session.
+        if page.is_empty() && self.acknowledged > 0 {
+            return false;
+        }
+        self.paid = self.paid.max(now) + self.price(bytes as u64 + EXCHANGE * 3 / 2);
+        (self.page, self.pending) = (self.page + 1, Some(page));
+        true
+    }
+
+    /// Returns all outstanding changes. Removals come first, so that the table stays within its
+    /// bound, and records last, after the routes to their providers.
+    fn changes<'a>(
+        &mut self,
+        table: &Table,
+        records: &'a [Record],
+    ) -> Vec<(Change, Option<&'a Record>)> {
+        let removed = self.routes.keys().filter(|hops| !table.contains_key(*hops));
+        let removed = removed.map(|hops| Change::Remove(hops.clone()));
+        let added = table.iter();
+        let added = added.filter(|(hops, advert)| self.routes.get(*hops) != Some(advert));
+        let added = added.map(|(hops, advert)| Change::Add(hops.clone(), advert.clone()));
+        let mut changes: Vec<_> = removed.chain(added).map(|change| (change, None)).collect();
+
+        let mut filters = BTreeMap::<Public, Vec<_>>::new();
+        for (hops, advert) in table {
+            let to = hops[hops.len() - 1];
+            filters.entry(to).or_default().push(&advert.filter);
+        }
+        let (mut current, mut due) = (BTreeSet::new(), Vec::new());
+        for record @ (provider, name, counter, _) in records {
+            let mut filters = filters.get(provider).into_iter().flatten();
+            if filters.any(|it| it.as_ref().is_none_or(|it| it.allows_service(name))) {
+                let key = (*provider, name.clone());
+                match self.records.get(&key) {
+                    Some((told, _)) if told == counter => {}
+                    told => due.push((told.map(|(_, page)| *page), record)),
+                }
+                current.insert(key);
+            }
+        }
+        self.records.retain(|key, _| current.contains(key));
+        // The record that has waited longest goes first, so that a slow link starves none.
+        due.sort_by_cached_key(|(page, _)| *page);
+        let due = due.into_iter();
+        changes.extend(due.map(|(_, it)| (Change::Service(it.3.clone()), Some(it))));
+        changes
+    }
+
+    /// Returns the answer to the hello with the stamp `echo`.
+    pub(super) fn update(&self, echo: u64) -> Packet {
+        Packet::Update(Update {
+            session: self.session,
+            echo,
+            page: self.page,
+            changes: self.pending.clone().unwrap_or_default(),
+        })
+    }
+}
