@@ -13,6 +13,7 @@ use peerglass_core::{Cx, Peer, Time};
 
 use super::policy::Label;
 use super::wire::Advert;
+use crate::credits::FORWARDED;
 use crate::flight::{Flight, What};
 use crate::keys::Public;
 use crate::mail::Mail;
@@ -192,6 +193,12 @@ impl Mail {
 
     /// Draws the consequences for routes from an acknowledgement that came by `path`.
     pub(crate) fn judge_routes(&mut self, who: Public, flight: &Flight, path: Path, now: Time) {
+        // Only the destination can acknowledge, so this proves that the gateway has forwarded.
+        if let Some(route) = self.routed.get(path)
+            && flight.paths.contains(&path)
+        {
+            self.reward(route.hops[0], FORWARDED, flight.len() as u64, now);
+        }
         // A second attempt by another path must not hide that the first one loses everything.
         if let [first, others @ ..] = &flight.paths[..]
             && others.contains(&path)
