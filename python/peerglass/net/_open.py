@@ -2,40 +2,139 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import json
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AsyncExitStack
+from functools import partial
 from os import PathLike, fspath
-from typing import Literal
+from typing import Any, Literal, Self, TypeVar
 
 from peerglass import _native
+from peerglass._native import PeerglassError
+from peerglass.net._discovery import Discovery, _discovering
 from peerglass.net._peer import Net
+from peerglass.net._transport import Transport, _running
 
 __all__ = ["open"]
+
+T = TypeVar("T")
 
 
 def open(
     file: str | PathLike[str] | None = None,
     *,
     name: str | None = None,
-    carriers: Sequence[str] | None = None,
+    carriers: Sequence[str | Transport] | None = None,
     strangers: Literal["ask", "welcome", "ignore"] | None = None,
     settings: str | PathLike[str] | None = None,
     log: str | PathLike[str] | None = None,
+    mode: Literal["hybrid", "direct", "mesh", "anonymous"] | None = None,
+    max_peers: int | None = None,
+    listen: str | Sequence[str] = (),
+    discovery: Discovery | Sequence[Discovery] = (),
+    **keys: Any,
 ) -> Net:
     """Returns a peer that stores its identity and messages in `file`, or as `settings` specifies.
 
-    `settings` is the path of a configuration file. `name` is the display name. `carriers` are
-    `lan`, `libp2p` and `websocket`, in order of preference; the default is `lan`. `strangers`
-    selects whether unknown senders are reported (`ask`), added (`welcome`) or ignored (`ignore`).
-    `log` is a file that gets one line of JSON per event.
+    `settings` is the path of a TOML or YAML file. `name` is the display name. `carriers` are `lan`,
+    `libp2p`, `websocket` and instances of `Transport`, in order of preference; the default is
+    `lan`, or all three in the modes `hybrid` and `direct`. `strangers` selects whether unknown
+    senders are reported (`ask`), added (`welcome`) or ignored (`ignore`). `log` is a file that gets
+    one line of JSON per event. `max_peers` limits connections and automatically added strangers.
+    `listen` is `host:port` for `websocket`, or a multiaddr for `libp2p`. `discovery` runs while the
+    peer does. Any other key of a settings file may be passed too, a table as a dictionary.
     """
-    carriers = [carriers] if isinstance(carriers, str) else carriers
-    return Net(
-        lambda: _native.open_net(
-            None if file is None else fspath(file),
-            settings=None if settings is None else fspath(settings),
-            name=name,
-            carriers=None if carriers is None else list(carriers),
-            strangers=strangers,
-            log=None if log is None else fspath(log),
-        )
+    if strangers not in (None, "ask", "welcome", "ignore"):
+        raise PeerglassError(f"strangers is {strangers!r}, and has to be ask, welcome or ignore")
+    listed = _as_list(carriers or (), str | Transport, "carriers")
+    names = [one if isinstance(one, str) else one.name for one in listed]
+    keys |= {"name": name, "strangers": strangers, "mode": mode, "max_peers": max_peers}
+    keys["carriers"] = None if carriers is None else names
+    start = partial(
+        _native.open_net,
+        None if file is None else fspath(file),
+        settings=None if settings is None else fspath(settings),
+        log=None if log is None else fspath(log),
+        keys=json.dumps(keys, ensure_ascii=False, default=_plain),
+        listen=_as_list(listen, str, "listen"),
     )
+    transports = [one for one in listed if isinstance(one, Transport)]
+    for transport in transports:
+        _check_mode(mode, transport)
+    return _Opened(start, transports, _as_list(discovery, Discovery, "discovery"), max_peers)
+
+
+def _as_list(values: T | Sequence[T], kind: Any, argument: str) -> list[T]:
+    found: Any = values
+    items = [found] if isinstance(found, kind | type) else list(found)
+    for item in items:
+        if not isinstance(item, kind):
+            raise TypeError(f"`{argument}` cannot take {item!r}: see `help(peerglass.net.open)`")
+    return items
+
+
+def _plain(value: Any) -> object:
+    """Converts what JSON lacks."""
+    if isinstance(value, Mapping):
+        return dict(value)
+    if isinstance(value, PathLike):
+        return fspath(value)
+    if isinstance(value, set | frozenset):
+        return sorted(value)
+    raise TypeError(f"a setting cannot be a {type(value).__name__}: pass text, numbers or lists")
+
+
+def _check_mode(mode: str | None, transport: Transport) -> None:
+    """Refuses a plain transport before it starts, which could already reveal the peer."""
+    if mode == "anonymous" and not transport.capabilities.private:
+        raise PeerglassError(
+            f"cannot start the transport `{transport.name}`: the mode `anonymous` allows only "
+            "private transports: remove this one"
+        )
+
+
+class _Opened(Net):
+    """A peer that also starts and stops its custom transports and discoveries."""
+
+    def __init__(
+        self,
+        start: Callable[..., _native.NetPeer],
+        transports: list[Transport],
+        discoveries: list[Discovery],
+        max_peers: int | None,
+    ) -> None:
+        links: list[_native.NetLink] = []
+        failed: list[tuple[str, str]] = []
+        super().__init__(partial(start, links=links, failed=failed))
+        self.__links, self.__failed = links, failed
+        self.__transports, self.__discoveries = transports, discoveries
+        self.__max_peers = max_peers
+        self.__exits = AsyncExitStack()
+
+    async def __aenter__(self) -> Self:
+        if self._started is not None:
+            return await super().__aenter__()
+        self.__links.clear()
+        self.__failed.clear()
+        async with AsyncExitStack() as exits:
+            for transport in self.__transports:
+                await self.__start_transport(transport, exits)
+            await super().__aenter__()
+            exits.push_async_exit(super().__aexit__)
+            for discovery in self.__discoveries:
+                await exits.enter_async_context(_discovering(discovery, self._dialler))
+            self.__exits = exits.pop_all()
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.__exits.aclose()
+
+    async def __start_transport(self, transport: Transport, exits: AsyncExitStack) -> None:
+        """Starts a transport. The mode decides later whether a failure is an error."""
+        transport.max_peers = self.__max_peers
+        try:
+            self.__links.append(await exits.enter_async_context(_running(transport)))
+        except PeerglassError:
+            if transport.status.state != "unavailable":
+                raise
+            self.__failed.append((transport.name, transport.status.reason or ""))

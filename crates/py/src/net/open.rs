@@ -1,31 +1,41 @@
-//! Starts a messaging peer from Python's arguments.
+//! Starts a messaging peer from Python's arguments, and connects it to others.
+
+mod discovery;
+mod link;
 
 use std::path::PathBuf;
 
-use peerglass_net::{Settings, SettingsError, Strangers};
+use peerglass_net::connect::{ConnectError, ErrorKind};
+use peerglass_net::{Settings, SettingsError};
 use pyo3::prelude::*;
 
-use super::NetPeer;
-use crate::call::Executor;
+use self::discovery::NetDiscovery;
+pub(crate) use self::link::NetLink;
+use super::{NetPeer, seconds};
+use crate::call::{Call, Done, Executor};
 use crate::error::{PeerglassError, raise};
 use crate::runtime::runtime;
 
 /// Adds this file's classes and functions to the module.
 pub(super) fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
+    module.add_class::<NetDialler>()?;
+    module.add_class::<NetDiscovery>()?;
+    module.add_class::<NetLink>()?;
     module.add_function(wrap_pyfunction!(open_net, module)?)
 }
 
-/// Starts a peer with these settings.
+/// Starts a peer. `keys` is a JSON object with keys of a settings file. `links` are the custom
+/// transports that have started, and `failed` the names of the others, each with the reason.
 #[pyfunction]
-#[pyo3(signature = (file, *, settings, name, carriers, strangers, log))]
+#[pyo3(signature = (file, *, settings, log, keys, listen, links, failed))]
 fn open_net(
-    py: Python<'_>,
     file: Option<PathBuf>,
     settings: Option<PathBuf>,
-    name: Option<String>,
-    carriers: Option<Vec<String>>,
-    strangers: Option<&str>,
     log: Option<PathBuf>,
+    keys: &str,
+    listen: Vec<String>,
+    links: Bound<'_, PyAny>,
+    failed: Vec<(String, String)>,
 ) -> PyResult<NetPeer> {
     let wrong = |why: SettingsError| raise("use the settings", &why);
     let mut wanted = match (file, settings) {
@@ -37,30 +47,99 @@ fn open_net(
             ));
         }
     };
+    for link in links.try_iter()? {
+        wanted = wanted.carrier(link?.cast::<NetLink>()?.get().carrier()?);
+    }
+    for (name, why) in failed {
+        wanted = wanted.failed_carrier(name, why);
+    }
     wanted = wanted.environment().map_err(wrong)?;
-    if let Some(name) = name {
-        wanted = wanted.named(name);
+    wanted = wanted.arguments(keys).map_err(wrong)?;
+    for address in listen {
+        wanted = wanted.listen(&address).map_err(wrong)?;
     }
     if let Some(log) = log {
         wanted = wanted.log(log);
     }
-    if let Some(carriers) = carriers {
-        wanted = wanted.carriers(carriers).map_err(wrong)?;
-    }
-    wanted = match strangers {
-        None => wanted,
-        Some("ask") => wanted.strangers(Strangers::Ask),
-        Some("welcome") => wanted.strangers(Strangers::Welcome),
-        Some("ignore") => wanted.strangers(Strangers::Ignore),
-        Some(other) => {
-            let why = format!("strangers is {other:?}, and has to be ask, welcome or ignore");
-            return Err(PeerglassError::new_err(why));
-        }
-    };
-    py.detach(|| {
+    links.py().detach(|| {
         let started = runtime()?.block_on(wanted.start());
         started
             .map(|net| NetPeer(net, Executor::Runtime))
             .map_err(|why| raise("start the peer", &why))
     })
+}
+
+/// The calls of a peer that concern addresses and transports.
+#[pyclass(frozen, module = "peerglass._native")]
+struct NetDialler(peerglass_net::Net, Executor);
+
+#[pymethods]
+impl NetDialler {
+    #[new]
+    fn new(peer: &NetPeer) -> Self {
+        Self(peer.0.clone(), peer.1.clone())
+    }
+
+    /// Returns `None` and the key, or the kind of the error and its message.
+    fn dial(&self, to: String, timeout: f64, done: Done) -> PyResult<Call> {
+        let (net, timeout) = (self.0.clone(), seconds(timeout, "set the timeout")?);
+        self.1.spawn(done, async move {
+            Ok(match net.dial_within(&to, timeout).await {
+                Ok(key) => (None, key.to_string()),
+                Err(why) => (Some(kind(&why)), why.to_string()),
+            })
+        })
+    }
+
+    fn forget(&self, address: String, done: Done) -> PyResult<Call> {
+        let net = self.0.clone();
+        self.1.spawn(done, async move {
+            let was_pinned = net.forget(&address).await;
+            was_pinned.map_err(|why| raise("forget the address", &why))
+        })
+    }
+
+    /// Returns the name, state and problem of each transport.
+    fn transports(&self, done: Done) -> PyResult<Call> {
+        let net = self.0.clone();
+        self.1.spawn(done, async move {
+            let all = net.transports().await;
+            let all = all.map_err(|why| raise("list the transports", &why))?;
+            let rows = all.into_iter().map(|status| {
+                let state = match (&status.about, &status.problem) {
+                    (None, _) => "unavailable",
+                    (_, Some(_)) => "down",
+                    (_, None) => "up",
+                };
+                (status.name, state, status.problem)
+            });
+            Ok(rows.collect::<Vec<_>>())
+        })
+    }
+
+    fn limit_contacts(&self, max: usize) {
+        self.0.limit_contacts(max);
+    }
+
+    /// Runs a discovery until the peer stops.
+    fn discover(&self, discovery: &NetDiscovery, done: Done) -> PyResult<Call> {
+        let (net, adapter) = (self.0.clone(), discovery.adapter());
+        self.1.spawn(done, async move {
+            match net.discover(adapter).await {
+                Err(why) if why.kind() != ErrorKind::Stopped => Err(raise("discover peers", &why)),
+                _ => Ok(()),
+            }
+        })
+    }
+}
+
+fn kind(error: &ConnectError) -> &'static str {
+    match error.kind() {
+        ErrorKind::InvalidAddress => "invalid address",
+        ErrorKind::NoTransport => "no transport",
+        ErrorKind::NotAccepted => "not accepted",
+        ErrorKind::KeyChanged => "key changed",
+        ErrorKind::Stopped => "stopped",
+        _ => "unreachable",
+    }
 }

@@ -1,0 +1,212 @@
+"""Addresses, modes, and custom transports and discovery."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import secrets
+from pathlib import Path
+from typing import Any
+
+import pytest
+from peerglass import PeerglassError, net
+from peerglass.world import World
+
+MANUAL = Path(__file__).resolve().parents[2] / "docs/transports.md"
+
+
+class Wire(net.Transport):
+    """Connects the instances that share a dictionary."""
+
+    name = "wire"
+
+    def __init__(self, ends: dict[str, Wire], address: str) -> None:
+        self.ends, self.address = ends, address
+        self.went_down = asyncio.Event()
+
+    async def start(self) -> None:
+        self.ends[self.address] = self
+        self.set_addresses([self.address])
+
+    async def send(self, address: str, frame: bytes) -> None:
+        self.ends[address].received(self.address, frame)
+
+    async def stop(self) -> None:
+        del self.ends[self.address]
+
+    def set_down(self, reason: str) -> None:
+        super().set_down(reason)
+        self.went_down.set()
+
+
+def peer(folder: Path, name: str, *carriers: Any, **settings: Any) -> net.Net:
+    return net.open(folder / f"{name}.db", carriers=carriers, strangers="welcome", **settings)
+
+
+async def state(of: net.Net, wanted: str) -> net.Status:
+    while (status := (await of.transports())[0]).state != wanted:
+        pass
+    return status
+
+
+@pytest.mark.asyncio
+async def test_an_address_is_pinned_until_it_is_forgotten(tmp_path: Path) -> None:
+    carriers = ["libp2p", "websocket"]
+    async with net.open(tmp_path / "a.db", mode="hybrid", carriers=carriers, max_peers=100) as a:
+        assert await a.transports() == [net.Status(name, "up") for name in carriers]
+        async with peer(tmp_path, "b", "websocket", listen="127.0.0.1:0") as b:
+            [address] = b.addresses
+            for to in (address, address.removeprefix("ws://"), b.card, b.key):
+                assert await a.connect(to, timeout=60) == b.key
+            await a.send(b.key, {"type": "greeting"})
+            item = await anext(b)
+            assert isinstance(item, net.Message) and item.value == {"type": "greeting"}
+        async with peer(tmp_path, "c", "websocket", listen=address) as c:
+            with pytest.raises(net.ConnectError, match="forget") as raised:
+                await a.connect(address, timeout=60)
+            assert raised.value.kind == "key changed"
+            assert await a.forget(address)
+            assert await a.connect(address, timeout=60) == c.key
+
+
+def test_addresses_limits_and_discovery_work_in_a_world() -> None:
+    class Fixed(net.Discovery):
+        async def run(self) -> None:
+            self.found(world.address("bob"))
+
+    with World(seed=1, carriers={"websocket": 0.05}) as world:
+        world.set_discovery("websocket", False)
+        alice, carol = world.open("alice"), world.open("carol")
+        bob = world.open("bob", strangers="welcome")
+        bob.limit_contacts(1)
+        world.listen("bob", "ws://127.0.0.1:8008")
+        assert world.run(alice.connect("ws://127.0.0.1:8008")) == bob.key
+        with pytest.raises(net.ConnectError, match="did not accept") as raised:
+            world.run(carol.connect("127.0.0.1:8008"))
+        assert raised.value.kind == "not accepted"
+
+        async def discover() -> object:
+            running = asyncio.create_task(carol.discover(Fixed()))
+            item = await anext(carol)
+            running.cancel()
+            return isinstance(item, net.Stranger) and item.key
+
+        assert world.run(discover()) == bob.key
+
+
+@pytest.mark.asyncio
+async def test_the_transport_and_discovery_of_the_manual_work(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    names: dict[str, Any] = {"asyncio": asyncio, "net": net, "Path": Path, "secrets": secrets}
+    for code in re.findall(r"```python\n(class .*?)```", MANUAL.read_text(), re.DOTALL):
+        exec(code, names)
+    udp, folder = names["Udp"], names["Folder"]
+    async with peer(tmp_path, "a", udp()) as a, peer(tmp_path, "b", udp()) as b:
+        key = await a.connect(f"udp://{b.addresses[0]}", timeout=60)
+        await (await a.send(key, b"x" * 20_000)).delivered(timeout=60)
+    async with (
+        net.open("c.db", carriers=[udp()], discovery=folder()) as c,
+        net.open("d.db", carriers=[udp()], discovery=folder()) as d,
+    ):
+        item = await anext(d)
+        assert isinstance(item, net.Stranger) and item.key == c.key
+
+
+@pytest.mark.asyncio
+@pytest.mark.parametrize("failure", [ValueError("no signal"), asyncio.CancelledError(), None])
+async def test_a_failing_send_marks_the_transport_down_and_loses_no_message(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, failure: BaseException | None
+) -> None:
+    class Flaky(Wire):
+        is_broken = False
+
+        async def send(self, address: str, frame: bytes) -> None:
+            if self.is_broken and failure:
+                raise failure
+            if self.is_broken:
+                await asyncio.Event().wait()
+            await super().send(address, frame)
+
+    ends: dict[str, Wire] = {}
+    wire = Flaky(ends, "a")
+    async with peer(tmp_path, "b", Wire(ends, "b")) as b, peer(tmp_path, "a", wire) as a:
+        await a.connect("wire://b", timeout=60)
+        wire.is_broken, wire.timeout = True, 0.01
+        sent = await a.send(b.key, "hello")
+        await wire.went_down.wait()
+        assert await state(a, "down") == wire.status
+        assert "Flaky.send " + ("raised" if failure else "took more than") in caplog.text
+        wire.is_broken, wire.timeout = False, 60
+        await sent.delivered(timeout=60)
+        await state(a, "up")
+    assert (wire.status.state, ends) == ("stopped", {})
+
+
+@pytest.mark.asyncio
+async def test_a_crashed_background_task_keeps_the_transport_down(tmp_path: Path) -> None:
+    class Deaf(Wire):
+        async def run(self) -> None:
+            raise OSError("unplugged")
+
+        async def stop(self) -> None:
+            raise OSError("still unplugged")
+
+    ends: dict[str, Wire] = {}
+    async with peer(tmp_path, "b", Wire(ends, "b")), peer(tmp_path, "a", Deaf(ends, "a")) as a:
+        await a.connect("wire://b", timeout=60)
+        assert "unplugged" in str((await state(a, "down")).reason)
+
+
+@pytest.mark.asyncio
+async def test_only_hybrid_goes_on_without_a_transport_that_cannot_start(tmp_path: Path) -> None:
+    class Absent(Wire):
+        name = "radio"
+
+        async def start(self) -> None:
+            raise OSError("no adapter")
+
+    ends: dict[str, Wire] = {}
+    radio, wire = Absent(ends, "r"), Wire(ends, "a")
+    for failing in (peer(tmp_path, "a", wire, radio), peer(tmp_path, "a", radio, mode="hybrid")):
+        with pytest.raises(PeerglassError, match=r"`radio`.*no adapter"):
+            await failing.__aenter__()
+    assert not ends
+    async with peer(tmp_path, "a", radio, wire, mode="hybrid") as a:
+        assert await a.transports() == [net.Status("wire", "up"), radio.status]
+        with pytest.raises(PeerglassError, match="in use"):
+            await peer(tmp_path, "b", wire).__aenter__()
+
+
+@pytest.mark.asyncio
+async def test_mesh_and_anonymous_need_the_capability(tmp_path: Path) -> None:
+    for mode, can in [("mesh", {"mesh": True}), ("anonymous", {"private": True})]:
+        wire = Wire({}, "a")
+        for carriers in [(), ("websocket",), (wire,)]:
+            with pytest.raises(PeerglassError, match=mode):
+                await peer(tmp_path, mode, *carriers, mode=mode).__aenter__()
+        wire.capabilities = net.Capabilities(**can)
+        async with peer(tmp_path, mode, wire, mode=mode) as a:
+            assert await a.transports() == [net.Status("wire", "up")]
+    with pytest.raises(PeerglassError, match="not private"):
+        await peer(tmp_path, "a", wire, mode="anonymous", discovery=net.Discovery()).__aenter__()
+    assert wire.status.state == "stopped"
+
+
+@pytest.mark.asyncio
+async def test_settings_come_from_yaml_and_from_arguments(tmp_path: Path) -> None:
+    file = tmp_path / "a.yaml"
+    file.write_text("carriers: [websocket]\nwebsocket:\n  listen: 127.0.0.1:0\n")
+    async with net.open(settings=file, websocket={"address": "wss://a.example"}) as a:
+        assert a.addresses == ["wss://a.example"]
+    for wrong, message in [
+        ({"max_peer": 3}, "unknown field `max_peer`"),
+        ({"max_peers": -1}, "max_peers"),
+        ({"max_peers": 0}, "at least 1"),
+        ({"mode": "fast"}, "`hybrid`, `direct`"),
+        ({"listen": "8008"}, "0.0.0.0:8008"),
+        ({"gateway": {"inside_carriers": ["pigeon"]}}, "pigeon"),
+    ]:
+        with pytest.raises(PeerglassError, match=message):
+            await net.open(settings=file, **wrong).__aenter__()
