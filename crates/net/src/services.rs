@@ -1,18 +1,266 @@
-//! SKELETON.
-#![allow(unused, reason = "SKELETON")]
+//! Services: request handlers that callers find by name and version, without an address.
+//!
+//! ```
+//! use peerglass_net::{Net, World};
+//!
+//! async fn shout(net: Net) {
+//!     let mut server = net.serve("shout", "1.2.0").await.unwrap();
+//!     while let Some(request) = server.next().await {
+//!         let answer = request.body().to_ascii_uppercase();
+//!         request.answer(answer);
+//!     }
+//! }
+//!
+//! let mut world = World::new(7);
+//! world.start("bob", shout);
+//! let alice = world.open("alice");
+//! world.introduce("alice", "bob");
+//! let answer = world.run(alice.call("shout", "^1", "hello")).unwrap().unwrap();
+//! assert_eq!(answer.body(), "HELLO");
+//! ```
+//!
+//! [`Retry`] and [`CircuitBreaker`] apply to calls and to [`Net::request`] alike.
 
-use peerglass_mail::endpoint::Request;
+mod keys;
 
-use crate::settings::SettingsError;
+use std::fmt;
 
-/// This layer's table in a settings file.
-#[derive(Debug, Default, serde::Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub(crate) struct RetryKeys {}
+use peerglass_mail::Id;
+use peerglass_mail::endpoint::{self, Headers};
+pub use peerglass_mail::services::{
+    Change, CircuitBreaker, Provider, Query, Retry, Service, ServiceError, ServiceErrorKind,
+};
+use peerglass_mail::services::{Reply, Request};
 
-impl RetryKeys {
-    /// Returns the requests that apply these settings when the peer starts.
-    pub(crate) fn requests(self) -> Result<Vec<Request>, SettingsError> {
-        Ok(Vec::new())
+pub(crate) use self::keys::RetryKeys;
+use crate::log::TARGET;
+use crate::message::Question;
+use crate::net::{Net, Stopped};
+use crate::payload::Payload;
+use crate::replies::Replies;
+
+impl Net {
+    /// Provides a service to this peer's contacts, until the [`Server`] is dropped.
+    ///
+    /// # Errors
+    ///
+    /// As [`Service::new`] and [`Net::serve_with`].
+    pub async fn serve(&self, name: &str, version: &str) -> Result<Server, ServiceError> {
+        self.serve_with(Service::new(name, version)?).await
+    }
+
+    /// Provides a service with metadata or other options.
+    ///
+    /// # Errors
+    ///
+    /// If this peer serves the name already, or the service's record would exceed 512 bytes.
+    pub async fn serve_with(&self, service: Service) -> Result<Server, ServiceError> {
+        let name = service.name().to_owned();
+        let mut replies = self.submit(endpoint::Request::Services(Request::Serve(service)));
+        loop {
+            if let endpoint::Reply::Services(Reply::Serving(result)) = replies.next().await? {
+                let net = self.clone();
+                return result.map(|()| Server { net, name, replies });
+            }
+        }
+    }
+
+    /// Watches the contacts that provide `name` in one of `versions`, such as `^1`.
+    ///
+    /// # Errors
+    ///
+    /// As [`Query::new`].
+    pub fn find(&self, name: &str, versions: &str) -> Result<Providers, ServiceError> {
+        Ok(self.find_with(&Query::new(name, versions)?))
+    }
+
+    /// Watches the providers that `query` selects.
+    #[must_use]
+    pub fn find_with(&self, query: &Query) -> Providers {
+        Providers {
+            net: self.clone(),
+            replies: self.submit(endpoint::Request::Services(Request::Find(query.clone()))),
+            is_requested: false,
+        }
+    }
+
+    /// Calls one of the contacts that provide `name` in one of `versions`, and returns its answer.
+    /// The call runs at most once, and waits ten seconds for a provider and its answer.
+    ///
+    /// # Errors
+    ///
+    /// If there is no answer. [`ServiceError::may_have_run`] tells whether the call may have run.
+    pub async fn call(
+        &self,
+        name: &str,
+        versions: &str,
+        argument: impl Into<Payload>,
+    ) -> Result<Payload, ServiceError> {
+        self.call_with(&Query::new(name, versions)?, argument).await
+    }
+
+    /// Calls one of the providers that `query` selects, with its timeout and other options.
+    ///
+    /// # Errors
+    ///
+    /// As [`Net::call`].
+    pub async fn call_with(
+        &self,
+        query: &Query,
+        argument: impl Into<Payload>,
+    ) -> Result<Payload, ServiceError> {
+        self.call_with_id(query, argument.into()).await.1
+    }
+
+    /// As [`Net::call_with`], with the id of the last attempt, for the logs of the Python package.
+    #[doc(hidden)]
+    pub async fn call_with_id(
+        &self,
+        query: &Query,
+        argument: Payload,
+    ) -> (Option<Id>, Result<Payload, ServiceError>) {
+        let call = Request::Call(query.clone(), argument.body, argument.content_type);
+        let mut replies = self.submit(endpoint::Request::Services(call));
+        let (id, result) = loop {
+            match replies.next().await {
+                Ok(endpoint::Reply::Services(Reply::Answered(id, result))) => break (id, result),
+                Ok(_) => {}
+                Err(stopped) => break (None, Err(stopped.into())),
+            }
+        };
+        let outcome = result
+            .as_ref()
+            .map_or_else(|why| why.kind().name(), |_| "answered");
+        tracing::debug!(
+            target: TARGET,
+            peer = %self.key().short(), id = id.map(tracing::field::display), service = query.name(), outcome,
+            "call ended"
+        );
+        let answer =
+            |(body, headers): (_, Headers)| Payload::from_parts(body, headers.content_type);
+        (id, result.map(answer))
+    }
+
+    /// Sets the retry policy of requests and calls, or removes it with `None`. Their timeout then
+    /// applies to each attempt. There is none by default.
+    pub fn set_retry(&self, retry: impl Into<Option<Retry>>) {
+        self.notify(endpoint::Request::Services(Request::Retry(retry.into())));
+    }
+
+    /// Sets the circuit breaker of requests and calls, or removes it with `None`, and closes all
+    /// circuits. There is none by default.
+    pub fn set_circuit_breaker(&self, breaker: impl Into<Option<CircuitBreaker>>) {
+        self.notify(endpoint::Request::Services(Request::Breaker(
+            breaker.into(),
+        )));
+    }
+}
+
+impl From<Stopped> for ServiceError {
+    fn from(stopped: Stopped) -> Self {
+        Self::stopped(stopped.to_string())
+    }
+}
+
+/// The calls to a service of this peer. Dropping it withdraws the service, and the calls that
+/// [`Server::next`] has not returned move to other providers.
+#[must_use = "the service stops when this is dropped"]
+pub struct Server {
+    net: Net,
+    name: String,
+    replies: Replies,
+}
+
+impl Server {
+    /// Waits for the next call. `None`: the peer has stopped. This is cancel safe.
+    pub async fn next(&mut self) -> Option<Question> {
+        loop {
+            if let endpoint::Reply::Services(Reply::Called {
+                number,
+                from,
+                body,
+                headers,
+            }) = self.replies.next().await.ok()?
+            {
+                let server = self.replies.tag();
+                self.net.notify(endpoint::Request::Services(Request::Taken {
+                    server,
+                    number,
+                }));
+                tracing::debug!(
+                    target: TARGET,
+                    peer = %self.net.key().short(), id = headers.id.map(tracing::field::display),
+                    from = %from.short(), service = self.name, "call received"
+                );
+                let (calls, topic) = (self.net.calls.clone(), self.name.clone());
+                return Some(Question::new(calls, number, from, topic, body, headers));
+            }
+        }
+    }
+
+    /// Returns the switch for the service's health, which other tasks can use meanwhile.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        Health {
+            net: self.net.clone(),
+            server: self.replies.tag(),
+        }
+    }
+}
+
+impl fmt::Debug for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Server({:?})", self.name)
+    }
+}
+
+/// Declares whether a [`Server`] takes calls.
+#[derive(Clone, Debug)]
+pub struct Health {
+    net: Net,
+    server: endpoint::Tag,
+}
+
+impl Health {
+    /// Tells callers whether the service is healthy. An unhealthy one is listed, but gets no calls.
+    pub fn set(&self, is_healthy: bool) {
+        let server = self.server;
+        let health = Request::Health { server, is_healthy };
+        self.net.notify(endpoint::Request::Services(health));
+    }
+}
+
+/// The arrivals and departures of providers, starting with those that are already known.
+pub struct Providers {
+    net: Net,
+    replies: Replies,
+    /// Whether a cancelled `next` has asked for a change already.
+    is_requested: bool,
+}
+
+impl Providers {
+    /// Waits for the next change. `None`: the peer has stopped. This is cancel safe.
+    ///
+    /// Changes do not queue up: a provider that comes and goes between two calls is not reported.
+    pub async fn next(&mut self) -> Option<Change> {
+        if !std::mem::replace(&mut self.is_requested, true) {
+            let watch = self.replies.tag();
+            self.net
+                .notify(endpoint::Request::Services(Request::NextChange { watch }));
+        }
+        loop {
+            if let endpoint::Reply::Services(Reply::Change(change)) =
+                self.replies.next().await.ok()?
+            {
+                self.is_requested = false;
+                return Some(change);
+            }
+        }
+    }
+}
+
+impl fmt::Debug for Providers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Providers").finish_non_exhaustive()
     }
 }

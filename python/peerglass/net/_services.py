@@ -1,11 +1,316 @@
-"""SKELETON."""
+"""Services, and the retry policy and circuit breaker of requests and calls."""
 
 from __future__ import annotations
 
-from peerglass.net._base import _Base
+import asyncio
+import logging
+from collections.abc import Callable, Generator, Iterable, Mapping
+from dataclasses import dataclass
+from typing import Any, Literal, Self
 
-__all__ = []
+from peerglass import _native
+from peerglass._native import PeerglassError
+from peerglass.net._base import _Base, _result
+from peerglass.net._handlers import _answer_all
+from peerglass.net._items import Priority, Question, Unanswered, _item
+from peerglass.net._log import _log
+from peerglass.net._payload import Answer, Format, encode
+
+__all__ = ["CallError", "Change", "CircuitBreaker", "Provider", "Providers", "Retry", "Server"]
+
+Trust = Literal["contacts", "anyone"] | Iterable[str]
+Cause = Literal[
+    "invalid",
+    "no_provider",
+    "unavailable",
+    "no_answer",
+    "refused",
+    "rate_limited",
+    "circuit_open",
+    "stopped",
+]
+
+
+class CallError(Unanswered):
+    """A call to a service got no answer."""
+
+    kind: Cause
+    """The cause."""
+    may_have_run: bool
+    """Whether a handler may have received the call. If false, none has and none will."""
+    retry_after: float | None
+    """The seconds after which a rate limit or an open circuit admits the call."""
+
+    def __init__(
+        self,
+        why: str,
+        kind: Cause,
+        may_have_run: bool,
+        retry_after: float | None,
+        id: str | None = None,
+    ) -> None:
+        became = "refused" if kind == "refused" else "may have run" if may_have_run else "not sent"
+        super().__init__(became, why, id)
+        self.kind, self.may_have_run, self.retry_after = kind, may_have_run, retry_after
+
+
+@dataclass(frozen=True)
+class Retry:
+    """A retry policy with exponential backoff and jitter. Times are in seconds.
+
+    An attempt is repeated only if it has not run or is repeatable, and never after a refusal.
+    """
+
+    attempts: int = 3
+    """The maximum number of attempts, including the first."""
+    delay: float = 0.1
+    """The delay after the first attempt. It doubles, and jitter adds up to as much again."""
+    max_delay: float = 10
+    """The maximum delay before jitter, and the longest wait for a rate limit or an open circuit."""
+
+    def __post_init__(self) -> None:
+        _check_count("attempts", self.attempts)
+
+
+@dataclass(frozen=True)
+class CircuitBreaker:
+    """A circuit breaker, which fails fast while a peer does not answer."""
+
+    failures: int = 5
+    """The number of attempts in a row without an answer that opens the circuit."""
+    cooldown: float = 30
+    """The seconds after which an open circuit admits one trial."""
+
+    def __post_init__(self) -> None:
+        _check_count("failures", self.failures)
+
+
+def _check_count(name: str, count: int) -> None:
+    if not 1 <= count < 2**32:
+        raise PeerglassError(f"invalid `{name}` {count}: use a whole number from 1 to {2**32 - 1}")
+
+
+@dataclass(frozen=True)
+class Provider:
+    """A peer that provides a service, as its signed record describes it."""
+
+    key: str
+    name: str
+    """The name of the service."""
+    version: str
+    metadata: Mapping[str, str]
+    healthy: bool
+    """Whether the provider says that it takes calls."""
+
+
+@dataclass(frozen=True)
+class Change:
+    """A change in the set of providers that `Net.find` watches."""
+
+    kind: Literal["arrived", "updated", "left"]
+    provider: Provider
+
+
+class _Reader:
+    """Reads a native stream so that a cancelled read loses nothing."""
+
+    def __init__(self, source: _native.NetServer | _native.NetProviders) -> None:
+        self._source = source
+        self._pending: asyncio.Future[Any] | None = None
+        self._turn = asyncio.Lock()
+
+    async def next(self) -> Any:
+        async with self._turn:
+            if self._pending is None:
+                self._pending = asyncio.ensure_future(_result(self._source.next))
+            item = await asyncio.shield(self._pending)
+            self._pending = None
+        if item is None:
+            raise StopAsyncIteration
+        return item
+
+    async def close(self) -> None:
+        await _result(self._source.close)
+        self._pending = None
+
+
+class Providers:
+    """An asynchronous iterator over the arrivals and departures of providers."""
+
+    def __init__(self, watch: _native.NetProviders) -> None:
+        self._stream = _Reader(watch)
+
+    async def close(self) -> None:
+        """Ends the watch. Leaving an `async with` block does the same."""
+        await self._stream.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> Change:
+        kind, (key, name, version), metadata, healthy = await self._stream.next()
+        return Change(kind, Provider(key, name, version, metadata, healthy))
+
+
+class Server:
+    """A service of this peer. It starts with `await`, `async with` or `async for`."""
+
+    def __init__(
+        self,
+        peer: _native.NetPeer,
+        service: _native.NetService,
+        handler: Callable[[Question], object] | None,
+        format: Format | None,
+    ) -> None:
+        self._peer, self._service, self._handler = peer, service, handler
+        self._format: Format | None = format
+        self._running: tuple[_native.NetServer, _Reader] | None = None
+        self._task: asyncio.Task[None] | None = None
+
+    def set_healthy(self, healthy: bool) -> None:
+        """Tells callers whether the service takes calls. An unhealthy one is still listed."""
+        if self._running is None:
+            raise PeerglassError("the service is not started: use `async with serve(…) as server`")
+        self._running[0].set_healthy(healthy)
+
+    async def close(self) -> None:
+        """Withdraws the service. Calls that no handler has received move to other providers."""
+        if self._running is not None:
+            await self._running[1].close()
+        if self._task is not None:
+            self._task.cancel()
+            await asyncio.wait([self._task])
+
+    def __await__(self) -> Generator[Any, None, Self]:
+        return self._run().__await__()
+
+    async def __aenter__(self) -> Self:
+        await self._start()
+        if self._handler is not None and self._task is None:
+            self._task = asyncio.create_task(_answer_all(self, self._handler, self._format))
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> Question:
+        stream = await self._start()
+        question: Any = _item(await stream.next())
+        return question
+
+    async def _start(self) -> _Reader:
+        if self._running is None:
+            server = await _result(self._service.serve, self._peer)
+            self._running = server, _Reader(server)
+        return self._running[1]
+
+    async def _run(self) -> Self:
+        await self._start()
+        if self._handler is not None:
+            try:
+                await _answer_all(self, self._handler, self._format)
+            finally:
+                await self.close()
+        return self
 
 
 class _Services(_Base):
-    pass
+    def serve(
+        self,
+        name: str,
+        version: str,
+        handler: Callable[[Question], object] | None = None,
+        *,
+        metadata: Mapping[str, str] | None = None,
+        public: bool = False,
+        life: float = 90,
+        format: Format | None = None,
+    ) -> Server:
+        """Provides a service to this peer's contacts, under a semantic version such as `"1.2.0"`.
+
+        `handler` is a function or coroutine function. Its result is the answer, encoded in
+        `format`, and an exception refuses the call. `await` serves until the peer stops or the task
+        is cancelled, and `async with` serves in the background. Without a handler, iterate over the
+        server and answer each `Question`.
+
+        Gateways pass a `public` service on to peers that are not contacts. Callers list a silent
+        provider for `life` seconds.
+        """
+        service = _native.NetService(name, version, dict(metadata or {}), life, public)
+        return Server(self._peer, service, handler, format)
+
+    def find(
+        self,
+        name: str,
+        versions: str = "*",
+        *,
+        metadata: Mapping[str, str] | None = None,
+        trust: Trust = "contacts",
+    ) -> Providers:
+        """Watches the providers of a service, starting with those that are already known.
+
+        `versions` is written as for Cargo: `"^1"`, `">=1.2, <3"`. Providers must have the entries
+        of `metadata`. `trust` is `"contacts"`, `"anyone"` or a list of keys.
+        """
+        return Providers(_query(name, versions, metadata, trust).find(self._peer))
+
+    async def call(
+        self,
+        name: str,
+        versions: str,
+        argument: object = b"",
+        *,
+        timeout: float = 10,
+        repeatable: bool = False,
+        metadata: Mapping[str, str] | None = None,
+        trust: Trust = "contacts",
+        priority: Priority = "normal",
+        format: Format | None = None,
+    ) -> Answer:
+        """Calls one of the providers that `find` would list, and returns its answer.
+
+        The call waits `timeout` seconds for a provider and its answer. It runs at most once, unless
+        it is `repeatable` (idempotent): then it moves on when its provider fails. Raises
+        `CallError` if there is no answer.
+        """
+        call = _query(name, versions, metadata, trust).call
+        body, content_type = encode(argument, format)
+        options = (timeout, repeatable, priority)
+        id, answer, failure = await _result(call, self._peer, body, content_type, options)
+        if failure:
+            why, kind, may_have_run, retry_after = failure
+            _log("call failed", id, logging.INFO, service=name, outcome=kind)
+            raise CallError(why, kind, may_have_run, retry_after, id)
+        data, content_type = answer
+        _log("call answered", id, service=name, bytes=len(data))
+        return Answer(data, content_type, id)
+
+    def set_retry(self, retry: Retry | None) -> None:
+        """Sets the retry policy of `request` and `call`. Their timeout applies to each attempt."""
+        policy = retry and (retry.attempts, retry.delay, retry.max_delay)
+        _native.net_set_retry(self._peer, policy)
+
+    def set_circuit_breaker(self, breaker: CircuitBreaker | None) -> None:
+        """Sets the circuit breaker of `request` and `call`, and closes all circuits."""
+        policy = breaker and (breaker.failures, breaker.cooldown)
+        _native.net_set_circuit_breaker(self._peer, policy)
+
+
+def _query(
+    name: str, versions: str, metadata: Mapping[str, str] | None, trust: Trust
+) -> _native.NetQuery:
+    if isinstance(trust, str) and trust not in ("contacts", "anyone"):
+        raise PeerglassError(
+            f"invalid `trust` {trust!r}: use 'contacts', 'anyone' or a list of keys"
+        )
+    keys = None if isinstance(trust, str) else list(trust)
+    return _native.NetQuery(name, versions, dict(metadata or {}), keys, trust == "anyone")

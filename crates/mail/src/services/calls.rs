@@ -21,6 +21,7 @@ use super::wire::{Decline, Prefix};
 use super::{Alarm, Query, Reply, ServiceError, ServiceErrorKind as Kind, TOPIC, Timer, reply};
 use crate::endpoint::{Endpoint, Headers, Tag};
 use crate::keys::Public;
+use crate::parcel::Id;
 use crate::talk::{Command, Unanswered};
 
 /// Marks the tags of this layer's requests to the delivery layer.
@@ -43,6 +44,8 @@ pub(super) struct Call {
     pub(super) query: Query,
     body: Bytes,
     headers: Headers,
+    /// The id of the latest attempt that has ended, for the logs.
+    id: Option<Id>,
     may_have_run: bool,
     retries: u32,
     pub(super) round: Round,
@@ -120,6 +123,7 @@ impl Endpoint {
             headers: Headers::new(content_type, query.priority),
             query,
             body,
+            id: None,
             may_have_run: false,
             retries: 0,
             round: Round {
@@ -272,7 +276,7 @@ impl Endpoint {
             let took = answer.is_ok().then(|| now.since(attempt.start));
             self.observe_call(to, tag, (is_answered, took), cx);
             self.observe_if_gone(to, is_gone, now);
-            self.on_call_answered(call, to, decline, answer.map(|body| (body, headers)), cx);
+            self.on_call_answered(call, to, decline, answer, headers, cx);
         } else {
             self.observe_probe(to, is_answered, now);
             self.observe_if_gone(to, is_gone, now);
@@ -287,16 +291,18 @@ impl Endpoint {
         tag: Tag,
         from: &Instance,
         decline: Option<Decline>,
-        answer: Result<(Bytes, Headers), Unanswered>,
+        answer: Result<Bytes, Unanswered>,
+        headers: Headers,
         cx: &mut Cx<'_, Self>,
     ) {
         let Some(call) = self.services.calls.calls.get_mut(&tag) else {
             return;
         };
         let (now, provider) = (cx.now(), from.target.0);
+        call.id = headers.id;
         call.round.open.retain(|(other, _)| other != from);
         match (decline, answer) {
-            (_, Ok(answer)) => return self.end_call(tag, Ok(answer), cx),
+            (_, Ok(body)) => return self.end_call(tag, Ok((body, headers)), cx),
             (None, Err(Unanswered::Refused(why))) => {
                 let message = format!(
                     "the provider {} of {:?} refused the call: {}",
@@ -360,10 +366,10 @@ impl Endpoint {
         result: Result<(Bytes, Headers), ServiceError>,
         cx: &mut Cx<'_, Self>,
     ) {
-        self.services.calls.calls.remove(&tag);
+        let id = self.services.calls.calls.remove(&tag).and_then(|it| it.id);
         let error = result.as_ref().err();
         let outcome = error.map_or("answered", |error| error.kind().name());
         self.services.counters.count_call(outcome);
-        reply(tag, Reply::Answered(result), cx);
+        reply(tag, Reply::Answered(id, result), cx);
     }
 }

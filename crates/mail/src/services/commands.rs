@@ -6,6 +6,7 @@ use peerglass_core::{Describe, Fields};
 use super::{Change, CircuitBreaker, Query, Retry, Service, ServiceError};
 use crate::endpoint::{Headers, Tag};
 use crate::keys::Public;
+use crate::parcel::Id;
 
 /// What the application asks for.
 #[derive(Clone, Debug)]
@@ -63,8 +64,8 @@ pub enum Reply {
     },
     /// A provider has arrived, changed or left.
     Change(Change),
-    /// The result of a call.
-    Answered(Result<(Bytes, Headers), ServiceError>),
+    /// The result of a call, after the id of its last attempt if it has made one.
+    Answered(Option<Id>, Result<(Bytes, Headers), ServiceError>),
 }
 
 /// The timers of the services layer.
@@ -115,14 +116,20 @@ impl Describe for Reply {
             Self::Change(Change::Arrived(_)) => "provider_arrived",
             Self::Change(Change::Updated(_)) => "provider_updated",
             Self::Change(Change::Left(_)) => "provider_left",
-            Self::Answered(_) => "call_ended",
+            Self::Answered(..) => "call_ended",
         }
     }
 
     fn fields(&self, fields: &mut Fields) {
         match self {
-            Self::Serving(Err(why)) | Self::Answered(Err(why)) => {
-                fields.add("why", why.to_string());
+            Self::Answered(id, result) => {
+                if let Some(id) = id {
+                    fields.add("id", id.to_string());
+                }
+                // Not the text, because a refusal may quote the argument.
+                if let Err(why) = result {
+                    fields.add("why", why.kind().name());
+                }
             }
             Self::Called { from, headers, .. } => {
                 fields.add("from", from.short());

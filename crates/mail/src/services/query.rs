@@ -103,6 +103,12 @@ impl Query {
         self
     }
 
+    /// Returns the name of the service.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
     pub(super) fn matches(&self, service: &Service) -> bool {
         let has = |(key, value)| service.metadata.get(key) == Some(value);
         self.versions.matches(&service.version) && self.metadata.iter().all(has)
