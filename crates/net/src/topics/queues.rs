@@ -183,3 +183,33 @@ fn describe(item: &Incoming) -> (Kind, &str, usize) {
     };
     (kind, topic, topic.len() + payload.body().len())
 }
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use futures::FutureExt;
+    use peerglass_mail::Mail;
+    use peerglass_mail::endpoint::Headers;
+
+    use super::*;
+    use crate::message::ReceivedBroadcast;
+
+    #[test]
+    fn a_queue_is_bounded_and_does_not_crowd_out_another() {
+        let from = Mail::new(&[1; 32], "alice").card().key;
+        for (size, capacity) in [(0, MAX_ITEMS), ((1 << 20) - 1, 64)] {
+            let (queues, body) = (Queues::default(), Bytes::from(vec![0; size]));
+            let is_taken = |topic: &str| {
+                let (topic, headers) = (topic.to_owned(), Headers::default());
+                let item = ReceivedBroadcast::new(from, topic, body.clone(), headers);
+                queues.push(Incoming::Broadcast(item)).is_none()
+            };
+            assert_eq!((0..5_000).filter(|_| is_taken("a")).count(), capacity);
+            let (kind, topic) = (Kind::Broadcast, "b".to_owned());
+            queues.subscribe(&Route { kind, topic });
+            assert!(is_taken("b"));
+            assert!(queues.next(None).now_or_never().is_some());
+            assert!(is_taken("a") && !is_taken("a"));
+        }
+    }
+}
