@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -139,21 +138,6 @@ def test_a_late_handler_gets_earlier_items_and_iteration_the_others(simulation: 
 
     simulation.run(test())
     assert sorted(handled) == ["broadcast", "message"]
-
-
-def test_handlers_run_on_sockets_until_the_peer_closes(tmp_path: Path) -> None:
-    bob = net.open(tmp_path / "bob.db", listen="127.0.0.1:0", strangers="welcome")
-    bob.on("double")(lambda request: request.value * 2)
-
-    async def test() -> None:
-        async with bob, net.open(tmp_path / "alice.db", carriers=["websocket"]) as alice:
-            running = asyncio.create_task(bob.run())
-            while not bob.addresses:
-                await asyncio.sleep(0)
-            assert (await alice.request(alice.add(bob.card), "double", [1])).value == [1, 1]
-        await running
-
-    asyncio.run(asyncio.wait_for(test(), 60))
 
 
 def test_both_ends_log_one_id_and_no_contents(

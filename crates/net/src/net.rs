@@ -371,10 +371,11 @@ impl Net {
     ) -> Result<F::Output, TimeoutError> {
         let after = limit;
         let timer = self.dispatch(|reply| Call::Wake { after, reply });
-        match select(pin!(future), pin!(timer)).await {
+        let closed = self.closed();
+        match select(pin!(future), select(pin!(timer), pin!(closed))).await {
             Either::Left((output, _)) => Ok(output),
-            Either::Right((Ok(()), _)) => Err(TimeoutError::Elapsed(limit)),
-            Either::Right((Err(stopped), _)) => Err(stopped.into()),
+            Either::Right((Either::Left((Ok(()), _)), _)) => Err(TimeoutError::Elapsed(limit)),
+            Either::Right(_) => Err(self.stopped().into()),
         }
     }
 
@@ -405,11 +406,17 @@ impl Net {
     }
 
     /// Stops the peer, for all handles to it, and waits until its file is free.
-    pub async fn close(mut self) {
+    pub async fn close(self) {
         // If it has stopped already, so much the better.
         let _ = self.calls.send(Call::Stop);
+        self.closed().await;
+    }
+
+    /// Waits until the peer has stopped, for whatever reason.
+    pub async fn closed(&self) {
+        let mut card = self.card.clone();
         // The peer's end of this goes last, after the file.
-        while self.card.changed().await.is_ok() {}
+        while card.changed().await.is_ok() {}
     }
 
     pub(crate) fn tell(&self, command: impl Into<endpoint::Command>) {

@@ -10,7 +10,6 @@ mod open;
 mod services;
 mod testing;
 
-use std::future::pending;
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -211,11 +210,10 @@ impl NetPeer {
     }
 
     /// Waits until the peer has stopped.
-    fn stopped(&self, done: Done) -> PyResult<Call> {
+    fn closed(&self, done: Done) -> PyResult<Call> {
         let net = self.0.clone();
         self.1.spawn(done, async move {
-            // Only the end of the peer's clock ends this wait.
-            let _ = net.timeout(Duration::MAX, pending::<()>()).await;
+            net.closed().await;
             Ok(())
         })
     }

@@ -86,7 +86,7 @@ class _Handlers(_Base):
             try:
                 for route in self._routes.values():
                     start(route)
-                await _result(peer.stopped)
+                await _result(peer.closed)
             finally:
                 self._start_route = None
             for task in tasks:
