@@ -174,5 +174,5 @@ def test_what_cannot_be_sent_is_explained() -> None:
         with pytest.raises(net.Unanswered, match="limit is 262144") as unsent:
             world.run(alice.request(bob, "large", bytes(300_000)))
         assert unsent.value.became == "not sent"
-        with pytest.raises(PeerglassError, match="limit is 2096128"):
+        with pytest.raises(PeerglassError, match="limit is 2095104"):
             world.run(alice.broadcast("large", bytes(3 << 20)))

@@ -110,7 +110,7 @@ impl Payload {
 
     /// The maximum size in bytes of an answer or a broadcast: what a receiver reassembles, less
     /// headers and encryption. Messages and requests are limited by the setting `longest`.
-    pub const MAX_LEN: usize = (2 << 20) - 1024;
+    pub const MAX_LEN: usize = (2 << 20) - 2048;
 
     /// Labels a body that is already encoded, without checking it.
     ///

@@ -63,6 +63,10 @@ class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
         return self
 
     async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Stops the peer, and returns when its file is free. Leaving `async with` does the same."""
         await _result(self._peer.close)
 
     @property

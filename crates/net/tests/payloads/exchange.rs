@@ -103,7 +103,7 @@ fn oversized_requests_answers_and_broadcasts_are_refused_with_the_limit() {
         let serve = async { requests.next().await.unwrap().answer(huge.clone()) };
         let (answer, ()) = join!(alice.request(bob.key(), "large", ""), serve);
         let why = answer.unwrap_err().to_string();
-        assert!(why.contains("limit is 2096128"), "{why}");
+        assert!(why.contains("limit is 2095104"), "{why}");
 
         assert_eq!(alice.broadcast("large", huge.clone()).await, Ok(0));
         let largest = Payload::new(huge.slice(1..), &"x".repeat(255)).unwrap();
