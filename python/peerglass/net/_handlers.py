@@ -34,6 +34,7 @@ class _Route:
 
 class _Handlers(_Base):
     def __init__(self) -> None:
+        super().__init__()
         self._routes: dict[str, _Route] = {}
         self._start_route: Callable[[_Route], None] | None = None
 

@@ -16,11 +16,6 @@ from peerglass.net._payload import _BYTES, Format, _Decodable, encode
 Priority = Literal["urgent", "normal", "bulk"]
 
 
-def _header(default: str) -> Any:
-    """A field that takes no part in equality and positional patterns."""
-    return field(default=default, kw_only=True, compare=False, repr=False)
-
-
 @dataclass(frozen=True)
 class _Content:
     """The fields common to messages, requests and broadcasts."""
@@ -29,9 +24,10 @@ class _Content:
     """The sender's authenticated public key."""
     topic: str
     body: bytes
-    content_type: str = _header(_BYTES)
+    # Headers take no part in equality and positional patterns, which released programs rely on.
+    content_type: str = field(default=_BYTES, kw_only=True, compare=False, repr=False)
     """The media type of the body, as the sender stated it."""
-    id: str = _header("")
+    id: str = field(default="", kw_only=True, compare=False, repr=False)
     """The correlation ID, which is the same at the sender."""
 
 
@@ -42,7 +38,7 @@ class Message(_Content, _Decodable):
     again: bool
     """Whether it may already have been delivered before a restart."""
     _item: _native.NetItem = field(repr=False)
-    priority: Priority = _header("normal")
+    priority: Priority = field(default="normal", kw_only=True, compare=False, repr=False)
 
     def accept(self) -> None:
         """Removes the message from the inbox. Call this after it is fully processed."""
@@ -55,7 +51,7 @@ class Question(_Content, _Decodable):
     """An incoming request. If it is never answered, the requester is notified."""
 
     _item: _native.NetItem = field(repr=False)
-    priority: Priority = _header("normal")
+    priority: Priority = field(default="normal", kw_only=True, compare=False, repr=False)
 
     def answer(self, answer: object, *, format: Format | None = None) -> None:
         """Sends the response, encoded as by `Net.send`."""
