@@ -22,6 +22,7 @@ mod slots;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::net::SocketAddr;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -79,6 +80,8 @@ pub struct WebSocket {
     news: mpsc::Receiver<News>,
     dialler: Dialler,
     listens: Option<SocketAddr>,
+    /// Wrapped, so that this released type keeps its auto traits.
+    listeners: AssertUnwindSafe<Vec<Arc<TcpListener>>>,
     /// Where others can reach this peer, until it was told.
     hints: Option<Vec<String>>,
     signals: VecDeque<Signal>,
@@ -109,6 +112,7 @@ impl WebSocket {
             news,
             dialler: Dialler::default(),
             listens: None,
+            listeners: AssertUnwindSafe(Vec::new()),
             hints: None,
             signals: VecDeque::new(),
             failures: BTreeMap::new(),
@@ -138,7 +142,9 @@ impl WebSocket {
         let failed = |source| ListenError { address, source };
         let listener = TcpListener::bind(address).await.map_err(failed)?;
         let bound = listener.local_addr().map_err(failed)?;
-        tokio::spawn(link::accept(listener, self.shared.clone()));
+        let listener = Arc::new(listener);
+        tokio::spawn(link::accept(Arc::downgrade(&listener), self.shared.clone()));
+        self.listeners.push(listener);
         self.listens = Some(bound);
         self.hints.get_or_insert(hints(bound).map_err(failed)?);
         Ok(self)

@@ -107,13 +107,15 @@ impl Settings {
     /// Applies the keys of a settings file that are given as a JSON object, for Python's `open`.
     #[doc(hidden)]
     pub fn arguments(self, json: &str) -> Result<Self, SettingsError> {
-        // JSON is YAML, whose errors name the key. The position would mean nothing to the caller.
-        let keys = from_yaml(json).map_err(|why| SettingsError::Syntax {
-            path: "the arguments".into(),
-            why: match why.split_once(": ") {
-                Some((position, rest)) if position.starts_with("line ") => rest.to_owned(),
-                _ => why,
-            },
+        let keys = serde_json::from_str(json).or_else(|_| {
+            // JSON is YAML, whose errors name the key. The position means nothing to the caller.
+            from_yaml(json).map_err(|why| SettingsError::Syntax {
+                path: "the arguments".into(),
+                why: match why.split_once(": ") {
+                    Some((position, rest)) if position.starts_with("line ") => rest.to_owned(),
+                    _ => why,
+                },
+            })
         });
         self.with(keys?)
     }

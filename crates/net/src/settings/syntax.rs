@@ -68,6 +68,11 @@ fn nesting(text: &str) -> usize {
 
 fn describe(error: &serde_norway::Error, text: &str) -> String {
     let why = hide_passwords(error.to_string());
+    // The message starts with the keys that lead to the value, unquoted.
+    let why = match why.split_once(": ") {
+        Some((keys, rest)) => format!("{}: {rest}", redact(keys)),
+        None => why,
+    };
     let Some(at) = error.location() else {
         return why;
     };

@@ -8,6 +8,7 @@ use futures::StreamExt;
 use peerglass_net::carriers::WebSocket;
 use peerglass_net::connect::{ErrorKind, Mode};
 use peerglass_net::{Carrier, Item, Net, Settings, Signal, Strangers};
+use peerglass_node::{Node, Notice, Options};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 
@@ -36,7 +37,10 @@ async fn assert_delivers(from: &Net, to: &Net) {
     let Some(Item::Message(message)) = item else {
         panic!("{item:?}");
     };
-    assert_eq!((message.from(), message.text()), (from.key(), Some("hello")));
+    assert_eq!(
+        (message.from(), message.text()),
+        (from.key(), Some("hello"))
+    );
     message.accept();
 }
 
@@ -77,13 +81,7 @@ async fn a_websocket_address_stays_pinned_and_usable_after_a_restart() {
     assert_delivers(&alice, &bob).await;
 
     bob.close().await;
-    let _eve = loop {
-        // The port is free once Bob's listener task has ended.
-        if let Ok(eve) = listener(&folder, "eve", &at).start().await {
-            break eve;
-        }
-        tokio::task::yield_now().await;
-    };
+    let _eve = listener(&folder, "eve", &at).start().await.unwrap();
     let error = alice.dial_within(&at, LONG).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::KeyChanged, "{error}");
 }
@@ -130,6 +128,32 @@ async fn max_peers_bounds_accepted_and_dialled_connections() {
 }
 
 #[tokio::test]
+async fn libp2p_closes_connections_beyond_max_peers() {
+    let folder = tempfile::tempdir().unwrap();
+    let any = "/ip4/127.0.0.1/tcp/0";
+    let bob = listener(&folder, "bob", any).max_peers(1).start().await;
+    let to = address(bob.as_ref().unwrap());
+    let mut closings = Vec::new();
+    for name in ["carol", "dave"] {
+        let options = Options {
+            listen: vec![any.parse().unwrap()],
+            ..Options::new(folder.path().join(name))
+        };
+        let node = Node::start(options).await.unwrap();
+        let (mut notices, to) = (node.notices(), to.clone());
+        closings.push(Box::pin(async move {
+            node.join(vec![to.parse().unwrap()]).await.unwrap();
+            while !matches!(notices.recv().await.unwrap(),
+                Notice::Disconnected { peer, .. } if to.ends_with(&peer.to_string()))
+            {}
+        }));
+    }
+    // An idle connection would be closed only after twice this time.
+    let closed = tokio::time::timeout(LONG / 2, futures::future::select_all(closings));
+    assert!(closed.await.is_ok());
+}
+
+#[tokio::test]
 async fn a_websocket_exerts_back_pressure_until_its_peer_reads() {
     let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let to = format!("ws://{}", server.local_addr().unwrap()).into();
@@ -146,9 +170,9 @@ async fn a_websocket_exerts_back_pressure_until_its_peer_reads() {
         tokio::task::yield_now().await;
     }
     let read = async {
-        let frames = link.by_ref().filter(|message| {
-            std::future::ready(message.as_ref().unwrap().is_binary())
-        });
+        let frames = link
+            .by_ref()
+            .filter(|message| std::future::ready(message.as_ref().unwrap().is_binary()));
         frames.take(sent).count().await
     };
     let reading = async { tokio::join!(read, poll_fn(|cx| web.poll_ready(cx))).0 };

@@ -1,6 +1,8 @@
 //! One WebSocket connection, dialled or accepted, and its frames.
 
-use std::sync::Arc;
+use std::future::poll_fn;
+use std::sync::{Arc, Weak};
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -65,15 +67,17 @@ pub(super) fn limits() -> WebSocketConfig {
         .max_frame_size(Some(LONGEST))
 }
 
-/// Takes links until the carrier is gone.
-pub(super) async fn accept(listener: TcpListener, shared: Shared) {
+/// Accepts links until the carrier is gone. The carrier owns the listener, so that dropping it frees
+/// the port at once.
+pub(super) async fn accept(listener: Weak<TcpListener>, shared: Shared) {
     let (mut number, room) = (0u64, Arc::new(Semaphore::new(LINKS)));
     loop {
         let taken = tokio::select! {
             taken = async {
                 // Nobody closes it.
                 let place = Arc::clone(&room).acquire_owned().await.ok();
-                (place, listener.accept().await)
+                let accepted = poll_fn(|cx| listener.upgrade().map_or(Poll::Pending, |it| it.poll_accept(cx)));
+                (place, accepted.await)
             } => taken,
             () = shared.tell.closed() => return,
         };
