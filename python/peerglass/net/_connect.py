@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import Literal
+from typing import TYPE_CHECKING, Literal, cast
 
 from peerglass import _native
 from peerglass.net._base import _Base, _result
@@ -11,6 +11,9 @@ from peerglass.net._discovery import Discovery, _discovering
 from peerglass.net._items import Unanswered
 from peerglass.net._plugin import Status
 from peerglass.net._transport import Capabilities, Transport
+
+if TYPE_CHECKING:
+    from peerglass.net._peer import Net
 
 __all__ = ["Capabilities", "ConnectError", "Discovery", "Status", "Transport"]
 
@@ -45,7 +48,7 @@ class _Connect(_Base):
         """
         if _KEY.fullmatch(to):
             # An empty topic is answered by the peer itself.
-            await self.request(to, "", timeout=timeout, repeatable=True)
+            await cast("Net", self).request(to, "", timeout=timeout, repeatable=True)
             return to
         kind, text = await _result(self._dialler.dial, to, timeout)
         if kind is not None:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
 from os import PathLike, fspath
-from typing import Any, Literal, Self, TypeVar
+from typing import Any, Literal, Self
 
 from peerglass import _native
 from peerglass._native import PeerglassError
@@ -16,8 +16,6 @@ from peerglass.net._peer import Net
 from peerglass.net._transport import Transport, _running
 
 __all__ = ["open"]
-
-T = TypeVar("T")
 
 
 def open(
@@ -46,7 +44,7 @@ def open(
     """
     if strangers not in (None, "ask", "welcome", "ignore"):
         raise PeerglassError(f"strangers is {strangers!r}, and has to be ask, welcome or ignore")
-    listed = _as_list(carriers or (), str | Transport, "carriers")
+    listed: list[str | Transport] = _as_list(carriers or (), str | Transport, "carriers")
     names = [one if isinstance(one, str) else one.name for one in listed]
     keys |= {"name": name, "strangers": strangers, "mode": mode, "max_peers": max_peers}
     keys["carriers"] = None if carriers is None else names
@@ -64,9 +62,9 @@ def open(
     return _Opened(start, transports, _as_list(discovery, Discovery, "discovery"), max_peers)
 
 
-def _as_list(values: T | Sequence[T], kind: Any, argument: str) -> list[T]:
-    found: Any = values
-    items = [found] if isinstance(found, kind | type) else list(found)
+def _as_list(values: Any, kind: Any, argument: str) -> list[Any]:
+    """Accepts one value or several. A class in place of its instance gets a clear error."""
+    items = [values] if isinstance(values, kind | type) else list(values)
     for item in items:
         if not isinstance(item, kind):
             raise TypeError(f"`{argument}` cannot take {item!r}: see `help(peerglass.net.open)`")
