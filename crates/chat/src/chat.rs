@@ -17,6 +17,7 @@ use crate::people::{Details, People, Person, Unclear, Who};
 use crate::pictures;
 use crate::posts::Posts;
 use crate::relay::RELAY_TO;
+use crate::remote::Mailed;
 use crate::talk::{Command, Config, Contact, Event, Picture, Timer};
 use crate::user;
 
@@ -33,6 +34,7 @@ pub struct Chat {
     pub(crate) people: People,
     pub(crate) history: History,
     pub(crate) outbox: Outbox,
+    pub(crate) mailed: Mailed,
     pub(crate) groups: Groups,
     pub(crate) games: Games,
     pub(crate) files: Files,
@@ -82,6 +84,7 @@ impl Chat {
             people: People::default(),
             history: History::default(),
             outbox: Outbox::default(),
+            mailed: Mailed::default(),
             groups: Groups::new(),
             games: Games::new(),
             files: Files::default(),
@@ -386,6 +389,7 @@ impl Protocol for Chat {
                 self.announced += 1;
                 self.announce(Kind::Ping, cx);
                 self.answer_the_unanswered(cx);
+                self.mail_rejected_letters(cx);
             }
             Timer::Silence => self.look_for_silence(cx),
             Timer::Late { attempt } => self.late(attempt, cx),
@@ -439,10 +443,14 @@ impl Protocol for Chat {
     fn on_unreachable(&mut self, _peer: Peer, _cx: &mut Cx<'_, Self>) {}
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
-        self.people
-            .iter()
-            .filter_map(|(_, person)| person.address)
-            .for_each(visit);
+        for (_, person) in self.people.iter() {
+            let remote = person.link.as_ref().and_then(|link| link.peer);
+            person
+                .address
+                .into_iter()
+                .chain(remote)
+                .for_each(&mut *visit);
+        }
     }
 }
 

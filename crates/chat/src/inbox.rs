@@ -34,6 +34,8 @@ pub(crate) struct Sender {
     pub(crate) from: Peer,
     /// The group creator at `from` that forwarded the message, if any.
     pub(crate) relay: Option<Who>,
+    /// Whether the message came through the mail service, and is acknowledged through it.
+    pub(crate) is_by_mail: bool,
 }
 
 impl Chat {
@@ -82,6 +84,7 @@ impl Chat {
             user: user.to_owned(),
             from,
             relay,
+            is_by_mail: false,
         };
         self.take_from(&sender, message, cx)
     }
@@ -122,7 +125,8 @@ impl Chat {
         self.understand(sender, message, cx)
     }
 
-    fn understand(
+    /// Handles a message according to its type.
+    pub(crate) fn understand(
         &mut self,
         sender: &Sender,
         message: &Message,
@@ -260,21 +264,30 @@ impl Chat {
     }
 
     /// Says that this peer has a message. It leaves when what the handler saved is on disk.
-    pub(crate) fn acknowledge(&self, sender: &Sender, message: &Message, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn acknowledge(
+        &mut self,
+        sender: &Sender,
+        message: &Message,
+        cx: &mut Cx<'_, Self>,
+    ) {
         self.answer(sender, message, "RECEIVED", cx);
     }
 
     /// Says that this peer does not take a message, so that it is not sent again. Programs that do
     /// not sign take any acknowledgement for a yes, and get none.
-    pub(crate) fn decline(&self, sender: &Sender, message: &Message, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn decline(&mut self, sender: &Sender, message: &Message, cx: &mut Cx<'_, Self>) {
         if sender.who.is_ours() {
             self.answer(sender, message, REFUSED, cx);
         }
     }
 
-    fn answer(&self, sender: &Sender, message: &Message, status: &str, cx: &mut Cx<'_, Self>) {
-        if let Some(id) = message.get("MESSAGE_ID") {
-            self.send_idempotent(&sender.who, sender.from, Message::ack(id, status), cx);
+    fn answer(&mut self, sender: &Sender, message: &Message, status: &str, cx: &mut Cx<'_, Self>) {
+        match message.get("MESSAGE_ID") {
+            Some(id) if sender.is_by_mail => self.mail_ack(&sender.who, id, status, cx),
+            Some(id) => {
+                self.send_idempotent(&sender.who, sender.from, Message::ack(id, status), cx)
+            }
+            None => {}
         }
     }
 

@@ -60,6 +60,18 @@ impl Public {
         bytes.try_into().ok().map(Self)
     }
 
+    /// Returns the key with these bytes.
+    #[must_use]
+    pub const fn from_bytes(bytes: [u8; 32]) -> Self {
+        Self(bytes)
+    }
+
+    /// Returns the bytes of the key.
+    #[must_use]
+    pub const fn to_bytes(self) -> [u8; 32] {
+        self.0
+    }
+
     /// Returns the first 8 digits of the [fingerprint](Public::fingerprint). They tell names apart
     /// on a screen, but do not identify a key: a match takes only about 2³² attempts to generate.
     #[must_use]

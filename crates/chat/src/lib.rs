@@ -33,6 +33,7 @@
 //! | `inbox`, `outbox` | incoming messages; outgoing messages until they are acknowledged |
 //! | `posts`, `groups`, `files`, `games`, [`board`] | features beyond direct messages |
 //! | `relay` | relaying between group members that have no direct path |
+//! | `remote` | contacts outside the LAN, whose messages go through a mail service |
 //! | [`history`] | the message history on disk |
 //! | `talk` | configuration, commands, events |
 
@@ -57,6 +58,8 @@ mod pictures;
 mod posts;
 mod presence;
 mod relay;
+#[doc(hidden)]
+pub mod remote;
 mod talk;
 mod trust;
 pub mod user;

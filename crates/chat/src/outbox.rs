@@ -17,6 +17,8 @@
 //!
 //! One message at a time is on its way to each person. So what somebody says arrives in the order in
 //! which it was said, whatever is lost.
+//!
+//! Messages for a remote contact who does not answer on the LAN go by mail instead (`remote.rs`).
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -125,10 +127,26 @@ impl Outbox {
 
     /// The first message that somebody does not have.
     fn next(&self, who: &Who) -> Option<u64> {
-        let mut letters = self.letters.iter();
-        letters
-            .find(|(_, letter)| letter.open.contains(who))
-            .map(|(number, _)| *number)
+        self.waiting_for(who).next()
+    }
+
+    /// Returns the numbers of the messages that `who` does not have, in order.
+    pub(crate) fn waiting_for(&self, who: &Who) -> impl Iterator<Item = u64> {
+        let letters = self.letters.iter();
+        let open = letters.filter(move |(_, letter)| letter.open.contains(who));
+        open.map(|(number, _)| *number)
+    }
+
+    /// Returns a waiting message and its expiry.
+    pub(crate) fn letter(&self, number: u64) -> Option<(&Message, Time)> {
+        let letter = self.letters.get(&number)?;
+        Some((&letter.draft, letter.until))
+    }
+
+    /// Returns a new number for [`Timer::Late`].
+    pub(crate) fn next_attempt(&mut self) -> u64 {
+        self.attempts += 1;
+        self.attempts
     }
 }
 
@@ -261,7 +279,12 @@ impl Chat {
 impl Chat {
     /// Sends somebody what they do not have, unless something is on its way.
     pub(crate) fn pump(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
-        while !self.outbox.flights.contains_key(who) && self.is_here(who) {
+        let flight = self.outbox.flights.get(who);
+        let is_stalled = flight.is_some_and(|flight| flight.tries > cx.config().tries);
+        if is_stalled || !self.takes_datagrams(who) {
+            self.mail_letters(who, cx);
+        }
+        while !self.outbox.flights.contains_key(who) && self.takes_datagrams(who) {
             let Some(letter) = self.outbox.next(who) else {
                 return;
             };
@@ -279,7 +302,9 @@ impl Chat {
     #[must_use]
     pub fn is_busy(&self, config: &Config) -> bool {
         let mut flights = self.outbox.flights.values();
-        !self.outbox.awaited.is_empty() || flights.any(|flight| flight.tries <= config.tries)
+        self.mailed.is_busy()
+            || !self.outbox.awaited.is_empty()
+            || flights.any(|flight| flight.tries <= config.tries)
     }
 
     /// Somebody has come: what they were sent in vain is sent at once.
@@ -288,17 +313,18 @@ impl Chat {
         self.pump(who, cx);
     }
 
-    fn is_here(&self, who: &Who) -> bool {
-        self.people.present(who).is_some()
+    /// Returns whether `who` is present on a path where chat retransmits messages itself.
+    fn takes_datagrams(&self, who: &Who) -> bool {
+        self.people.present(who).is_some() && !self.is_remote(who)
     }
 
     /// Sends what is on its way to somebody, once more.
     fn attempt(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
+        let attempt = self.outbox.next_attempt();
         let Some(flight) = self.outbox.flights.get_mut(who) else {
             return;
         };
-        self.outbox.attempts += 1;
-        flight.attempt = self.outbox.attempts;
+        flight.attempt = attempt;
         flight.tries = flight.tries.saturating_add(1);
         let Flight {
             letter: number,
@@ -341,7 +367,7 @@ impl Chat {
     }
 
     /// The message for one of its receivers.
-    fn addressed(
+    pub(crate) fn addressed(
         &self,
         draft: &Message,
         person: &Person,
@@ -377,6 +403,9 @@ impl Chat {
         if let Some(Awaited { letter, who, .. }) = self.outbox.awaited.remove(&attempt) {
             return self.mark(letter, &who, Delivery::Unconfirmed, cx);
         }
+        if let Some((letter, who)) = self.mailed.time_out(attempt) {
+            return self.mark(letter, &who, Delivery::Waiting, cx);
+        }
         let mut flights = self.outbox.flights.iter();
         let late = flights.find(|(_, flight)| flight.attempt == attempt);
         let Some((who, flight)) = late.map(|(who, flight)| (who.clone(), *flight)) else {
@@ -389,11 +418,14 @@ impl Chat {
             }
             self.mark(flight.letter, &who, Delivery::Waiting, cx);
         }
-        if self.is_here(&who) {
+        if self.takes_datagrams(&who) {
             self.attempt(&who, cx);
         } else {
             self.outbox.flights.remove(&who);
             self.mark(flight.letter, &who, Delivery::Waiting, cx);
+        }
+        if who.is_ours() {
+            self.pump(&who, cx);
         }
     }
 
@@ -430,7 +462,13 @@ impl Chat {
             Some((entry.number, who.clone()))
         });
         let (number, who) = found.ok_or("it acknowledges nothing that they were sent")?;
+        let before = self
+            .history
+            .get(number)
+            .and_then(|entry| entry.to.get(&who));
         let delivery = match &who {
+            // A second copy may be declined because of what the first has done.
+            _ if before == Some(&Delivery::Delivered) => Delivery::Delivered,
             Who::Key(_) if message.get("STATUS") == Some(REFUSED) => Delivery::Failed,
             Who::Key(_) => Delivery::Delivered,
             Who::User(_) => Delivery::Received,
@@ -530,6 +568,7 @@ impl Chat {
                 cx,
             );
         }
+        self.mailed.cancel(number, who);
         let awaited = &mut self.outbox.awaited;
         awaited.retain(|_, one| one.letter != number || one.who != *who);
         let flight = self.outbox.flights.get(who);
@@ -549,7 +588,13 @@ impl Chat {
     }
 
     /// Says how far a message came.
-    fn mark(&mut self, number: u64, who: &Who, delivery: Delivery, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn mark(
+        &mut self,
+        number: u64,
+        who: &Who,
+        delivery: Delivery,
+        cx: &mut Cx<'_, Self>,
+    ) {
         if let Some(change) = self.history.mark(number, who, delivery) {
             Self::keep(History::ROW, [change], cx);
             cx.emit(Event::Delivery {

@@ -17,6 +17,7 @@ use peerglass_core::{Peer, Time};
 use crate::keys::Public;
 use crate::lines::{Lines, Style};
 use crate::message::Kind;
+use crate::remote::Link;
 use crate::user;
 
 /// Whom a message is from or for.
@@ -78,6 +79,8 @@ pub(crate) struct Person {
     pub(crate) address: Option<Peer>,
     /// The group creator whose address that is, if there is no direct path.
     pub(crate) relay: Option<Who>,
+    /// How they are reached outside the LAN, if they are a remote contact.
+    pub(crate) link: Option<Link>,
     /// When something last came from them.
     pub(crate) heard: Time,
     /// When they were last sent a profile.
@@ -121,6 +124,7 @@ impl Person {
             picture: String::new(),
             address: None,
             relay: None,
+            link: None,
             heard: Time::ZERO,
             answered: None,
             is_unanswered: false,
@@ -154,7 +158,7 @@ impl Person {
     /// What is saved of them: not where they are, which a restart has to find out.
     pub(crate) fn save(&self, who: &Who) -> Vec<u8> {
         let flag = |is: bool| u8::from(is);
-        let lines = Lines::new()
+        let mut lines = Lines::new()
             .with("WHO", who)
             .with("USER", &self.user)
             .with("NAME", &self.name)
@@ -164,6 +168,9 @@ impl Person {
             .with("FOLLOWED", flag(self.followed))
             .with("BLOCKED", flag(self.is_blocked))
             .with("HEARD", self.heard.as_secs());
+        if let Some(link) = &self.link {
+            lines.set("REMOTE", &link.record);
+        }
         lines.encode(Style::Spaced)
     }
 
@@ -178,6 +185,10 @@ impl Person {
             followed: lines.number("FOLLOWED") == Some(1),
             is_blocked: lines.number("BLOCKED") == Some(1),
             is_kept: true,
+            link: lines.get("REMOTE").map(|record| Link {
+                record: record.to_owned(),
+                peer: None,
+            }),
             heard: Time::from_secs(lines.number("HEARD")?.min(u64::from(u32::MAX))),
             ..Self::new(lines.get("USER")?)
         };
@@ -239,6 +250,7 @@ impl People {
                     && !person.follows
                     && !person.followed
                     && !person.is_blocked
+                    && person.link.is_none()
             };
             let candidates = self.all.iter().filter(|(_, person)| is_dispensable(person));
             let oldest = candidates.min_by_key(|(_, person)| (person.is_kept, person.heard));

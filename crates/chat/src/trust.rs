@@ -52,6 +52,7 @@ impl Chat {
             }
         };
         for number in self.outbox.readdress(&old, &new, cx) {
+            self.mailed.cancel(number, &old);
             Self::keep(History::ROW, self.history.readdress(number, &old, &new), cx);
             self.readdress_share(number, &new, cx);
         }

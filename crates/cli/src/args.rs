@@ -121,8 +121,19 @@ pub(crate) struct ChatArgs {
     pub(crate) invite: bool,
     /// Connect to a friend outside this LAN with the invitation that their INVITE printed. Needed
     /// only once
-    #[arg(long, value_name = "WORD", conflicts_with = "discover")]
+    #[arg(long, value_name = "TOKEN", conflicts_with = "discover")]
     pub(crate) meet: Vec<Invitation>,
+    /// Transports to friends outside this LAN, separated by commas. Default: libp2p,websocket
+    #[arg(
+        long,
+        value_name = "NAMES",
+        value_delimiter = ',',
+        conflicts_with = "discover"
+    )]
+    pub(crate) carriers: Vec<String>,
+    /// Settings file of the messaging API that selects and configures those transports
+    #[arg(long, value_name = "FILE", conflicts_with = "discover")]
+    pub(crate) settings: Option<PathBuf>,
     /// Relay through which friends outside this LAN can reach a machine behind a NAT: an address
     /// that `peerglass node --network private` prints on the relay
     #[arg(long, value_name = "MULTIADDR", conflicts_with = "discover")]

@@ -67,3 +67,18 @@ fn friends_on_different_networks_meet_by_an_invitation() {
 fn a_folder_arrives_though_both_programs_are_killed() {
     case("folders");
 }
+
+#[test]
+fn friends_who_are_never_online_together_talk_through_a_third() {
+    support::in_a_namespace("chat/remote.py", &["offline"]);
+}
+
+#[test]
+fn over_websockets_only_the_invitation_admits_a_friend() {
+    support::in_a_namespace("chat/remote.py", &["websocket"]);
+}
+
+#[test]
+fn a_friend_on_the_lan_and_outside_it_gets_each_message_once() {
+    support::in_a_namespace("chat/remote.py", &["both"]);
+}

@@ -13,17 +13,23 @@
 //!                             Chat
 //! ```
 //!
-//! Friends outside the LAN are reached over libp2p ([`Lan::go_beyond`]). They connect with an
-//! [`Invitation`], and each receives announcements by unicast.
+//! Friends outside the LAN are contacts of a [`Net`](crate::Net) that has the chat's key
+//! ([`Lan::go_beyond`]). They connect with an [`Invitation`]. Messages to them are messages of the
+//! `Net`, so they take any transport and wait at friends. Announcements and file chunks are its
+//! requests.
 //!
 //! [`Lan`] does not spawn a task for the protocol. Its owner calls [`Lan::next`] in a loop, and the
 //! protocol makes no progress between calls, so it needs no locks or queues.
 
 mod addresses;
-mod far;
+mod courier;
+#[doc(hidden)]
+pub mod envelope;
 mod invitation;
 mod lan;
+mod legacy;
 mod received;
+mod remote;
 mod transfers;
 
 pub use invitation::{Invitation, InvitationError};

@@ -21,10 +21,14 @@ use crate::user::Scope;
 
 /// Bytes of a piece, so that its datagram fits into a packet.
 const CHUNK: usize = 768;
+/// Bytes of a piece for a remote contact. The mail service fragments it if necessary.
+const REMOTE_CHUNK: usize = 4 << 10;
 /// Pieces that are on their way at a time.
 const WINDOW: usize = 16;
 /// The wait for an acknowledgement, before any has come.
 const FIRST_WAIT: Duration = Duration::from_millis(500);
+/// The wait for a remote contact. The mail service retransmits for that long.
+const REMOTE_WAIT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug)]
 pub(super) struct Sending {
@@ -34,6 +38,8 @@ pub(super) struct Sending {
     offer: String,
     name: String,
     bytes: Arc<[u8]>,
+    /// Bytes of a piece.
+    chunk: usize,
     /// `None`: nobody has said yes yet.
     accepted: Option<Time>,
     /// When the other last said something about it.
@@ -56,7 +62,7 @@ struct Flight {
 
 impl Sending {
     fn pieces(&self) -> usize {
-        pieces_of(&self.bytes)
+        pieces_of(&self.bytes, self.chunk)
     }
 
     fn wait(&self, tries: u32) -> Duration {
@@ -92,6 +98,11 @@ impl Chat {
             return;
         };
         let (id, offer) = (Self::draw_id(cx), Self::draw_id(cx));
+        let chunk = if self.is_remote(&who) {
+            REMOTE_CHUNK
+        } else {
+            CHUNK
+        };
         let draft = Message::new(Kind::FileOffer)
             .with("FROM", "")
             .with("TO", "")
@@ -103,8 +114,8 @@ impl Chat {
             .with("TOKEN", "")
             .with("MESSAGE_ID", &offer)
             // Some programs take the number of pieces from the offer only.
-            .with("TOTAL_CHUNKS", pieces_of(&bytes))
-            .with("CHUNK_SIZE", CHUNK)
+            .with("TOTAL_CHUNKS", pieces_of(&bytes, chunk))
+            .with("CHUNK_SIZE", chunk)
             .with("SHA256", hex(&bytes));
         let deed = format!("offer {name} to {}", self.people.label(&who));
         let number = self.post_letter(draft, What::Deed, &deed, std::slice::from_ref(&who), cx);
@@ -118,6 +129,7 @@ impl Chat {
             offer,
             name,
             bytes,
+            chunk,
             accepted: None,
             heard: now,
             next: 0,
@@ -214,6 +226,8 @@ impl Chat {
 
     fn fill_window(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
+        let file = self.files.sending.get(&number);
+        let is_remote = file.is_some_and(|file| self.is_remote(&file.to));
         let Some(file) = self.files.sending.get_mut(&number) else {
             return;
         };
@@ -224,7 +238,12 @@ impl Chat {
             file.flying.clear();
         }
         for (piece, flight) in &file.flying {
-            if now.since(flight.at) >= file.wait(flight.tries) {
+            let wait = if is_remote {
+                REMOTE_WAIT
+            } else {
+                file.wait(flight.tries)
+            };
+            if now.since(flight.at) >= wait {
                 due.push(*piece);
             }
         }
@@ -263,8 +282,8 @@ impl Chat {
             return;
         };
         let address = endpoints(&file.to, person, address, cx)[0];
-        let begin = (piece * CHUNK).min(file.bytes.len());
-        let data = &file.bytes[begin..(begin + CHUNK).min(file.bytes.len())];
+        let begin = (piece * file.chunk).min(file.bytes.len());
+        let data = &file.bytes[begin..(begin + file.chunk).min(file.bytes.len())];
         let user = self.user_for(address, cx);
         let mut message = Message::new(Kind::FileChunk)
             .with("FROM", &user)
@@ -272,7 +291,7 @@ impl Chat {
             .with("FILEID", &file.id)
             .with("CHUNK_INDEX", piece)
             .with("TOTAL_CHUNKS", file.pieces())
-            .with("CHUNK_SIZE", CHUNK)
+            .with("CHUNK_SIZE", file.chunk)
             .with("TOKEN", Self::token(&user, Scope::File, cx))
             .with("DATA", STANDARD.encode(data));
         message.style = person.style;
@@ -327,8 +346,8 @@ impl Chat {
     }
 }
 
-fn pieces_of(bytes: &[u8]) -> usize {
-    bytes.len().div_ceil(CHUNK).max(1)
+fn pieces_of(bytes: &[u8], chunk: usize) -> usize {
+    bytes.len().div_ceil(chunk).max(1)
 }
 
 fn is_refusal(answer: &Message) -> bool {

@@ -17,6 +17,7 @@ mod groups;
 mod interop;
 mod posts;
 mod relay;
+mod remote;
 mod secrets;
 mod talk;
 mod world;

@@ -140,6 +140,11 @@ fn stored_chats_deliver_what_waited() {
 }
 
 #[test]
+fn stored_chats_keep_their_keys_and_friends_on_the_messaging_stack() {
+    in_a_namespace("released/stored.py", &["chat_upgrade"]);
+}
+
+#[test]
 fn stored_chats_keep_keys_and_history_for_years() {
     in_a_namespace("released/stored.py", &["chat_late"]);
 }

@@ -19,6 +19,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).parents[1] / "chat"))
 import people
+import remote
 
 PROGRAM = sys.argv[1]
 SAMPLES = Path(__file__).resolve().parents[4] / "released/5675c0d"
@@ -182,6 +183,38 @@ def chat_soon() -> None:
         assert not bob.has("lunch?") and not bob.has("the tea is ready")
 
 
+def chat_upgrade() -> None:
+    """Old friends and old invitations lead to cards, whose encryption keys then rotate."""
+    set_chat_clock(2026)
+    talk = HOME / "talk"
+    [(key, old)] = [(key, word) for kind, _, key, word in WORDS if kind == "invitation"]
+    with people.cable("10.0.0.0", "10.0.0.1", bits=31) as (here, afar):
+        alice = people.Person("alice", talk, here, "--invite")
+        before = alice.wait("invitation")["word"]
+        assert remote.fingerprint(before).startswith(key)
+        for name, flags in (("carol", []), ("dave", ["--meet", old])):
+            friend = people.Person(name, talk, afar, *flags)
+            assert friend.wait("here", who="alice")["key"] == key
+            friend.type("VERBOSE")
+            friend.type("PROFILE STATUS upgraded")
+            friend.wait("datagram", way="sent", address=f"#{remote.fingerprint(before)}")
+            friend.quit()
+        alice.kill()
+
+        # Without these lists, only the cards can connect the two.
+        for name in ("alice", "carol"):
+            (talk / name / f"chat/@{name}/beyond/friends").unlink()
+        set_chat_clock(2027)
+        alice.start()
+        after = alice.wait("invitation")["word"]
+        keys = remote.card_keys(before), remote.card_keys(after)
+        assert keys[0][0] == keys[1][0] and keys[0][1] != keys[1][1]
+        carol = people.Person("carol", talk, afar)
+        carol.type("DM alice a year later")
+        alice.wait("said", text="a year later")
+        carol.wait("delivery", to="alice", state="delivered")
+
+
 def chat_late() -> None:
     set_chat_clock(2036)
     for name in ("alice", "bob", "carol"):
@@ -204,7 +237,7 @@ def main() -> None:
             unpack = ["tar", "-xzpf", SAMPLES / f"{name}.tar.gz", "--no-same-owner"]
             subprocess.run(unpack, check=True)
         try:
-            cases = (offline, served, chat_soon, chat_late)
+            cases = (offline, served, chat_soon, chat_upgrade, chat_late)
             {case.__name__: case for case in cases}[sys.argv[2]]()
         finally:
             for process in [*nodes, *people.everybody]:

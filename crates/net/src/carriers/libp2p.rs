@@ -15,7 +15,6 @@ mod ferry;
 mod harbour;
 pub(crate) mod ports;
 
-use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -51,8 +50,6 @@ const QUEUE: usize = 1_024;
 #[derive(Debug)]
 pub struct Libp2p {
     id: String,
-    /// Wrapped, so that this released type keeps its auto traits.
-    node: AssertUnwindSafe<Node>,
     frames: mpsc::Sender<(Address, Vec<u8>)>,
     room: Room,
     signals: mpsc::Receiver<Signal>,
@@ -86,19 +83,12 @@ impl Libp2p {
     ///
     /// When the node cannot start.
     pub async fn start(options: impl Fn() -> Options) -> Result<Self, Libp2pError> {
-        Self::start_carrying("mail", options).await
-    }
-
-    /// The same for frames of another kind: peers that carry different kinds do not meet.
-    pub(crate) async fn start_carrying(
-        kind: &'static str,
-        options: impl Fn() -> Options,
-    ) -> Result<Self, Libp2pError> {
         let folder = options().data_dir;
         let node = ports::start(options).await?;
-        Ok(Self::carrying(kind, node, Some(folder)).await?)
+        Ok(Self::carrying("mail", node, Some(folder)).await?)
     }
 
+    /// Has a node carry frames of one kind. Peers that carry different kinds do not meet.
     pub(crate) async fn carrying(
         kind: &'static str,
         node: Node,
@@ -108,12 +98,11 @@ impl Libp2p {
         let (frames, out) = mpsc::channel(QUEUE);
         let (tell, signals) = mpsc::channel(QUEUE);
         let id = node.id().to_string();
-        let harbour = Harbour::new(node.clone(), running, tell, folder);
+        let harbour = Harbour::new(node, running, tell, folder);
         let room = Room::new();
         tokio::spawn(harbour.run(out, room.clone()));
         Ok(Self {
             id,
-            node: AssertUnwindSafe(node),
             frames,
             room,
             signals,
@@ -124,10 +113,6 @@ impl Libp2p {
     #[must_use]
     pub fn id(&self) -> &str {
         &self.id
-    }
-
-    pub(crate) fn node(&self) -> &Node {
-        &self.node
     }
 }
 

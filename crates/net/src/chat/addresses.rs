@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use peerglass_chat::Hosts;
 use peerglass_core::Peer;
+use peerglass_mail::Public;
 
-use super::far::id_of;
+use super::legacy::id_of;
 use crate::carrier::Address;
 use crate::handles::Handles;
 use crate::udp::Interface;
@@ -18,7 +19,7 @@ pub(crate) const PORT: u16 = 50_999;
 /// This peer itself, which has no row in the table.
 pub(crate) const ME: Peer = Peer(u32::MAX);
 
-/// So many last letters of a far peer's id stand for its machine in user ids.
+/// Length of a remote friend's host in user ids.
 const HOST: usize = 12;
 
 /// Where somebody is.
@@ -26,22 +27,35 @@ const HOST: usize = 12;
 pub(crate) enum Place {
     /// On the LAN.
     Near(SocketAddrV4),
-    /// Elsewhere, at a carrier.
-    Far(Address),
+    /// A contact of the `Net`.
+    Remote(Public),
+    /// A remote friend who runs version 0.1.0, at a libp2p address.
+    Legacy(Address),
+}
+
+impl Place {
+    /// Returns the part of a user id after the `@`. A remote friend's is the same for all users.
+    fn host(&self) -> String {
+        match self {
+            Place::Near(address) => address.ip().to_string(),
+            Place::Remote(key) => key.short()[..HOST].to_owned(),
+            Place::Legacy(address) => {
+                let id = id_of(address);
+                let end = id.get(id.len().saturating_sub(HOST)..);
+                end.unwrap_or(id).to_owned()
+            }
+        }
+    }
 }
 
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Place::Near(address) => address.fmt(f),
-            Place::Far(address) => address.fmt(f),
+            Place::Remote(key) => write!(f, "#{}", key.short()),
+            Place::Legacy(address) => address.fmt(f),
         }
     }
-}
-
-/// What stands for a far peer's machine in user ids: the same for all who know it.
-fn host_of(id: &str) -> &str {
-    id.get(id.len().saturating_sub(HOST)..).unwrap_or(id)
 }
 
 /// The table. The protocol asks it too, so it is shared, and never locked for longer than a look.
@@ -53,8 +67,10 @@ struct Table {
     /// The port that this peer sends from.
     own: u16,
     interfaces: Vec<Interface>,
-    /// This peer's id for those who are far away.
-    id: String,
+    /// This peer's host for contacts of the `Net`.
+    remote_host: String,
+    /// This peer's host for friends who run version 0.1.0.
+    legacy_host: String,
     handles: Handles<Place>,
 }
 
@@ -62,15 +78,7 @@ impl Table {
     fn ip(&self, peer: Peer) -> Option<Ipv4Addr> {
         match self.handles.address(peer)? {
             Place::Near(address) => Some(*address.ip()),
-            Place::Far(_) => None,
-        }
-    }
-
-    /// The id of a peer that is far away.
-    fn far(&self, peer: Peer) -> Option<&str> {
-        match self.handles.address(peer)? {
-            Place::Near(_) => None,
-            Place::Far(address) => Some(id_of(address)),
+            Place::Remote(_) | Place::Legacy(_) => None,
         }
     }
 
@@ -93,7 +101,8 @@ impl Addresses {
         let table = Table {
             own,
             interfaces: Vec::new(),
-            id: String::new(),
+            remote_host: String::new(),
+            legacy_host: String::new(),
             handles: Handles::starting_at(Peer(0)),
         };
         Self(Arc::new(RwLock::new(table)))
@@ -107,29 +116,22 @@ impl Addresses {
         change(&mut self.0.write().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// The handle of an address. `None`: it is no IPv4 address, or there are too many.
-    pub(crate) fn handle(&self, address: SocketAddr) -> Option<Peer> {
-        match address {
-            SocketAddr::V4(address) => {
-                self.write(|table| table.handles.handle(Place::Near(address)))
-            }
-            SocketAddr::V6(_) => None,
-        }
+    /// Returns the handle of a place. `None`: the table is full.
+    pub(crate) fn handle_of(&self, place: Place) -> Option<Peer> {
+        self.write(|table| table.handles.handle(place))
     }
 
-    /// The handle of somebody who is far away. `None`: there are too many.
-    pub(crate) fn far(&self, address: &Address) -> Option<Peer> {
-        self.write(|table| table.handles.handle(Place::Far(Arc::clone(address))))
-    }
-
-    /// Where somebody is.
+    /// Returns the place behind a handle.
     pub(crate) fn place(&self, peer: Peer) -> Option<Place> {
         self.read(|table| table.handles.address(peer).cloned())
     }
 
-    /// Notes under which id those who are far away know this peer.
-    pub(crate) fn set_id(&self, id: &str) {
-        self.write(|table| id.clone_into(&mut table.id));
+    /// Notes the key and the libp2p peer ID by which remote friends know this peer.
+    pub(crate) fn set_ids(&self, key: Public, id: &str) {
+        self.write(|table| {
+            table.remote_host = Place::Remote(key).host();
+            table.legacy_host = Place::Legacy(id.into()).host();
+        });
     }
 
     /// Notes this machine's addresses, and gives the handles of their broadcast addresses.
@@ -157,27 +159,22 @@ impl Addresses {
 
 impl Hosts for Addresses {
     fn host(&self, peer: Peer) -> String {
-        self.read(|table| match (table.ip(peer), table.far(peer)) {
-            (Some(ip), _) => ip.to_string(),
-            (None, Some(id)) => host_of(id).to_owned(),
-            (None, None) => String::new(),
-        })
+        self.place(peer).map(|it| it.host()).unwrap_or_default()
     }
 
     fn mine(&self, _me: Peer, peer: Peer) -> String {
-        self.read(|table| {
-            if table.far(peer).is_some() {
-                return host_of(&table.id).to_owned();
-            }
-            let ip = table.ip(peer).unwrap_or(Ipv4Addr::LOCALHOST);
-            table.facing(ip).to_string()
+        self.read(|table| match table.handles.address(peer) {
+            Some(Place::Remote(_)) => table.remote_host.clone(),
+            Some(Place::Legacy(_)) => table.legacy_host.clone(),
+            Some(Place::Near(address)) => table.facing(*address.ip()).to_string(),
+            None => table.facing(Ipv4Addr::LOCALHOST).to_string(),
         })
     }
 
     /// Two addresses of this machine are the same place.
     fn is_at(&self, peer: Peer, host: &str) -> bool {
         let Ok(IpAddr::V4(host)) = host.parse() else {
-            return self.read(|table| table.far(peer).is_some_and(|id| host_of(id) == host));
+            return self.place(peer).is_some_and(|place| place.host() == host);
         };
         self.read(|table| {
             let ip = table.ip(peer);
@@ -200,7 +197,7 @@ impl Hosts for Addresses {
         }
         match self.place(peer) {
             Some(Place::Near(address)) => address.port(),
-            Some(Place::Far(_)) | None => 0,
+            Some(Place::Remote(_) | Place::Legacy(_)) | None => 0,
         }
     }
 }
@@ -224,21 +221,27 @@ mod tests {
             ["10.0.0.2", "192.168.1.7"]
         );
         let there = addresses
-            .handle("192.168.1.9:4000".parse().unwrap())
+            .handle_of(Place::Near("192.168.1.9:4000".parse().unwrap()))
             .unwrap();
         assert_eq!(mine(there), "192.168.1.7");
         assert!(addresses.is_at(there, "192.168.1.9") && !addresses.is_at(there, "192.168.1.7"));
-        let here = addresses.handle("127.0.0.1:4000".parse().unwrap()).unwrap();
+        let here = addresses
+            .handle_of(Place::Near("127.0.0.1:4000".parse().unwrap()))
+            .unwrap();
         assert!(addresses.is_at(here, "10.0.0.2"));
         assert_eq!((addresses.port(ME), addresses.port(there)), (4000, 4000));
     }
 
     #[test]
-    fn who_is_far_away_is_known_by_the_end_of_an_id() {
+    fn a_remote_friend_is_known_by_a_key_or_a_peer_id() {
         let addresses = Addresses::new(4000);
-        addresses.set_id("12D3KooWabcdefghijkl");
+        let [me, friend] = [0, 1].map(|byte| Public::from_bytes([byte; 32]));
+        addresses.set_ids(me, "12D3KooWabcdefghijkl");
+        let remote = addresses.handle_of(Place::Remote(friend)).unwrap();
+        assert_eq!(addresses.mine(ME, remote), "66687aadf862");
+        assert!(addresses.is_at(remote, &friend.short()[..HOST]));
         let full = "/ip4/10.0.0.9/tcp/1/p2p/12D3KooWmnopqrstuvwx";
-        let far = addresses.far(&full.into()).unwrap();
+        let far = addresses.handle_of(Place::Legacy(full.into())).unwrap();
         assert_eq!(addresses.mine(ME, far), "abcdefghijkl");
         assert_eq!(addresses.host(far), "mnopqrstuvwx");
         assert!(addresses.is_at(far, "mnopqrstuvwx") && !addresses.is_at(far, "10.0.0.9"));

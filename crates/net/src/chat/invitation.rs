@@ -1,72 +1,135 @@
-//! [`Invitation`]: a peer's addresses, encoded as one token for a friend outside the LAN.
+//! [`Invitation`]: a user's card and pass, encoded as one token for a friend outside the LAN.
 //!
 //! ```text
-//!   pgi1 ‖ base64url( comma-separated addresses ‖ ID ‖ first 4 bytes of the hash of these )
+//!   pgi1 ‖ base64url( text ‖ first 4 bytes of its hash )
+//!   text = ADDRESS,ADDRESS,/sni/CARD.PASS/p2p/ID
 //! ```
 //!
-//! The ID is a libp2p peer ID, which every connection authenticates. An invitation therefore leads
-//! only to the peer that issued it.
+//! Version 0.1.0 wrote only the libp2p addresses and the peer ID. The card is written as one more
+//! multiaddr, which no transport dials, so that each version can use the other's invitations. A user
+//! without libp2p has neither addresses nor an ID.
+//!
+//! The card is signed, and every libp2p connection authenticates the ID. An invitation therefore
+//! leads only to the user who issued it.
 
 use core::fmt;
 use core::str::FromStr;
+use std::net::{IpAddr, SocketAddr};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use peerglass_core::Key;
-use peerglass_node::Reach;
+use peerglass_mail::Card;
+use peerglass_node::{Multiaddr, Reach};
 use thiserror::Error;
 
-use super::far::id_of;
+use super::envelope::Pass;
+use super::legacy::id_of;
 use crate::carrier::Address;
 use crate::carriers::libp2p::is_address;
 
 /// What every invitation begins with.
 const PREFIX: &str = "pgi1";
+/// The multiaddr component whose value is the card and the pass.
+const CARD: &str = "/sni/";
 const CHECKSUM: usize = 4;
-/// The longest text taken for one.
+/// Maximum length of a token.
 const LONGEST: usize = 4 << 10;
 
-/// Where somebody can be met.
+/// A token with which a friend outside the LAN can reach a user and write to them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Invitation(Address);
+pub struct Invitation {
+    /// The libp2p addresses, for version 0.1.0.
+    address: Option<Address>,
+    /// `None`: version 0.1.0 wrote the invitation.
+    friend: Option<Box<Friend>>,
+}
 
-/// Why a text is no invitation.
+/// Why a text is not an invitation.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum InvitationError {
-    /// It is neither a word of that kind nor an address.
+    /// It is neither a token nor a libp2p address.
     #[error(
         "an invitation begins with `pgi1`: paste the whole token that INVITE shows your friend, \
          or an address like /ip4/192.0.2.1/tcp/4001/p2p/12D3KooW…"
     )]
     Prefix,
-    /// A letter is missing or wrong.
+    /// A character is missing or wrong.
     #[error("the invitation is damaged or cut short: copy it again")]
     Damaged,
 }
 
+/// A remote contact, as invitations and the chat's database record it: `CARD.PASS`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Friend {
+    pub(super) card: Card,
+    /// The pass of the contact's invitation. Zeros: the contact has used this user's instead.
+    pub(super) pass: Pass,
+}
+
 impl Invitation {
-    /// To a peer at these addresses.
-    pub(crate) fn to(addresses: &[String]) -> Option<Self> {
-        let address = addresses.join(",");
-        is_address(&address).then(|| Self(address.into()))
+    /// Returns the invitation of a user whose libp2p node, if any, is at `address`.
+    pub(super) fn new(user: Friend, address: Option<Address>) -> Self {
+        let friend = Some(Box::new(user));
+        Self { address, friend }
     }
 
-    /// How far away whoever uses it may be.
+    /// Returns the inviter's card, whose key is the one that chat shows. Invitations of version
+    /// 0.1.0 have none.
+    #[must_use]
+    pub fn card(&self) -> Option<&Card> {
+        self.friend().map(|friend| &friend.card)
+    }
+
+    /// Returns the widest scope (this machine, its networks or the Internet) from which any of the
+    /// invitation's addresses is reachable.
     #[must_use]
     pub fn reach(&self) -> Reach {
-        let places = self
-            .0
-            .split(',')
-            .map(|address| address.split("/p2p/").next());
-        let places = places.filter_map(|place| place?.parse().ok());
-        let all = places.map(|place| Reach::of(&place));
-        all.max().unwrap_or(Reach::Nobody)
+        let libp2p = self.address.iter().flat_map(|all| all.split(','));
+        let hints = self.card().into_iter().flat_map(|card| &card.hints);
+        let all = libp2p.chain(hints.map(|hint| &*hint.address));
+        all.map(reach_of).max().unwrap_or(Reach::Nobody)
     }
 
-    /// The address for the carrier.
-    pub(crate) fn address(&self) -> &Address {
-        &self.0
+    pub(super) fn address(&self) -> Option<&Address> {
+        self.address.as_ref()
     }
+
+    pub(super) fn friend(&self) -> Option<&Friend> {
+        self.friend.as_deref()
+    }
+
+    /// Reads the text inside a token.
+    fn read(text: &str) -> Option<Self> {
+        let id = text.rfind("/p2p/").map_or("", |at| &text[at..]);
+        let text = text.replace(id, "");
+        let (mut addresses, mut friend) = (Vec::new(), None);
+        for place in text.split(',') {
+            match place.strip_prefix(CARD) {
+                Some(record) => friend = Some(Box::new(Friend::parse(record)?)),
+                None => addresses.push(format!("{place}{id}")),
+            }
+        }
+        let address = (!addresses.is_empty()).then(|| Address::from(addresses.join(",")));
+        let is_valid = address.as_deref().is_none_or(is_address);
+        is_valid.then_some(Self { address, friend })
+    }
+}
+
+/// Returns the scope of a multiaddr, a URL or `host:port`.
+fn reach_of(address: &str) -> Reach {
+    let place = address.split("/p2p/").next().unwrap_or_default();
+    if let Ok(multiaddr) = place.parse() {
+        return Reach::of(&multiaddr);
+    }
+    let place = place.split_once("://").map_or(place, |(_, rest)| rest);
+    let host = place.split('/').next().unwrap_or_default();
+    let ip = host.parse().map(|socket: SocketAddr| socket.ip());
+    let Ok(ip) = ip.or_else(|_| host.parse::<IpAddr>()) else {
+        return Reach::Everybody;
+    };
+    let multiaddr = format!("{}/tcp/1", Multiaddr::from(ip)).parse();
+    multiaddr.map_or(Reach::Nobody, |multiaddr| Reach::of(&multiaddr))
 }
 
 fn checksum(text: &[u8]) -> [u8; CHECKSUM] {
@@ -76,11 +139,15 @@ fn checksum(text: &[u8]) -> [u8; CHECKSUM] {
 
 impl fmt::Display for Invitation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The id stands there once, at the end.
-        let id = format!("/p2p/{}", id_of(&self.0));
-        let text = self.0.replace(&id, "") + &id;
-        let word = [text.as_bytes(), &checksum(text.as_bytes())].concat();
-        write!(f, "{PREFIX}{}", URL_SAFE_NO_PAD.encode(word))
+        // The ID is written once, at the end.
+        let address = self.address.as_deref();
+        let id = address.map(|address| format!("/p2p/{}", id_of(address)));
+        let id = id.unwrap_or_default();
+        let mut places = Vec::from_iter(address.map(|address| address.replace(&id, "")));
+        places.extend(self.friend().map(|friend| format!("{CARD}{friend}")));
+        let text = places.join(",") + &id;
+        let token = [text.as_bytes(), &checksum(text.as_bytes())].concat();
+        write!(f, "{PREFIX}{}", URL_SAFE_NO_PAD.encode(token))
     }
 }
 
@@ -92,49 +159,98 @@ impl FromStr for Invitation {
         if text.len() > LONGEST {
             return Err(InvitationError::Damaged);
         }
-        if text.starts_with('/') {
-            return is_address(text)
-                .then(|| Self(text.into()))
-                .ok_or(InvitationError::Prefix);
+        if text.starts_with('/') && is_address(text) {
+            let (address, friend) = (Some(text.into()), None);
+            return Ok(Self { address, friend });
         }
-        let word = text.strip_prefix(PREFIX).ok_or(InvitationError::Prefix)?;
-        let word = URL_SAFE_NO_PAD.decode(word);
-        let word = word.map_err(|_| InvitationError::Damaged)?;
-        let whole = word.split_last_chunk::<CHECKSUM>();
-        let (address, _) = whole
+        let token = text.strip_prefix(PREFIX).ok_or(InvitationError::Prefix)?;
+        let token = URL_SAFE_NO_PAD.decode(token).unwrap_or_default();
+        token
+            .split_last_chunk::<CHECKSUM>()
             .filter(|(text, sum)| checksum(text) == **sum)
-            .ok_or(InvitationError::Damaged)?;
-        let address = core::str::from_utf8(address).ok();
-        let address = address.map(|address| {
-            let id = format!("/p2p/{}", id_of(address));
-            address.replace(&id, "").replace(',', &format!("{id},")) + &id
-        });
-        let address = address.filter(|address| is_address(address));
-        Ok(Self(address.ok_or(InvitationError::Damaged)?.into()))
+            .and_then(|(text, _)| Self::read(core::str::from_utf8(text).ok()?))
+            .ok_or(InvitationError::Damaged)
+    }
+}
+
+impl Friend {
+    pub(super) fn parse(record: &str) -> Option<Self> {
+        let (card, pass) = record.split_once('.')?;
+        Some(Self {
+            card: card.parse().ok()?,
+            pass: URL_SAFE_NO_PAD.decode(pass).ok()?.try_into().ok()?,
+        })
+    }
+}
+
+impl fmt::Display for Friend {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.card, URL_SAFE_NO_PAD.encode(self.pass))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use peerglass_mail::Mail;
+
     use super::*;
 
+    const ID: &str = "12D3KooWQ8mzfHEfVuQKgQPPFGUvNhqcKWjGUhWVAbqYjCrCjTpm";
+
+    fn invitation(places: &[&str]) -> Invitation {
+        let all = places.iter().map(|at| format!("/{at}/tcp/4001/p2p/{ID}"));
+        let address = all.collect::<Vec<_>>().join(",");
+        let user = Friend {
+            card: Mail::new(&[1; 32], "alice").card().clone(),
+            pass: [7; 16],
+        };
+        Invitation::new(user, (!places.is_empty()).then(|| address.into()))
+    }
+
     #[test]
-    fn an_invitation_is_read_as_it_was_written_and_a_part_of_it_is_none() {
-        let id = "12D3KooWQ8mzfHEfVuQKgQPPFGUvNhqcKWjGUhWVAbqYjCrCjTpm";
-        let address = |place: &str| format!("/{place}/tcp/4001/p2p/{id}");
-        let two = ["ip4/192.168.1.9", "dns4/alice.example"].map(address);
-        let invitation = Invitation::to(&two).unwrap();
-        let word = invitation.to_string();
-        assert!(word.len() < 180, "{word}");
-        assert_eq!(invitation.reach(), Reach::Everybody);
-        assert_eq!(Invitation::to(&two[..1]).unwrap().reach(), Reach::Network);
-        assert_eq!(format!(" {word}\n").parse(), Ok(invitation.clone()));
-        assert_eq!(two.join(",").parse(), Ok(invitation));
-        let damaged = Err(InvitationError::Damaged);
-        assert_eq!(word[..word.len() - 1].parse::<Invitation>(), damaged);
-        let none = Err(InvitationError::Prefix);
-        for text in ["hello", "", "/ip4/192.0.2.1/tcp/4001", "pg1abc"] {
-            assert_eq!(text.parse::<Invitation>(), none, "{text}");
+    fn a_token_round_trips_and_a_part_of_it_is_refused() {
+        for places in [&["ip4/192.168.1.9", "dns4/alice.example"][..], &[]] {
+            let (invitation, damaged) = (invitation(places), Err(InvitationError::Damaged));
+            let token = invitation.to_string();
+            assert_eq!(format!(" {token}\n").parse(), Ok(invitation));
+            assert_eq!(token[..token.len() - 1].parse::<Invitation>(), damaged);
         }
+        for text in ["hello", "", "/ip4/192.0.2.1/tcp/4001", "pg1abc"] {
+            let error = text.parse::<Invitation>();
+            assert_eq!(error, Err(InvitationError::Prefix), "{text}");
+        }
+    }
+
+    #[test]
+    fn an_address_is_an_invitation_without_a_card() {
+        let address = format!("/ip4/192.168.1.9/tcp/4001/p2p/{ID}");
+        let invitation: Invitation = address.parse().unwrap();
+        assert_eq!(invitation.card(), None);
+        assert_eq!(invitation.to_string().parse(), Ok(invitation));
+    }
+
+    /// The body is the parser of version 0.1.0.
+    #[test]
+    fn the_released_parser_finds_the_addresses_in_a_token() {
+        let token = invitation(&["ip4/192.168.1.9"]).to_string();
+        let bytes = URL_SAFE_NO_PAD.decode(&token[PREFIX.len()..]).unwrap();
+        let (text, sum) = bytes.split_last_chunk::<CHECKSUM>().unwrap();
+        assert_eq!(checksum(text), *sum);
+        let text = core::str::from_utf8(text).unwrap();
+        let id = format!("/p2p/{}", id_of(text));
+        let address = text.replace(&id, "").replace(',', &format!("{id},")) + &id;
+        assert!(is_address(&address));
+        assert!(address.starts_with(&format!("/ip4/192.168.1.9/tcp/4001/p2p/{ID},")));
+    }
+
+    #[test]
+    fn the_reach_is_that_of_the_best_address_of_any_transport() {
+        let places = ["ip4/192.168.1.9", "dns4/alice.example"];
+        assert_eq!(invitation(&places).reach(), Reach::Everybody);
+        assert_eq!(invitation(&places[..1]).reach(), Reach::Network);
+        assert_eq!(invitation(&[]).reach(), Reach::Nobody);
+        assert_eq!(reach_of("ws://127.0.0.1:8008"), Reach::Machine);
+        assert_eq!(reach_of("ws://10.0.0.1/chat"), Reach::Network);
+        assert_eq!(reach_of("wss://alice.example"), Reach::Everybody);
     }
 }

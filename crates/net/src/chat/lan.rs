@@ -1,12 +1,17 @@
 //! [`Lan`]: the event loop that connects the chat protocol to sockets, disk and clock.
 
+mod inbound;
+mod outside;
+
 use std::collections::VecDeque;
 use std::io;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_chat::lines::Oddity;
+use peerglass_chat::remote::Request;
 use peerglass_chat::{Arrived, Chat, Command, Config, Event, Message, Picture, Posts, Stage};
 use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Saved, Time, Told};
 use peerglass_record::Cause;
@@ -14,21 +19,18 @@ use peerglass_store::{SavedError, SavedFile};
 use peerglass_wired::runtime::{Batch, Environment, Output, Runtime};
 use thiserror::Error;
 
+use self::outside::Outside;
 use super::addresses::{Addresses, ME, PORT, Place};
-use super::far::{self, Far, id_of};
 use super::invitation::Invitation;
 use super::received;
 use super::transfers::{self, Transfers};
-use crate::carrier::Signal;
-use crate::carriers::{Libp2p, Libp2pError};
+use crate::carriers::Libp2pError;
 use crate::clock::Clock;
 use crate::handles::held_by;
 use crate::udp::{Interface, Sockets, interfaces};
 
 /// How often it is looked whether the machine has joined another network.
 const LOOK: Duration = Duration::from_secs(5);
-/// How long the last words to those who are far away may take to leave.
-const LAST_WORDS: Duration = Duration::from_millis(300);
 
 /// How a peer is started.
 #[derive(Clone, Debug)]
@@ -46,7 +48,8 @@ pub struct Options {
 /// Why a peer cannot start or go on.
 #[derive(Debug, Error)]
 pub enum NetError {
-    /// The system refuses a socket, or says nothing of its networks.
+    /// The system refuses a socket or does not list its networks, or messaging outside the LAN
+    /// has failed.
     #[error("cannot use the network: {0}")]
     Network(#[from] io::Error),
     /// There is no key without randomness.
@@ -111,7 +114,7 @@ pub struct Lan {
     interfaces: Vec<Interface>,
     received: PathBuf,
     sockets: Sockets,
-    far: Option<Far>,
+    outside: Option<Outside>,
     /// Only a peer that keeps something has any.
     transfers: Option<Transfers>,
     file: Option<SavedFile>,
@@ -156,7 +159,7 @@ impl Lan {
             }),
             received: options.received,
             sockets,
-            far: None,
+            outside: None,
             file,
             clock,
             dice: Rng::new(u64::from_le_bytes(*dice.first_chunk().unwrap_or(&[0; 8]))),
@@ -165,11 +168,10 @@ impl Lan {
             is_verbose: false,
         };
         if let Some(why) = unshared {
-            let why = format!(
+            lan.warn(format!(
                 "cannot share UDP port {PORT} ({why}): other peers discover this one only after it \
                  has discovered them"
-            );
-            lan.notices.push_back(Notice::Event(Event::Warning(why)));
+            ));
         }
         let mut restored = None;
         lan.call(|chat, cx| restored = Chat::restore(&saved, cx).map(|restored| *chat = restored))?;
@@ -189,77 +191,18 @@ impl Lan {
         Ok(lan)
     }
 
-    /// Reaches friends who are not on this LAN too, over a libp2p node that keeps its key, and who
-    /// they are, in its data directory. [`Notice::Invitation`] tells how they meet this peer.
-    ///
-    /// # Errors
-    ///
-    /// When the node cannot start.
-    pub async fn go_beyond(
-        &mut self,
-        options: impl Fn() -> peerglass_node::Options,
-    ) -> Result<(), NetError> {
-        if let Some(far) = &self.far {
-            let invitation = far.invitation().cloned();
-            self.notices.extend(invitation.map(Notice::Invitation));
-            return Ok(());
-        }
-        let folder = options().data_dir;
-        let carrier = Libp2p::start_carrying("lsnp", options);
-        let far = Far::new(carrier.await?, Some(folder.join("friends")));
-        self.addresses.set_id(far.id());
-        self.far = Some(far);
-        self.look_around()
-    }
-
-    /// Whether friends beyond the LAN can be reached.
-    #[must_use]
-    pub fn is_beyond(&self) -> bool {
-        self.far.is_some()
-    }
-
-    /// Returns the node that [`Lan::go_beyond`] has started, which knows of its relays and its
-    /// router.
-    #[must_use]
-    pub fn node(&self) -> Option<&peerglass_node::Node> {
-        self.far.as_ref().map(Far::node)
-    }
-
-    /// Adds a friend who is not on this LAN ([`Lan::go_beyond`]). They are remembered. False: the
-    /// invitation is this peer's own.
-    ///
-    /// # Errors
-    ///
-    /// When what has to survive cannot be written.
-    pub fn meet(&mut self, invitation: &Invitation) -> Result<bool, NetError> {
-        let Some(far) = &mut self.far else {
-            return Ok(true);
-        };
-        if id_of(invitation.address()) == far.id() {
-            return Ok(false);
-        }
-        if far.befriend(invitation.address()) {
-            self.look_around()?;
-        }
-        Ok(true)
-    }
-
-    /// Ends the peer, when its last words have left.
-    pub async fn close(self) {
-        if let Some(far) = &self.far {
-            tokio::time::sleep(LAST_WORDS).await;
-            // This removes its UPnP mappings. It has no records that could fail to be written.
-            let _ = far.node().shutdown().await;
-        }
-    }
-
     /// Asks for something. What comes of it is told by [`Lan::next`].
     ///
     /// # Errors
     ///
     /// When what has to survive cannot be written.
     pub fn command(&mut self, command: Command) -> Result<(), NetError> {
-        self.call(|chat, cx| chat.on_command(command, cx))
+        let replaces_key = matches!(command, Command::Trust { .. });
+        self.call(|chat, cx| chat.on_command(command, cx))?;
+        if replaces_key {
+            self.update_contacts()?;
+        }
+        Ok(())
     }
 
     /// Returns the messenger, for questions that need no event.
@@ -283,7 +226,8 @@ impl Lan {
     ///
     /// When what has to survive cannot be written.
     pub fn block(&mut self, whom: &str) -> Result<(), NetError> {
-        self.call(|chat, cx| chat.block(whom, cx))
+        self.call(|chat, cx| chat.block(whom, cx))?;
+        self.update_contacts()
     }
 
     /// Ends a [block](Lan::block).
@@ -292,7 +236,8 @@ impl Lan {
     ///
     /// When what has to survive cannot be written.
     pub fn unblock(&mut self, whom: &str) -> Result<(), NetError> {
-        self.call(|chat, cx| chat.unblock(whom, cx))
+        self.call(|chat, cx| chat.unblock(whom, cx))?;
+        self.update_contacts()
     }
 
     /// Offers a file or folder by file sharing, once it is read. False if that is not the way to this
@@ -308,8 +253,8 @@ impl Lan {
             .is_ok_and(|file| file.is_file() && file.len() <= self.config.file as u64);
         let is_shared = match found {
             Some((who, _)) => {
-                let is_far = matches!(place, Some(Place::Far(_))) || self.chat().is_relayed(&who);
-                who.is_ours() && !(fits && is_far)
+                let is_remote = matches!(place, Some(Place::Remote(_) | Place::Legacy(_)));
+                who.is_ours() && !(fits && (is_remote || self.chat().is_relayed(&who)))
             }
             // Either way ends in the same refusal.
             None => !fits,
@@ -364,13 +309,12 @@ impl Lan {
             tokio::select! {
                 received = self.sockets.receive() => {
                     // Errors of earlier datagrams come out here, for addresses where nobody listens.
-                    if let Ok((from, datagram)) = received {
+                    if let Ok((SocketAddr::V4(from), datagram)) = received {
                         let parsed = Message::parse(datagram).map_err(|flaw| flaw.why());
-                        let peer = self.addresses.handle(from);
-                        self.receive(from.to_string(), peer, parsed)?;
+                        self.receive(Place::Near(from), parsed)?;
                     }
                 }
-                signal = far::next(&mut self.far) => self.hear_from_afar(signal)?,
+                input = outside::next(&mut self.outside) => self.on_outside(input)?,
                 outcome = transfers::next(&mut self.transfers) => {
                     match outcome {
                         Ok(command) => self.command(command)?,
@@ -383,45 +327,9 @@ impl Lan {
         }
     }
 
-    /// Something happens beyond the LAN.
-    fn hear_from_afar(&mut self, signal: Signal) -> Result<(), NetError> {
-        match signal {
-            Signal::Frame { from, frame } => {
-                let parsed = Message::parse(&frame).map_err(|flaw| flaw.why());
-                // Only programs of this kind are there, and they sign.
-                let parsed = parsed.and_then(|(message, odd)| match message.get("SIG") {
-                    Some(_) => Ok((message, odd)),
-                    None => Err("the message is not signed"),
-                });
-                let is_new =
-                    parsed.is_ok() && self.far.as_mut().is_some_and(|far| far.befriend(&from));
-                let peer = self.addresses.far(&from);
-                self.receive(from.to_string(), peer, parsed)?;
-                if is_new {
-                    self.look_around()?;
-                }
-            }
-            Signal::Hints(addresses) => {
-                if let Some(far) = &mut self.far {
-                    far.set_addresses(&addresses);
-                    let invitation = far.invitation().cloned();
-                    self.notices.extend(invitation.map(Notice::Invitation));
-                }
-            }
-            Signal::Down(why) => {
-                let why = format!("friends outside the LAN are no longer reachable: {why}");
-                self.notices.push_back(Notice::Event(Event::Warning(why)));
-            }
-            // Who is there says so, and who says nothing for a while has gone.
-            Signal::Places(_) | Signal::Lost(_) => {}
-        }
-        Ok(())
-    }
-
     fn receive(
         &mut self,
-        from: String,
-        peer: Option<Peer>,
+        from: Place,
         parsed: Result<(Message, Vec<Oddity>), &'static str>,
     ) -> Result<(), NetError> {
         if self.addresses.is_crowded() {
@@ -429,7 +337,8 @@ impl Lan {
             held.extend(&self.config.lan);
             self.addresses.sweep(&held);
         }
-        let peer = peer.ok_or("the sender's address is not usable");
+        let (from, peer) = (from.to_string(), self.addresses.handle_of(from));
+        let peer = peer.ok_or("the address table is full");
         match peer.and_then(|peer| Ok((peer, parsed?))) {
             Ok((peer, (message, odd))) => {
                 if self.is_verbose {
@@ -446,6 +355,11 @@ impl Lan {
         }
     }
 
+    fn warn(&mut self, why: impl Into<String>) {
+        let warning = Event::Warning(why.into());
+        self.notices.push_back(Notice::Event(warning));
+    }
+
     fn dropped(&mut self, from: Option<String>, why: String) {
         if self.is_verbose {
             self.notices.push_back(Notice::Dropped { from, why });
@@ -458,6 +372,9 @@ impl Lan {
         if self.look <= now {
             self.look = now + LOOK;
             self.look_for_networks()?;
+            if let Some(outside) = &mut self.outside {
+                outside.remote.expire_candidates();
+            }
         }
         while let Some((timer, _)) = self.runtime.due_timer(now) {
             self.call(|chat, cx| chat.on_timer(timer, cx))?;
@@ -469,17 +386,15 @@ impl Lan {
         let interfaces = interfaces()?;
         if interfaces != self.interfaces {
             self.interfaces = interfaces;
-            self.look_around()?;
+            self.announce()?;
         }
         Ok(())
     }
 
-    /// Announces this peer on all networks, and to all who are far away.
-    fn look_around(&mut self) -> Result<(), NetError> {
+    /// Announces this peer on all networks, and to all remote friends.
+    fn announce(&mut self) -> Result<(), NetError> {
         self.config.lan = self.addresses.set_interfaces(self.interfaces.clone());
-        let far = self.far.iter().flat_map(Far::friends);
-        let far = far.filter_map(|friend| self.addresses.far(friend));
-        self.config.lan.extend(far);
+        self.config.lan.extend(self.remote_peers());
         self.command(Command::Announce)
     }
 
@@ -495,14 +410,24 @@ impl Lan {
             watches_steps: true,
         };
         let mut batch = Batch::default();
-        self.runtime.call(&mut batch, env, run);
-        self.carry_out(batch)
+        let requests = self.runtime.call(&mut batch, env, |chat, cx| {
+            run(chat, cx);
+            chat.take_requests()
+        });
+        self.carry_out(batch, requests)
     }
 
-    fn carry_out(&mut self, mut batch: Batch<Chat>) -> Result<(), NetError> {
+    fn carry_out(
+        &mut self,
+        mut batch: Batch<Chat>,
+        requests: Vec<Request>,
+    ) -> Result<(), NetError> {
         // Without a file, the saves are discarded.
         if let (Some(saves), Some(file)) = (batch.take_saves(), &self.file) {
             file.write(saves)?;
+        }
+        for request in requests {
+            self.send_mail(request);
         }
         while let Some((output, _)) = self.runtime.next_output(&mut batch) {
             match output {
@@ -582,14 +507,23 @@ impl Lan {
         let Some(place) = self.addresses.place(to) else {
             return;
         };
-        let (to, datagram) = (place.to_string(), message.encode());
-        let sent = match (&place, &mut self.far) {
+        let to = place.to_string();
+        let sent = match (&place, &mut self.outside) {
             (Place::Near(address), _) => {
-                let sent = self.sockets.send((*address).into(), &datagram);
+                let sent = self.sockets.send((*address).into(), &message.encode());
                 sent.map_err(|error| error.to_string())
             }
-            (Place::Far(address), Some(far)) => far.send(address, datagram),
-            (Place::Far(_), None) => Err("no transport to peers outside the LAN".to_owned()),
+            (Place::Remote(key), Some(outside)) => {
+                outside.remote.send_datagram(*key, Some(&message))
+            }
+            (
+                Place::Legacy(address),
+                Some(Outside {
+                    legacy: Some(legacy),
+                    ..
+                }),
+            ) => legacy.send(address, message.encode()),
+            _ => Err("no transport to peers outside the LAN".to_owned()),
         };
         if let Err(why) = sent {
             self.dropped(Some(to), format!("not sent: {why}"));

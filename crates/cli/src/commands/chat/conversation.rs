@@ -5,18 +5,18 @@ use std::fmt::Display;
 use std::fs;
 use std::future::pending;
 use std::io::{IsTerminal, stdin};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_chat::{Command, Config, Event, Picture, What};
 use peerglass_net::chat::{Invitation, Lan, NetError, Notice};
-use peerglass_node::{Multiaddr, Options};
 use tokio::time::{Instant, sleep_until};
 
-use super::deliveries::Deliveries;
+use super::deliveries::{self, Deliveries};
 use super::question::Question;
 use super::screen::{Keyboard, Screen};
+use super::transports::Transports;
 use super::typed::{self, Typed, With};
 use super::{LOOK, paste, show};
 use crate::failure::{Code, Failure, While};
@@ -26,29 +26,11 @@ use crate::routers;
 /// So long what was said last may take to arrive when the input has ended.
 const LAST_WORDS: Duration = Duration::from_secs(10);
 
-/// How friends beyond the LAN are reached.
-pub(super) struct Beyond {
-    /// Keeps who they are.
-    pub(super) folder: PathBuf,
-    pub(super) relays: Vec<Multiaddr>,
-    pub(super) upnp: bool,
-}
-
-impl Beyond {
-    fn options(&self) -> Options {
-        Options {
-            relays: self.relays.clone(),
-            forwarding: self.upnp,
-            ..Options::new(&self.folder)
-        }
-    }
-}
-
 pub(super) struct Conversation {
     lan: Lan,
     screen: Screen,
-    beyond: Beyond,
-    /// Whether the person waits for a word to invite friends by.
+    transports: Transports,
+    /// Whether the user waits for the invitation.
     invites: bool,
     /// Whom plain words are for.
     with: Option<With>,
@@ -66,11 +48,11 @@ pub(super) struct Conversation {
 }
 
 impl Conversation {
-    pub(super) fn new(lan: Lan, screen: Screen, beyond: Beyond) -> Self {
+    pub(super) fn new(lan: Lan, screen: Screen, transports: Transports) -> Self {
         Self {
             lan,
             screen,
-            beyond,
+            transports,
             invites: false,
             with: None,
             question: None,
@@ -92,10 +74,11 @@ impl Conversation {
         ended.and(goodbye)
     }
 
-    /// Starts the node for remote friends unless it runs, and reports on its relays and its router.
-    async fn go_beyond(&mut self) -> Result<(), NetError> {
+    /// Starts the transports to remote friends unless they run, and reports on the relays and the
+    /// router.
+    async fn start_transports(&mut self) -> Result<(), Failure> {
         let is_new = !self.lan.is_beyond();
-        self.lan.go_beyond(|| self.beyond.options()).await?;
+        self.transports.start(&mut self.lan).await?;
         if let Some(node) = self.lan.node().filter(|_| is_new).cloned() {
             let output = self.screen.output;
             tokio::spawn(async move { routers::report(&node, output).await });
@@ -103,36 +86,33 @@ impl Conversation {
         Ok(())
     }
 
-    /// Reaches friends beyond the LAN if that was wanted before. Without them the rest goes on.
-    pub(super) async fn go_beyond_again(&mut self) -> Result<(), Failure> {
-        if !self.beyond.folder.exists() {
-            return Ok(());
+    /// Starts the transports if the command line selects any, or an earlier run used them. In the
+    /// second case a failure is only a warning, because the LAN still works.
+    pub(super) async fn resume_transports(&mut self) -> Result<(), Failure> {
+        if self.transports.are_selected() {
+            return self.start_transports().await;
         }
-        match self.go_beyond().await {
-            Ok(()) => Ok(()),
-            Err(why) => {
-                let warning = Event::Warning(why.to_string());
-                self.show(&Notice::Event(warning))
-            }
+        if self.transports.were_used()
+            && let Err(why) = self.start_transports().await
+        {
+            self.show(&Notice::Event(Event::Warning(why.to_string())))?;
         }
+        Ok(())
     }
 
-    /// Shows a word by which friends beyond the LAN can meet this person, as soon as there is one.
+    /// Shows the invitation as soon as there is one.
     pub(super) async fn invite(&mut self) -> Result<(), Failure> {
         self.invites = true;
-        let gone = self.go_beyond().await;
-        gone.while_doing(|| "invite friends beyond this LAN".to_owned())
+        self.start_transports().await
     }
 
-    /// Meets a friend beyond the LAN.
+    /// Adds a friend outside the LAN.
     pub(super) async fn meet(&mut self, friend: &Invitation) -> Result<(), Failure> {
-        let doing = || "meet a friend beyond this LAN".to_owned();
-        let gone = self.go_beyond().await;
-        gone.while_doing(doing)?;
-        if !self.lan.meet(friend).while_doing(doing)? {
+        self.start_transports().await?;
+        if !went_on(self.lan.meet(friend))? {
             return self.refuse("this is your own invitation: your friend types it");
         }
-        self.say("your friend is looked for, now and whenever you are here again")
+        self.say("connecting to your friend, now and at every later start")
     }
 
     async fn go_on(&mut self, keyboard: &mut Keyboard) -> Result<(), Failure> {
@@ -274,7 +254,9 @@ impl Conversation {
                 to,
                 delivery,
             }) => {
-                if let Some(text) = self.deliveries.go_on(*number, to, *delivery) {
+                let text = self.deliveries.go_on(*number, to, *delivery);
+                let holder = self.lan.chat().holder(*number, to);
+                if let Some(text) = holder.map(|by| deliveries::held(to, &by)).or(text) {
                     self.screen.text(text)?;
                 }
             }
@@ -330,7 +312,7 @@ impl Conversation {
             Typed::Picture(path) => self.show_picture(&path)?,
             Typed::Me => self.ask(Command::Me)?,
             Typed::Invite => self.invite().await?,
-            Typed::Meet(word) => match word.parse() {
+            Typed::Meet(token) => match token.parse() {
                 Ok(friend) => self.meet(&friend).await?,
                 Err(why) => self.refuse(&why.to_string())?,
             },

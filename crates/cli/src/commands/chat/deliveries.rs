@@ -123,6 +123,12 @@ impl Letter {
     }
 }
 
+/// Returns the line for a message that the friend `by` stores for its receiver.
+pub(super) fn held(to: &str, by: &str) -> String {
+    let (to, by) = (one_line(to), one_line(by));
+    format!("  not delivered yet: {by} stores it, encrypted, until {to} is online")
+}
+
 /// How far a message came, before the name of whom it is for.
 fn told(delivery: Delivery) -> &'static str {
     match delivery {

@@ -8,6 +8,7 @@ mod paste;
 mod question;
 mod screen;
 mod show;
+mod transports;
 mod typed;
 
 use std::path::PathBuf;
@@ -18,8 +19,9 @@ use peerglass_chat::{Command, Config, Event, Posts};
 use peerglass_net::chat::{Lan, Notice, Options};
 use tokio::time::{Instant, timeout_at};
 
-use self::conversation::{Beyond, Conversation};
+use self::conversation::Conversation;
 use self::screen::Screen;
+use self::transports::Transports;
 use crate::args::{self, ChatArgs};
 use crate::failure::{Code, Failure, While};
 use crate::output::Output;
@@ -58,16 +60,12 @@ pub(crate) async fn run(args: &ChatArgs, output: Output) -> Result<(), Failure> 
     };
     lan.set_posts(posts).while_doing(doing)?;
     let (screen, keyboard) = screen::open(output);
-    let beyond = Beyond {
-        folder: folder.join("beyond"),
-        relays: args.relay.clone(),
-        upnp: args.upnp,
-    };
-    let mut conversation = Conversation::new(lan, screen, beyond);
+    let transports = Transports::new(folder.join("beyond"), args);
+    let mut conversation = Conversation::new(lan, screen, transports);
     conversation.say(format_args!(
         "You are {name}. HELP shows what you can do.\n{OPEN_TO_ALL}"
     ))?;
-    conversation.go_beyond_again().await?;
+    conversation.resume_transports().await?;
     if args.invite {
         conversation.invite().await?;
     }

@@ -26,6 +26,9 @@ enum Shown<'a> {
         entry: u64,
         to: &'a str,
         state: &'static str,
+        /// The friend who stores the message for its receiver.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        held_by: Option<String>,
     },
     People {
         people: Vec<Person<'a>>,
@@ -205,18 +208,18 @@ fn datagram(
     screen.item(&shown, line)
 }
 
-/// Says by which word friends elsewhere can meet one, and how far that leads.
+/// Shows the invitation, and from where it can be used.
 fn show_invitation(invitation: &Invitation, screen: &mut Screen) -> Result<(), Failure> {
     let word = invitation.to_string();
-    let far = match invitation.reach() {
+    let scope = match invitation.reach() {
         Reach::Everybody => "",
         Reach::Network => {
-            "\nIt leads to you from all networks that reach this one. From the Internet, your router \
-             has to let them in."
+            "\nIt works from all networks that can reach this one. From the Internet it needs NAT \
+             traversal: start with --upnp or --relay."
         }
-        Reach::Machine | Reach::Nobody => "\nThis machine has no network: nobody else can use it.",
+        Reach::Machine | Reach::Nobody => "\nIt has no address that other machines can reach.",
     };
-    let text = format!("A friend who is not on this LAN types there:\nMEET {word}{far}");
+    let text = format!("A friend who is not on this LAN types there:\nMEET {word}{scope}");
     screen.item(&Shown::Invitation { word }, text)
 }
 
@@ -285,6 +288,7 @@ fn show_event(event: &Event, chat: &Chat, screen: &mut Screen) -> Result<(), Fai
                 entry: *number,
                 to,
                 state: delivery.word(),
+                held_by: chat.holder(*number, to),
             };
             // A person is told less often.
             if screen.output.json {

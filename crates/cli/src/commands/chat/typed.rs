@@ -49,9 +49,9 @@ pub(super) enum Typed {
     Picture(PathBuf),
     /// Show who one is oneself.
     Me,
-    /// Show the word by which friends elsewhere can meet one.
+    /// Show the invitation for friends outside the LAN.
     Invite,
-    /// Meet a friend elsewhere by such a word.
+    /// Use a friend's invitation.
     Meet(String),
     /// Plain words.
     Words(String),
@@ -68,7 +68,7 @@ pub(super) enum Typed {
 pub(super) const HELP: &str = "\
 DM NAME TEXT           send a direct message; DM NAME opens a conversation, DM closes it
 LIST                   list who is online
-INVITE                 print an invitation for friends outside this LAN; they type MEET WORD
+INVITE                 print an invitation for friends outside this LAN; they type MEET TOKEN
 POST TEXT              post to everyone online; with --posts followers, to your followers
 FOLLOW NAME            also receive posts made while you are offline; UNFOLLOW NAME
 LIKE NUMBER            like a post by its number, or NAME's latest post; UNLIKE
@@ -145,7 +145,7 @@ fn command(word: &str, rest: &str) -> Option<Typed> {
         "LIST" => Typed::Ask(Command::People),
         "INVITE" => Typed::Invite,
         "MEET" if rest.is_empty() => {
-            Typed::Usage("MEET and the word that INVITE shows your friend")
+            Typed::Usage("MEET and the token that INVITE shows your friend")
         }
         "MEET" => Typed::Meet(all),
         "FOLLOW" | "UNFOLLOW" if rest.is_empty() => Typed::Usage("FOLLOW NAME, UNFOLLOW NAME"),

@@ -1,0 +1,289 @@
+//! Remote contacts: users outside the LAN, whom the driver reaches through a mail service.
+//!
+//! The service encrypts, retransmits, and stores messages at friends. Chat therefore hands each
+//! message over once, as plain LSNP, and waits for the receiver's acknowledgement:
+//!
+//! ```text
+//!   alice's outbox ──DM──▶ mail ──▶ (a friend) ──▶ mail ──▶ bob's history
+//!        delivered ◀────── mail ◀── (a friend) ◀── mail ◀── ACK
+//! ```
+//!
+//! The service's own acknowledgement does not count as delivery, because bob's chat may still
+//! decline the message. A contact who is on the LAN is tried there first. A message that takes both
+//! paths has one id, and is shown once.
+//!
+//! Announcements and file chunks are useless to an offline contact. They remain datagrams, sent to
+//! the handle that the driver has given the contact.
+//!
+//! This module is the unstable interface to `peerglass-net`.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use peerglass_core::{Cx, Peer};
+
+use crate::Chat;
+use crate::history::{Delivery, History};
+use crate::inbox::Sender;
+use crate::keys::Public;
+use crate::message::{Kind, Message};
+use crate::people::Who;
+use crate::talk::{Event, Timer};
+use crate::user::flaw_of_name;
+
+/// Maximum number of remote contacts.
+const CAPACITY: usize = 256;
+
+/// A request to the mail service. It takes effect after the saves of the handler that made it.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Request {
+    /// Delivers a message. A restart repeats this request.
+    Send {
+        /// The receiver.
+        to: Public,
+        /// The number of its entry. `None`: it is an acknowledgement.
+        entry: Option<u64>,
+        /// The idempotency key.
+        key: String,
+        /// The time until it expires.
+        life: Duration,
+        /// The message, neither signed nor encrypted.
+        message: Message,
+    },
+    /// Stops delivering a message.
+    Cancel {
+        /// The receiver.
+        to: Public,
+        /// The number of its entry.
+        entry: u64,
+    },
+}
+
+/// What makes a person a remote contact.
+#[derive(Clone, Debug)]
+pub(crate) struct Link {
+    /// The driver's record of the contact. It is saved, and not interpreted.
+    pub(crate) record: String,
+    /// The handle for datagrams. `None`: the service is not running.
+    pub(crate) peer: Option<Peer>,
+}
+
+/// The messages that the mail service has been given since the start.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Mailed {
+    requests: Vec<Request>,
+    /// Unacknowledged messages by entry and receiver, with the friend who stores each.
+    open: BTreeMap<(u64, Public), Option<Public>>,
+    /// Those whose acknowledgement may come at any moment, by the attempt that their timer names.
+    recent: BTreeMap<u64, (u64, Public)>,
+}
+
+impl Mailed {
+    pub(crate) fn is_busy(&self) -> bool {
+        !self.recent.is_empty()
+    }
+
+    /// Cancels a message that is settled or has another receiver now.
+    pub(crate) fn cancel(&mut self, entry: u64, who: &Who) {
+        if let Who::Key(to) = *who
+            && self.open.remove(&(entry, to)).is_some()
+        {
+            self.recent.retain(|_, recent| *recent != (entry, to));
+            self.requests.push(Request::Cancel { to, entry });
+        }
+    }
+
+    /// Returns the entry and the receiver that the timer of `attempt` was set for.
+    pub(crate) fn time_out(&mut self, attempt: u64) -> Option<(u64, Who)> {
+        let (entry, to) = self.recent.remove(&attempt)?;
+        Some((entry, Who::Key(to)))
+    }
+}
+
+#[doc(hidden)]
+impl Chat {
+    /// Returns the Ed25519 secret key and the user name, which the mail service shares.
+    #[must_use]
+    pub fn identity(&self) -> ([u8; 32], &str) {
+        (self.secret.seed(), &self.profile.user)
+    }
+
+    /// Returns the record of each remote contact.
+    pub fn remote_contacts(&self) -> impl Iterator<Item = &str> {
+        let people = self.people.iter();
+        people.filter_map(|(_, person)| Some(&*person.link.as_ref()?.record))
+    }
+
+    /// Returns whether the owner of `key` is blocked.
+    #[must_use]
+    pub fn blocks(&self, key: Public) -> bool {
+        self.is_blocked(&Who::Key(key))
+    }
+
+    /// Makes the owner of `key` a remote contact, or gives a saved one its handle. `name` is used
+    /// until the contact announces itself. Returns false if there is no room.
+    pub fn add_remote(
+        &mut self,
+        (key, name): (Public, &str),
+        record: String,
+        peer: Peer,
+        cx: &mut Cx<'_, Self>,
+    ) -> bool {
+        let who = Who::Key(key);
+        let link = self.people.get(&who).and_then(|it| it.link.as_ref());
+        let (is_new, is_saved) = (link.is_none(), link.is_some_and(|it| it.record == record));
+        let name = flaw_of_name(name).map_or(name, |_| "friend");
+        let user = format!("{name}@{}", cx.config().hosts.host(peer));
+        let is_full = is_new && self.remote_contacts().count() >= CAPACITY;
+        if is_full || self.admit(&who, &user, cx).is_err() {
+            return false;
+        }
+        if self.people.present(&who).is_none() {
+            self.warn_of_new_key(&who, cx);
+        }
+        if let Some(person) = self.people.get_mut(&who) {
+            let peer = Some(peer);
+            person.link = Some(Link { record, peer });
+        }
+        if !is_saved {
+            self.save_person(&who, true, cx);
+        }
+        self.pump(&who, cx);
+        true
+    }
+
+    /// Removes and returns the requests to the mail service.
+    pub fn take_requests(&mut self) -> Vec<Request> {
+        core::mem::take(&mut self.mailed.requests)
+    }
+
+    /// Handles a message whose sender the mail service has authenticated. It may be days old, so it
+    /// needs no valid token and says nothing about the sender's presence.
+    pub fn on_mail(&mut self, from: Public, message: Message, cx: &mut Cx<'_, Self>) {
+        let who = Who::Key(from);
+        let (Some(person), Some(peer)) = (self.people.get(&who), self.remote_peer(&who)) else {
+            return;
+        };
+        let sender = Sender {
+            who,
+            user: person.user.clone(),
+            from: peer,
+            relay: None,
+            is_by_mail: true,
+        };
+        // It was encrypted for this key, whichever name its sender knew.
+        let message = message.with("TO", self.user_for(peer, cx));
+        let message = message.with("ENC", "mail");
+        let taken = if message.kind == Kind::Ack {
+            self.acknowledged(peer, Some(sender.who), &message, cx)
+        } else if self.is_blocked(&sender.who) {
+            self.decline(&sender, &message, cx);
+            Err("its sender is blocked")
+        } else {
+            self.understand(&sender, &message, cx)
+        };
+        if let Err(why) = taken {
+            Self::drop_it(peer, message.kind, why, cx);
+        }
+    }
+
+    /// Reports that the friend `by` stores a message for its receiver.
+    pub fn on_mail_held(&mut self, entry: u64, to: Public, by: Public, cx: &mut Cx<'_, Self>) {
+        let Some(holder) = self.mailed.open.get_mut(&(entry, to)) else {
+            return;
+        };
+        *holder = Some(by);
+        self.mailed.recent.retain(|_, it| *it != (entry, to));
+        let (who, delivery) = (Who::Key(to), Delivery::Waiting);
+        Self::keep(History::ROW, self.history.mark(entry, &who, delivery), cx);
+        cx.emit(Event::Delivery {
+            number: entry,
+            to: self.people.label(&who),
+            delivery,
+        });
+    }
+
+    /// Reports that the mail service had no room for a message. The next announcement repeats the
+    /// request.
+    pub fn on_mail_rejected(&mut self, entry: u64, to: Public) {
+        self.mailed.open.remove(&(entry, to));
+    }
+}
+
+impl Chat {
+    /// Returns the label of the friend who stores entry `number` for the offline receiver `to`.
+    #[must_use]
+    pub fn holder(&self, number: u64, to: &str) -> Option<String> {
+        let Who::Key(to) = self.people.find(to).ok()? else {
+            return None;
+        };
+        let holder = (*self.mailed.open.get(&(number, to))?)?;
+        Some(self.people.label(&Who::Key(holder)))
+    }
+
+    /// Returns whether `who` is present through the mail service, and not on the LAN.
+    pub(crate) fn is_remote(&self, who: &Who) -> bool {
+        let peer = self.remote_peer(who);
+        peer.is_some() && self.direct_address(who) == peer
+    }
+
+    /// Returns the handle for datagrams to a remote contact.
+    pub(crate) fn remote_peer(&self, who: &Who) -> Option<Peer> {
+        self.people.get(who)?.link.as_ref()?.peer
+    }
+
+    /// Gives the mail service every message for `who` that it does not have yet, in order.
+    pub(crate) fn mail_letters(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
+        let (&Who::Key(to), Some(peer)) = (who, self.remote_peer(who)) else {
+            return;
+        };
+        let mut entries: Vec<u64> = self.outbox.waiting_for(who).collect();
+        entries.retain(|entry| !self.mailed.open.contains_key(&(*entry, to)));
+        for entry in entries {
+            let (Some(person), Some((draft, until))) =
+                (self.people.get(who), self.outbox.letter(entry))
+            else {
+                continue;
+            };
+            let message = self.addressed(draft, person, peer, cx);
+            self.mailed.requests.push(Request::Send {
+                to,
+                entry: Some(entry),
+                key: message.get("MESSAGE_ID").unwrap_or_default().to_owned(),
+                life: until.since(cx.now()),
+                message,
+            });
+            let attempt = self.outbox.next_attempt();
+            self.mailed.open.insert((entry, to), None);
+            self.mailed.recent.insert(attempt, (entry, to));
+            let timeout = cx.config().retry * cx.config().tries;
+            cx.wake_in(timeout, Timer::Late { attempt });
+            if self.is_remote(who) {
+                self.mark(entry, who, Delivery::Sent, cx);
+            }
+        }
+    }
+
+    /// Repeats the requests that the mail service has rejected.
+    pub(crate) fn mail_rejected_letters(&mut self, cx: &mut Cx<'_, Self>) {
+        let people = self.people.iter();
+        let remote = people.filter(|(_, person)| person.link.is_some());
+        for who in remote.map(|(who, _)| who.clone()).collect::<Vec<_>>() {
+            self.pump(&who, cx);
+        }
+    }
+
+    /// Acknowledges or declines the message `id`, which came by mail.
+    pub(crate) fn mail_ack(&mut self, who: &Who, id: &str, status: &str, cx: &Cx<'_, Self>) {
+        if let Who::Key(to) = *who {
+            self.mailed.requests.push(Request::Send {
+                to,
+                entry: None,
+                key: format!("{status} {id}"),
+                life: cx.config().patience,
+                message: Message::ack(id, status),
+            });
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! [`Courier`]: the task that gives the chat's messages to the [`Net`], in order.
+//!
+//! [`Net::send`] waits for the disk, which the chat's handlers cannot. The order matters twice: for
+//! the messages of a conversation, and because a received message must not be accepted before its
+//! acknowledgement is saved.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use peerglass_mail::{Public, State};
+use tokio::sync::mpsc;
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::{Instant, timeout_at};
+
+use crate::{Message, Net, Received, SendError, Sent};
+
+/// How long the last message may delay the exit, so that a friend can still take it.
+const LINGER: Duration = Duration::from_secs(4);
+
+/// Work for the task.
+pub(super) enum Job {
+    /// Sends a message. It has an entry in the history unless it is an acknowledgement.
+    Send(Public, Option<u64>, Message),
+    /// Cancels the message of an entry.
+    Cancel(Public, u64),
+    /// Removes a message from the inbox.
+    Accept(Received),
+}
+
+/// What has become of the message of an entry.
+pub(super) enum Report {
+    /// A friend stores it.
+    Held { entry: u64, to: Public, by: Public },
+    /// The outbox has no room for it.
+    Rejected { entry: u64, to: Public },
+}
+
+pub(super) struct Courier {
+    jobs: mpsc::UnboundedSender<Job>,
+    pub(super) reports: mpsc::UnboundedReceiver<Report>,
+    task: JoinHandle<()>,
+}
+
+impl Courier {
+    pub(super) fn start(net: Net) -> Self {
+        let (jobs, queue) = mpsc::unbounded_channel();
+        let (report, reports) = mpsc::unbounded_channel();
+        let task = tokio::spawn(run(net, queue, report));
+        Self {
+            jobs,
+            reports,
+            task,
+        }
+    }
+
+    pub(super) fn push(&self, job: Job) {
+        // The task ends only with the peer, and a restart repeats every job.
+        let _ = self.jobs.send(job);
+    }
+
+    /// Completes all jobs, and gives the latest messages a moment to leave this machine.
+    pub(super) async fn finish(self) {
+        drop(self.jobs);
+        let _ = self.task.await;
+    }
+}
+
+async fn run(
+    net: Net,
+    mut jobs: mpsc::UnboundedReceiver<Job>,
+    to_chat: mpsc::UnboundedSender<Report>,
+) {
+    let mut open = BTreeMap::<(Public, u64), Sent>::new();
+    let (mut watchers, mut last_sent) = (JoinSet::new(), Instant::now());
+    while let Some(job) = jobs.recv().await {
+        while watchers.try_join_next().is_some() {}
+        match job {
+            Job::Send(to, entry, message) => match (net.send(to, message).await, entry) {
+                (Ok(sent), entry) => {
+                    open.extend(entry.map(|entry| ((to, entry), sent.clone())));
+                    watchers.spawn(watch(sent, entry, to_chat.clone()));
+                    last_sent = Instant::now();
+                }
+                (Err(SendError::Stopped(_)), _) => return,
+                (Err(_), Some(entry)) => drop(to_chat.send(Report::Rejected { entry, to })),
+                // The sender's message stays unacknowledged, which claims nothing.
+                (Err(_), None) => {}
+            },
+            Job::Cancel(to, entry) => {
+                if let Some(sent) = open.remove(&(to, entry)) {
+                    net.cancel(&sent);
+                }
+            }
+            Job::Accept(received) => received.accept(),
+        }
+    }
+    // What is left waits on disk for the next start.
+    let _ = timeout_at(last_sent + LINGER, watchers.join_all()).await;
+}
+
+/// Waits until a message no longer needs this peer to be online, and reports who holds it.
+async fn watch(mut sent: Sent, entry: Option<u64>, to_chat: mpsc::UnboundedSender<Report>) {
+    let has_left = |state: &State| state.is_final() || matches!(state, State::Held { .. });
+    let state = sent.state.wait_for(has_left).await.map(|state| *state);
+    if let (Ok(State::Held { by }), Some(entry)) = (state, entry) {
+        let to = sent.to();
+        // The chat may have ended.
+        let _ = to_chat.send(Report::Held { entry, to, by });
+    }
+}

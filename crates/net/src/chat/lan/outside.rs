@@ -1,0 +1,309 @@
+//! The part of [`Lan`] that reaches friends outside the LAN: starting the [`Net`](crate::Net),
+//! invitations, and the list of remote contacts.
+
+use std::future::pending;
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use peerglass_chat::Event;
+use peerglass_chat::remote::Request;
+use peerglass_core::Peer;
+use peerglass_mail::Strangers;
+use peerglass_node::Node;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::{Lan, NetError, Notice};
+use crate::Settings;
+use crate::carrier::Signal;
+use crate::carriers::Libp2pError;
+use crate::carriers::libp2p::ports;
+use crate::chat::addresses::Place;
+use crate::chat::envelope::pass_of;
+use crate::chat::invitation::{Friend, Invitation};
+use crate::chat::legacy::{Legacy, id_of};
+use crate::chat::remote::{self, Remote, chat_key, net_key};
+
+/// How long the goodbye to remote friends may take to leave.
+const GOODBYE: Duration = Duration::from_millis(300);
+/// How long the invitation waits for addresses that the card lacks.
+const ADDRESS_WAIT: Duration = Duration::from_secs(3);
+
+/// The connections to friends outside the LAN.
+pub(super) struct Outside {
+    pub(super) remote: Remote,
+    /// `None`: libp2p is not among the transports.
+    pub(super) legacy: Option<Legacy>,
+    pub(super) invitation: Option<Invitation>,
+    /// Until when the invitation waits for the card's addresses. `None`: no longer.
+    address_deadline: Option<Instant>,
+}
+
+/// Something that happens outside the LAN.
+pub(super) enum Input {
+    Remote(remote::Input),
+    Legacy(Signal),
+    AddressDeadline,
+}
+
+/// Waits for the next input, for ever if there is no source of any.
+pub(super) async fn next(outside: &mut Option<Outside>) -> Input {
+    let Some(outside) = outside else {
+        return pending().await;
+    };
+    let (legacy, deadline) = (outside.legacy.as_mut(), outside.address_deadline);
+    let signal = async { Some(legacy?.next().await) };
+    let deadline = async {
+        sleep_until(deadline?).await;
+        Some(())
+    };
+    tokio::select! {
+        input = outside.remote.next() => Input::Remote(input),
+        Some(signal) = signal => Input::Legacy(signal),
+        Some(()) = deadline => {
+            outside.address_deadline = None;
+            Input::AddressDeadline
+        }
+    }
+}
+
+impl Lan {
+    /// Reaches friends outside the LAN too, over libp2p and WebSockets. [`Notice::Invitation`] then
+    /// reports the token for them. `options` configure the libp2p node, whose data directory also
+    /// holds the messages in transit.
+    ///
+    /// # Errors
+    ///
+    /// If the node cannot start, or the directory cannot be used.
+    pub async fn go_beyond(
+        &mut self,
+        options: impl Fn() -> peerglass_node::Options,
+    ) -> Result<(), NetError> {
+        self.go_beyond_with(Settings::new(""), options).await
+    }
+
+    /// Like [`Lan::go_beyond`], with the transports and limits of `settings`. The chat chooses their
+    /// file, name, key and policy for strangers. If it already reaches outside the LAN, it only
+    /// reports the invitation again.
+    ///
+    /// # Errors
+    ///
+    /// If a transport cannot start, or the directory cannot be used.
+    pub async fn go_beyond_with(
+        &mut self,
+        settings: Settings,
+        options: impl Fn() -> peerglass_node::Options,
+    ) -> Result<(), NetError> {
+        if let Some(outside) = &self.outside {
+            let invitation = outside.invitation.clone();
+            self.notices.extend(invitation.map(Notice::Invitation));
+            return Ok(());
+        }
+        let folder = options().data_dir;
+        peerglass_store::private::directory(&folder)?;
+        let (secret, name) = self.chat().identity();
+        let mut settings = settings.named(name).strangers(Strangers::Ask);
+        settings.config().accepts_at_once = false;
+        // A chat that starts afresh has another key, and must not open the file of the old one.
+        let file = format!("{}.db", self.chat().fingerprint());
+        settings.embed(folder.join(file), secret);
+        let mut legacy = None;
+        if let Some(overrides) = settings.node_overrides().map_err(io::Error::other)? {
+            let node = ports::start(|| overrides(options())).await;
+            let node = node.map_err(Libp2pError::from)?;
+            settings.use_node(node.clone());
+            let started = Legacy::start(node, folder).await;
+            legacy = Some(started.map_err(Libp2pError::from)?);
+        } else {
+            self.warn_of_legacy_friends(&folder);
+        }
+        let net = settings.start().await.map_err(io::Error::other)?;
+        let id = legacy.as_ref().map_or("", Legacy::id);
+        self.addresses.set_ids(net.key(), id);
+        let remote = Remote::new(net, pass_of(&secret)).await;
+        self.outside = Some(Outside {
+            remote: remote.map_err(io::Error::other)?,
+            legacy,
+            invitation: None,
+            address_deadline: Some(Instant::now() + ADDRESS_WAIT),
+        });
+        self.renew_invitation();
+        self.update_contacts()?;
+        self.announce()
+    }
+
+    /// Returns whether friends outside the LAN can be reached.
+    #[must_use]
+    pub fn is_beyond(&self) -> bool {
+        self.outside.is_some()
+    }
+
+    /// Returns the node that [`Lan::go_beyond`] has started, which knows of its relays and its
+    /// router.
+    #[must_use]
+    pub fn node(&self) -> Option<&Node> {
+        Some(&self.outside.as_ref()?.legacy.as_ref()?.node)
+    }
+
+    /// Adds a friend outside the LAN, after [`Lan::go_beyond`]. The friend is remembered. Returns
+    /// false if the invitation is this user's own.
+    ///
+    /// # Errors
+    ///
+    /// If the state cannot be saved.
+    pub fn meet(&mut self, invitation: &Invitation) -> Result<bool, NetError> {
+        let Some(Outside { remote, legacy, .. }) = &mut self.outside else {
+            return Ok(true);
+        };
+        let refusal = match (
+            invitation.friend(),
+            legacy.as_mut().zip(invitation.address()),
+        ) {
+            (Some(friend), _) if friend.card.key == remote.me().card.key => return Ok(false),
+            (Some(friend), _) => (!self.add_contact(friend.clone())?)
+                .then_some("cannot add the friend: the list of remote contacts is full"),
+            (None, Some((legacy, address))) if id_of(address) == legacy.id() => return Ok(false),
+            (None, Some((legacy, address))) => {
+                legacy.befriend(address);
+                None
+            }
+            (None, None) => Some(
+                "this invitation works only over libp2p: add `libp2p` to the transports, or ask \
+                 your friend to upgrade and send a new one",
+            ),
+        };
+        match refusal.map(str::to_owned) {
+            Some(why) => self
+                .notices
+                .push_back(Notice::Event(Event::Refused { why })),
+            None => self.announce()?,
+        }
+        Ok(true)
+    }
+
+    /// Stops the peer. Its goodbye and its latest messages get a few seconds to leave.
+    pub async fn close(self) {
+        let Some(Outside { remote, legacy, .. }) = self.outside else {
+            return;
+        };
+        sleep(GOODBYE).await;
+        remote.close().await;
+        if let Some(legacy) = legacy {
+            // This removes its UPnP mappings. It has no records that could fail to be written.
+            let _ = legacy.node.shutdown().await;
+        }
+    }
+
+    /// Adds a remote contact to the chat, which saves it, and to the `Net`. Returns false if there
+    /// is no room.
+    pub(super) fn add_contact(&mut self, friend: Friend) -> Result<bool, NetError> {
+        let key = chat_key(friend.card.key);
+        let Some(peer) = self.addresses.handle_of(Place::Remote(friend.card.key)) else {
+            return Ok(false);
+        };
+        let (who, record) = ((key, &*friend.card.name), friend.to_string());
+        let (is_blocked, mut is_added) = (self.chat().blocks(key), false);
+        // The `Net` comes first, because the chat sends what has waited at once.
+        if let Some(outside) = &mut self.outside {
+            outside.remote.add(friend.clone(), is_blocked);
+        }
+        self.call(|chat, cx| is_added = chat.add_remote(who, record, peer, cx))?;
+        if let Some(outside) = self.outside.as_mut().filter(|_| !is_added) {
+            outside.remote.remove(friend.card.key);
+        }
+        Ok(is_added)
+    }
+
+    /// Passes a request of the chat to the `Net`.
+    pub(super) fn send_mail(&mut self, request: Request) {
+        if let Request::Send { to, message, .. } = &request
+            && self.is_verbose
+        {
+            let (to, message) = (Place::Remote(net_key(*to)).to_string(), message.clone());
+            self.notices.push_back(Notice::Sent { to, message });
+        }
+        if let Some(outside) = &self.outside {
+            outside.remote.execute(request);
+        }
+    }
+
+    /// Makes the contacts of the `Net` agree with those that the chat has saved.
+    pub(super) fn update_contacts(&mut self) -> Result<(), NetError> {
+        let Some(Outside { remote, .. }) = &mut self.outside else {
+            return Ok(());
+        };
+        let records = self.runtime.protocol().remote_contacts();
+        let friends: Vec<Friend> = records.filter_map(Friend::parse).collect();
+        let is_gone = |key: &_| friends.iter().all(|friend| friend.card.key != *key);
+        for key in remote.contacts().filter(is_gone).collect::<Vec<_>>() {
+            remote.remove(key);
+        }
+        for friend in friends {
+            self.add_contact(friend)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the handles of all friends outside the LAN.
+    pub(super) fn remote_peers(&self) -> Vec<Peer> {
+        let Some(Outside { remote, legacy, .. }) = &self.outside else {
+            return Vec::new();
+        };
+        let legacy = legacy.iter().flat_map(Legacy::friends).cloned();
+        let places = remote.contacts().map(Place::Remote);
+        let places = places.chain(legacy.map(Place::Legacy));
+        places
+            .filter_map(|place| self.addresses.handle_of(place))
+            .collect()
+    }
+
+    /// Reports the invitation if it is complete and has changed.
+    pub(super) fn renew_invitation(&mut self) {
+        let Some(outside) = &mut self.outside else {
+            return;
+        };
+        let (me, legacy) = (outside.remote.me(), outside.legacy.as_ref());
+        let address = legacy.and_then(|legacy| legacy.address.clone());
+        // libp2p is the last to know its addresses, because it waits for relays and the router.
+        let mut hints = me.card.hints.iter();
+        let has_hints = hints.any(|hint| legacy.is_none() || hint.carrier == "libp2p");
+        let is_complete = (has_hints || outside.address_deadline.is_none())
+            && legacy.is_some() == address.is_some();
+        let invitation = Some(Invitation::new(me, address));
+        if is_complete && invitation != outside.invitation {
+            outside.invitation.clone_from(&invitation);
+            self.notices.extend(invitation.map(Notice::Invitation));
+            let friends = outside.legacy.iter().flat_map(Legacy::friends);
+            for friend in friends.cloned().collect::<Vec<_>>() {
+                outside.offer_upgrade(&friend);
+            }
+        }
+    }
+
+    fn warn_of_legacy_friends(&mut self, folder: &Path) {
+        let list = folder.join(Legacy::FRIENDS).metadata();
+        if list.is_ok_and(|list| list.len() > 0) {
+            self.warn(
+                "friends who run version 0.1.0 are unreachable: add `libp2p` to the transports",
+            );
+        }
+    }
+}
+
+impl Outside {
+    /// Notes the node's addresses. The card may get them only a moment later.
+    pub(super) fn set_addresses(&mut self, addresses: &[String]) {
+        if let Some(legacy) = &mut self.legacy {
+            legacy.address = Some(addresses.join(",").into());
+            self.address_deadline = Some(Instant::now() + ADDRESS_WAIT);
+        }
+    }
+
+    /// Sends the invitation to a friend of version 0.1.0, who may have upgraded.
+    pub(super) fn offer_upgrade(&mut self, to: &crate::Address) {
+        if let (Some(legacy), Some(invitation)) = (&mut self.legacy, &self.invitation) {
+            // The friend's next profile causes another attempt.
+            let _ = legacy.send(to, invitation.to_string().into_bytes());
+        }
+    }
+}
