@@ -1,7 +1,7 @@
 """Deterministic simulation testing for `peerglass.net` applications.
 
 The application code is the same as on real transports. asyncio runs on simulated time, so `sleep`
-and `timeout` take no real time, and the same seed gives the same run. docs/testing.md is the manual.
+and `timeout` take no real time, and the same seed gives the same run. See docs/testing.md.
 
 >>> async def thanks(peer):
 ...     async for item in peer:
@@ -129,10 +129,12 @@ class World:
         return self._world.address(name, self._own_carrier(name, carrier))
 
     def listen(self, name: str, address: str, carrier: str | None = None) -> None:
-        """Gives a peer an address such as `ws://127.0.0.1:8008`, by default on its first transport.
+        """Gives a peer an address. Another peer that had it loses it.
 
-        Another peer that had the address loses it.
+        The default transport is `websocket` for `ws://127.0.0.1:8008`, and otherwise the first.
         """
+        if carrier is None and address.startswith(("ws://", "wss://")):
+            carrier = "websocket"
         self._world.listen(name, self._own_carrier(name, carrier), address)
 
     def set_rate(self, carrier: str, bytes_per_second: int) -> None:
@@ -197,9 +199,7 @@ class World:
         """
         if not (0 <= loss <= 1 and 0 <= doubles <= 1):
             raise PeerglassError("`loss` and `doubles` are probabilities from 0 to 1: 40 % is 0.4")
-        self._world.trouble(
-            self._carrier(carrier), loss, doubles, delay, lasting
-        )
+        self._world.trouble(self._carrier(carrier), loss, doubles, delay, lasting)
 
     def partition(self, side: Iterable[str], *, lasting: float) -> None:
         """Cuts the peers of `side` off from all others for the next `lasting` seconds."""

@@ -103,12 +103,15 @@ def test_peers_have_their_own_carriers_and_policies_also_after_a_restart() -> No
         world.set_discovery("websocket", False)
         alice = world.open("alice", carriers=["websocket"])
         world.open("bob", strangers="welcome")
-        world.listen("bob", "ws://127.0.0.1:8008", "websocket")
+        world.listen("bob", "ws://127.0.0.1:8008")
         bob, packets = world.restart("bob"), world.capture()
         key = world.run(alice.connect("ws://127.0.0.1:8008"))
         assert key == bob.key == world.run(alice.connect(world.address("bob", "websocket")))
         world.run(world.run(alice.send(key, "hello")).delivered(), timeout=5)
         assert {packet.carrier for packet in packets} == {"websocket"}
+        assert world.run(alice.broadcast("news", "one")) == 1
+        world.crash("bob")
+        assert world.run(alice.broadcast("news", "two")) == 0
         with pytest.raises(PeerglassError, match="carrier of alice 'lan': choose from websocket"):
             world.address("alice", "lan")
 

@@ -23,14 +23,14 @@ const TIMEOUT: Duration = Duration::from_secs(60 * 24 * 3600);
 
 pub(super) type Task = Pin<Box<dyn Future<Output = ()>>>;
 
-/// What was waited for does not come: in 60 days of the world it has not.
+/// The future given to [`World::run`] did not complete within 60 simulated days.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error(
     "the future did not complete within 60 simulated days: it awaits an event that never occurs"
 )]
 pub struct Stuck;
 
-/// Whether a task has something to do.
+/// Whether a task has been woken.
 struct Flag(AtomicBool);
 
 impl Wake for Flag {
@@ -47,16 +47,16 @@ pub(super) struct Running {
 }
 
 impl World {
-    /// Runs the world until `test` is over, and gives what comes of it.
+    /// Advances the simulation until `test` completes, and returns its result.
     ///
     /// # Errors
     ///
-    /// When it waits for what does not come.
+    /// When it has not completed after 60 simulated days.
     pub fn run<T>(&mut self, test: impl Future<Output = T>) -> Result<T, Stuck> {
         self.run_within(TIMEOUT, test).ok_or(Stuck)
     }
 
-    /// The same for no longer than `lasting`.
+    /// Like [`World::run`], but returns `None` after `lasting`.
     pub fn run_within<T>(&mut self, lasting: Duration, test: impl Future<Output = T>) -> Option<T> {
         let mut test = std::pin::pin!(test);
         let flag = Arc::new(Flag(AtomicBool::new(true)));
@@ -78,7 +78,7 @@ impl World {
         None
     }
 
-    /// Lets the world go on for a while.
+    /// Advances the simulation by `lasting`.
     pub fn run_for(&mut self, lasting: Duration) {
         let end = self.sim.now() + lasting;
         while self.sim.now() < end || self.is_busy() {
@@ -104,13 +104,13 @@ impl World {
         let until = wake.map_or(end, |wake| wake.min(end));
         let limits = Limits { until, events: 1 };
         if self.sim.run(limits) == Stop::Idle {
-            // Nobody is up, and time passes all the same.
+            // Time passes even if no peer is running.
             self.sim.run_until(until);
         }
         while let Some(wake) = self.wakes.first_entry()
             && wake.key().0 <= self.sim.now()
         {
-            // Whoever waited may have gone.
+            // The caller may have gone.
             let _ = wake.remove().send(());
         }
         self.hear();
@@ -136,7 +136,7 @@ impl World {
         }
     }
 
-    /// Hands the calls of applications to their peers. Whether there were any.
+    /// Passes the applications' calls to their peers. Returns whether there were any.
     fn take_calls(&mut self) -> bool {
         let (now, mut any, mut stopped) = (self.sim.now(), false, Vec::new());
         for (peer, program) in (0..).map(Peer).zip(&mut self.programs) {
@@ -164,7 +164,7 @@ impl World {
                         });
                         drop(reply.send(text.unwrap_or_default()));
                     }
-                    // Simulated carriers need no dialling.
+                    // Simulated dials have no reasons to report.
                     Wanted::Failures(_, reply) => drop(reply.send(Vec::new())),
                     Wanted::Stop => stopped.push(peer),
                 }
@@ -179,7 +179,7 @@ impl World {
         any
     }
 
-    /// Hands what peers tell to their applications.
+    /// Passes the peers' events to their applications.
     pub(super) fn hear(&mut self) {
         for (peer, event) in self.outlet.take() {
             self.counts.of(peer, |metrics| metrics.count(&event));

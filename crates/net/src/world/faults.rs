@@ -8,16 +8,16 @@ use peerglass_sim::{LinkFault, LinkRule, Meddling, PeerSet, RuleId};
 
 use super::World;
 
-/// What befalls a carrier for a while.
+/// A temporary fault of a carrier.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Trouble {
-    /// It carries nothing.
+    /// All frames are lost.
     Cut,
-    /// It loses this part of all frames.
+    /// Each frame is lost with this probability.
     Loss(f64),
-    /// It doubles this part of all frames.
+    /// Each frame is duplicated with this probability.
     Doubles(f64),
-    /// It takes this much longer.
+    /// Each frame takes this much longer.
     Delay(Duration),
 }
 

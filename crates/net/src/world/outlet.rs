@@ -81,6 +81,7 @@ impl Activity {
     /// Shows a box for each outgoing message, with its receiver's initial. It is solid once the
     /// message is delivered.
     fn show(&self, initials: &BTreeMap<Public, char>, show: &mut Show<'_>) {
+        // Replays refer to peers by number, and draw a role next to the number.
         show.role("name", &self.name);
         show.value("received", self.received);
         if !self.outgoing.is_empty() {

@@ -142,3 +142,9 @@ fn recording_does_not_change_a_run() {
     });
     assert!(!plain.is_empty() && plain == recorded);
 }
+
+#[test]
+#[should_panic(expected = "a planted failure")]
+fn a_failure_under_a_seed_fails_the_test() {
+    peerglass_net::testing::for_each_seed(|_| panic!("a planted failure"));
+}
