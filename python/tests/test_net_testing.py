@@ -73,8 +73,8 @@ def test_the_mock_records_frames_and_fails_on_request(tmp_path: Path) -> None:
             assert {address for address, _ in mock.sent} == {other.address}
             assert sum(len(frame) for _, frame in mock.sent) > 3000
             mock.failure, before = "unplugged", len(mock.sent)
-            with pytest.raises(PeerglassError, match="unplugged"):
-                await alice.request(bob.key, "ping", "", timeout=1)
+            await alice.send(bob.key, "hello")
+            await assert_eventually(lambda: "unplugged" in (mock.status.reason or ""), timeout=60)
             assert len(mock.sent) == before
 
     asyncio.run(main())
