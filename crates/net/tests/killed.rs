@@ -1,7 +1,8 @@
-//! Two programs on a LAN of their own are killed at random moments. Nothing is lost, nothing comes
-//! twice, and what was called delivered is on the receiver's disk.
+//! Programs on a network of their own are killed at random moments: two peers on a LAN; and a
+//! sender, a gateway and two service providers. Nothing is lost, nothing comes twice, and what was
+//! called delivered is on the receiver's disk.
 //!
-//! Twenty kills by default; more by hand:
+//! A few kills by default; more by hand:
 //!
 //! ```sh
 //! PEERGLASS_KILLS=1000 cargo test -p peerglass-net --test killed -- --nocapture
@@ -12,6 +13,9 @@
     reason = "a test that unwraps nothing fails, as it should"
 )]
 
+#[path = "killed/gateway.rs"]
+mod gateway;
+
 use std::collections::BTreeSet;
 use std::fs::{File, read_to_string};
 use std::io::Write;
@@ -20,7 +24,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use peerglass_core::Rng;
-use peerglass_net::{Item, Message, Net, Settings, Strangers};
+use peerglass_net::{Item, Message, Net, Public, SendError, Settings, Strangers, Unsent};
 
 /// Which part this program plays, in a run that a test has started.
 const PART: &str = "PEERGLASS_TEST_PART";
@@ -37,12 +41,22 @@ fn nothing_is_lost_or_doubled_however_often_both_are_killed() {
     if let Ok(part) = std::env::var(PART) {
         return play(&part);
     }
+    isolate("judge");
+}
+
+#[test]
+fn nothing_is_lost_or_doubled_however_often_senders_gateways_and_providers_are_killed() {
+    isolate(gateway::JUDGE);
+}
+
+/// Runs a judge in a network namespace of its own.
+fn isolate(judge: &str) {
     let folder = tempfile::tempdir().unwrap();
     let mut alone = Command::new("unshare");
     // Whoever is not root may be so in a namespace.
     alone.args(["--map-root-user", "--net"]);
     alone.arg(std::env::current_exe().unwrap());
-    let judge = match as_part(&mut alone, "judge", folder.path()).output() {
+    let judge = match as_part(&mut alone, judge, folder.path()).output() {
         Ok(judge) => judge,
         Err(error) => return skip(&error.to_string()),
     };
@@ -77,11 +91,16 @@ fn as_part<'a>(command: &'a mut Command, part: &str, folder: &Path) -> &'a mut C
 fn play(part: &str) {
     let folder = std::env::var(FOLDER).unwrap();
     let folder = Path::new(&folder);
-    if part == "judge" {
-        return judge(folder);
+    match part {
+        "judge" => return judge(folder),
+        gateway::JUDGE => return gateway::judge(folder),
+        _ => {}
     }
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
+        if gateway::PARTS.contains(&part) {
+            return gateway::play(part, folder).await;
+        }
         let settings = Settings::new(folder.join(part)).named(part);
         let net = settings
             .strangers(Strangers::Welcome)
@@ -89,7 +108,10 @@ fn play(part: &str) {
             .await
             .unwrap();
         match part {
-            "alice" => write(net, folder).await,
+            "alice" => {
+                let other = first_contact(&net).await;
+                write(net, other, Duration::from_millis(2), folder).await;
+            }
             _ => read(net, folder).await,
         }
     });
@@ -144,13 +166,21 @@ fn wait(what: &str, is_over: impl Fn() -> bool) {
     }
 }
 
-/// Kills both again and again while one writes to the other, and looks what has come of it.
-fn judge(folder: &Path) {
+fn enable_loopback() {
     let up = Command::new("ip")
         .args(["link", "set", "lo", "up"])
         .status();
     assert!(up.unwrap().success(), "this network has no loopback");
-    let kills = std::env::var("PEERGLASS_KILLS").map_or(20, |kills| kills.parse().unwrap());
+}
+
+fn kills(default: usize) -> usize {
+    std::env::var("PEERGLASS_KILLS").map_or(default, |kills| kills.parse().unwrap())
+}
+
+/// Kills both again and again while one writes to the other, and looks what has come of it.
+fn judge(folder: &Path) {
+    enable_loopback();
+    let kills = kills(20);
     let [said, heard, delivered] = ["said", "heard", "delivered"].map(|file| folder.join(file));
     let mut dice = Rng::new(19);
     let mut both = ["alice", "bob"].map(|name| Program::start(name, folder));
@@ -185,27 +215,35 @@ fn judge(folder: &Path) {
     );
 }
 
-/// Writes numbers to the other, from where it was killed, and notes which were delivered.
-async fn write(net: Net, folder: &Path) {
-    let other = loop {
+async fn first_contact(net: &Net) -> Public {
+    loop {
         match net.people().await.unwrap().first() {
             Some(other) => break other.card.key,
             None => net.sleep(Duration::from_millis(5)).await,
         }
-    };
+    }
+}
+
+/// Writes numbers to the other, from where it was killed, and notes which were delivered.
+async fn write(net: Net, other: Public, pause: Duration, folder: &Path) {
     let [said, delivered] = ["said", "delivered"].map(|file| folder.join(file));
     for number in lines(&said).len().. {
         // Killed before it is noted, it is said again under the same key: that is no second message.
         let number = number.to_string();
         let message = Message::from(&*number).key(&number);
-        let mut sent = net.send(other, message).await.unwrap();
+        let mut sent = loop {
+            match net.send(other, message.clone()).await {
+                Err(SendError::Unsent(Unsent::Full { .. })) => net.sleep(pause * 10).await,
+                sent => break sent.unwrap(),
+            }
+        };
         note(&mut append(&said), &number);
         let mut delivered = append(&delivered);
         tokio::spawn(async move {
             sent.delivered().await.unwrap();
             note(&mut delivered, &number);
         });
-        net.sleep(Duration::from_millis(2)).await;
+        net.sleep(pause).await;
     }
 }
 

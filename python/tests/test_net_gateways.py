@@ -1,0 +1,103 @@
+"""Gateways and federation from Python."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from peerglass import PeerglassError, net
+from peerglass.world import World
+
+Bridge = tuple[World, net.Net, net.Net, net.Net]
+
+
+@pytest.fixture
+def bridge() -> Iterator[Bridge]:
+    """Alice on the LAN, bob on WebSocket, and carol as the gateway of both."""
+    with World(seed=1, carriers={"lan": 0.004, "websocket": 0.06}) as world:
+        alice = world.open("alice", carriers=["lan"])
+        bob = world.open("bob", carriers=["websocket"])
+        carol = world.open("carol")
+        carol.become_gateway()
+        alice.use_gateway(world.introduce("alice", "carol"))
+        bob.use_gateway(world.introduce("bob", "carol"))
+        world.introduce("alice", "bob")
+        world.run_for(2)
+        yield world, alice, bob, carol
+
+
+async def next_message(peer: net.Net) -> net.Message:
+    async for item in peer:
+        if isinstance(item, net.Message):
+            return item
+    raise AssertionError("the peer has stopped")
+
+
+def test_the_first_example_of_the_manual_runs() -> None:
+    manual = (Path(__file__).parents[2] / "docs" / "gateways.md").read_text()
+    exec(re.findall(r"```python\n(.*?)```", manual, re.DOTALL)[0], {})
+
+
+def test_routes_come_and_go_with_their_peers_and_their_gateway(bridge: Bridge) -> None:
+    world, alice, bob, carol = bridge
+    [route] = world.run(alice.routes())
+    assert route == net.Route(bob.key, (carol.key,), route.rtt, is_slow=False, is_filtered=False)
+    assert 0.06 <= route.rtt <= 0.07
+    bob.leave_gateway(carol.key)
+    world.run_for(1)
+    assert world.run(alice.routes()) == []
+    bob.use_gateway(carol.key)
+    world.run_for(1)
+    assert len(world.run(alice.routes())) == 1
+    carol.stop_gateway()
+    world.run_for(1)
+    assert world.run(alice.routes()) == []
+
+
+def test_a_federation_passes_only_what_is_listed(bridge: Bridge) -> None:
+    world, alice, bob, carol = bridge
+    outbound = net.Allow(topics=["news/*"], senders=[alice.key], receivers=[bob.key])
+    world.run(carol.federate(inside_carriers=["lan"], outbound=outbound))
+    world.run_for(1)
+    sent = [
+        world.run(alice.send(bob.key, "text", topic="news/today")),
+        world.run(alice.send(bob.key, "text", topic="payroll")),
+        world.run(bob.send(alice.key, "text", topic="news/today")),
+    ]
+    world.run_for(40)
+    assert [one.state for one in sent] == ["delivered", "queued", "queued"]
+
+
+def test_mistakes_in_a_policy_are_named(bridge: Bridge) -> None:
+    world, _, _, carol = bridge
+    with pytest.raises(PeerglassError, match='"lna", which this peer does not have'):
+        world.run(carol.federate(inside_carriers=["lna"]))
+    with pytest.raises(PeerglassError, match="is not a key"):
+        world.run(carol.federate(inside_peers=["alice"]))
+    with pytest.raises(TypeError, match=r"write \['news'\]"):
+        net.Allow(topics="news")
+
+
+def test_two_peers_that_only_dial_out_meet_at_a_gateway(tmp_path: Path) -> None:
+    async def main() -> str | None:
+        async with (
+            net.open(
+                tmp_path / "carol.db",
+                carriers=["websocket"],
+                listen="127.0.0.1:0",
+                strangers="welcome",
+                gateway={"forward": True},
+            ) as carol,
+            net.open(tmp_path / "alice.db", carriers=["websocket"]) as alice,
+            net.open(tmp_path / "bob.db", carriers=["websocket"]) as bob,
+        ):
+            for peer, other in (alice, bob), (bob, alice):
+                peer.use_gateway(await peer.connect(carol.addresses[0]))
+                peer.add(other.card)
+            await (await alice.send(bob.key, "hello")).delivered()
+            return (await next_message(bob)).text
+
+    assert asyncio.run(asyncio.wait_for(main(), 60)) == "hello"
