@@ -166,11 +166,6 @@ impl Endpoint {
         charged.map_err(|wait| wait.unwrap_or(Duration::MAX))
     }
 
-    /// Rewards `who` for `amount` of work that an end-to-end acknowledgement has proved.
-    pub(crate) fn reward(&mut self, who: Public, resource: &str, amount: u64, cx: &Cx<'_, Self>) {
-        self.mail.reward(who, resource, amount, cx.now());
-    }
-
     pub(crate) fn sample_credits(&self, samples: &mut Vec<Sample>) {
         self.mail.ledger.sample(samples);
         let (help, accepted) = ("Access tickets accepted", self.credits.spent.accepted);

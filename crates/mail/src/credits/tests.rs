@@ -69,7 +69,7 @@ fn a_welcomed_peer_stays_a_stranger_until_the_application_adds_it() {
     host.call(|endpoint, cx| {
         use peerglass_core::{Peer, Protocol};
         endpoint.on_message(Peer(1), Message { carrier, frame }, cx);
-        endpoint.reward(guest.key(), CALLS, 5, cx);
+        endpoint.mail.reward(guest.key(), CALLS, 5, cx.now());
     });
     assert!(host.endpoint.mail.people.get(guest.key()).is_some());
     host.charge(fresh_key(0), CALLS, 2).unwrap();
@@ -128,7 +128,7 @@ fn rewards_stop_at_the_burst_and_are_spent_after_the_bucket() {
     let (mut host, contact) = Machine::pair();
     let who = contact.key();
     host.allow(HELD, Allowance::new(10).refill(1, SECOND));
-    host.call(|endpoint, cx| endpoint.reward(who, HELD, 500, cx));
+    host.call(|endpoint, cx| endpoint.mail.reward(who, HELD, 500, cx.now()));
     assert_eq!(host.charge(who, HELD, 21), Err(Duration::MAX));
     host.charge(who, HELD, 13).unwrap();
     assert_eq!(host.charge(who, HELD, 9), Err(SECOND * 2));
@@ -198,7 +198,7 @@ proptest! {
                 0 => host.now += SECOND / 8 * amount as u32,
                 1 => drop(host.wait(SECOND)),
                 2 => drop(host.credits(Request::Grant(who, FORWARDED.into(), amount))),
-                3 => drop(host.call(|endpoint, cx| endpoint.reward(who, FORWARDED, amount, cx))),
+                3 => drop(host.call(|endpoint, cx| endpoint.mail.reward(who, FORWARDED, amount, cx.now()))),
                 _ => drop(host.charge(who, FORWARDED, amount * 3)),
             }
             let mut restored = Ledger::restore(&host.disk, host.now + DAY);
