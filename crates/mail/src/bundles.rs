@@ -257,7 +257,7 @@ impl Mail {
             _ => return Err(InvalidBundle::Damaged),
         };
         let parcel = Parcel::decode(&opened.text).map_err(|_| InvalidBundle::Damaged)?;
-        if !is_contact && cx.config().strangers == Strangers::Welcome {
+        if !is_contact && self.strangers(cx.config()) == Strangers::Welcome {
             self.add_person(card.clone(), None, cx);
         }
         if self.people.get(who).is_none() {

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use peerglass_net::bundles::{self, BundleError, InvalidBundle, MAX_BUNDLE};
-use peerglass_net::credits::{Allowance, HELD, InvalidTicket, TicketError};
-use peerglass_net::{Item, Net, Public, State, Strangers, Trouble, World};
+use peerglass_net::credits::{Allowance, FORWARDED, HELD, InvalidTicket, TicketError};
+use peerglass_net::{Item, Net, Public, Settings, State, Strangers, Trouble, World};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -118,6 +118,34 @@ fn a_friend_refuses_to_hold_beyond_the_allowance_until_it_has_refilled() {
 }
 
 #[test]
+fn a_gateway_earns_what_the_destination_acknowledges_and_nothing_for_what_is_lost() {
+    let mut world = World::new(1);
+    let [alice, bob, gateway] = ["alice", "bob", "gateway"].map(|name| world.open(name));
+    world.cut("alice", "bob");
+    world.introduce("alice", "bob");
+    gateway.become_gateway();
+    for (name, peer) in [("alice", &alice), ("bob", &bob)] {
+        world.introduce(name, "gateway");
+        peer.use_gateway(gateway.key());
+    }
+    alice.set_allowance(FORWARDED, Allowance::new(10_000));
+    world.run_for(MINUTE);
+    world.cut("gateway", "bob");
+    let sent = world.run(alice.send(bob.key(), vec![0; 3000])).unwrap();
+    world.run_for(MINUTE);
+    assert_eq!(
+        balance(&mut world, &alice, gateway.key(), FORWARDED),
+        10_000
+    );
+    world.heal("gateway", "bob");
+    world.trouble("lan", Trouble::Doubles(1.0), MINUTE * 60);
+    world.run(sent.unwrap().delivered()).unwrap().unwrap();
+    world.run_for(MINUTE);
+    let earned = balance(&mut world, &alice, gateway.key(), FORWARDED) - 10_000;
+    assert!((3000..3500).contains(&earned), "{earned}");
+}
+
+#[test]
 fn a_message_that_comes_by_file_and_by_network_arrives_once() {
     let mut world = World::new(1);
     let (alice, bob) = (world.open("alice"), world.open("bob"));
@@ -149,4 +177,22 @@ fn a_file_that_is_too_large_or_missing_is_not_read() {
     file.set_len(MAX_BUNDLE as u64 + 1).unwrap();
     let why = bundles::read(&path).unwrap_err();
     assert!(matches!(why, BundleError::Invalid(InvalidBundle::TooLarge)));
+}
+
+#[tokio::test]
+async fn a_settings_file_sets_allowances_and_the_disk_keeps_what_was_used() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("peer.toml");
+    let table = "[credits.jobs]\nburst = 9\nstranger_burst = 5\n";
+    std::fs::write(&path, format!("carriers = [\"websocket\"]\n{table}")).unwrap();
+    let stranger = Public::from_bytes([1; 32]);
+    for left in [5, 3] {
+        let net = Settings::read(&path).unwrap().start().await.unwrap();
+        assert_eq!(net.balance(stranger, "jobs").await, Ok(Some(left)));
+        net.charge(stranger, "jobs", 2).await.unwrap();
+        net.close().await;
+    }
+    std::fs::write(&path, format!("{table}per_secs = 0")).unwrap();
+    let why = Settings::read(&path).err().unwrap().to_string();
+    assert!(why.contains("credits.jobs.per_secs"), "{why}");
 }
