@@ -183,8 +183,8 @@ fn a_file_that_is_too_large_or_missing_is_not_read() {
 async fn a_settings_file_sets_allowances_and_the_disk_keeps_what_was_used() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("peer.toml");
-    let table = "[credits.jobs]\nburst = 9\nstranger_burst = 5\n";
-    std::fs::write(&path, format!("carriers = [\"websocket\"]\n{table}")).unwrap();
+    let table = "carriers = [\"websocket\"]\n[credits.jobs]\nburst = 9\nstranger_burst = 5\n";
+    std::fs::write(&path, table).unwrap();
     let stranger = Public::from_bytes([1; 32]);
     for left in [5, 3] {
         let net = Settings::read(&path).unwrap().start().await.unwrap();
@@ -193,6 +193,7 @@ async fn a_settings_file_sets_allowances_and_the_disk_keeps_what_was_used() {
         net.close().await;
     }
     std::fs::write(&path, format!("{table}per_secs = 0")).unwrap();
-    let why = Settings::read(&path).err().unwrap().to_string();
+    let started = Settings::read(&path).unwrap().start().await;
+    let why = started.unwrap_err().to_string();
     assert!(why.contains("credits.jobs.per_secs"), "{why}");
 }
