@@ -96,6 +96,19 @@ def test_a_server_without_a_handler_yields_calls_until_it_is_closed(world: World
     assert answer.text == f"{caller.key} {answer.id}"
 
 
+def test_a_repeatable_call_moves_on_when_its_provider_shuts_down(world: World) -> None:
+    caller, worker = pair(world)
+
+    async def test() -> str:
+        async with worker.serve("job", "1.0.0", lambda _: asyncio.sleep(3600)):
+            call = asyncio.ensure_future(caller.call("job", "1", repeatable=True))
+            await asyncio.sleep(0.5)
+        async with worker.serve("job", "1.0.1", lambda _: "done"):
+            return (await call).text
+
+    assert world.run(test()) == "done"
+
+
 def test_policies_retry_and_open_the_circuit(world: World) -> None:
     caller, worker = pair(world)
     caller.set_retry(net.Retry(attempts=2))

@@ -75,6 +75,9 @@ impl Endpoint {
                 continue;
             }
             let instance = Instance::of(entry);
+            if round.interrupted.contains(&instance) {
+                continue;
+            }
             let person = self.mail.people.get(provider);
             let is_near = person.is_some_and(|it| it.is_near(now, cx.config().announce));
             if let Some(until) = round.limited.get(&provider) {

@@ -6,6 +6,7 @@
 //! |---|---|---|
 //! | is answered, or refused by the application | ends | ends |
 //! | is declined, so it has not run | moves on | moves on |
+//! | is interrupted by a shutdown | moves on | ends |
 //! | is at a provider that fails a probe or leaves | also tries another | waits for the answer |
 //! | has no answer by the deadline | may have run | may have run, and is never retried |
 
@@ -17,7 +18,7 @@ use peerglass_core::plain::one_line;
 use peerglass_core::{Cx, Time};
 
 use super::balance::{Choice, Instance};
-use super::wire::{Decline, Prefix};
+use super::wire::{Decline, INTERRUPTED, Prefix};
 use super::{Alarm, Query, Reply, ServiceError, ServiceErrorKind as Kind, TOPIC, Timer, reply};
 use crate::endpoint::{Endpoint, Headers, Tag};
 use crate::keys::Public;
@@ -58,6 +59,8 @@ pub(super) struct Round {
     has_sent: bool,
     /// The attempts that have no result yet, and when each left.
     pub(super) open: Vec<(Instance, Time)>,
+    /// The instances that have interrupted the call, and do not get it again.
+    pub(super) interrupted: Vec<Instance>,
     /// Until when each provider that has declined is avoided.
     pub(super) busy: BTreeMap<Public, Time>,
     /// When each provider's allowance covers the call. `Time::MAX`: never.
@@ -303,6 +306,12 @@ impl Endpoint {
         call.round.open.retain(|(other, _)| other != from);
         match (decline, answer) {
             (_, Ok(body)) => return self.end_call(tag, Ok((body, headers)), cx),
+            (None, Err(Unanswered::Refused(why)))
+                if call.query.is_repeatable && INTERRUPTED.contains(&why.as_str()) =>
+            {
+                call.may_have_run = true;
+                call.round.interrupted.push(from.clone());
+            }
             (None, Err(Unanswered::Refused(why))) => {
                 let message = format!(
                     "the provider {} of {:?} refused the call: {}",

@@ -21,6 +21,13 @@ use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 use super::record::{Record, Rejection, millis, text};
 use crate::card::Card;
 
+/// The refusals of a Rust request that is dropped and of a Python handler that is cancelled, as
+/// happens when a provider shuts down. They say nothing about the call itself.
+pub(super) const INTERRUPTED: [&str; 2] = [
+    "the application did not handle the request",
+    "the handler was cancelled",
+];
+
 /// What the services layers of two contacts send each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Notice {

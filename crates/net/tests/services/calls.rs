@@ -205,6 +205,21 @@ fn calls_in_the_backlog_of_a_stopped_service_move_on_and_the_backlog_is_bounded(
 }
 
 #[test]
+fn only_a_repeatable_call_moves_on_when_its_handler_is_interrupted() {
+    for (query, moves_on) in [(query().repeatable(), true), (query(), false)] {
+        let mut bed = Bed::new(1);
+        let (ann, caller) = (bed.contact("ann"), bed.caller.clone());
+        let mut server = bed.world.run(ann.serve("work", "1.0.0")).unwrap().unwrap();
+        let mut running = call(&caller, &query, "job").boxed_local();
+        assert!(bed.world.run_within(SECOND, &mut running).is_none());
+        drop(bed.world.run(server.next()).unwrap().unwrap());
+        bed.provider("bob", MILLI);
+        assert_eq!(bed.world.run(running).unwrap().is_ok(), moves_on);
+        assert_eq!(bed.runs.of("job"), usize::from(moves_on));
+    }
+}
+
+#[test]
 fn payloads_keep_their_type_and_a_refusal_is_final() {
     let mut bed = Bed::new(1);
     let (bob, caller) = (bed.contact("bob"), bed.caller.clone());
