@@ -198,6 +198,8 @@ async def test_mesh_and_anonymous_need_the_capability(tmp_path: Path) -> None:
 async def test_settings_come_from_yaml_and_from_arguments(tmp_path: Path) -> None:
     file = tmp_path / "a.yaml"
     file.write_text("carriers: [websocket]\nwebsocket:\n  listen: 127.0.0.1:0\n")
+    async with net.open(settings=file, name="\x7f\u2028", credits={"jobs": {"burst": 7}}) as a:
+        assert await a.balance(a.key, "jobs") == 7
     async with net.open(settings=file, websocket={"address": "wss://a.example"}) as a:
         assert a.addresses == ["wss://a.example"]
     for wrong, message in [
