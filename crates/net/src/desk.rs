@@ -289,8 +289,7 @@ impl Desk {
         }
     }
 
-    /// A message that is over is watched for as long as somebody does: it may still turn out to have
-    /// arrived.
+    /// Keeps watching an expired or cancelled message, which may still be acknowledged.
     fn progress(&mut self, key: (Public, Id), state: State) {
         if let Some(sender) = self.watched.get(&key)
             && (sender.send(state).is_err() || state == State::Delivered)

@@ -11,7 +11,7 @@ use peerglass_mail::{Card, Draft, Public};
 pub use self::incoming::{Incoming, Question, Received, ReceivedBroadcast};
 use crate::payload::Payload;
 
-/// An outgoing message. Strings, bytes and a [`Payload`] convert into one; the methods set options.
+/// An outgoing message. Strings, bytes and a [`Payload`] convert into one.
 ///
 /// ```
 /// use std::time::Duration;
@@ -138,7 +138,7 @@ pub struct Stranger {
     pub card: Card,
     /// Whether they have written. It arrives once they are added.
     pub has_written: bool,
-    /// A contact of the same name. If this is that person with a new key, [`Net::replace`](crate::Net::replace)
-    /// sends them what waits; until then nothing does.
+    /// A contact of the same name. If this is that person with a new key,
+    /// [`Net::replace`](crate::Net::replace) redirects the messages that are queued for them.
     pub namesake: Option<Public>,
 }

@@ -194,8 +194,8 @@ impl Net {
         key
     }
 
-    /// Adds a contact for whose friends this peer holds messages while they are away, as they do for
-    /// this peer's, if they say the same.
+    /// Adds a contact as a friend, and returns its key. Mutual friends store and forward messages
+    /// for each other.
     pub fn add_friend(&self, card: Card) -> Public {
         let (key, is_friend) = (card.key, true);
         self.tell(Command::Add { card, is_friend });
@@ -229,8 +229,8 @@ impl Net {
         self.dispatch(|reply| Call::People { reply }).await
     }
 
-    /// Sends a message. When this returns it is on disk, and will be sent until it has arrived or its
-    /// time is over, whatever happens to this program.
+    /// Stores a message on disk, and retransmits it until it is delivered or expires, also after a
+    /// restart.
     ///
     /// # Errors
     ///
@@ -264,8 +264,8 @@ impl Net {
         self.ask(to, topic, body, DEFAULT_TIMEOUT, false).await
     }
 
-    /// The same with a patience of one's own. What `is_repeatable` does no harm if it runs twice, so
-    /// it also runs when that cannot be ruled out.
+    /// Sends a request with a timeout of `patience`. A repeatable (idempotent) one also runs if it
+    /// may have run before.
     ///
     /// # Errors
     ///

@@ -42,7 +42,11 @@ pub(crate) fn trace(me: Public, event: &Event, headers: &Headers) {
         Event::Answered { answer, .. } => match answer {
             Ok(body) => {
                 let bytes = body.len();
-                debug!(target: TARGET, peer = %me.short(), id, bytes, content_type, "answer received");
+                debug!(
+                    target: TARGET,
+                    peer = %me.short(), id, bytes, content_type,
+                    "answer received"
+                );
             }
             Err(why) => {
                 let outcome = match why {

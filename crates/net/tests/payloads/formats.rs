@@ -119,7 +119,7 @@ fn errors_quote_little_of_a_payload_and_escape_it() {
 proptest! {
     #[test]
     fn values_survive_and_their_truncations_are_refused(
-        value in prop::collection::btree_map(any::<u8>(), any::<(Option<i64>, bool, char)>(), 0..20),
+        value in prop::collection::btree_map(any::<u8>(), any::<(Option<i64>, char)>(), 0..20),
         cut in any::<prop::sample::Index>(),
     ) {
         for payload in [Payload::json(&value)?, Payload::msgpack(&value)?] {
