@@ -103,6 +103,8 @@ pub struct World {
     running: Vec<Running>,
     wakes: BTreeMap<(Time, u64), oneshot::Sender<()>>,
     woken: u64,
+    /// The time of the latest [`World::introduce`], whose commands may still be queued.
+    introduced: Option<Time>,
     /// The messages that were reported as delivered: sender, receiver and id.
     delivered: Vec<(Peer, Public, Id)>,
 }
@@ -166,6 +168,7 @@ impl World {
             running: Vec::new(),
             wakes: BTreeMap::new(),
             woken: 0,
+            introduced: None,
             delivered: Vec::new(),
         }
     }
@@ -262,6 +265,11 @@ impl World {
     }
 
     fn kill(&mut self, peer: Peer) {
+        // Contacts from `introduce` survive a crash at the same instant.
+        if self.introduced.take() == Some(self.sim.now()) {
+            self.sim.run_until(self.sim.now());
+            self.hear();
+        }
         let program = &mut self.programs[peer.index()];
         // Remaining handles learn that the peer has stopped.
         let _ = program.end.set("it was killed".to_owned());
@@ -280,6 +288,7 @@ impl World {
             let (card, is_friend) = (self.card(contact), false);
             self.command(peer, Command::Add { card, is_friend });
         }
+        self.introduced = Some(self.sim.now());
         self.card(other)
     }
 

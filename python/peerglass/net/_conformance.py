@@ -6,7 +6,7 @@ import time
 import types
 from collections.abc import Awaitable, Callable, Generator
 from contextlib import ExitStack
-from typing import Any
+from typing import Any, cast
 from unittest import mock
 
 from peerglass import _native
@@ -60,7 +60,8 @@ def _timed(
 
     @types.coroutine
     def drive(inner: Generator[Any, Any, Any]) -> Generator[Any, Any, Any]:
-        resume, value = inner.send, None
+        resume: Callable[[Any], Any] = inner.send
+        value: Any = None
         while True:
             start = time.perf_counter()
             try:
@@ -72,7 +73,7 @@ def _timed(
             try:
                 resume, value = inner.send, (yield suspension)
             except BaseException as thrown:
-                resume, value = inner.throw, thrown
+                resume, value = cast(Any, inner.throw), thrown
 
     async def call(*arguments: Any) -> Any:
         return await drive(method(*arguments).__await__())

@@ -38,8 +38,9 @@ async def assert_eventually(condition: Callable[[], Any], *, timeout: float = 10
     __tracebackhide__ = True
     failure: AssertionError | None = None
     last, interval = "it never returned", _FIRST_INTERVAL
+    deadline = asyncio.timeout(timeout)
     try:
-        async with asyncio.timeout(timeout) as deadline:
+        async with deadline:
             while True:
                 try:
                     value = condition()

@@ -143,3 +143,13 @@ fn no_time_passes_between_an_application_and_the_test_that_it_wakes() {
     world.run(wake.recv()).unwrap();
     assert_eq!(world.now(), Duration::from_secs(10));
 }
+
+#[test]
+fn an_introduction_survives_an_immediate_crash() {
+    let mut world = World::new(1);
+    let (alice, _) = (world.open("alice"), world.open("bob"));
+    let bob = world.introduce("alice", "bob").key;
+    world.crash("bob");
+    let _bob = world.open("bob");
+    assert!(is_delivered(&mut world, &alice, bob, 1));
+}
