@@ -202,7 +202,11 @@ impl Mail {
         let (mut receipts, mut acks) = (Vec::new(), Vec::new());
         for item in items {
             match item {
-                Item::Letter { id, kind, .. } if kind == Kind::Own => {
+                Item::Letter {
+                    id,
+                    kind: Kind::Own,
+                    ..
+                } => {
                     let is_known = self.inbox.has(from, id);
                     let (card, items) = (None, vec![item]);
                     let taken = self.take_parcel(origin, Parcel { card, items }, cx);

@@ -227,8 +227,8 @@ impl Net {
     ///
     /// # Errors
     ///
-    /// When the issuer refuses it, or does not answer within `timeout`. Trying again is safe: if the
-    /// first attempt has counted, the error is [`InvalidTicket::AlreadyCredited`].
+    /// When the issuer refuses it, or does not answer within `timeout`. Trying again is safe: if
+    /// the first attempt has counted, the error is [`InvalidTicket::AlreadyCredited`].
     pub async fn redeem_ticket(
         &self,
         ticket: &AccessTicket,

@@ -51,7 +51,7 @@ impl Net {
         }
     }
 
-    /// Decrypts what a contact has encrypted for this peer. A copy decrypts as often as it is given.
+    /// Decrypts what a contact has encrypted for this peer. Replays are not detected.
     ///
     /// # Errors
     ///

@@ -198,7 +198,7 @@ proptest! {
                 0 => host.now += SECOND / 8 * amount as u32,
                 1 => drop(host.wait(SECOND)),
                 2 => drop(host.credits(Request::Grant(who, FORWARDED.into(), amount))),
-                3 => drop(host.call(|endpoint, cx| endpoint.mail.reward(who, FORWARDED, amount, cx.now()))),
+                3 => host.endpoint.mail.reward(who, FORWARDED, amount, host.now),
                 _ => drop(host.charge(who, FORWARDED, amount * 3)),
             }
             let mut restored = Ledger::restore(&host.disk, host.now + DAY);
