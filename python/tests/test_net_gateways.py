@@ -82,20 +82,19 @@ def test_mistakes_in_a_policy_are_named(bridge: Bridge) -> None:
 
 
 def test_two_peers_that_only_dial_out_meet_at_a_gateway(tmp_path: Path) -> None:
+    settings = tmp_path / "carol.toml"
+    settings.write_text(
+        "carriers = ['websocket']\nwebsocket.listen = '127.0.0.1:0'\ngateway.forward = true"
+    )
+
     async def main() -> str | None:
         async with (
-            net.open(
-                tmp_path / "carol.db",
-                carriers=["websocket"],
-                listen="127.0.0.1:0",
-                strangers="welcome",
-                gateway={"forward": True},
-            ) as carol,
+            net.open(settings=settings, strangers="welcome") as carol,
             net.open(tmp_path / "alice.db", carriers=["websocket"]) as alice,
             net.open(tmp_path / "bob.db", carriers=["websocket"]) as bob,
         ):
             for peer, other in (alice, bob), (bob, alice):
-                peer.use_gateway(await peer.connect(carol.addresses[0]))
+                peer.use_gateway(peer.add(carol.card))
                 peer.add(other.card)
             await (await alice.send(bob.key, "hello")).delivered()
             return (await next_message(bob)).text

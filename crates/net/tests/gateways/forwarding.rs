@@ -226,14 +226,6 @@ async fn a_gateway_from_a_settings_file_links_real_transports_and_writes_nothing
     let text = "carriers = ['websocket']\nwebsocket.listen = '127.0.0.1:0'\ngateway.forward = true";
     let carol = settings("carol.toml", text).strangers(Strangers::Welcome);
     let carol = carol.carrier(hub.plug()).start().await.unwrap();
-    while !carol
-        .card()
-        .hints
-        .iter()
-        .any(|it| it.carrier == "websocket")
-    {
-        tokio::task::yield_now().await;
-    }
     let text = format!("gateway.use = ['{}']", carol.key());
     let alice = settings("alice.toml", &text).carrier(WebSocket::new());
     let bob = settings("bob.toml", &text).carrier(hub.plug());

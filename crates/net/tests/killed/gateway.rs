@@ -91,9 +91,6 @@ pub(super) async fn play(part: &str, folder: &Path) {
         _ => settings,
     };
     let net = settings.start().await.unwrap();
-    while part == "gateway" && net.card().hints.is_empty() {
-        net.sleep(PAUSE).await;
-    }
     let cards = folder.join(format!("{part}.card"));
     note(&mut append(&cards), &net.card().to_string());
     if part == "gateway" {
