@@ -16,8 +16,8 @@
 //! |---|---|
 //! | `record`, `wire` | signed records; control items and the framing of calls |
 //! | `serving` | the provider: publishing records and admitting calls |
-//! | `directory`, `discovery`, `query` | known records; searching and watching; matching and trust |
-//! | `calls`, `balance` | the caller: attempts and fail-over; choice of a provider and health probes |
+//! | `directory`, `discovery`, `query` | known records; searches; matching and trust |
+//! | `calls`, `balance` | the caller: fail-over; load balancing and health probes |
 //! | `retry`, `breaker`, `requests` | backoff; circuit breakers; both applied to plain requests |
 
 mod balance;

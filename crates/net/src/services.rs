@@ -133,8 +133,8 @@ impl Net {
             .map_or_else(|why| why.kind().name(), |_| "answered");
         tracing::debug!(
             target: TARGET,
-            peer = %self.key().short(), id = id.map(tracing::field::display), service = query.name(), outcome,
-            "call ended"
+            peer = %self.key().short(), id = id.map(tracing::field::display),
+            service = query.name(), outcome, "call ended"
         );
         let answer =
             |(body, headers): (_, Headers)| Payload::from_parts(body, headers.content_type);

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   record = protobuf { 1: what is signed, 2: signature }                at most 512 bytes
-//!   what is signed = { 1: provider, 2: name, 3: version, 4: metadata { 1: key, 2: value }, repeated,
+//!   what is signed = { 1: provider, 2: name, 3: version, 4: { 1: key, 2: value }, repeated,
 //!                      5: counter, 6: instance, 7: life in ms, 8: status, 9: is public }
 //! ```
 //!
@@ -69,7 +69,7 @@ impl Service {
     }
 
     /// Sets how long callers list a provider that has gone silent: 90 s by default, from 3 s to a
-    /// day. The record is sent three times in this period, so choose a long one on a slow transport.
+    /// day. The record is sent three times per life, so choose a long one on a slow transport.
     #[must_use]
     pub fn life(mut self, life: Duration) -> Self {
         self.life = life;

@@ -5,7 +5,7 @@ use core::time::Duration;
 use backon::{BackoffBuilder, ExponentialBuilder};
 use peerglass_core::Rng;
 
-/// A retry policy. The delay doubles after each attempt, and random jitter adds up to as much again.
+/// A retry policy. The delay doubles after each attempt, and jitter adds up to as much again.
 ///
 /// An attempt is repeated only if it has not run or is repeatable, and never after the other
 /// peer's application has refused it.
@@ -49,7 +49,7 @@ impl Retry {
         self
     }
 
-    /// Returns the delay of at least `wait` that follows `retries` earlier retries. `None`: give up.
+    /// Returns the delay of at least `wait` after `retries` earlier retries. `None`: give up.
     pub(super) fn next_delay(
         self,
         retries: u32,

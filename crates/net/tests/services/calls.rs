@@ -1,6 +1,7 @@
 //! Calls: load balancing, fail-over, and running at most once.
 
 use std::cell::RefCell;
+use std::time::Duration;
 
 use futures::future::{join, join_all};
 use futures::{FutureExt, StreamExt, stream};
@@ -122,7 +123,7 @@ fn the_same_seed_chooses_the_same_providers() {
 #[test]
 fn a_call_is_one_round_trip() {
     let mut bed = Bed::new(1);
-    bed.provider("bob", SECOND * 0);
+    bed.provider("bob", Duration::ZERO);
     bed.call(&query(), "").unwrap();
     let (start, bob) = (bed.world.now(), bed.world.introduce("caller", "bob").key);
     bed.world
