@@ -60,7 +60,12 @@ impl Activity {
     fn note(&mut self, event: &Event) {
         match *event {
             Event::Card(ref card) => self.name.clone_from(&card.name),
-            Event::Queued { to, id, state, .. } if state == State::Queued => {
+            Event::Queued {
+                to,
+                id,
+                state: State::Queued,
+                ..
+            } => {
                 self.sent += 1;
                 self.outgoing.push_back(((to, id), false));
                 if self.outgoing.len() > SHOWN {

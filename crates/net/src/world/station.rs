@@ -24,6 +24,10 @@ pub(super) struct Station {
 }
 
 /// What the world asks of a station.
+#[allow(
+    clippy::large_enum_variant,
+    reason = "nearly every input is the large variant"
+)]
 pub(super) enum Input {
     Endpoint(endpoint::Command),
     /// The connections to this peer have closed.
