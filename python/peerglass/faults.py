@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterable
 from typing import Any, cast
 
@@ -55,6 +56,25 @@ def as_table(fault: Fault) -> Fault:
             )
         fault["for"] = f"{lasts} ns"
     return fault
+
+
+def _in_file_form(fault: Any) -> Any:
+    """Returns an entry of a scenario's `fault` key, converted if a function here has made it."""
+    is_ours = isinstance(fault, dict) and (
+        "until" in fault or not isinstance(fault.get("at", ""), str)
+    )
+    return as_table(fault) if is_ours else fault
+
+
+def _warn_of_void_partitions(faults: Iterable[Any], peers: object) -> None:
+    """Warns of each partition whose only side holds all peers."""
+    for fault in faults:
+        match fault:
+            case {"kind": "partition", "sides": [{"peers": list(side)}]} if (
+                isinstance(peers, int) and len(side) >= peers and set(side) == set(range(peers))
+            ):
+                text = "the partition has all peers on one side, so it cuts nothing: leave some out"
+                warnings.warn(text, stacklevel=4)
 
 
 def _link(kind: str, at: Time, until: Time | None, **keys: Any) -> Fault:

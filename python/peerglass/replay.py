@@ -9,7 +9,7 @@ import json
 from collections.abc import Callable
 from functools import cached_property
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any, NoReturn, Self
 
 from peerglass import _native, pictures
 from peerglass._native import PeerglassError
@@ -29,6 +29,23 @@ class Replay:
         self._native = native
         # A run may go on after its last record. Those frames are valid: nothing has changed since.
         self._until = _until
+
+    @classmethod
+    def open(
+        cls,
+        path: str | Path,
+        start: str | float | None = None,
+        end: str | float | None = None,
+        *,
+        filter: str | None = None,
+        operation: str | None = None,
+    ) -> Self:
+        """Returns the replay of a run's folder, or of JSON Lines such as `peerglass merge` writes.
+
+        The other arguments are those of `Run.replay`.
+        """
+        first, last = (None if time is None else seconds(time) for time in (start, end))
+        return cls(_native.Replay.open(path, first, last, filter, operation))
 
     @cached_property
     def _document(self) -> dict[str, Any]:

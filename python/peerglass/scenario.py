@@ -14,7 +14,7 @@ from typing import Any, Self
 from peerglass import _arguments, _classes, _native, discovery, show, slips
 from peerglass._native import PeerglassError
 from peerglass._outcome import Outcome, Setup
-from peerglass.faults import Fault, as_table
+from peerglass.faults import Fault, _in_file_form, _warn_of_void_partitions, as_table
 from peerglass.found import Found, in_lines
 from peerglass.interception import Action, Interceptor
 from peerglass.progress import Progress, shown
@@ -166,6 +166,8 @@ class Scenario:
         if self._text is not None:
             return self._text
         keys = self._keys
+        if isinstance(keys.get("fault"), list):
+            keys = keys | {"fault": [*map(_in_file_form, keys["fault"])]}
         if self._protocol is not None:
             is_discovery = discovery.is_discovery(self._protocol)
             unused = keys | {"workload": None} if is_discovery else keys
@@ -288,6 +290,7 @@ class Scenario:
         if not self._is_from_file:
             why = "one run has no variants; use pg.Experiment"
             _arguments.warn_of_unused(self._keys, _arguments.NOT_SIMULATED, why, stacklevel=4)
+            _warn_of_void_partitions(scenario._keys.get("fault") or (), self._keys.get("peers"))
         if self._keys.get("expect"):
             _native.check_expected(*scenario._for_engine())
         return scenario

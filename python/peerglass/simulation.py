@@ -6,6 +6,7 @@ import copy
 import json
 import math
 import tempfile
+import warnings
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from numbers import Real
@@ -132,7 +133,10 @@ class Simulation:
         """Returns the replay of the run so far. The arguments are those of `Run.replay`."""
         first, last = (None if time is None else seconds(time) for time in (start, end))
         native = self._native.replay(first, last, filter, operation)
-        return Replay(native, _until=self.now if last is None else min(last, self.now))
+        replay = Replay(native, _until=self.now if last is None else min(last, self.now))
+        if filter and not len(replay.messages):
+            warnings.warn(f"no message so far passes the filter `{filter}`", stacklevel=2)
+        return replay
 
     # Advancing.
 

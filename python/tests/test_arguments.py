@@ -117,3 +117,28 @@ def test_a_titled_scenario_takes_a_class() -> None:
 def test_a_mistake_names_the_argument(keys: dict[str, Any], says: str) -> None:
     with pytest.raises(pg.PeerglassError, match=says):
         pg.Scenario(pg.Protocol, peers=1, **keys).simulate()
+
+
+def test_the_key_fault_takes_what_the_functions_return() -> None:
+    faults = [pg.crash(0, at=1.1, back="3 s"), pg.loss(0.5, at=2)]
+    keys = {"peers": 5, "duration": "20 s"}
+    assert pg.Scenario(fault=faults, **keys).to_toml() == FILES.but(faults=faults).to_toml()
+
+
+def test_a_partition_that_cuts_nothing_is_warned_of() -> None:
+    with pytest.warns(UserWarning, match="all peers on one side"):
+        PINGS.simulate(faults=[pg.partition([0, 1])])
+    PINGS.simulate(faults=[pg.partition([0])])
+
+
+def test_a_scenario_shorter_than_the_default_join_says_what_to_change() -> None:
+    with pytest.raises(pg.PeerglassError, match=r"join within 10s.*lower `join\.within`"):
+        FILES.but(duration="5 s").simulate()
+
+
+def test_a_filter_that_nothing_passes_in_a_running_simulation_is_warned_of() -> None:
+    sim = FILES.start()
+    sim.run_until("15 s")
+    assert len(sim.replay(filter="type == FIND_NODE").messages) > 0
+    with pytest.warns(UserWarning, match="passes the filter `type == FIND_NOD`"):
+        sim.replay(filter="type == FIND_NOD")

@@ -127,8 +127,10 @@ def test_a_result_of_a_law_is_a_verdict_or_is_warned_of() -> None:
     assert "it returned False" in str(lab.check(0).broken)
     with pytest.raises(pg.LawBroken, match="it returned False"):
         lab.simulate()
-    with pytest.warns(UserWarning, match="returned a `tuple`, which counts as holding"):
-        lab.but(laws=lambda _: (False, "text")).check(0)
+    assert "two leaders" in str(lab.but(laws=lambda _: (False, "two leaders")).check(0).broken)
+    assert not lab.but(laws=lambda _: (True, "two leaders")).check(0)
+    with pytest.warns(UserWarning, match="returned a `list`, which counts as holding"):
+        lab.but(laws=lambda _: []).check(0)
 
 
 def test_a_peer_in_a_law_compares_as_its_number() -> None:

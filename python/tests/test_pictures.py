@@ -84,6 +84,14 @@ def test_polars_needs_no_pyarrow(raft: pg.Run, monkeypatch: pytest.MonkeyPatch) 
         faults.__arrow_c_stream__()
 
 
+def test_json_lines_give_the_same_replay_as_their_run(raft: pg.Run, tmp_path: Path) -> None:
+    replay = pg.Replay.open(raft.export("jsonl", tmp_path / "run.jsonl"), end="2 s")
+    assert len(replay.messages) > 0
+    assert replay.messages.to_arrow() == raft.replay(end="2 s").messages.to_arrow()
+    with pytest.raises(pg.PeerglassError, match=r"cannot replay .*missing"):
+        pg.Replay.open(tmp_path / "missing")
+
+
 def test_a_window_a_filter_and_an_operation_select_messages(raft: pg.Run, lookups: pg.Run) -> None:
     window = raft.replay("2 s", 3)
     assert (window.title, window.start, window.end, window.warnings) == (HOSTILE, 2, 3, [])

@@ -225,6 +225,9 @@ fn complaint(
 ) -> PyResult<Option<String>> {
     match answer {
         Ok(answer) if answer.is_none() => Ok(None),
+        Ok(answer) if let Ok((holds, why)) = answer.extract::<(bool, String)>() => {
+            Ok((!holds).then_some(why))
+        }
         // `return` in place of `assert` means the same, also with NumPy's booleans.
         Ok(answer) => match answer.extract::<bool>() {
             Ok(holds) => Ok((!holds).then(|| "it returned False".to_owned())),

@@ -1,7 +1,9 @@
 //! [`Replay`]: a run as tables of intervals, and its renderings as text.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
+use peerglass_archive::Recorded;
 use peerglass_trace::replay::{self, Builder, Cursor, Selection};
 use peerglass_trace::{Record, RunHeader};
 use pyo3::prelude::*;
@@ -15,6 +17,23 @@ pub(crate) struct Replay(pub(crate) replay::Replay);
 
 #[pymethods]
 impl Replay {
+    /// Builds the replay of a run's folder or of a file of JSON Lines.
+    #[staticmethod]
+    fn open(
+        py: Python<'_>,
+        path: PathBuf,
+        start: Option<f64>,
+        end: Option<f64>,
+        filter: Option<&str>,
+        operation: Option<String>,
+    ) -> PyResult<Self> {
+        let selection = selection(start, end, filter, operation)?;
+        let doing = format!("replay {}", path.display());
+        let recorded = Recorded::open(&path).map_err(|why| raise(&doing, &why))?;
+        let replay = py.detach(|| peerglass_runs::replay_of(&recorded, selection));
+        replay.map(Self).map_err(|why| raise(&doing, &*why))
+    }
+
     /// The document, as JSON.
     fn json(&self, py: Python<'_>) -> String {
         py.detach(|| self.0.to_json())

@@ -29,7 +29,7 @@ pub(crate) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
     let rules = Rules { scenario };
     rules.top()?;
     rules.network()?;
-    rules.times(Table::only("join"), &[("within", scenario.join.within)])?;
+    rules.join()?;
     rules.groups()?;
     rules.nats()?;
     rules.churns()?;
@@ -107,6 +107,18 @@ impl Rules<'_> {
             .iter()
             .fold(Duration::ZERO, |sum, (_, span)| sum.saturating_add(span.0));
         self.within_run(table, spans[0].0, end)
+    }
+
+    /// Has a message of its own, because the default is too long for a short scenario, and then
+    /// there is no line to point at.
+    fn join(&self) -> Result<(), ScenarioError> {
+        let (within, duration) = (self.scenario.join.within.0, self.scenario.duration.0);
+        self.require(within <= duration, Table::only("join"), "within", || {
+            format!(
+                "peers join within {within:?}, but the scenario's duration is {duration:?}: raise \
+                 `duration` or lower `join.within`"
+            )
+        })
     }
 
     fn within_run(&self, table: Table<'_>, key: &str, end: Duration) -> Result<(), ScenarioError> {
