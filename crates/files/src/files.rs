@@ -427,12 +427,9 @@ impl Files {
     /// Fails if `source` is invalid or the node stops.
     pub async fn providers(&self, source: &str) -> Result<Vec<String>, Error> {
         let root = Source::parse(source)?.root;
-        let (dir, _guard) = self.operation()?;
-        let dir = dir.temporary();
-        let lease = self.options.launch(&dir, None).await?;
-        let found = run_leased(&*lease, providers(lease.node(), root)).await;
-        dir.release();
-        Ok(found?.iter().map(|peer| peer.id.to_string()).collect())
+        let find = |node| async move { providers(&node, root).await };
+        let found = self.with_node(None, find).await?;
+        Ok(found.iter().map(|peer| peer.id.to_string()).collect())
     }
 
     /// Asks peers which blocks of a ticket or CID they have, until none has answered for `timeout`.
@@ -447,15 +444,8 @@ impl Files {
         timeout: Duration,
     ) -> Result<Availability, Error> {
         let what = Source::parse(source)?;
-        let (dir, _guard) = self.operation()?;
-        let dir = dir.temporary();
-        let lease = self
-            .options
-            .launch(&dir, Some(self.options.timeout))
-            .await?;
-        let found = run_leased(&*lease, availability(lease.node(), &what, timeout)).await;
-        dir.release();
-        found
+        let survey = |node| async move { availability(&node, &what, timeout).await };
+        self.with_node(Some(self.options.timeout), survey).await
     }
 
     /// Returns the status of the node, with the traffic of each peer.
@@ -552,6 +542,20 @@ impl Files {
             timeout: self.options.timeout,
             overwrite,
         }
+    }
+
+    /// Runs `work` on the handle's own node, or on a temporary one that stores nothing here.
+    async fn with_node<T, F: Future<Output = Result<T, Error>>>(
+        &self,
+        timeout: Option<Duration>,
+        work: impl FnOnce(Node) -> F,
+    ) -> Result<T, Error> {
+        let (dir, _guard) = self.operation()?;
+        let dir = dir.temporary();
+        let lease = self.options.launch(&dir, timeout).await?;
+        let result = run_leased(&*lease, work(lease.node().clone())).await;
+        dir.release();
+        result
     }
 
     /// Runs a blocking operation, which is cancelled when the future is dropped.

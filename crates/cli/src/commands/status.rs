@@ -137,7 +137,7 @@ fn check_line(last: &LastCheck) -> String {
             HumanBytes(last.bytes)
         ),
         damaged => format!(
-            "checked {ago} ago: {} damaged (`peerglass verify` names all, `peerglass repair` mends \
+            "checked {ago} ago: {} damaged (`peerglass verify` names all, `peerglass repair` restores \
                  them)",
             count(damaged, "thing")
         ),
