@@ -1,89 +1,135 @@
-//! How fast messages are between two peers on the LAN of this machine. Run it where nobody else is:
+//! Latency and rate of durable messages, directly and through a gateway, and the latency of calls.
 //!
-//! ```sh
-//! cargo build --profile wheel -p peerglass-net --example pace
-//! unshare -rn sh -c 'ip link set lo up; target/wheel/examples/pace FOLDER'
-//! ```
+//! All peers run in this process and use the LAN, so run it in a network namespace of its own.
+//! `xtask/bench/messages.py` does that, and measures LXMF beside it.
 
-use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use peerglass_core::Save;
-use peerglass_net::{Item, Net, Settings, Strangers};
+use peerglass_net::carriers::WebSocket;
+use peerglass_net::services::Query;
+use peerglass_net::{Item, Net, Settings};
 use peerglass_store::SavedFile;
 
-/// Messages one after the other, each when the one before it was delivered.
-const ALONE: u32 = 200;
-/// Messages as fast as they are taken.
-const TOGETHER: u32 = 5_000;
-/// So many tasks say them.
-const WRITERS: u32 = 50;
+type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
-async fn start(folder: &Path, name: &str) -> Result<Net, Box<dyn Error>> {
-    let settings = Settings::new(folder.join(name)).named(name);
-    Ok(settings.strangers(Strangers::Welcome).start().await?)
+/// Messages or calls for the latency, each after the one before it has ended.
+const SERIAL: u32 = 200;
+/// Messages for the rate, as fast as they are taken.
+const CONCURRENT: u32 = 5_000;
+/// Tasks that send them.
+const WRITERS: u32 = 50;
+const BODY: &[u8] = &[0; 100];
+
+#[tokio::main]
+async fn main() -> Result<()> {
+    let folder = std::env::args().nth(1);
+    let folder = PathBuf::from(folder.ok_or("name a folder for the files")?);
+    println!("one write to this disk: {:.2?}", write(&folder)?);
+    let settings = |name| Settings::new(folder.join(name));
+
+    let alice = settings("alice").start().await?;
+    let bob = settings("bob").start().await?;
+    introduce(&alice, &bob);
+    calls(&alice, &bob).await?;
+    messages("direct", alice, bob).await?;
+
+    let listener = WebSocket::new().listen("127.0.0.1:0".parse()?).await?;
+    let gateway = settings("gateway").carriers(["lan"])?.carrier(listener);
+    let gateway = gateway.start().await?;
+    let carol = settings("carol").carrier(WebSocket::new()).start().await?;
+    let dave = settings("dave").start().await?;
+    gateway.become_gateway();
+    for client in [&carol, &dave] {
+        introduce(client, &gateway);
+        client.use_gateway(gateway.key());
+    }
+    introduce(&carol, &dave);
+    messages("gateway", carol, dave).await
 }
 
-/// How long the disk takes for one small write, flushed.
-fn flush(folder: &Path) -> Result<Duration, Box<dyn Error>> {
+/// Returns how long the disk takes for one small write, flushed.
+fn write(folder: &Path) -> Result<Duration> {
     let (file, _) = SavedFile::open(&folder.join("flush"))?;
     let start = Instant::now();
-    for number in 0..u64::from(ALONE) {
+    for number in 0..u64::from(SERIAL) {
         let (name, value) = (("row", number).into(), Some(vec![0; 300]));
         file.write([Save { name, value }])?;
     }
-    Ok(start.elapsed() / ALONE)
+    Ok(start.elapsed() / SERIAL)
 }
 
-#[tokio::main]
-async fn main() -> Result<(), Box<dyn Error>> {
-    let folder = PathBuf::from(
-        std::env::args()
-            .nth(1)
-            .ok_or("name a folder for the files")?,
-    );
-    let flush = flush(&folder)?;
-    let (alice, bob) = (start(&folder, "alice").await?, start(&folder, "bob").await?);
-    let to = alice.add(bob.card());
-    bob.add(alice.card());
-    alice.connect(to).await?;
-    let reader = tokio::spawn(async move {
-        let mut came = 0;
-        while let Some(item) = bob.next().await {
-            if let Item::Message(message) = item {
-                message.accept();
-                came += 1;
-                if came == ALONE + TOGETHER {
-                    break;
-                }
-            }
+fn introduce(one: &Net, other: &Net) {
+    one.add(other.card());
+    other.add(one.card());
+}
+
+async fn calls(caller: &Net, provider: &Net) -> Result<()> {
+    let mut server = provider.serve("echo", "1.0.0").await?;
+    let echo = tokio::spawn(async move {
+        while let Some(call) = server.next().await {
+            call.answer(BODY);
         }
     });
-
-    let mut took = Vec::new();
-    for _ in 0..ALONE {
-        let start = Instant::now();
-        alice.send(to, "hello").await?.delivered().await?;
-        took.push(start.elapsed());
+    let once = Query::new("echo", "^1")?;
+    for (name, query) in [
+        ("at most once", once.clone()),
+        ("repeatable", once.repeatable()),
+    ] {
+        let call = async || Ok(caller.call_with(&query, BODY).await.map(drop)?);
+        println!("call, {name}: {:.2?}", median(call).await?);
     }
-    took.sort_unstable();
-    println!("one write to this disk: {flush:.1?}");
-    println!("said and delivered: {:.1?} (median)", took[took.len() / 2]);
+    echo.abort();
+    Ok(())
+}
+
+async fn messages(name: &str, sender: Net, receiver: Net) -> Result<()> {
+    let to = receiver.key();
+    sender.connect(to).await?;
+    let reader = tokio::spawn(async move {
+        let mut left = SERIAL + CONCURRENT;
+        while left > 0
+            && let Some(item) = receiver.next().await
+        {
+            if let Item::Message(message) = item {
+                message.accept();
+                left -= 1;
+            }
+        }
+        left
+    });
+    let send = async || Ok(sender.send(to, BODY.to_vec()).await?.delivered().await?);
+    let latency = median(send).await?;
+
     let start = Instant::now();
     for _ in 0..WRITERS {
-        let alice = alice.clone();
+        let sender = sender.clone();
         tokio::spawn(async move {
-            for _ in 0..TOGETHER / WRITERS {
-                while alice.send(to, "hello").await.is_err() {
-                    // Too many wait; some arrive in a moment.
-                    alice.sleep(Duration::from_millis(1)).await;
+            for _ in 0..CONCURRENT / WRITERS {
+                while sender.send(to, BODY.to_vec()).await.is_err() {
+                    // The outbox is full until some have arrived.
+                    sender.sleep(Duration::from_millis(1)).await;
                 }
             }
         });
     }
-    reader.await?;
-    let rate = f64::from(TOGETHER) / start.elapsed().as_secs_f64();
-    println!("{rate:.0} messages a second");
+    if reader.await? > 0 {
+        return Err("the receiver has stopped".into());
+    }
+    let rate = f64::from(CONCURRENT) / start.elapsed().as_secs_f64();
+    println!("{name}: {latency:.2?} until delivered, {rate:.0} messages a second");
+    sender.close().await;
     Ok(())
+}
+
+async fn median(operation: impl AsyncFn() -> Result<()>) -> Result<Duration> {
+    let mut took = Vec::new();
+    for _ in 0..SERIAL {
+        let start = Instant::now();
+        operation().await?;
+        took.push(start.elapsed());
+    }
+    took.sort_unstable();
+    Ok(took[took.len() / 2])
 }
