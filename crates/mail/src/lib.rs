@@ -52,6 +52,9 @@
 //! | `holding`, `forwarding` | store-and-forward through contacts |
 //! | `calendar` | timestamps that survive clock corrections |
 //! | `requests` | requests and responses |
+//! | `headers`, `pacing` | content types and priorities; the queue of a slow transport |
+//! | `endpoint`, `control` | [`Mail`] with the layers below, and their traffic |
+//! | `dialling`, `services`, `gateways`, `credits`, `bundles`, `detached` | the layers that `peerglass-net` documents |
 
 mod arriving;
 #[doc(hidden)]

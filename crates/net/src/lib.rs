@@ -34,13 +34,18 @@
 //! | module | contents |
 //! |---|---|
 //! | `net`, `message` | [`Net`], and the messages that it sends and receives |
+//! | [`payload`], [`topics`] | structured bodies; streams of one topic |
+//! | [`connect`], [`discovery`] | addresses, pinned keys and modes; custom discovery |
+//! | [`services`] | versioned services, retries and circuit breakers |
+//! | [`gateways`], [`credits`] | live forwarding; allowances and access tickets |
+//! | [`bundles`], [`detached`] | messages as files; encryption and signatures of data |
 //! | `settings` | [`Settings`], from code, a file and the environment |
 //! | [`carrier`], [`carriers`] | the transport trait and its implementations |
-//! | `driver`, `desk` | the event loop; matching of replies to callers |
+//! | `driver`, `desk`, `replies` | the event loop; matching of replies to callers |
 //! | `handles`, `places` | the address table, and its use for messaging |
 //! | `failure`, `steps` | dial failures; corrections of the system clock |
-//! | `world` | [`World`]: applications in the simulator |
-//! | `metrics` | Prometheus metrics |
+//! | `world`, [`testing`] | [`World`]: applications in the simulator; mocks and the conformance suite |
+//! | `metrics`, `log` | Prometheus metrics; the log file and `tracing` events |
 //! | [`chat`] | the driver of `peerglass chat` |
 
 pub mod bundles;
@@ -76,8 +81,13 @@ mod world;
 pub use carrier::{Address, Carrier, Signal};
 pub use driver::BoxedRecorder;
 pub use failure::DialFailure;
-pub use message::{Broadcast, Item, Message, Question, Received, Stranger};
-pub use net::{AskError, Net, ReachError, SendError, Sent, Stopped, Undelivered};
+pub use message::{
+    Broadcast, Incoming, Item, Message, Question, Received, ReceivedBroadcast, Stranger,
+};
+pub use net::{
+    Answer, AskError, Net, Query, QueryError, ReachError, SendError, Sent, Stopped, TimeoutError,
+    Undelivered,
+};
 pub use payload::Payload;
 pub use peerglass_mail::endpoint::Priority;
 pub use peerglass_mail::{

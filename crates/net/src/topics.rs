@@ -28,10 +28,9 @@ mod queues;
 
 pub(crate) use self::queues::Queues;
 use self::queues::{Kind, Route};
-pub use crate::message::{Incoming, ReceivedBroadcast};
+use crate::message::{Incoming, ReceivedBroadcast};
 use crate::message::{Question, Received};
 use crate::net::Net;
-pub use crate::net::{Answer, Query, QueryError, TimeoutError};
 
 /// A stream of the items of one kind and topic.
 ///

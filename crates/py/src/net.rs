@@ -13,7 +13,7 @@ mod testing;
 use std::time::Duration;
 
 use futures::FutureExt;
-use peerglass_net::topics::Query;
+use peerglass_net::Query;
 use peerglass_net::{AskError, Card, Message, Net, Payload, Public, Sent, Unanswered};
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;

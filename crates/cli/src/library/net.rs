@@ -20,9 +20,10 @@
 //! a [`Carrier`] is a transport.
 
 pub use peerglass_net::{
-    About, Address, AskError, Broadcast, Card, CardError, Carrier, Config, Contact, DialFailure,
-    Hint, Id, Item, Message, Net, OpenError, Payload, Priority, Public, Question, ReachError,
-    Received, SendError, Sent, Settings, SettingsError, Signal, State, Stopped, Stranger,
-    Strangers, Stuck, Tier, Trouble, Unanswered, Undelivered, Unsent, World, bundles, carrier,
-    carriers, connect, credits, detached, discovery, gateways, payload, services, testing, topics,
+    About, Address, Answer, AskError, Broadcast, Card, CardError, Carrier, Config, Contact,
+    DialFailure, Hint, Id, Incoming, Item, Message, Net, OpenError, Payload, Priority, Public,
+    Query, QueryError, Question, ReachError, Received, ReceivedBroadcast, SendError, Sent,
+    Settings, SettingsError, Signal, State, Stopped, Stranger, Strangers, Stuck, Tier,
+    TimeoutError, Trouble, Unanswered, Undelivered, Unsent, World, bundles, carrier, carriers,
+    connect, credits, detached, discovery, gateways, payload, services, testing, topics,
 };

@@ -4,8 +4,8 @@ use std::future::pending;
 use std::time::Duration;
 
 use bytes::Bytes;
-use peerglass_net::topics::{Incoming, Query, TimeoutError};
 use peerglass_net::{AskError, Broadcast, Item, Message, Net, Payload, Priority, Unanswered};
+use peerglass_net::{Incoming, Query, TimeoutError};
 use tokio::join;
 
 use super::pair;
