@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use crate::failure::DialFailure;
 use crate::log::{TARGET, trace};
 use crate::message::{Incoming, Message, Question, Received, ReceivedBroadcast, Stranger};
-use crate::net::Query;
+
 use crate::payload::Payload;
 use crate::topics::Queues;
 
@@ -36,7 +36,7 @@ pub(crate) enum Call {
     },
     Ask {
         to: Public,
-        query: Query,
+        request: crate::Request,
         reply: oneshot::Sender<Answered>,
     },
     Cast {
@@ -173,16 +173,16 @@ impl Desk {
                 let Message { draft, headers } = message;
                 (Command::Send { tag, to, draft }, headers)
             }
-            Call::Ask { to, query, reply } => {
+            Call::Ask { to, request, reply } => {
                 self.asks.insert(tag, reply);
-                let (body, headers) = query.payload.into_parts(query.priority);
+                let (body, headers) = request.payload.into_parts(request.priority);
                 let command = Command::Ask {
                     tag,
                     to,
-                    topic: query.topic,
+                    topic: request.topic,
                     body,
-                    patience: query.timeout,
-                    is_repeatable: query.is_repeatable,
+                    patience: request.timeout,
+                    is_repeatable: request.is_repeatable,
                 };
                 (command, headers)
             }

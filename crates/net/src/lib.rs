@@ -85,8 +85,8 @@ pub use message::{
     Broadcast, Incoming, Item, Message, Question, Received, ReceivedBroadcast, Stranger,
 };
 pub use net::{
-    Answer, AskError, Net, Query, QueryError, ReachError, SendError, Sent, Stopped, TimeoutError,
-    Undelivered,
+    Answer, AskError, Net, ReachError, Request, RequestError, SendError, Sent, Stopped,
+    TimeoutError, Undelivered,
 };
 pub use payload::Payload;
 pub use peerglass_mail::endpoint::Priority;

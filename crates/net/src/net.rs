@@ -1,6 +1,6 @@
 //! [`Net`]: the messaging API for applications.
 
-mod query;
+mod request;
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use peerglass_mail::{Card, Command, Contact, Id, Public, Refusal, State, Unanswe
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot, watch};
 
-pub use self::query::{Answer, Query, QueryError};
+pub use self::request::{Answer, Request, RequestError};
 use crate::desk::{Call, Ends};
 use crate::failure::DialFailure;
 use crate::log::TARGET;
@@ -249,7 +249,7 @@ impl Net {
     }
 
     /// Asks somebody who is there now, and waits ten seconds for the answer. It runs once at most,
-    /// also if a copy arrives late or the receiver restarts. [`Net::query`] has more options, and
+    /// also if a copy arrives late or the receiver restarts. [`Net::request_with`] has more options, and
     /// also returns the answer's content type.
     ///
     /// # Errors
@@ -278,9 +278,9 @@ impl Net {
         patience: Duration,
         is_repeatable: bool,
     ) -> Result<Bytes, AskError> {
-        let mut query = Query::new(topic, body).timeout(patience);
-        query.is_repeatable = is_repeatable;
-        let (_, answer) = self.exchange(to, query).await;
+        let mut request = Request::new(topic, body).timeout(patience);
+        request.is_repeatable = is_repeatable;
+        let (_, answer) = self.exchange(to, request).await;
         Ok(answer?.body)
     }
 

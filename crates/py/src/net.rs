@@ -13,7 +13,7 @@ mod testing;
 use std::time::Duration;
 
 use futures::FutureExt;
-use peerglass_net::Query;
+use peerglass_net::Request;
 use peerglass_net::{AskError, Card, Message, Net, Payload, Public, Sent, Unanswered};
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;
@@ -152,14 +152,14 @@ impl NetPeer {
     ) -> PyResult<Call> {
         let (net, to) = (self.0.clone(), read_key(to)?);
         let (topic, timeout, is_repeatable, priority) = options;
-        let mut query = Query::new(topic, read_payload(&payload.0, payload.1.as_deref())?)
+        let mut request = Request::new(topic, read_payload(&payload.0, payload.1.as_deref())?)
             .timeout(seconds(timeout, "set the timeout")?)
             .priority(read_priority(&priority)?);
         if is_repeatable {
-            query = query.repeatable();
+            request = request.repeatable();
         }
         self.1.spawn(done, async move {
-            Ok(match net.query(to, query).await {
+            Ok(match net.request_with(to, request).await {
                 Ok(answer) => {
                     let payload = answer.payload();
                     let payload = (payload.body().to_vec(), payload.content_type().to_owned());

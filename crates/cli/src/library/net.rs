@@ -22,7 +22,7 @@
 pub use peerglass_net::{
     About, Address, Answer, AskError, Broadcast, Card, CardError, Carrier, Config, Contact,
     DialFailure, Hint, Id, Incoming, Item, Message, Net, OpenError, Payload, Priority, Public,
-    Query, QueryError, Question, ReachError, Received, ReceivedBroadcast, SendError, Sent,
+    Question, ReachError, Received, ReceivedBroadcast, Request, RequestError, SendError, Sent,
     Settings, SettingsError, Signal, State, Stopped, Stranger, Strangers, Stuck, Tier,
     TimeoutError, Trouble, Unanswered, Undelivered, Unsent, World, bundles, carrier, carriers,
     connect, credits, detached, discovery, gateways, payload, services, testing, topics,

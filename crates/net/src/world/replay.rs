@@ -52,7 +52,7 @@ impl World {
             builder.add(&record.view())?;
         }
         let mut replay = builder.finish()?;
-        replay.set_labels(&|peer: Peer| Some(self.topology.name(peer)));
+        replay.set_groups(&|peer: Peer| Some(self.topology.name(peer)));
         Ok(replay)
     }
 }

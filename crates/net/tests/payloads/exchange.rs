@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use peerglass_net::{AskError, Broadcast, Item, Message, Net, Payload, Priority, Unanswered};
-use peerglass_net::{Incoming, Query, TimeoutError};
+use peerglass_net::{Incoming, Request, TimeoutError};
 use tokio::join;
 
 use super::pair;
@@ -40,7 +40,7 @@ fn a_message_keeps_its_content_type_and_priority_across_crashes_of_both_peers() 
 #[test]
 fn a_request_and_its_answer_have_content_types_and_one_id() {
     let (mut world, alice, bob) = pair();
-    let query = Query::new("sum", Payload::json(&[1, 2]).unwrap()).priority(Priority::Urgent);
+    let request = Request::new("sum", Payload::json(&[1, 2]).unwrap()).priority(Priority::Urgent);
     let serve = async {
         let request = bob.requests("sum").next().await.unwrap();
         assert_eq!(request.priority(), Priority::Urgent);
@@ -48,13 +48,13 @@ fn a_request_and_its_answer_have_content_types_and_one_id() {
         request.answer(Payload::msgpack(&(a + b)).unwrap());
         id
     };
-    let both = async { join!(alice.query(bob.key(), query), serve) };
+    let both = async { join!(alice.request_with(bob.key(), request), serve) };
     let (answer, id) = world.run(both).unwrap();
     let answer = answer.unwrap();
     assert_eq!((answer.id(), answer.payload().decode()), (id, Ok(3)));
 
-    let ignored = Query::new("ignored", "").timeout(Duration::from_secs(1));
-    let why = world.run(alice.query(bob.key(), ignored)).unwrap();
+    let ignored = Request::new("ignored", "").timeout(Duration::from_secs(1));
+    let why = world.run(alice.request_with(bob.key(), ignored)).unwrap();
     let request = world.run(bob.requests("ignored").next()).unwrap().unwrap();
     let why = why.unwrap_err();
     assert_eq!(why.kind(), &AskError::Unanswered(Unanswered::MayHaveRun));
@@ -94,8 +94,8 @@ fn oversized_requests_answers_and_broadcasts_are_refused_with_the_limit() {
     let (mut world, alice, bob) = pair();
     let huge = Bytes::from(vec![0; Payload::MAX_LEN + 1]);
     let test = async {
-        let query = Query::new("large", huge.slice(..300_000));
-        let why = alice.query(bob.key(), query).await.unwrap_err();
+        let request = Request::new("large", huge.slice(..300_000));
+        let why = alice.request_with(bob.key(), request).await.unwrap_err();
         assert_eq!(why.kind(), &AskError::Unanswered(Unanswered::NotSent));
         assert!(why.to_string().contains("limit is 262144"), "{why}");
 

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 
 use peerglass_net::Message;
-use peerglass_net::Query;
+use peerglass_net::Request;
 use tracing::field::Field;
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Metadata, Subscriber};
@@ -58,7 +58,10 @@ fn both_ends_trace_one_id_and_no_contents() {
         sent.delivered().await.unwrap();
         bob.messages("\u{1b}[2J").next().await.unwrap().accept();
         let refuse = async { bob.requests("a").next().await.unwrap().refuse("secret") };
-        let (why, ()) = tokio::join!(alice.query(bob.key(), Query::new("a", "secret")), refuse);
+        let (why, ()) = tokio::join!(
+            alice.request_with(bob.key(), Request::new("a", "secret")),
+            refuse
+        );
         alice.broadcast("a", "secret").await.unwrap();
         let broadcast = bob.broadcasts("a").next().await.unwrap();
         [sent.id(), why.unwrap_err().id().unwrap(), broadcast.id()]

@@ -119,16 +119,6 @@ impl Replay {
         }
     }
 
-    /// Labels the peers for which `label_of` has a name. The others keep their numbers.
-    #[doc(hidden)]
-    pub fn set_labels(&mut self, label_of: &dyn Fn(peerglass_core::Peer) -> Option<String>) {
-        for peer in &mut self.peers {
-            if let Some(label) = label_of(peerglass_core::Peer(peer.id)) {
-                peer.label = label;
-            }
-        }
-    }
-
     /// Returns when the replay starts, in seconds since the start of the run.
     #[must_use]
     pub fn start(&self) -> f64 {

@@ -1,4 +1,4 @@
-//! [`Query`]: a request with all its options, and its [`Answer`].
+//! [`Request`]: a request with all its options, and its [`Answer`].
 
 use std::time::Duration;
 
@@ -10,20 +10,20 @@ use super::{AskError, DEFAULT_TIMEOUT, Net};
 use crate::desk::Call;
 use crate::payload::Payload;
 
-/// An outgoing request, for [`Net::query`].
+/// An outgoing request, for [`Net::request_with`].
 ///
 /// ```
 /// use std::time::Duration;
-/// use peerglass_net::{Payload, Priority, Query};
+/// use peerglass_net::{Payload, Priority, Request};
 ///
-/// let query = Query::new("weather", Payload::text("Oslo"))
+/// let request = Request::new("weather", Payload::text("Oslo"))
 ///     .timeout(Duration::from_secs(2))
 ///     .priority(Priority::Urgent)
 ///     .repeatable();
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "request")]
-pub struct Query {
+pub struct Request {
     pub(crate) topic: String,
     pub(crate) payload: Payload,
     pub(crate) timeout: Duration,
@@ -31,7 +31,7 @@ pub struct Query {
     pub(crate) priority: Priority,
 }
 
-impl Query {
+impl Request {
     /// Creates a request that runs at most once, with normal priority and a timeout of 10 seconds.
     #[must_use]
     pub fn new(topic: impl Into<String>, payload: impl Into<Payload>) -> Self {
@@ -66,7 +66,7 @@ impl Query {
     }
 }
 
-/// The response to a [`Query`].
+/// The response to a [`Request`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
     id: Id,
@@ -87,16 +87,16 @@ impl Answer {
     }
 }
 
-/// Why a [`Query`] has no answer. The text also names the failed dials.
+/// Why a [`Request`] has no answer. The text also names the failed dials.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{reason}")]
-pub struct QueryError {
+pub struct RequestError {
     kind: AskError,
     id: Option<Id>,
     reason: String,
 }
 
-impl QueryError {
+impl RequestError {
     /// Returns the outcome, which tells whether the request may have run.
     #[must_use]
     pub fn kind(&self) -> &AskError {
@@ -116,9 +116,9 @@ impl Net {
     /// # Errors
     ///
     /// When the request is too large, is refused, or is not answered in time.
-    pub async fn query(&self, to: Public, query: Query) -> Result<Answer, QueryError> {
-        let fits = query.payload.check_len(self.max_request);
-        let (id, answer) = self.exchange(to, query).await;
+    pub async fn request_with(&self, to: Public, request: Request) -> Result<Answer, RequestError> {
+        let fits = request.payload.check_len(self.max_request);
+        let (id, answer) = self.exchange(to, request).await;
         let kind = match answer {
             Ok(payload) => {
                 let id = id.unwrap_or(Id([0; 16]));
@@ -134,16 +134,19 @@ impl Net {
                 format!("{kind}{failures}")
             }
         };
-        Err(QueryError { kind, id, reason })
+        Err(RequestError { kind, id, reason })
     }
 
     /// Sends a request, and returns its id and its outcome.
     pub(super) async fn exchange(
         &self,
         to: Public,
-        query: Query,
+        request: Request,
     ) -> (Option<Id>, Result<Payload, AskError>) {
-        match self.dispatch(|reply| Call::Ask { to, query, reply }).await {
+        match self
+            .dispatch(|reply| Call::Ask { to, request, reply })
+            .await
+        {
             Ok((id, answer)) => (id, answer.map_err(AskError::from)),
             Err(stopped) => (None, Err(stopped.into())),
         }
