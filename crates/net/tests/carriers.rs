@@ -1,8 +1,4 @@
 //! Programs that talk over real sockets, without a LAN to find each other on.
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -320,7 +316,7 @@ fn a_web_server_that_speaks_tls_hands_on_what_comes() {
     let mut again = std::process::Command::new(std::env::current_exe().unwrap());
     again.args([
         "--exact",
-        "a_web_server_that_speaks_tls_hands_on_what_comes",
+        "carriers::a_web_server_that_speaks_tls_hands_on_what_comes",
     ]);
     again.env("SSL_CERT_FILE", file("trusted.pem"));
     let ended = again.env(TRUSTING, folder.path()).output().unwrap();

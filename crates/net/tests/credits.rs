@@ -1,5 +1,4 @@
 //! Credits, access tickets and bundles, as applications use them.
-#![allow(clippy::unwrap_used, reason = "a test")]
 
 use std::time::Duration;
 

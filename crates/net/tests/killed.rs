@@ -5,15 +5,10 @@
 //! A few kills by default; more by hand:
 //!
 //! ```sh
-//! PEERGLASS_KILLS=1000 cargo test -p peerglass-net --test killed -- --nocapture
+//! PEERGLASS_KILLS=1000 cargo test -p peerglass-net --test net killed:: -- --nocapture
 //! ```
 #![cfg(target_os = "linux")]
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
 
-#[path = "killed/gateway.rs"]
 mod gateway;
 
 use std::collections::BTreeSet;
@@ -34,7 +29,7 @@ const FOLDER: &str = "PEERGLASS_TEST_FOLDER";
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// The test, which is also the other programs that it starts.
-const TEST: &str = "nothing_is_lost_or_doubled_however_often_both_are_killed";
+const TEST: &str = "killed::nothing_is_lost_or_doubled_however_often_both_are_killed";
 
 #[test]
 fn nothing_is_lost_or_doubled_however_often_both_are_killed() {

@@ -1,12 +1,8 @@
 //! Payloads, subscriptions and tracing.
 
-#[path = "payloads/exchange.rs"]
 mod exchange;
-#[path = "payloads/formats.rs"]
 mod formats;
-#[path = "payloads/logging.rs"]
 mod logging;
-#[path = "payloads/topics.rs"]
 mod topics;
 
 use peerglass_net::{Net, World};

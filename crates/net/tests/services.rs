@@ -1,13 +1,8 @@
 //! Services, retries and circuit breakers, in simulated worlds.
-#![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
-#[path = "services/calls.rs"]
 mod calls;
-#[path = "services/discovery.rs"]
 mod discovery;
-#[path = "services/gateways.rs"]
 mod gateways;
-#[path = "services/policies.rs"]
 mod policies;
 
 use std::cell::RefCell;

@@ -1,8 +1,4 @@
 //! Peers of one program, on the system's clock and disk, with carriers that tests can cut.
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
 
 use std::time::Duration;
 

@@ -1,0 +1,13 @@
+//! The integration tests of this crate, in one program so that it is linked once.
+#![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
+
+mod addresses;
+mod carriers;
+mod credits;
+mod delivery;
+mod gateways;
+mod killed;
+mod kit;
+mod payloads;
+mod services;
+mod together;
