@@ -70,7 +70,7 @@ fn mail_is_handed_over_once_and_delivered_only_by_the_receivers_acknowledgement(
     assert_eq!(requests.len(), 1);
 
     // Its token has long expired, and its sender is not present.
-    bob.now = bob.now + core::time::Duration::from_secs(3 * DAY);
+    bob.now += core::time::Duration::from_secs(3 * DAY);
     let came = deliver(requests, key(&alice), &mut bob);
     assert_eq!(came.said(), [("alice", "hi")]);
     assert!(!came.told.iter().any(|it| matches!(it, Event::Here(_))));

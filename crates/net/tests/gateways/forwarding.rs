@@ -188,7 +188,7 @@ fn a_private_message_never_enters_a_gateway() {
 fn advertisements_take_a_few_percent_of_a_slow_link_however_much_changes() {
     let mut site = Site::bridge(9, WEB, RADIO);
     let (wire, carol) = (site.world.capture(), site.key("carol"));
-    let mut share = |site: &mut Site, is_flapping: bool| {
+    let share = |site: &mut Site, is_flapping: bool| {
         drop(wire.take());
         for _ in 0..150 {
             site.net("alice").use_gateway(carol);
