@@ -9,6 +9,7 @@ use peerglass_core::Cx;
 use crate::headers::Priority;
 use crate::keys::Public;
 use crate::mail::Mail;
+use crate::pacing::Share;
 use crate::parcel::Item;
 use crate::paths::Path;
 
@@ -52,7 +53,7 @@ impl Mail {
         let Some(path) = self.path_for(to, &item, cx) else {
             return false;
         };
-        self.post_as(to, vec![item], path, Some(Priority::Normal), cx)
+        self.post_as(to, vec![item], path, Some(Priority::Normal.into()), cx)
     }
 
     /// Sends a control item by `path`. False if the queue of a slow carrier has no room.
@@ -62,11 +63,11 @@ impl Mail {
         channel: Channel,
         body: Bytes,
         path: Path,
-        priority: Priority,
+        share: impl Into<Share>,
         cx: &mut Cx<'_, Self>,
     ) -> bool {
         let items = vec![Item::Control { channel, body }];
-        self.post_as(to, items, path, Some(priority), cx)
+        self.post_as(to, items, path, Some(share.into()), cx)
     }
 
     /// Removes and returns the control items that have arrived.

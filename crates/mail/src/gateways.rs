@@ -102,6 +102,10 @@ pub struct Route {
 pub enum Timer {
     /// A keepalive to this gateway is due, unless a timer with another number has been set since.
     Hello(Public, u64),
+    /// Frames to this gateway may have gone unanswered.
+    Check(Public),
+    /// The wait that this gateway has asked for is over.
+    Retry(Public),
     /// Changes have been collected for the clients.
     Advertise,
     /// Silent clients are removed, and advertisements that were held back are sent.
@@ -180,6 +184,8 @@ impl Endpoint {
     pub(crate) fn on_gateways_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
         match timer {
             Timer::Hello(gateway, number) => self.keep_alive(gateway, number, cx),
+            Timer::Check(gateway) => self.check_uplink(gateway, cx),
+            Timer::Retry(gateway) => self.with_mail(cx, |mail, cx| mail.retry_routes(gateway, cx)),
             Timer::Advertise => {
                 self.gateways.is_advertise_due = false;
                 self.advertise(cx);
@@ -197,6 +203,9 @@ impl Endpoint {
             return;
         };
         let from = control.from;
+        if let Some(uplink) = self.gateways.uplinks.get_mut(&from) {
+            uplink.check = None;
+        }
         match Packet::decode(&control.body) {
             Ok(Packet::Hello(hello)) => self.on_hello(from, path, &hello, cx),
             Ok(Packet::Update(update)) => self.on_update(from, path, update, cx),
@@ -207,6 +216,11 @@ impl Endpoint {
             Ok(Packet::Envelope(envelope)) => {
                 self.on_envelope(from, envelope, control.body.len(), cx);
             }
+            Ok(Packet::Refused {
+                session,
+                echo,
+                wait,
+            }) => self.on_refused(from, (session, echo), wait, cx),
             Err(why) => cx.step(OPERATION, |step| {
                 let step = step.named("drop").with("who", from.short());
                 step.with("why", why.to_string())
@@ -274,6 +288,8 @@ impl Describe for Timer {
     fn name(&self) -> &'static str {
         match self {
             Self::Hello(..) => "gateway_hello",
+            Self::Check(_) => "gateway_check",
+            Self::Retry(_) => "gateway_retry",
             Self::Advertise => "gateway_advertise",
             Self::Sweep => "gateway_sweep",
         }

@@ -377,8 +377,8 @@ impl Mail {
                 headers: headers.clone(),
             };
             if let Some(path) = self.path_for(who, &item, cx) {
-                let priority = Some(headers.priority);
-                reached += usize::from(self.post_as(who, vec![item], path, priority, cx));
+                let share = Some(headers.priority.into());
+                reached += usize::from(self.post_as(who, vec![item], path, share, cx));
             }
         }
         self.emit_with(Event::Told { tag, reached }, id, headers, cx);

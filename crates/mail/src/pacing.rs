@@ -21,6 +21,7 @@ use std::collections::BTreeMap;
 use peerglass_core::{Cx, Describe, Effect, Fields, Peer};
 
 use self::link::{Link, Wait};
+pub(crate) use self::queue::Sender;
 use self::queue::{Class, Line, Queued};
 use crate::endpoint::{self, Endpoint, Sample, collect};
 use crate::flight::{Flight, Limits, What};
@@ -93,12 +94,26 @@ enum Scope {
     Path(Path),
 }
 
+/// The part of a slow carrier that a parcel is sent in.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Share {
+    pub(crate) priority: Priority,
+    pub(crate) sender: Sender,
+}
+
+impl From<Priority> for Share {
+    fn from(priority: Priority) -> Self {
+        let sender = None;
+        Self { priority, sender }
+    }
+}
+
 /// The queues of all slow carriers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pacer {
     links: BTreeMap<Scope, Link>,
-    /// The priorities of the parcels that the running handler has sent only once, by their numbers.
-    labels: BTreeMap<u64, Priority>,
+    /// The shares of the parcels that the running handler has sent only once, by their numbers.
+    labels: BTreeMap<u64, Share>,
     /// Frames that were dropped: no longer needed, or without room.
     dropped: u64,
 }
@@ -127,23 +142,23 @@ impl Pacer {
     }
 
     /// Returns whether a parcel that is sent only once fits into the queue of `path`.
-    pub(crate) fn has_room(&mut self, path: Path, priority: Priority) -> bool {
-        let link = self.link(path);
-        let has_room = link.is_none_or(|link| link.has_room(Class::Data(priority), path.peer));
+    pub(crate) fn has_room(&mut self, path: Path, share: Share) -> bool {
+        let (link, class) = (self.link(path), Class::Data(share.priority));
+        let has_room = link.is_none_or(|link| link.has_room(share.sender, class, path.peer));
         self.dropped += u64::from(!has_room);
         has_room
     }
 
-    /// Notes the priority of a parcel for which [`Self::has_room`] has held.
-    pub(crate) fn label(&mut self, path: Path, parcel: u64, priority: Priority) {
+    /// Notes the share of a parcel for which [`Self::has_room`] has held.
+    pub(crate) fn label(&mut self, path: Path, parcel: u64, share: Share) {
         if self.has_queue(path) {
-            self.labels.insert(parcel, priority);
+            self.labels.insert(parcel, share);
         }
     }
 
     fn set_rate(&mut self, scope: Scope, rate: Option<u64>) {
         if rate.is_some() || self.links.contains_key(&scope) {
-            self.links.entry(scope).or_default().rate = rate.map(|rate| rate.max(1));
+            self.links.entry(scope).or_default().set_rate(rate);
         }
     }
 
@@ -215,7 +230,7 @@ impl Mail {
 
     /// Returns the rate that a carrier has reported, in bytes a second.
     pub(crate) fn rate(&self, carrier: u8) -> Option<u64> {
-        self.pacer.links.get(&Scope::Carrier(carrier))?.rate
+        self.pacer.links.get(&Scope::Carrier(carrier))?.rate()
     }
 
     /// Paces one path by itself, in bytes a second. `None` ends that.
@@ -256,8 +271,9 @@ impl Mail {
                 } else {
                     Line::Large
                 };
-                if let Some(priority) = self.pacer.labels.get(&parcel) {
-                    (Class::Data(*priority), line, true)
+                if let Some(share) = self.pacer.labels.get(&parcel) {
+                    queued.sender = share.sender;
+                    (Class::Data(share.priority), line, true)
                 } else if let Some((who, id, flight)) = self.flight_numbered(parcel) {
                     flight.pause();
                     queued.flight = Some((who, id, parcel));
@@ -272,7 +288,7 @@ impl Mail {
             }
         };
         let link = self.pacer.links.get_mut(&scope)?;
-        if is_admitted || link.has_room(class, peer) {
+        if is_admitted || link.has_room(None, class, peer) {
             link.queue.push(class, line, queued);
         } else {
             self.pacer.dropped += 1;

@@ -23,6 +23,7 @@ use crate::gateways::with_peer;
 use crate::headers::Priority;
 use crate::keys::Public;
 use crate::mail::Mail;
+use crate::pacing::Share;
 use crate::parcel::{Id, Item, Kind, Parcel, Refusal};
 use crate::paths::{Path, Wish};
 use crate::presence::here;
@@ -432,17 +433,17 @@ impl Mail {
         self.post_as(who, items, path, None, cx);
     }
 
-    /// Sends a parcel once. With a priority it takes its turn with messages. Returns false if the
+    /// Sends a parcel once. With a share it takes its turn with messages. Returns false if the
     /// queue of a slow carrier has no room.
     pub(crate) fn post_as(
         &mut self,
         who: Public,
         items: Vec<Item>,
         path: Path,
-        priority: Option<Priority>,
+        share: Option<Share>,
         cx: &mut Cx<'_, Self>,
     ) -> bool {
-        if priority.is_some_and(|priority| !self.pacer.has_room(path, priority)) {
+        if share.is_some_and(|share| !self.pacer.has_room(path, share)) {
             return false;
         }
         let label = self.routed.label(path, &items);
@@ -450,9 +451,10 @@ impl Mail {
             return false;
         };
         let parcel = self.transmit(sealed, path, cx);
-        self.routed.posted(parcel, label);
-        if let Some(priority) = priority {
-            self.pacer.label(path, parcel, priority);
+        let priority = share.map_or(Priority::Urgent, |share| share.priority);
+        self.routed.posted(path, parcel, (label, priority));
+        if let Some(share) = share {
+            self.pacer.label(path, parcel, share);
         }
         true
     }

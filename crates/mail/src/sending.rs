@@ -154,8 +154,10 @@ impl Mail {
         match what {
             What::Live => person.live.push_front(id),
             What::Draft(number) => {
-                let turn = person.open.iter().find(|turn| turn.1 == number);
-                person.due.extend(turn.copied());
+                let turn = self.outbox.get(number).map(|draft| (draft.lane(), number));
+                person
+                    .due
+                    .extend(turn.filter(|it| person.open.contains(it)));
             }
         }
     }

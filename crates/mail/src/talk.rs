@@ -372,7 +372,10 @@ pub enum Unsent {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unanswered {
     /// It has not left: there is no path to them now.
-    #[error("they cannot be reached now: send a message instead, which waits for them")]
+    #[error(
+        "they cannot be reached now, or only through a gateway that does not allow this topic: a \
+         message would wait for a path"
+    )]
     NotSent,
     /// It has left, and it is not known whether it ran.
     #[error("there was no answer in time, and it may have run: ask again if that does no harm")]

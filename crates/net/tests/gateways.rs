@@ -3,4 +3,5 @@
 mod failures;
 mod federation;
 mod forwarding;
+mod sharing;
 mod site;

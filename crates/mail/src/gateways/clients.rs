@@ -15,11 +15,13 @@ use crate::keys::Public;
 use crate::paths::Path;
 
 /// The maximum number of clients.
-const MAX_CLIENTS: usize = 1_024;
+pub(super) const MAX_CLIENTS: usize = 1_024;
 /// How long changes are collected before they are advertised.
 const COLLECT: Duration = Duration::from_millis(10);
 /// The interval between sweeps.
 const SWEEP: Duration = Duration::from_secs(2);
+/// The minimum interval between two refusals to one client.
+const REFUSAL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The state of a peer that is a gateway.
 #[derive(Clone, Debug, Default)]
@@ -50,6 +52,7 @@ pub(super) struct Client {
     /// The stamp of its last hello.
     stamp: u64,
     expires: Time,
+    next_refusal: Time,
     feed: Feed,
 }
 
@@ -91,6 +94,14 @@ impl Endpoint {
         let Some(gateway) = &mut self.gateways.gateway else {
             return;
         };
+        // Keys cost nothing, so strangers must not keep contacts out.
+        let is_stranger = |key| self.mail.people.get(key).is_none_or(|it| it.is_welcomed);
+        if gateway.clients.len() >= MAX_CLIENTS
+            && (hello.page == 0 && !gateway.clients.contains_key(&from) && !is_stranger(from))
+            && let Some(stranger) = gateway.clients.keys().copied().find(|it| is_stranger(*it))
+        {
+            gateway.clients.remove(&stranger);
+        }
         let known = gateway.clients.get(&from);
         let is_full = gateway.clients.len() >= MAX_CLIENTS;
         if known.map_or(is_full, |client| hello.stamp <= client.stamp) {
@@ -116,13 +127,14 @@ impl Endpoint {
             _ => Feed::new(hello.session, cx.rng()),
         };
         feed.acknowledge(hello.page);
-        feed.rate = limit(&link);
+        feed.set_rate(limit(&link), cx.now());
         let client = Client {
             path,
             carrier,
             link,
             stamp: hello.stamp,
             expires: cx.now() + hello.life,
+            next_refusal: Time::ZERO,
             feed,
         };
         gateway.clients.insert(from, client);
@@ -132,6 +144,27 @@ impl Endpoint {
         self.start_pages(&[from], cx.now());
         self.send_update(from, hello.stamp, cx);
         self.set_sweep(cx);
+    }
+
+    /// Tells a client when its allowance will cover a frame, unless that is never.
+    pub(super) fn refuse(&mut self, key: Public, wait: Duration, cx: &mut Cx<'_, Self>) {
+        let gateway = self.gateways.gateway.as_mut();
+        if let Some(client) = gateway.and_then(|gateway| gateway.clients.get_mut(&key))
+            && (wait < Duration::MAX && client.next_refusal <= cx.now())
+        {
+            client.next_refusal = cx.now() + REFUSAL_INTERVAL;
+            let (path, session, echo) = (client.path, client.feed.session, client.stamp);
+            self.send_packet(
+                key,
+                path,
+                &Packet::Refused {
+                    session,
+                    echo,
+                    wait,
+                },
+                cx,
+            );
+        }
     }
 
     pub(super) fn on_client_bye(&mut self, from: Public, session: u64, cx: &mut Cx<'_, Self>) {

@@ -26,7 +26,7 @@ pub(super) type Record = (Public, String, u64, Bytes);
 pub(super) struct Feed {
     pub(super) session: u64,
     /// The rate of the link in bytes a second, if it is limited.
-    pub(super) rate: Option<u64>,
+    rate: Option<u64>,
     /// Whether the client's table may differ from what it should be.
     pub(super) is_stale: bool,
     /// The number of the last page that the client has applied, or zero.
@@ -62,6 +62,13 @@ impl Feed {
     pub(super) fn acknowledge(&mut self, page: u64) {
         if page == self.page {
             (self.acknowledged, self.pending) = (page, None);
+        }
+    }
+
+    /// Changes the rate. What was sent at a lower one must not hold up pages at a higher one.
+    pub(super) fn set_rate(&mut self, rate: Option<u64>, now: Time) {
+        if core::mem::replace(&mut self.rate, rate) != rate {
+            self.paid = self.paid.min(now + self.price(BURST + SMALL_PAGE as u64));
         }
     }
 
@@ -154,5 +161,21 @@ impl Feed {
             page: self.page,
             changes: self.pending.clone().unwrap_or_default(),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pages_at_a_low_rate_do_not_hold_up_those_at_a_high_one() {
+        let (mut feed, now) = (Feed::new(1, &mut Rng::new(1)), Time::from_secs(1));
+        feed.set_rate(Some(1), now);
+        assert!(feed.next_page(&Table::new(), &[], now));
+        feed.acknowledge(feed.page);
+        feed.is_stale = true;
+        feed.set_rate(None, now);
+        assert!(feed.is_ready(now));
     }
 }

@@ -7,7 +7,6 @@ use peerglass_core::{Cx, Peer, Protocol};
 
 use super::OPERATION;
 use super::adverts::is_simple;
-use super::policy::Label;
 use super::routed::is_route;
 use super::wire::{Envelope, Packet};
 use crate::control::Channel;
@@ -15,6 +14,7 @@ use crate::credits::FORWARDED;
 use crate::endpoint::{Endpoint, Priority};
 use crate::frame::{Frame, Message, UNIT, units};
 use crate::keys::Public;
+use crate::pacing::Share;
 use crate::paths::Path;
 
 impl Endpoint {
@@ -26,15 +26,16 @@ impl Endpoint {
         let Some(known) = self.mail.routed.known.get(&to) else {
             return;
         };
-        let label = known.is_labelled.then(|| match message.frame {
-            Frame::Part { parcel, .. } => self.mail.label(known.destination(), parcel),
-            Frame::Here { .. } | Frame::Got { .. } => Label::Protocol,
-        });
-        let gateway = known.hops[0];
+        let (gateway, (label, priority)) = (known.hops[0], self.mail.marks(known, &message.frame));
+        // The frame would be dropped, or use up the credit that the refused one waits for.
+        if priority != Priority::Urgent && self.gateways.is_refused(gateway, cx.now()) {
+            return;
+        }
         let envelope = Envelope {
             behind: Vec::new(),
             ahead: known.hops[1..].to_vec(),
             label,
+            priority,
             frame: message.frame,
         };
         if let Some(path) = self.with_mail(cx, |mail, cx| mail.direct_path(gateway, cx)) {
@@ -90,9 +91,14 @@ impl Endpoint {
         {
             return Err("policy");
         }
+        if !self.mail.pacer.has_room(path, envelope.share()) {
+            return Err("queue_full");
+        }
         // The neighbour pays, because it alone is authenticated here.
-        let charged = self.charge(from, FORWARDED, bytes, cx);
-        charged.map_err(|_| "credits")?;
+        if let Err(wait) = self.charge(from, FORWARDED, bytes, cx) {
+            self.refuse(from, wait, cx);
+            return Err("credits");
+        }
         if !self.send_envelope(next, path, envelope, cx) {
             return Err("queue_full");
         }
@@ -130,6 +136,7 @@ impl Endpoint {
         envelope: Envelope,
         cx: &mut Cx<'_, Self>,
     ) -> bool {
+        self.expect_reply(to, cx);
         let size = cx.config().carrier(path.carrier).map_or(0, |it| it.frame);
         // One unit is left for the envelope and its encryption.
         let frames = split(&envelope.frame, (units(size) - 1).max(1));
@@ -138,6 +145,7 @@ impl Endpoint {
                 behind: envelope.behind.clone(),
                 ahead: envelope.ahead.clone(),
                 label: envelope.label.clone(),
+                priority: envelope.priority,
                 frame,
             });
             self.send_packet(to, path, &packet, cx)
@@ -153,14 +161,23 @@ impl Endpoint {
         cx: &mut Cx<'_, Self>,
     ) -> bool {
         // A busy link must not look dead.
-        let priority = match packet {
-            Packet::Envelope(_) => Priority::Normal,
-            _ => Priority::Urgent,
+        let share = match packet {
+            Packet::Envelope(envelope) => envelope.share(),
+            _ => Priority::Urgent.into(),
         };
         let body = packet.encode().into();
         self.with_mail(cx, |mail, cx| {
-            mail.post_control(to, Channel::Gateways, body, path, priority, cx)
+            mail.post_control(to, Channel::Gateways, body, path, share, cx)
         })
+    }
+}
+
+impl Envelope {
+    fn share(&self) -> Share {
+        Share {
+            priority: self.priority,
+            sender: self.behind.first().copied(),
+        }
     }
 }
 

@@ -15,6 +15,8 @@ use super::policy::Label;
 use super::wire::Advert;
 use crate::credits::FORWARDED;
 use crate::flight::{Flight, What};
+use crate::frame::Frame;
+use crate::headers::Priority;
 use crate::keys::Public;
 use crate::mail::Mail;
 use crate::parcel::{Id, Item, Kind, Parcel};
@@ -29,8 +31,11 @@ const VIRTUAL: u32 = 1 << 31;
 const MAX_RETURNS: usize = 1_024;
 /// How long an unused return route is kept: as long as a request may wait for its answer.
 const RETURN_LIFE: Duration = Duration::from_secs(600);
-/// The number of broadcasts whose label is kept while their frames wait for their turn.
+/// The number of parcels that are sent once whose marks are kept while their frames wait.
 const POSTED: usize = 1_024;
+
+/// What gateways are told about a frame: its label, if the route needs one, and its priority.
+type Marks = (Option<Label>, Priority);
 
 /// Returns whether a carrier number stands for routes.
 pub(crate) const fn is_route(carrier: u8) -> bool {
@@ -96,8 +101,8 @@ pub(crate) struct Routed {
     pub(super) known: BTreeMap<Peer, Known>,
     handles: BTreeMap<Vec<Public>, Peer>,
     next: u32,
-    /// The labels of parcels that are sent once, by parcel number.
-    posted: VecDeque<(u64, Label)>,
+    /// The marks of parcels that are sent once, by parcel number.
+    posted: VecDeque<(u64, Marks)>,
     /// The label of the frame that is being received.
     pub(super) arriving: Option<Label>,
 }
@@ -123,13 +128,13 @@ impl Routed {
         Label::of(items.first()?)
     }
 
-    /// Notes the label of a parcel that is sent once.
-    pub(crate) fn posted(&mut self, parcel: u64, label: Option<Label>) {
-        if let Some(label @ Label::Topic(_)) = label {
+    /// Notes the marks of a parcel that is sent once.
+    pub(crate) fn posted(&mut self, path: Path, parcel: u64, marks: Marks) {
+        if is_route(path.carrier) {
             if self.posted.len() == POSTED {
                 self.posted.pop_front();
             }
-            self.posted.push_back((parcel, label));
+            self.posted.push_back((parcel, marks));
         }
     }
 
@@ -235,17 +240,38 @@ impl Mail {
         }
     }
 
-    /// Returns the label for the parts of a parcel to `who`.
-    pub(super) fn label(&self, who: Public, parcel: u64) -> Label {
-        let mut flights = self.people.get(who).into_iter().flat_map(|it| &it.flights);
-        let label = match flights.find(|(_, flight)| flight.parcel == parcel) {
-            Some((id, flight)) => self.label_of(*id, flight),
-            None => {
-                let posted = self.routed.posted.iter().rfind(|it| it.0 == parcel);
-                posted.map(|(_, label)| label.clone())
+    /// Returns the marks of a frame on a route.
+    pub(super) fn marks(&self, route: &Known, frame: &Frame) -> Marks {
+        let (label, priority) = match *frame {
+            Frame::Here { .. } => (None, Priority::Normal),
+            Frame::Got { .. } => (None, Priority::Urgent),
+            Frame::Part { parcel, .. } => {
+                let person = self.people.get(route.destination());
+                let mut flights = person.into_iter().flat_map(|it| &it.flights);
+                if let Some((id, flight)) = flights.find(|(_, it)| it.parcel == parcel) {
+                    let label = route.is_labelled.then(|| self.label_of(*id, flight));
+                    (label.flatten(), flight.priority)
+                } else {
+                    let posted = self.routed.posted.iter().rfind(|it| it.0 == parcel);
+                    posted.map(|it| it.1.clone()).unwrap_or_default()
+                }
             }
         };
-        label.unwrap_or(Label::Protocol)
+        let label = route.is_labelled.then(|| label.unwrap_or(Label::Protocol));
+        (label, priority)
+    }
+
+    /// Tries the routes through a gateway again, however long their backoff has become.
+    pub(super) fn retry_routes(&mut self, gateway: Public, cx: &mut Cx<'_, Self>) {
+        let routes = self.routed.known.iter();
+        let routes = routes.filter(|(_, it)| it.hops[0] == gateway && it.advert.is_some());
+        let routes: Vec<_> = routes.map(|(peer, it)| (*peer, it.destination())).collect();
+        for (peer, who) in routes {
+            if self.people.get(who).is_some_and(|it| it.is_wanted()) {
+                self.maybe_alive(who, path(peer), cx);
+                self.pump(who, cx);
+            }
+        }
     }
 
     /// Makes an advertised route a path to its destination, or confirms that it still is one.

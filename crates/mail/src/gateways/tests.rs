@@ -6,12 +6,12 @@ use std::collections::VecDeque;
 use peerglass_core::{Acquaintances, Cx, Effect, Key, Peer, Protocol, Rng, Time};
 
 use super::adverts::MAX_ROUTES;
-use super::clients::Gateway;
+use super::clients::{Gateway, MAX_CLIENTS};
 use super::policy::Label;
 use super::uplinks::Uplink;
 use super::wire::{Advert, Change, Envelope, Hello, Packet, Update};
 use super::{Allow, Federation, Request, Timer};
-use crate::endpoint::{self, Endpoint, Headers};
+use crate::endpoint::{self, Endpoint, Headers, Priority};
 use crate::frame::Frame;
 use crate::keys::Public;
 use crate::parcel::{Id, Item, Kind};
@@ -139,6 +139,7 @@ impl Star {
             behind: behind.iter().map(|at| self.key(*at)).collect(),
             ahead: ahead.iter().map(|at| self.key(*at)).collect(),
             label,
+            priority: Priority::Normal,
             frame,
         })
     }
@@ -294,6 +295,7 @@ fn a_gateway_that_makes_up_routes_and_senders_fills_only_bounded_tables() {
             behind: vec![key(number)],
             ahead: Vec::new(),
             label: None,
+            priority: Priority::Normal,
             frame: Frame::Got {
                 parcel: 0,
                 units: Vec::new(),
@@ -303,4 +305,34 @@ fn a_gateway_that_makes_up_routes_and_senders_fills_only_bounded_tables() {
     }
     // Those to bob and mallory stay.
     assert_eq!(star.peers[ALICE].mail.routed.known.len(), 1_024 + 2);
+}
+
+#[test]
+fn a_contact_displaces_a_stranger_from_a_full_gateway() {
+    for is_welcomed in [true, false] {
+        let mut star = Star::new(|_| None);
+        let bob = star.key(BOB);
+        let full = &mut star.peers[GATEWAY];
+        full.mail.people.get_mut(bob).unwrap().is_welcomed = is_welcomed;
+        let clients = &mut full.gateways.gateway.as_mut().unwrap().clients;
+        let client = clients.remove(&bob).unwrap();
+        for number in clients.len()..MAX_CLIENTS {
+            let key = Public::from_bytes(Key::of(&number.to_be_bytes()).to_bytes());
+            clients.insert(key, client.clone());
+        }
+        let path = full.mail.people.get(bob).unwrap().paths.iter().next();
+        let path = path.unwrap().path;
+        star.step(GATEWAY, |it, cx| {
+            it.on_hello(bob, path, &Hello::default(), cx)
+        });
+        let clients = &star.peers[GATEWAY]
+            .gateways
+            .gateway
+            .as_ref()
+            .unwrap()
+            .clients;
+        assert_eq!(clients.len(), MAX_CLIENTS);
+        assert_eq!(clients.contains_key(&bob), !is_welcomed);
+        assert!(clients.contains_key(&star.key(ALICE)));
+    }
 }

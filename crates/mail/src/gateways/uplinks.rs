@@ -26,6 +26,10 @@ const LONGEST_INTERVAL: Duration = Duration::from_secs(600);
 /// A gateway that answers no hello for this long, and for this many attempts, is down.
 const SILENCE: Duration = Duration::from_secs(15);
 const ATTEMPTS: u32 = 3;
+/// A slow link that has carried frames and brought nothing back is checked this many times sooner.
+const SOONER: u32 = 4;
+/// The maximum pause after a refusal, because a grant or a ticket may end it early.
+const LONGEST_REFUSAL: Duration = Duration::from_secs(60);
 /// The approximate size of a hello and its answer on the wire, in bytes.
 pub(super) const EXCHANGE: u64 = 480;
 /// The maximum number of routes to one contact, which leaves room for its direct paths.
@@ -49,6 +53,10 @@ pub(super) struct Uplink {
     waited: Duration,
     /// The number and the delay of the timer that counts.
     timer: (u64, Duration),
+    /// When a hello is due early, unless something comes from the gateway before.
+    pub(super) check: Option<Time>,
+    /// Until when the gateway has said that it refuses frames.
+    refused_until: Time,
     /// The link to the gateway. `None`: it is down.
     pub(super) link: Option<Advert>,
     /// The gateway's routes, by the peers after the gateway.
@@ -76,6 +84,11 @@ fn interval(link: &Advert) -> Duration {
 }
 
 impl Gateways {
+    pub(super) fn is_refused(&self, gateway: Public, now: Time) -> bool {
+        let uplink = self.uplinks.get(&gateway);
+        uplink.is_some_and(|uplink| now < uplink.refused_until)
+    }
+
     pub(super) fn routes(&self) -> Vec<Route> {
         let all = self.uplinks.iter();
         let all = all.flat_map(|(gateway, uplink)| uplink.routes(*gateway));
@@ -135,6 +148,48 @@ impl Endpoint {
         let lost = uplinks.filter_map(|(gateway, uplink)| is_lost(uplink).then_some(*gateway));
         for gateway in lost.collect::<Vec<_>>() {
             self.send_hello(gateway, cx);
+        }
+    }
+
+    /// Notes that a frame goes to a gateway. Keepalives on a slow link are too rare to notice in
+    /// time that it has died.
+    pub(super) fn expect_reply(&mut self, gateway: Public, cx: &mut Cx<'_, Self>) {
+        if let Some(uplink) = self.gateways.uplinks.get_mut(&gateway)
+            && let Some(interval) = uplink.link.as_ref().map(interval)
+            && (interval > SHORTEST_INTERVAL && uplink.check.is_none())
+        {
+            let (delay, timer) = (interval / SOONER, Timer::Check(gateway));
+            uplink.check = Some(cx.now() + delay);
+            cx.wake_in(delay, endpoint::Timer::Gateways(timer));
+        }
+    }
+
+    pub(super) fn check_uplink(&mut self, gateway: Public, cx: &mut Cx<'_, Self>) {
+        let is_due = |it: &Uplink| !it.is_waiting && it.check.is_some_and(|at| at <= cx.now());
+        if self.gateways.uplinks.get(&gateway).is_some_and(is_due) {
+            self.send_hello(gateway, cx);
+        }
+    }
+
+    /// Pauses the routes through a gateway for as long as it has asked.
+    pub(super) fn on_refused(
+        &mut self,
+        gateway: Public,
+        (session, echo): (u64, u64),
+        wait: Duration,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        if let Some(uplink) = self.gateways.uplinks.get_mut(&gateway)
+            && (uplink.session == session && echo >= uplink.answered)
+            && uplink.refused_until <= cx.now()
+        {
+            let wait = wait.min(LONGEST_REFUSAL);
+            uplink.refused_until = cx.now() + wait;
+            cx.wake_in(wait, endpoint::Timer::Gateways(Timer::Retry(gateway)));
+            cx.step(OPERATION, |step| {
+                let step = step.named("refused").with("who", gateway.short());
+                step.with("retry_after", wait)
+            });
         }
     }
 

@@ -5,6 +5,7 @@
 //!   Hello   session, last page applied ──▶              every 10 s, and after each page
 //!           ◀── Update   the next page of changes       in reply, and when something changes
 //!   Envelope   one frame and its route ◀──▶
+//!           ◀── Refused   when to send again            if the client's allowance is used up
 //!   Bye ◀──▶
 //! ```
 //!
@@ -20,6 +21,7 @@ use peerglass_core::wire::{FieldReader, FieldValue, WireError, put_bytes_field, 
 use super::MAX_HOPS;
 use super::policy::{Filter, Label, MAX_TOPIC};
 use crate::frame::Frame;
+use crate::headers::{Headers, Priority};
 use crate::keys::Public;
 
 /// The maximum length of an encoded packet.
@@ -37,6 +39,13 @@ pub(super) enum Packet {
         session: u64,
     },
     Envelope(Envelope),
+    /// The gateway has dropped a frame, which the client's allowance would cover after `wait`.
+    Refused {
+        session: u64,
+        /// The stamp of the client's last hello, which exposes replays.
+        echo: u64,
+        wait: Duration,
+    },
 }
 
 /// A client's keepalive.
@@ -91,6 +100,7 @@ pub(super) struct Envelope {
     pub(super) behind: Vec<Public>,
     pub(super) ahead: Vec<Public>,
     pub(super) label: Option<Label>,
+    pub(super) priority: Priority,
     pub(super) frame: Frame,
 }
 
@@ -123,6 +133,11 @@ impl Packet {
                 }
             }
             Self::Bye { session } => numbers(&[3, *session]),
+            Self::Refused {
+                session,
+                echo,
+                wait,
+            } => numbers(&[5, *session, *echo, 0, millis(*wait)]),
             Self::Envelope(it) => {
                 numbers(&[4]);
                 put_keys(&mut out, 8, &it.behind);
@@ -133,6 +148,7 @@ impl Packet {
                     None => {}
                 }
                 put_bytes_field(&mut out, 12, &it.frame.encode());
+                Headers::from(it.priority).put(13, &mut out);
             }
         }
         out
@@ -143,7 +159,7 @@ impl Packet {
             let (length, limit) = (bytes.len() as u64, MAX_PACKET as u64);
             return Err(WireError::TooLong { length, limit });
         }
-        let (mut numbers, mut changes) = ([0; 6], Vec::new());
+        let (mut numbers, mut changes, mut priority) = ([0; 6], Vec::new(), Priority::Normal);
         let (mut behind, mut ahead, mut label, mut frame) = (Vec::new(), Vec::new(), None, &[][..]);
         let mut fields = FieldReader::new(bytes);
         while let Some((field, value)) = fields.next()? {
@@ -155,6 +171,7 @@ impl Packet {
                 10 => label = Some(Label::Protocol),
                 11 => label = Some(Label::Topic(text(value)?)),
                 12 => frame = value.bytes()?,
+                13 => priority = Headers::read(value.bytes()?)?.priority,
                 _ => {}
             }
         }
@@ -179,8 +196,14 @@ impl Packet {
                 behind,
                 ahead,
                 label,
+                priority,
                 frame: Frame::decode(frame)?,
             })),
+            5 => Ok(Self::Refused {
+                session,
+                echo: stamp,
+                wait: duration(rtt),
+            }),
             _ => Err(WireError::Invalid("an unknown kind of gateway packet")),
         }
     }

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use peerglass_core::{Peer, Time};
 
-use super::queue::{Class, Queue, Queued};
+use super::queue::{Class, Queue, Queued, Sender};
 use crate::flight::Limits;
 use crate::frame::UNIT;
 
@@ -20,18 +20,23 @@ const SHORTEST_ROUND: usize = 4;
 /// An acknowledgement may come later by the time of this many frames: the frame itself, one that
 /// the receiver has begun to send, and the acknowledgement.
 const SLACK_FRAMES: usize = 3;
+/// A rate near zero is an outage, and must not put retransmissions off for long after it.
+const LONGEST_SLACK: Duration = Duration::from_secs(120);
 /// What is sent only once may wait for one peer and priority: this many seconds of it, within
 /// these bounds in bytes.
 const BACKLOG_SECS: usize = 8;
 const BACKLOG: (usize, usize) = (16 << 10, 1 << 20);
-/// All peers and priorities together may have this many times as much.
+/// This peer's own frames may take this many times as much in all, and so may forwarded ones. They
+/// are counted apart, so that a flood cannot keep a gateway from answering its clients.
 const BACKLOGS: usize = 16;
+/// The same for one sender of forwarded frames.
+const SENDER_BACKLOGS: usize = 3;
 
 /// What a link's timer waits for.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Wait {
-    /// The end of the last frame.
-    Rate,
+    /// The end of the last frame, at this time.
+    Rate(Time),
     /// Room in the carrier, after this many frames were released.
     Room(u64),
 }
@@ -41,17 +46,29 @@ pub(super) enum Wait {
 pub(super) struct Link {
     pub(super) queue: Queue,
     /// Bytes a second, at least 1.
-    pub(super) rate: Option<u64>,
+    rate: Option<u64>,
     /// Whether the carrier takes one more frame. `None`: it has never applied back-pressure.
     pub(super) room: Option<bool>,
     /// When the last frame has been transmitted.
     free_at: Time,
+    /// When that frame began, and its size.
+    last: (Time, usize),
     released: u64,
-    has_rate_timer: bool,
+    rate_timer: Option<Time>,
     has_room_timer: bool,
 }
 
 impl Link {
+    pub(super) const fn rate(&self) -> Option<u64> {
+        self.rate
+    }
+
+    /// Changes the rate. A higher one also shortens the frame that is being transmitted.
+    pub(super) fn set_rate(&mut self, rate: Option<u64>) {
+        self.rate = rate.map(|rate| rate.max(1));
+        self.free_at = self.free_at.min(self.last.0 + self.time_for(self.last.1));
+    }
+
     /// Returns whether the carrier is still slow, or frames still wait.
     pub(super) fn is_needed(&self) -> bool {
         self.rate.is_some() || self.room.is_some() || self.queue.len() > 0
@@ -67,16 +84,25 @@ impl Link {
         Limits {
             frame,
             round: round.max(SHORTEST_ROUND),
-            slack: self.time_for(SLACK_FRAMES * frame * UNIT),
+            slack: self
+                .time_for(SLACK_FRAMES * frame * UNIT)
+                .min(LONGEST_SLACK),
         }
     }
 
     /// Returns whether a frame that will not be retransmitted may join the queue.
-    pub(super) fn has_room(&self, class: Class, peer: Peer) -> bool {
-        let backlog = self.bytes_in(BACKLOG_SECS).unwrap_or(usize::MAX);
-        let backlog = backlog.clamp(BACKLOG.0, BACKLOG.1);
-        let (theirs, all) = self.queue.backlog(class, peer);
-        theirs < backlog && all < backlog * BACKLOGS
+    pub(super) fn has_room(&self, sender: Sender, class: Class, peer: Peer) -> bool {
+        let limit = self.bytes_in(BACKLOG_SECS).unwrap_or(usize::MAX);
+        let limit = limit.clamp(BACKLOG.0, BACKLOG.1);
+        let backlog = self.queue.backlog(sender, class, peer);
+        if sender.is_none() {
+            return backlog.flow < limit && backlog.sender < limit * BACKLOGS;
+        }
+        // Senders divide the limit, or the delay would grow with their number.
+        let share = limit.div_ceil(backlog.senders.max(1));
+        backlog.flow < share
+            && backlog.sender < limit * SENDER_BACKLOGS
+            && backlog.forwarded < limit * BACKLOGS
     }
 
     /// Removes the next frame, if it may leave now. Frames that are not needed cost no time.
@@ -89,7 +115,8 @@ impl Link {
             return None;
         }
         let queued = self.queue.pop(is_needed)?;
-        self.free_at = self.free_at.max(now - BURST) + self.time_for(queued.size);
+        self.last = (self.free_at.clamp(now - BURST, now), queued.size);
+        self.free_at = self.last.0 + self.time_for(queued.size);
         self.room = self.room.map(|_| false);
         self.released += 1;
         Some(queued)
@@ -100,21 +127,21 @@ impl Link {
         if self.queue.len() == 0 {
             return None;
         }
-        let (is_set, timer) = if self.room == Some(false) {
-            (&mut self.has_room_timer, (stall, Wait::Room(self.released)))
-        } else {
-            (
-                &mut self.has_rate_timer,
-                (self.free_at.since(now).max(TICK), Wait::Rate),
-            )
-        };
-        (!core::mem::replace(is_set, true)).then_some(timer)
+        if self.room == Some(false) {
+            let is_set = core::mem::replace(&mut self.has_room_timer, true);
+            return (!is_set).then_some((stall, Wait::Room(self.released)));
+        }
+        let due = self.free_at.max(now + TICK);
+        self.rate_timer.is_none_or(|set| due < set).then(|| {
+            self.rate_timer = Some(due);
+            (due.since(now), Wait::Rate(due))
+        })
     }
 
     /// Handles a timer. If the carrier has taken nothing since it was set, returns all frames.
     pub(super) fn on_timer(&mut self, wait: Wait) -> Vec<Queued> {
         match wait {
-            Wait::Rate => self.has_rate_timer = false,
+            Wait::Rate(due) => self.rate_timer = self.rate_timer.filter(|set| *set != due),
             Wait::Room(released) => {
                 self.has_room_timer = false;
                 if released == self.released && self.room == Some(false) {
@@ -133,5 +160,56 @@ impl Link {
     fn time_for(&self, bytes: usize) -> Duration {
         let nanos = (bytes as u64).saturating_mul(1_000_000_000);
         Duration::from_nanos(self.rate.map_or(0, |rate| nanos.div_ceil(rate)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::queue::Line;
+    use super::*;
+    use crate::frame::Frame;
+    use crate::headers::Priority;
+    use crate::keys::Public;
+    use crate::paths::Path;
+
+    const NORMAL: Class = Class::Data(Priority::Normal);
+
+    fn push(link: &mut Link, sender: Sender, peer: u32) {
+        let (carrier, peer) = (0, Peer(peer));
+        let (parcel, units) = (0, vec![0; 990]);
+        let mut queued = Queued::new(Path { carrier, peer }, Frame::Got { parcel, units });
+        queued.sender = sender;
+        link.queue.push(NORMAL, Line::Short, queued);
+    }
+
+    #[test]
+    fn a_link_goes_on_at_once_after_a_rate_of_zero() {
+        let (mut link, start) = (Link::default(), Time::from_secs(1));
+        link.set_rate(Some(0));
+        (0..2).for_each(|_| push(&mut link, None, 0));
+        assert!(link.pop(start, &mut |_| true).is_some());
+        assert!(link.next_timer(start, Duration::MAX).unwrap().0.as_secs() > 900);
+        link.set_rate(Some(2_000));
+        let (delay, _) = link.next_timer(start, Duration::MAX).unwrap();
+        assert!(delay < Duration::from_secs(1));
+        assert!(link.pop(start + delay, &mut |_| true).is_some());
+    }
+
+    #[test]
+    fn a_flood_to_many_addresses_leaves_room_for_other_senders_and_for_this_peer() {
+        let mut link = Link::default();
+        link.set_rate(Some(2_000));
+        let sender = |number| Some(Public::from_bytes([number; 32]));
+        let flood = |link: &mut Link, sender| {
+            for peer in 0..100 {
+                while link.has_room(sender, NORMAL, Peer(peer)) {
+                    push(link, sender, peer);
+                }
+            }
+        };
+        flood(&mut link, sender(0));
+        assert!(link.has_room(sender(1), NORMAL, Peer(0)));
+        (1..50).for_each(|number| flood(&mut link, sender(number)));
+        assert!(link.queue.len() < 300 && link.has_room(None, NORMAL, Peer(0)));
     }
 }

@@ -1,9 +1,9 @@
 //! [`Queue`]: the order in which the frames for a slow carrier leave.
 //!
 //! Acknowledgements go first. Priorities share the rest by deficit round robin (Shreedhar and
-//! Varghese), and so do the peers within a priority. A flow sends while its deficit is positive and
-//! pays afterwards, as in FQ-CoDel. The quanta are smaller than a full frame, so that a flow that
-//! wakes up waits for at most one full frame of each other flow.
+//! Varghese), and so do the senders within a priority and the addresses within a sender. A flow
+//! sends while its deficit is positive and pays afterwards, as in FQ-CoDel. The quanta are smaller
+//! than a full frame, so that a flow that wakes up waits for at most one full frame of each other.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -18,6 +18,9 @@ use crate::paths::Path;
 /// The bytes that a flow of weight 1 may send in each turn.
 const QUANTUM: i64 = 128;
 
+/// The peer for which a gateway forwards a frame. `None`: the frame is this peer's own.
+pub(crate) type Sender = Option<Public>;
+
 /// A frame that waits.
 #[derive(Clone, Debug)]
 pub(super) struct Queued {
@@ -27,6 +30,7 @@ pub(super) struct Queued {
     pub(super) size: usize,
     /// The receiver, id and parcel number of its flight. `None`: it is sent only once.
     pub(super) flight: Option<(Public, Id, u64)>,
+    pub(super) sender: Sender,
 }
 
 impl Queued {
@@ -36,6 +40,7 @@ impl Queued {
             size: frame.encode().len(),
             frame,
             flight: None,
+            sender: None,
         }
     }
 }
@@ -56,14 +61,27 @@ pub(super) enum Line {
     Large,
 }
 
+/// The bytes of waiting frames that are sent only once. The others are bounded by their flights.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Backlog {
+    /// Of one sender, in one class and for one address.
+    pub(super) flow: usize,
+    /// Of that sender.
+    pub(super) sender: usize,
+    /// Of all senders but this peer, and their number.
+    pub(super) forwarded: usize,
+    pub(super) senders: usize,
+}
+
 /// The frames that wait for one carrier.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Queue {
     acks: VecDeque<Queued>,
-    data: RoundRobin<Priority, RoundRobin<Peer, Lines>>,
+    data: RoundRobin<Priority, RoundRobin<Sender, RoundRobin<Peer, Lines>>>,
     frames: usize,
-    /// The bytes of frames that are sent only once. The others are bounded by their flights.
-    backlogs: BTreeMap<(Class, Peer), usize>,
+    /// The figures of [`Backlog`].
+    flows: BTreeMap<(Sender, Class, Peer), usize>,
+    senders: BTreeMap<Sender, usize>,
     backlog: usize,
 }
 
@@ -72,29 +90,36 @@ impl Queue {
         self.frames
     }
 
-    /// Returns the bytes that wait to be sent only once: in this class for `peer`, and in all.
-    pub(super) fn backlog(&self, class: Class, peer: Peer) -> (usize, usize) {
-        let theirs = self.backlogs.get(&(class, peer)).copied();
-        (theirs.unwrap_or_default(), self.backlog)
+    pub(super) fn backlog(&self, sender: Sender, class: Class, peer: Peer) -> Backlog {
+        let own = self.senders.get(&None);
+        Backlog {
+            flow: *self.flows.get(&(sender, class, peer)).unwrap_or(&0),
+            sender: *self.senders.get(&sender).unwrap_or(&0),
+            forwarded: self.backlog - own.unwrap_or(&0),
+            senders: self.senders.len() - usize::from(own.is_some()),
+        }
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Queued> {
-        let peers = self.data.queues().flat_map(RoundRobin::queues);
+        let senders = self.data.queues().flat_map(RoundRobin::queues);
+        let peers = senders.flat_map(RoundRobin::queues);
         let lines = peers.flat_map(|lines| &lines.lines);
         self.acks.iter().chain(lines.flatten())
     }
 
     pub(super) fn push(&mut self, class: Class, line: Line, queued: Queued) {
-        let peer = queued.path.peer;
+        let (sender, peer) = (queued.sender, queued.path.peer);
         self.frames += 1;
         if queued.flight.is_none() {
-            *self.backlogs.entry((class, peer)).or_default() += queued.size;
+            *self.flows.entry((sender, class, peer)).or_default() += queued.size;
+            *self.senders.entry(sender).or_default() += queued.size;
             self.backlog += queued.size;
         }
         match class {
             Class::Ack => self.acks.push_back(queued),
             Class::Data(priority) => {
-                self.data.queue(priority).queue(peer).lines[line as usize].push_back(queued);
+                let lines = self.data.queue(priority).queue(sender).queue(peer);
+                lines.lines[line as usize].push_back(queued);
             }
         }
     }
@@ -112,22 +137,25 @@ impl Queue {
                 (Class::Ack, ack)
             }
             None => {
-                let (priority, queued) = self.data.pop(weight, |peers| {
-                    let (_, queued) = peers.pop(|_| 1, |lines| lines.pop(&mut keep))?;
-                    Some(queued)
+                let (priority, queued) = self.data.pop(weight, |senders| {
+                    senders.pop_evenly(|peers| peers.pop_evenly(|lines| lines.pop(&mut keep)))
                 })?;
                 (Class::Data(priority), queued)
             }
         };
-        let key = (class, queued.path.peer);
-        if let (None, Some(theirs)) = (queued.flight, self.backlogs.get_mut(&key)) {
-            *theirs -= queued.size;
+        if queued.flight.is_none() {
+            let flow = (queued.sender, class, queued.path.peer);
+            subtract(&mut self.flows, flow, queued.size);
+            subtract(&mut self.senders, queued.sender, queued.size);
             self.backlog -= queued.size;
-            if *theirs == 0 {
-                self.backlogs.remove(&key);
-            }
         }
         Some(queued)
+    }
+}
+
+fn subtract<K: Ord>(sums: &mut BTreeMap<K, usize>, key: K, bytes: usize) {
+    if let Some(sum) = sums.remove(&key).filter(|sum| *sum > bytes) {
+        sums.insert(key, sum - bytes);
     }
 }
 
@@ -187,6 +215,10 @@ impl<K: Copy + Ord, Q: Default> RoundRobin<K, Q> {
 
     fn queues(&self) -> impl Iterator<Item = &Q> {
         self.flows.values().map(|(_, queue)| queue)
+    }
+
+    fn pop_evenly(&mut self, pop: impl FnMut(&mut Q) -> Option<Queued>) -> Option<Queued> {
+        self.pop(|_| 1, pop).map(|(_, queued)| queued)
     }
 
     /// Takes a frame from the flow whose turn it is. An empty flow is forgotten only when it has
@@ -262,6 +294,7 @@ mod tests {
             for (size, (class, peer, line, fate)) in (1..).zip(frames) {
                 let class = Priority::ALL.get(class).map_or(Class::Ack, |it| Class::Data(*it));
                 let mut frame = queued(peer, size);
+                frame.sender = (size % 3 > 0).then(|| Public::from_bytes([size as u8 % 3; 32]));
                 if class == Class::Ack {
                     acks.push(size);
                 } else if fate > 0 {
@@ -276,7 +309,8 @@ mod tests {
             prop_assert!(left.starts_with(&acks));
             left.sort_unstable();
             prop_assert_eq!(left, expected);
-            prop_assert_eq!((queue.len(), queue.backlog, queue.backlogs.len()), (0, 0, 0));
+            prop_assert_eq!((queue.len(), queue.backlog), (0, 0));
+            prop_assert!(queue.flows.is_empty() && queue.senders.is_empty());
         }
     }
 }

@@ -8,7 +8,7 @@ use peerglass_net::credits::{Allowance, FORWARDED};
 use peerglass_net::gateways::MAX_HOPS;
 use peerglass_net::{Message, State};
 
-use super::site::{LAN, RADIO, RATE, Site, WEB, secs};
+use super::site::{LAN, RADIO, Site, WEB, secs};
 
 const RING: [&str; 5] = ["g0", "g1", "g2", "g3", "g4"];
 
@@ -64,6 +64,60 @@ fn a_gateway_that_advertises_routes_and_drops_all_frames_is_left_after_three_fai
 }
 
 #[test]
+fn on_slow_links_traffic_leaves_a_killed_gateway_within_30_seconds() {
+    let mut site = Site::new(6);
+    // Alice is told of one route only, so she depends on `fork` to notice.
+    let links = [
+        ("first", "fork"),
+        ("fork", "one"),
+        ("fork", "two"),
+        ("one", "last"),
+        ("two", "last"),
+    ];
+    let gateways = ["first", "fork", "one", "two", "last"];
+    gateways
+        .iter()
+        .for_each(|name| drop(site.gateway(name, RADIO)));
+    links.iter().for_each(|(one, other)| site.link(one, other));
+    for (name, gateway) in [("alice", "first"), ("bob", "last")] {
+        site.start(name, RADIO);
+        site.attach(name, gateway);
+    }
+    site.acquaint("alice", "bob");
+    site.wait(200);
+    assert!(site.delivers(("alice", "bob"), "first", secs(10)));
+    let alice = site.net("alice");
+    let routes = site.run(1, alice.routes()).unwrap();
+    let routes: Vec<_> = routes
+        .iter()
+        .filter(|it| it.to == site.key("bob"))
+        .collect();
+    assert_eq!(routes.len(), 1);
+    let victim = gateways
+        .into_iter()
+        .find(|it| site.key(it) == routes[0].via[2]);
+    let victim = victim.unwrap();
+    // The worst moment is just after a keepalive has been answered.
+    site.wait(10);
+    let wire = site.world.capture();
+    let pair = ("fork", victim, "PART");
+    while !wire
+        .take()
+        .iter()
+        .any(|it| (&*it.from, &*it.to, &*it.kind) == pair)
+    {
+        site.world.run_for(Duration::from_millis(100));
+    }
+    site.wait(1);
+    // Unlike a crash, this closes no connection, as on a radio.
+    site.world
+        .drop_if(move |it| it.from == victim || it.to == victim);
+    assert!(site.delivers(("alice", "bob"), "second", secs(30)));
+    site.wait(1);
+    assert_eq!(site.bodies("bob"), [&b"first"[..], b"second"]);
+}
+
+#[test]
 fn a_restarted_gateway_gets_its_clients_back_at_once() {
     let mut site = Site::bridge(3, WEB, LAN);
     site.world.restart("carol");
@@ -90,48 +144,6 @@ fn replayed_traffic_delivers_nothing_twice_and_brings_no_route_back() {
     assert_eq!(site.bodies("bob"), [b"once"]);
     assert!(site.hops("alice", "dave").is_empty());
     assert!(site.delivers(("alice", "bob"), "again", secs(1)));
-}
-
-/// Returns how many broadcasts of nine peers cross a gateway to a slow link, while a tenth sends
-/// `flood` times as many as each of them.
-fn crossing(flood: usize, has_credits: bool) -> usize {
-    let mut site = Site::new(5);
-    let carol = site.gateway("carol", &[WEB, RADIO].concat());
-    site.start("sink", RADIO);
-    site.attach("sink", "carol");
-    let names: Vec<String> = (0..10).map(|number| format!("peer{number}")).collect();
-    for name in &names {
-        site.start(name, WEB);
-        site.attach(name, "carol");
-        site.world.introduce(name, "sink");
-    }
-    site.wait(30);
-    if has_credits {
-        // A frame grows by about 40 % on its way.
-        let share = Allowance::new(1_500).refill(RATE * 7 / 100, secs(1));
-        carol.set_allowance(FORWARDED, share);
-    }
-    for _ in 0..8 {
-        for (at, name) in names.iter().enumerate() {
-            let (net, topic) = (site.net(name), if at == 0 { "flood" } else { "fair" });
-            for _ in 0..if at == 0 { flood } else { 1 } {
-                site.run(1, net.broadcast(topic, vec![0; 400])).unwrap();
-            }
-            site.world.run_for(Duration::from_millis(600));
-        }
-    }
-    site.wait(2);
-    site.topics("sink")
-        .iter()
-        .filter(|it| *it == "fair")
-        .count()
-}
-
-#[test]
-fn one_peer_floods_a_gateway_and_nine_others_keep_their_share() {
-    let (protected, unprotected) = (crossing(50, true), crossing(50, false));
-    assert!(protected * 10 >= 72 * 9, "{protected} of 72");
-    assert!(unprotected * 10 < 72 * 9, "the flood is too weak to test");
 }
 
 /// Which peers run, which are gateways, and who uses whom.
