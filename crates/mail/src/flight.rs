@@ -117,6 +117,11 @@ impl Flight {
         self.sealed.len()
     }
 
+    /// Returns whether the receiver has confirmed some units, but not all.
+    pub(crate) fn is_partly_received(&self) -> bool {
+        (1..self.len().div_ceil(UNIT)).contains(&self.missing.len())
+    }
+
     /// Returns the frames of the next round on a path with these limits.
     pub(crate) fn round_within(&mut self, limits: Limits, now: Time) -> Vec<Frame> {
         (self.window, self.slack) = (self.window.min(limits.round), limits.slack);
@@ -195,6 +200,10 @@ impl Flight {
         } else {
             self.window
         };
+        if self.missing.is_empty() && self.what == What::Live && !self.rests() {
+            // The receiver may have restarted, so a complete copy has to state its age.
+            (self.again, self.due) = (None, now);
+        }
         Some((came * UNIT, took))
     }
 
@@ -277,7 +286,7 @@ mod tests {
 
     #[test]
     fn a_body_goes_in_rounds_and_only_what_is_missing_again() {
-        let mut flight = Flight::new(What::Live, vec![0; 40 * UNIT + 1], 1);
+        let mut flight = Flight::new(What::Draft(0), vec![0; 40 * UNIT + 1], 1);
         let first = units(&flight.round(16, Time::ZERO));
         assert_eq!(first, [(0, 16 * UNIT, true), (16, 16 * UNIT, true)]);
         // Unit 3 is lost.

@@ -23,7 +23,7 @@ use peerglass_core::Cx;
 use crate::keys::Public;
 use crate::mail::Mail;
 use crate::outbox::{Draft, Outbox};
-use crate::parcel::{Id, Item, Kind};
+use crate::parcel::{Id, Item, Kind, Refusal};
 use crate::people::{Person, Turn};
 use crate::sending::{AT_ONCE, LARGE};
 use crate::talk::State;
@@ -91,18 +91,21 @@ impl Mail {
         self.entrust(who, cx);
     }
 
-    /// Asks friends again to hold the oldest messages for `who`.
+    /// Asks friends again to hold the oldest messages for `who`, and before those the oldest for
+    /// which they had no room.
     fn entrust_again(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         for friend in self.friends_for(who) {
-            let (mut oldest, mut bytes) = (Vec::new(), 0);
-            for (turn, draft) in self.holdable(who).take(self.room_at(friend)) {
-                if bytes >= REPEATED_BYTES {
-                    break;
-                }
-                bytes += draft.body.len();
-                oldest.push(turn);
-            }
-            for turn in oldest {
+            let had_no_room = |(_, draft): &(Turn, &Draft)| {
+                let request = self.hold_request(friend, draft);
+                let request = request.and_then(|number| self.outbox.get(number));
+                request.is_some_and(|it| it.state == State::Refused(Refusal::Full))
+            };
+            let room = self.room_at(friend);
+            let mut turns = repetition(self.holdable(who).filter(had_no_room).take(room / 2));
+            let others = self.holdable(who).filter(|(turn, _)| !turns.contains(turn));
+            let others = repetition(others.take(room - turns.len()));
+            turns.extend(others);
+            for turn in turns {
                 self.ask_to_hold(friend, who, turn, cx);
             }
         }
@@ -212,6 +215,13 @@ impl Mail {
             && let Some((whom, Some(id))) = about
             && let Some(number) = self.outbox.find(whom, id)
         {
+            // A friend that takes a further message may soon have room for the next.
+            let is_new = |it: &Draft| matches!(it.state, State::Queued | State::Sent);
+            if self.outbox.get(number).is_some_and(is_new)
+                && let Some(person) = self.people.get_mut(whom)
+            {
+                person.backoff = Backoff::default();
+            }
             self.advance(number, State::Held { by: friend }, cx);
         }
         if matches!(state, State::Delivered | State::Refused(_)) {
@@ -228,6 +238,17 @@ impl Mail {
             self.advance(number, State::Cancelled, cx);
         }
     }
+}
+
+/// Returns the first of these messages, as many as one repetition takes.
+fn repetition<'a>(drafts: impl Iterator<Item = (Turn, &'a Draft)>) -> Vec<Turn> {
+    let mut bytes = 0;
+    let first = drafts.take_while(|(_, draft)| {
+        let has_room = bytes < REPEATED_BYTES;
+        bytes += draft.body.len();
+        has_room
+    });
+    first.map(|(turn, _)| turn).collect()
 }
 
 impl Person {

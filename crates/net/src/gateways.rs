@@ -100,7 +100,7 @@ impl Net {
 
 /// The table `gateway` in a settings file.
 #[derive(Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(default, deny_unknown_fields, expecting = "a table")]
 pub(crate) struct Keys {
     forward: bool,
     /// The keys of gateways.
@@ -113,7 +113,7 @@ pub(crate) struct Keys {
 }
 
 #[derive(Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(default, deny_unknown_fields, expecting = "a table")]
 struct AllowKeys {
     topics: Vec<String>,
     services: Vec<String>,

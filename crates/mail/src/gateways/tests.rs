@@ -287,7 +287,11 @@ fn a_gateway_that_makes_up_routes_and_senders_fills_only_bounded_tables() {
             page: page + 1,
             changes: routes.collect(),
         };
-        star.send(GATEWAY, ALICE, &Packet::Update(update));
+        // The real gateway would disown these pages, so it must not hear of them.
+        star.step(ALICE, |peer, cx| {
+            let path = peer.with_mail(cx, |mail, cx| mail.direct_path(gateway, cx));
+            peer.on_update(gateway, path.unwrap(), update, cx);
+        });
     }
     assert_eq!(star.peers[ALICE].gateways.routes().len(), MAX_ROUTES);
     for number in 0..1_100 {

@@ -126,7 +126,9 @@ impl Mail {
         let Some((what, bytes)) = flight.map(|flight| (flight.what, flight.len())) else {
             return false;
         };
-        if what == What::Live {
+        // To start again would waste what has arrived, and a large body might never get through.
+        let is_resumed = flight.is_some_and(Flight::is_partly_received);
+        if what == What::Live && !(is_resumed && self.requests.is_open(id, cx.now())) {
             // It is sealed anew, because it says how old it is; or not, if nobody waits for it.
             if let Some(person) = self.people.get_mut(who) {
                 person.flights.remove(&id);

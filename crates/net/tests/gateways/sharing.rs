@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use peerglass_net::credits::{Allowance, FORWARDED};
+use peerglass_net::credits::{Allowance, FORWARDED, HELD};
 use peerglass_net::{Message, Priority, State};
 
 use super::site::{LAN, RADIO, RATE, Site, WEB, secs};
@@ -107,4 +107,35 @@ fn a_refused_client_waits_as_long_as_it_is_told_and_no_longer() {
     assert_eq!(sent.state(), State::Delivered);
     let dropped = site.metric("carol", "gateway_dropped_total{reason=\"credits\"}");
     assert_eq!(dropped, 1);
+}
+
+#[test]
+fn a_request_larger_than_the_burst_crosses_at_the_rate_of_the_allowance() {
+    let mut site = Site::bridge(2, WEB, LAN);
+    let allowance = Allowance::new(64_000).refill(10_000, secs(1));
+    site.net("carol").set_allowance(FORWARDED, allowance);
+    let (alice, bob) = (site.net("alice"), site.key("bob"));
+    let answer = site.run(10, alice.request(bob, "ask", vec![0; 100_000]));
+    assert_eq!(answer.unwrap(), "answer");
+    assert!(site.metric("carol", "gateway_bytes_total") < 130_000);
+}
+
+#[test]
+fn a_friend_holds_more_messages_as_its_allowance_refills() {
+    let mut site = Site::new(3);
+    let [alice, _, carol] = ["alice", "bob", "carol"].map(|name| site.start(name, LAN));
+    site.world.introduce("alice", "bob");
+    site.world.introduce("carol", "bob");
+    alice.add_friend(carol.card());
+    carol.add_friend(alice.card());
+    carol.set_allowance(HELD, Allowance::new(3_000).refill(100, secs(1)));
+    site.wait(1);
+    site.world.crash("bob");
+    let sent = (0..30).map(|_| site.send("alice", "bob", Message::new(vec![0; 500])));
+    let sent: Vec<_> = sent.collect();
+    site.wait(900);
+    let held = sent
+        .iter()
+        .filter(|it| matches!(it.state(), State::Held { .. }));
+    assert_eq!(held.count(), 30);
 }
