@@ -32,7 +32,7 @@ use crate::mail::Mail;
 use crate::parcel::Id;
 use crate::paths::Path;
 use crate::sending::{LARGE, send};
-use crate::talk::Config;
+use crate::talk::{Config, Tier};
 
 /// A carrier that has no room for this long, and for four times its timeout, counts as broken.
 const STALL: Duration = Duration::from_secs(10);
@@ -313,7 +313,9 @@ impl Mail {
                 released.push(queued);
             }
             let (Scope::Carrier(carrier) | Scope::Path(Path { carrier, .. })) = *scope;
-            let timeout = cx.config().carrier(carrier).map(|carrier| carrier.patience);
+            let carrier = cx.config().carrier(carrier);
+            link.is_slow = carrier.is_some_and(|carrier| carrier.tier == Tier::Slow);
+            let timeout = carrier.map(|carrier| carrier.patience);
             let stall = STALL.max(timeout.unwrap_or_default() * 4);
             let next = link.next_timer(now, stall);
             timers.extend(next.map(|(delay, wait)| (delay, Timer(*scope, wait))));

@@ -41,18 +41,13 @@ impl Advert {
 /// Returns what is known of a link before it is measured.
 pub(super) fn link(mail: &Mail, path: Path, config: &Config) -> Advert {
     let carrier = config.carrier(path.carrier);
+    let is_slow = carrier.is_some_and(|carrier| carrier.tier == Tier::Slow);
     Advert {
         rtt: carrier.map(|carrier| carrier.typical).unwrap_or_default(),
-        rate: mail.rate(path.carrier),
-        is_slow: carrier.is_some_and(|carrier| carrier.tier == Tier::Slow),
+        rate: mail.rate(path.carrier).or(is_slow.then_some(SLOW_RATE)),
+        is_slow,
         filter: None,
     }
-}
-
-/// Returns the rate that maintenance traffic on a link is measured against.
-pub(super) fn limit(link: &Advert) -> Option<u64> {
-    let rate = link.rate.or(link.is_slow.then_some(SLOW_RATE));
-    rate.map(|rate| rate.max(1))
 }
 
 /// Returns the cost of a link after a measurement. Jitter must not cause advertisements, so it

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use peerglass_core::{Cx, Time};
 
 use super::Timer;
-use super::adverts::{Candidates, limit, link, steady};
+use super::adverts::{Candidates, link, steady};
 use super::feed::Feed;
 use super::policy::{Federation, FederationError};
 use super::wire::{Advert, Hello, Packet, Update};
@@ -127,7 +127,7 @@ impl Endpoint {
             _ => Feed::new(hello.session, cx.rng()),
         };
         feed.acknowledge(hello.page);
-        feed.set_rate(limit(&link), cx.now());
+        feed.set_rate(link.rate, cx.now());
         let client = Client {
             path,
             carrier,

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::{Cx, Peer, Time};
 
-use super::adverts::{MAX_ROUTES, is_simple, limit, link, steady};
+use super::adverts::{MAX_ROUTES, is_simple, link, steady};
 use super::routed::{Known, is_route};
 use super::wire::{Advert, Change, Hello, Packet, Update};
 use super::{Gateways, OPERATION, Route, Timer};
@@ -79,7 +79,7 @@ impl Uplink {
 
 /// Returns the interval at which keepalives take 1 % of a link.
 fn interval(link: &Advert) -> Duration {
-    let secs = limit(link).map_or(0, |rate| EXCHANGE * 100 / rate);
+    let secs = link.rate.map_or(0, |rate| EXCHANGE * 100 / rate);
     Duration::from_secs(secs).clamp(SHORTEST_INTERVAL, LONGEST_INTERVAL)
 }
 

@@ -49,6 +49,8 @@ pub(super) struct Link {
     rate: Option<u64>,
     /// Whether the carrier takes one more frame. `None`: it has never applied back-pressure.
     pub(super) room: Option<bool>,
+    /// Whether the carrier calls itself slow.
+    pub(super) is_slow: bool,
     /// When the last frame has been transmitted.
     free_at: Time,
     /// When that frame began, and its size.
@@ -92,7 +94,8 @@ impl Link {
 
     /// Returns whether a frame that will not be retransmitted may join the queue.
     pub(super) fn has_room(&self, sender: Sender, class: Class, peer: Peer) -> bool {
-        let limit = self.bytes_in(BACKLOG_SECS).unwrap_or(usize::MAX);
+        let without_rate = if self.is_slow { BACKLOG.0 } else { BACKLOG.1 };
+        let limit = self.bytes_in(BACKLOG_SECS).unwrap_or(without_rate);
         let limit = limit.clamp(BACKLOG.0, BACKLOG.1);
         let backlog = self.queue.backlog(sender, class, peer);
         if sender.is_none() {

@@ -139,3 +139,13 @@ fn a_friend_holds_more_messages_as_its_allowance_refills() {
         .filter(|it| matches!(it.state(), State::Held { .. }));
     assert_eq!(held.count(), 30);
 }
+
+#[test]
+fn a_sender_paces_itself_for_a_slow_link_that_reports_no_rate() {
+    let mut site = Site::bridge(4, WEB, &["serial"]);
+    let sent = site.send("alice", "bob", Message::new(vec![0; 20_000]));
+    site.wait(10);
+    assert!(site.metric("carol", "gateway_bytes_total") < 10_000);
+    site.wait(30);
+    assert_eq!(sent.state(), State::Delivered);
+}

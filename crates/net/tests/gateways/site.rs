@@ -43,12 +43,13 @@ impl Site {
             carrier("websocket", Tier::Direct, 64 << 10, 60),
             carrier("bluetooth", Tier::Slow, 1_200, 200),
             carrier("tor", Tier::Relayed, 16 << 10, 400),
+            carrier("serial", Tier::Slow, 1_200, 200),
         ];
         let recorder = Box::new(peerglass_record::Off);
         let mut world = World::with(seed, carriers, Config::default(), recorder);
         world.set_rate("bluetooth", RATE);
         // Peers meet only by their cards, which keeps large topologies cheap.
-        for carrier in ["lan", "websocket", "bluetooth", "tor"] {
+        for carrier in ["lan", "websocket", "bluetooth", "tor", "serial"] {
             world.set_discovery(carrier, false);
         }
         let peers = Rc::default();
