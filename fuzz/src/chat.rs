@@ -7,11 +7,9 @@ use sha2::{Digest, Sha256};
 /// Reads the input as an envelope, as an invitation, and as the text of an invitation under a
 /// correct checksum, which no mutation would guess.
 pub(crate) fn chat(bytes: &[u8]) {
-    if let Ok((pass, message)) = envelope::decode(bytes) {
-        let again = envelope::decode(&envelope::encode(&pass, message.as_ref()));
-        let (pass_again, message_again) = again.expect("an envelope round-trips");
-        let [before, after] = [message, message_again].map(|it| it.map(|message| message.lines));
-        assert_eq!((pass, before), (pass_again, after));
+    if let Ok(message) = envelope::decode(bytes) {
+        let again = envelope::decode(&envelope::encode(&[0; 16], &message));
+        assert_eq!(again.expect("an envelope round-trips").lines, message.lines);
     }
     if let Ok(text) = std::str::from_utf8(bytes) {
         invitation(text);

@@ -23,13 +23,13 @@ use std::collections::BTreeMap;
 use peerglass_core::{Cx, Peer};
 
 use crate::Chat;
-use crate::history::{Delivery, History};
+use crate::history::{Delivery, History, What};
 use crate::inbox::Sender;
-use crate::keys::Public;
+use crate::keys::{Proof, Public, prove};
 use crate::message::{Kind, Message};
 use crate::people::Who;
 use crate::talk::{Event, Timer};
-use crate::user::flaw_of_name;
+use crate::user::{flaw_of_name, split};
 
 /// Maximum number of remote contacts.
 const CAPACITY: usize = 256;
@@ -119,6 +119,24 @@ impl Chat {
     #[must_use]
     pub fn blocks(&self, key: Public) -> bool {
         self.is_blocked(&Who::Key(key))
+    }
+
+    /// Returns the key that signed an announcement, if this user has sent its owner a direct
+    /// message and has not blocked them. The announcement must name `host`, from which it came, so
+    /// that no other host can replay it.
+    #[must_use]
+    pub fn correspondent(&self, message: &Message, host: &str) -> Option<Public> {
+        let is_presence = matches!(message.kind, Kind::Profile | Kind::Ping);
+        if !is_presence || split(message.get("USER_ID")?)?.1 != host {
+            return None;
+        }
+        let Proof::By(key) = prove(message) else {
+            return None;
+        };
+        let who = Who::Key(key);
+        let mut own = self.history.latest().filter(|entry| entry.from.is_none());
+        let has_written = own.any(|entry| entry.what == What::Dm && entry.to.contains_key(&who));
+        (has_written && !self.is_blocked(&who)).then_some(key)
     }
 
     /// Makes the owner of `key` a remote contact, or gives a saved one its handle. `name` is used

@@ -4,7 +4,7 @@
 //! does not become a contact, and nothing is saved about it. It gets one reply, which has its own
 //! acknowledgement and the one for the sender. If that is lost, it retransmits and gets another.
 
-use peerglass_core::Cx;
+use peerglass_core::{Cx, Key};
 
 use crate::card::Card;
 use crate::flight::What;
@@ -56,7 +56,11 @@ impl Mail {
         if let Some(card) = &card
             && self.strangers(cx.config()) == Strangers::Ask
         {
-            self.meet_stranger(card.clone(), !items.iter().all(is_forwarding), cx);
+            let has_written = match self.pass {
+                Some(pass) => items.iter().any(|item| shows_pass(item, pass)),
+                None => !items.iter().all(is_forwarding),
+            };
+            self.meet_stranger(card.clone(), has_written, cx);
         }
         let (Some(path), Some((id, body))) = (path, items.iter().find_map(Item::forwarded)) else {
             return;
@@ -119,4 +123,14 @@ impl Mail {
 /// Returns whether an item is a courier's work, and nothing that the courier has written itself.
 fn is_forwarding(item: &Item) -> bool {
     item.forwarded().is_some() || matches!(item, Item::Ack { .. } | Item::Card(_))
+}
+
+/// Returns whether the body of an item begins with the pass of this hash. Comparing hashes keeps the
+/// time taken from revealing the pass.
+fn shows_pass(item: &Item, hash: Key) -> bool {
+    let (Item::Letter { body, .. } | Item::Ask { body, .. }) = item else {
+        return false;
+    };
+    body.first_chunk::<16>()
+        .is_some_and(|pass| Key::of(pass) == hash)
 }

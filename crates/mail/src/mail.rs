@@ -44,6 +44,8 @@ pub struct Mail {
     name: String,
     hints: Vec<Hint>,
     pub(crate) card: Card,
+    /// The hash of the pass that strangers have to show, if any: see [`Mail::with_pass`].
+    pub(crate) pass: Option<Key>,
     pub(crate) people: People,
     pub(crate) outbox: Outbox,
     pub(crate) inbox: Inbox,
@@ -94,6 +96,16 @@ impl Mail {
         Self::with(Secret::new(secret), self.pool, self.ring, self.name, 0)
     }
 
+    /// Makes a peer that has not started yet report that a stranger has written only if the body of
+    /// the message or request begins with `pass`. The application can then admit the holders of a
+    /// secret without adding every stranger to read it. The pass is saved.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_pass(mut self, pass: &[u8; 16]) -> Self {
+        self.pass = Some(Key::of(pass));
+        self
+    }
+
     /// Returns the policy for unknown peers, given the limit on contacts.
     pub(crate) fn strangers(&self, config: &Config) -> Strangers {
         self.presence.strangers(self.people.known.len(), config)
@@ -119,6 +131,7 @@ impl Mail {
             name,
             hints: Vec::new(),
             card,
+            pass: None,
             people: People::default(),
             outbox: Outbox::default(),
             inbox: Inbox::default(),
@@ -473,6 +486,7 @@ impl Mail {
         mail.headers = has_layers.then(VecDeque::new);
         mail.calendar = Calendar::restore(saved, mail.ring.newest().born);
         mail.upgraded = saved.get(VERSION.0).is_none().then(|| cx.now());
+        mail.pass = key("pass").map(Key::from_bytes);
         mail.people = People::restore(saved);
         mail.outbox = Outbox::restore(saved);
         mail.receipts = Receipts::restore(saved);
@@ -513,6 +527,9 @@ impl Protocol for Mail {
 
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
         cx.save("secret", self.secret.seed());
+        if let Some(pass) = self.pass {
+            cx.save("pass", pass.to_bytes());
+        }
         cx.save("name", self.name.as_bytes());
         self.ring = Ring::new(self.pool.draw(cx.rng()), cx.now());
         let key = self.ring.newest();

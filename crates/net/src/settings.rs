@@ -49,8 +49,8 @@ const LISTENING: Duration = Duration::from_secs(15);
 pub struct Settings {
     file: PathBuf,
     name: Option<String>,
-    /// The secret key of a new peer, instead of a random one.
-    identity: Option<[u8; 32]>,
+    /// The secret key of a new peer, instead of a random one, and the pass of its invitation.
+    identity: Option<([u8; 32], [u8; 16])>,
     ways: Ways,
     tables: Tables,
     config: Config,
@@ -299,8 +299,8 @@ impl Settings {
         }
         let [secret, dice] = seeds;
         let mut mail = Mail::new(&secret, name.as_deref().unwrap_or_default());
-        if let Some(identity) = identity {
-            mail = mail.with_identity(&identity);
+        if let Some((secret, pass)) = identity {
+            mail = mail.with_identity(&secret).with_pass(&pass);
         }
         let (desk, called, ends) = Desk::new(mail.card().clone(), config.longest);
         let mut driver = Driver::new(Parts {
@@ -333,8 +333,8 @@ impl Settings {
         Ok(net)
     }
 
-    /// Makes this the peer of a chat: sets its file, its secret key and the default transports.
-    pub(crate) fn embed(&mut self, file: PathBuf, identity: [u8; 32]) {
+    /// Makes this the peer of a chat: sets its file, its key, its pass and the default transports.
+    pub(crate) fn embed(&mut self, file: PathBuf, identity: ([u8; 32], [u8; 16])) {
         (self.file, self.identity) = (file, Some(identity));
         if self.ways.is_unspecified() {
             self.ways.names = vec!["libp2p".to_owned(), "websocket".to_owned()];

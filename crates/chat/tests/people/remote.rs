@@ -2,7 +2,7 @@
 
 use peerglass_chat::keys::{Public, Secret};
 use peerglass_chat::remote::Request;
-use peerglass_chat::{Chat, Config, Delivery, Event};
+use peerglass_chat::{Chat, Command, Config, Delivery, Event};
 use peerglass_core::{Peer, Protocol};
 
 use crate::world::{Alone, Came, NOW, dm, join};
@@ -157,4 +157,25 @@ fn a_message_that_the_service_rejects_is_offered_again() {
     alice.chat.on_mail_rejected(entry.unwrap(), to);
     alice.wait(30);
     assert_eq!(carry(&mut alice, &mut bob).said(), [("alice", "hi")]);
+}
+
+#[test]
+fn only_the_own_announcement_of_a_user_who_was_written_to_names_a_correspondent() {
+    let (mut alice, mut bob) = together();
+    let announced = bob.hear(1, "TYPE: PING\nUSER_ID: eve@10.0.0.1\nLOOKING: 1\n\n");
+    let profile = announced.sent("PROFILE")[0];
+    let host = "10.0.0.2";
+    let greeting = bob.ask(dm("alice", "hi"));
+    bob.exchange(&mut alice, greeting);
+    let text = "to all".to_owned();
+    alice.ask(Command::Post { text });
+    assert_eq!(alice.chat.correspondent(profile, host), None);
+
+    alice.ask(dm("bob", "hi"));
+    assert_eq!(alice.chat.correspondent(profile, host), Some(key(&bob)));
+    assert_eq!(alice.chat.correspondent(profile, "10.0.0.3"), None);
+    let forged = profile.clone().with("USER_ID", "bob@10.0.0.3");
+    assert_eq!(alice.chat.correspondent(&forged, "10.0.0.3"), None);
+    alice.call(|chat, cx| chat.block("bob", cx));
+    assert_eq!(alice.chat.correspondent(profile, host), None);
 }

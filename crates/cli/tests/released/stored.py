@@ -195,6 +195,12 @@ def chat_upgrade() -> None:
         for name, flags in (("carol", []), ("dave", ["--meet", old])):
             friend = people.Person(name, talk, afar, *flags)
             assert friend.wait("here", who="alice")["key"] == key
+            if name == "dave":
+                # The old invitation has no secret, so alice has to choose him by writing.
+                for writer, reader in ((friend, alice), (alice, friend)):
+                    writer.type(f"DM {reader.name} from {writer.name}")
+                    reader.wait("said", text=f"from {writer.name}")
+                alice.type("PROFILE STATUS upgraded")
             friend.type("VERBOSE")
             friend.type("PROFILE STATUS upgraded")
             friend.wait("datagram", way="sent", address=f"#{remote.fingerprint(before)}")

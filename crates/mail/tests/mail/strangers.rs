@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use peerglass_core::{Peer, Rng};
-use peerglass_mail::{Config, Event, Frame, Message, State, Strangers};
+use peerglass_core::{Peer, Protocol, Rng, Saved};
+use peerglass_mail::{Command, Config, Event, Frame, Mail, Message, State, Strangers};
 
+use crate::pair::{ALICE, BOB, Pair};
 use crate::world::{World, config, strangers};
 
 fn met(world: &World, who: u32) -> Vec<bool> {
@@ -34,6 +35,29 @@ fn one_card_is_enough_and_the_other_is_asked() {
     world.run_secs(60);
     assert_eq!(world.person(1).heard(), ["do you remember me?"]);
     assert_eq!(world.person(0).last(), Some(State::Delivered));
+}
+
+#[test]
+fn with_a_pass_only_a_stranger_who_shows_it_has_written_also_after_a_restart() {
+    let mut pair = Pair::new();
+    let bob = &mut pair.machines[BOB];
+    bob.mail = Mail::new(&[2; 32], "").with_pass(b"sixteen bytes...");
+    bob.disk = Saved::new();
+    pair.call(BOB, Mail::start);
+    pair.restart(BOB, pair.machines[BOB].clock);
+    let mut has_written = |text| {
+        let (card, is_friend) = (pair.machines[BOB].mail.card().clone(), false);
+        pair.command(ALICE, Command::Remove(card.key));
+        pair.command(ALICE, Command::Add { card, is_friend });
+        pair.say(text);
+        pair.run(10);
+        assert_eq!(pair.machines[ALICE].person.last(), Some(State::Sent));
+        let mut told = pair.machines[BOB].person.told.iter();
+        told.any(|event| matches!(event, Event::Stranger { has_written, .. } if *has_written))
+    };
+    assert!(!has_written("short"));
+    assert!(!has_written("sixteen bytes..? a guess"));
+    assert!(has_written("sixteen bytes... hello"));
 }
 
 #[test]

@@ -35,7 +35,7 @@ pub(crate) enum Place {
 
 impl Place {
     /// Returns the part of a user id after the `@`. A remote friend's is the same for all users.
-    fn host(&self) -> String {
+    pub(crate) fn host(&self) -> String {
         match self {
             Place::Near(address) => address.ip().to_string(),
             Place::Remote(key) => key.short()[..HOST].to_owned(),

@@ -7,9 +7,7 @@
 //! A peer shows its card to everyone who dials it, so a card cannot be the permission to write. The
 //! *pass* is: a secret that only the invitation contains. A user who has used an invitation puts its
 //! pass in every envelope to the inviter, so whichever arrives first admits that user. Other
-//! envelopes have zeros there.
-//!
-//! An envelope without text asks its receiver for an announcement.
+//! envelopes have zeros there. The `Net` checks the pass, and stores nothing for a stranger.
 
 use peerglass_chat::Message;
 use peerglass_core::Key;
@@ -26,30 +24,19 @@ pub(super) fn pass_of(secret: &[u8; 32]) -> Pass {
     std::array::from_fn(|at| hash[at])
 }
 
-/// Compares hashes, so that the time taken reveals nothing about a pass.
-pub(super) fn is_same(one: &Pass, other: &Pass) -> bool {
-    Key::of(one) == Key::of(other)
-}
-
 /// Returns the body of an envelope.
 #[must_use]
-pub fn encode(pass: &Pass, message: Option<&Message>) -> Vec<u8> {
-    let text = message.map(Message::encode).unwrap_or_default();
-    [&pass[..], &text].concat()
+pub fn encode(pass: &Pass, message: &Message) -> Vec<u8> {
+    [&pass[..], &message.encode()].concat()
 }
 
-/// Reads the body of an envelope.
+/// Returns the message in the body of an envelope.
 ///
 /// # Errors
 ///
 /// If it is too short, or its text is not LSNP.
-pub fn decode(body: &[u8]) -> Result<(Pass, Option<Message>), &'static str> {
-    let (pass, text) = body
-        .split_first_chunk()
-        .ok_or("the envelope is too short")?;
-    if text.is_empty() {
-        return Ok((*pass, None));
-    }
-    let (message, _) = Message::parse(text).map_err(|flaw| flaw.why())?;
-    Ok((*pass, Some(message)))
+pub fn decode(body: &[u8]) -> Result<Message, &'static str> {
+    let text = body.get(size_of::<Pass>()..);
+    let parsed = Message::parse(text.ok_or("the envelope is too short")?);
+    Ok(parsed.map_err(|flaw| flaw.why())?.0)
 }

@@ -372,9 +372,6 @@ impl Lan {
         if self.look <= now {
             self.look = now + LOOK;
             self.look_for_networks()?;
-            if let Some(outside) = &mut self.outside {
-                outside.remote.expire_candidates();
-            }
         }
         while let Some((timer, _)) = self.runtime.due_timer(now) {
             self.call(|chat, cx| chat.on_timer(timer, cx))?;
@@ -513,9 +510,7 @@ impl Lan {
                 let sent = self.sockets.send((*address).into(), &message.encode());
                 sent.map_err(|error| error.to_string())
             }
-            (Place::Remote(key), Some(outside)) => {
-                outside.remote.send_datagram(*key, Some(&message))
-            }
+            (Place::Remote(key), Some(outside)) => outside.remote.send_datagram(*key, &message),
             (
                 Place::Legacy(address),
                 Some(Outside {

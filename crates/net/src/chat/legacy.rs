@@ -3,14 +3,17 @@
 //! They are the peers whose invitation has no card, and the peers that write in this way. Each
 //! receives by unicast the announcements that a LAN receives by broadcast.
 //!
-//! Each is also sent this user's invitation, which version 0.1.0 drops. A friend who has upgraded
-//! answers with theirs, and is a contact of the [`Net`](crate::Net) from then on.
+//! That version's invitations have no secret, so anyone who finds the libp2p port becomes such a
+//! friend. Only those to whom the user has written are *trusted*, and are sent the invitation, which
+//! version 0.1.0 drops. A friend who has upgraded answers with theirs, and is a contact of the
+//! [`Net`](crate::Net) from then on.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use peerglass_mail::Public;
 use peerglass_node::{Node, RunError};
 
 use crate::carrier::{Address, Carrier, Signal};
@@ -25,6 +28,8 @@ pub(super) struct Legacy {
     /// The addresses of the node, once they are known.
     pub(super) address: Option<Address>,
     friends: Vec<Address>,
+    /// The trusted friends who have announced themselves in this run. Only the user can add keys.
+    trusted: BTreeMap<Public, Address>,
     /// The IDs of the friends who have upgraded in this run. Their late datagrams do not add them
     /// again.
     upgraded: BTreeSet<String>,
@@ -46,6 +51,7 @@ impl Legacy {
             node,
             address: None,
             friends: text.lines().take(CAPACITY).map(Address::from).collect(),
+            trusted: BTreeMap::new(),
             upgraded: BTreeSet::new(),
             file,
         })
@@ -83,8 +89,19 @@ impl Legacy {
         true
     }
 
-    pub(super) fn is_friend(&self, address: &str) -> bool {
-        self.position(address).is_some()
+    /// Notes that the owner of `key`, to whom the user has written, is at `address`.
+    pub(super) fn trust(&mut self, key: Public, address: &Address) {
+        self.trusted.insert(key, Arc::clone(address));
+    }
+
+    pub(super) fn trusted(&self) -> impl Iterator<Item = &Address> {
+        self.trusted.values()
+    }
+
+    /// Returns whether the friend at `address` is trusted, owns `key` and has not upgraded yet.
+    pub(super) fn may_upgrade(&self, key: Public, address: &str) -> bool {
+        let trusted = self.trusted.get(&key);
+        trusted.is_some_and(|it| id_of(it) == id_of(address)) && self.position(address).is_some()
     }
 
     /// Removes a friend who has upgraded.

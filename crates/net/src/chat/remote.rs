@@ -4,12 +4,12 @@
 //! |---|---|---|
 //! | remote contact | a friend: each stores messages for the other | go to the chat |
 //! | blocked remote contact | yes, but no friend | go to the chat, which declines them |
-//! | candidate: a stranger who has written | for a few minutes | admit it if they have the pass |
+//! | stranger | no | are not acknowledged; one with the pass makes it a remote contact |
 //!
-//! The `Net` delivers messages from contacts only, so a candidate has to be one until its first
-//! envelope is read. The chat's database is the authority on who is admitted.
+//! The chat's database is the authority on who is admitted. A contact is saved there before the
+//! `Net` gets it, so the `Net` acknowledges nothing that the chat would drop after a crash.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use peerglass_chat::remote::Request;
@@ -17,17 +17,12 @@ use peerglass_chat::{Message, keys};
 use peerglass_mail::{Card, Public};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
 
 use super::courier::{Courier, Job, Report};
 use super::envelope::{self, Pass, TOPIC};
 use super::invitation::Friend;
 use crate::{Item, Net, Received, Stopped};
 
-/// Maximum number of candidates.
-const CANDIDATES: usize = 32;
-/// How long a candidate stays one.
-const CANDIDACY: Duration = Duration::from_secs(300);
 /// How long a datagram is retransmitted.
 const DATAGRAM_LIFE: Duration = Duration::from_secs(10);
 /// Maximum number of datagrams in flight.
@@ -49,21 +44,18 @@ pub(super) struct Remote {
     pass: Pass,
     /// The remote contacts, each with the pass that it is sent.
     contacts: BTreeMap<Public, Pass>,
-    /// The oldest first.
-    candidates: VecDeque<(Card, Instant)>,
     courier: Courier,
     datagrams: JoinSet<()>,
 }
 
 impl Remote {
-    /// Takes over a running `Net`. Its contacts are candidates until they are [added](Self::add).
+    /// Takes over a running `Net`. The caller has to [add](Self::add) or remove each contact.
     pub(super) async fn new(net: Net, pass: Pass) -> Result<Self, Stopped> {
         let people = net.people().await?.into_iter();
         Ok(Self {
             card: net.card.clone(),
             pass,
-            contacts: BTreeMap::new(),
-            candidates: people.map(|it| (it.card, Instant::now())).collect(),
+            contacts: people.map(|it| (it.card.key, Pass::default())).collect(),
             courier: Courier::start(net.clone()),
             datagrams: JoinSet::new(),
             net,
@@ -101,52 +93,17 @@ impl Remote {
             true => self.net.add(friend.card),
             false => self.net.add_friend(friend.card),
         };
-        self.candidates.retain(|(card, _)| card.key != key);
         self.contacts.insert(key, friend.pass);
     }
 
-    /// Removes a remote contact or a candidate, with the messages that wait for it.
+    /// Removes a remote contact, with the messages that wait for it.
     pub(super) fn remove(&mut self, key: Public) {
-        self.candidates.retain(|(card, _)| card.key != key);
         self.contacts.remove(&key);
         self.net.remove(key);
     }
 
-    /// Makes a stranger who has written a candidate, and asks it to write again at once.
-    pub(super) fn consider(&mut self, card: Card) {
-        let key = card.key;
-        // The stranger may have been added while this event waited.
-        if self.is_contact(key) || self.candidate(key).is_some() {
-            return;
-        }
-        self.net.add(card.clone());
-        self.candidates.push_back((card, Instant::now()));
-        self.expire_candidates();
-        // Without this its own retransmission has the same effect, later.
-        let _ = self.send_datagram(key, None);
-    }
-
-    /// Returns a candidate's card if `pass` is that of this user's invitation.
-    pub(super) fn verify(&self, key: Public, pass: &Pass) -> Option<Card> {
-        let card = self.candidate(key).cloned();
-        card.filter(|_| envelope::is_same(pass, &self.pass))
-    }
-
-    /// Removes the candidates that are too old or too many.
-    pub(super) fn expire_candidates(&mut self) {
-        while let Some((card, since)) = self.candidates.front()
-            && (self.candidates.len() > CANDIDATES || since.elapsed() > CANDIDACY)
-        {
-            self.remove(card.key);
-        }
-    }
-
     /// Sends a message that is useless to an offline receiver, as a request.
-    pub(super) fn send_datagram(
-        &mut self,
-        to: Public,
-        message: Option<&Message>,
-    ) -> Result<(), String> {
+    pub(super) fn send_datagram(&mut self, to: Public, message: &Message) -> Result<(), String> {
         while self.datagrams.try_join_next().is_some() {}
         if self.datagrams.len() >= DATAGRAMS {
             return Err("too many datagrams are in flight".to_owned());
@@ -170,7 +127,7 @@ impl Remote {
                 message,
             } => {
                 let to = net_key(to);
-                let message = crate::Message::new(self.wrap(to, Some(&message)));
+                let message = crate::Message::new(self.wrap(to, &message));
                 let message = message.topic(TOPIC).key(key).expires(life);
                 self.courier.push(Job::Send(to, entry, message));
             }
@@ -190,12 +147,7 @@ impl Remote {
         self.net.close().await;
     }
 
-    fn candidate(&self, key: Public) -> Option<&Card> {
-        let mut cards = self.candidates.iter().map(|(card, _)| card);
-        cards.find(|card| card.key == key)
-    }
-
-    fn wrap(&self, to: Public, message: Option<&Message>) -> Vec<u8> {
+    fn wrap(&self, to: Public, message: &Message) -> Vec<u8> {
         let pass = self.contacts.get(&to).copied().unwrap_or_default();
         envelope::encode(&pass, message)
     }

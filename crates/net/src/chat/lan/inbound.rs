@@ -2,9 +2,9 @@
 
 use std::io;
 
+use peerglass_chat::Message;
 use peerglass_chat::lines::Oddity;
-use peerglass_chat::{Kind, Message};
-use peerglass_mail::Public;
+use peerglass_mail::{Card, Public};
 
 use super::outside::Input;
 use super::{Lan, NetError, Notice};
@@ -13,7 +13,7 @@ use crate::chat::addresses::Place;
 use crate::chat::courier::Report;
 use crate::chat::envelope::{self, Pass, TOPIC};
 use crate::chat::invitation::{Friend, Invitation};
-use crate::chat::remote::{self, chat_key};
+use crate::chat::remote::{self, chat_key, net_key};
 use crate::{Item, Question, Received};
 
 impl Lan {
@@ -47,22 +47,20 @@ impl Lan {
     }
 
     fn on_item(&mut self, item: Item) -> Result<(), NetError> {
-        match (item, &mut self.outside) {
-            (Item::Message(received), _) => self.on_mail(received)?,
-            (Item::Question(request), _) => self.on_datagram(request)?,
-            (Item::Stranger(stranger), Some(outside)) if stranger.has_written => {
-                outside.remote.consider(stranger.card);
-            }
-            _ => {}
+        match item {
+            Item::Message(received) => self.on_mail(received),
+            Item::Question(request) => self.on_datagram(request),
+            // The `Net` reports this only if the stranger has shown the pass.
+            Item::Stranger(stranger) if stranger.has_written => self.admit(stranger.card),
+            _ => Ok(()),
         }
-        Ok(())
     }
 
     /// Handles a stored message. It leaves the inbox only after the chat has saved it, so a crash in
     /// between brings it again, and the chat recognises its id.
     fn on_mail(&mut self, received: Received) -> Result<(), NetError> {
         let from = received.from();
-        if let Some(Some(message)) = self.open(from, received.topic(), received.body())? {
+        if let Some(message) = self.open(from, received.topic(), received.body()) {
             if self.is_verbose {
                 self.notices.push_back(Notice::Received {
                     from: Place::Remote(from).to_string(),
@@ -80,57 +78,43 @@ impl Lan {
 
     fn on_datagram(&mut self, request: Question) -> Result<(), NetError> {
         let from = request.from();
-        let Some(message) = self.open(from, request.topic(), request.body())? else {
+        let Some(message) = self.open(from, request.topic(), request.body()) else {
             return Ok(());
         };
         request.answer(Vec::new());
-        match message {
-            Some(message) => self.receive(Place::Remote(from), signed((message, Vec::new()))),
-            None => self.announce(),
-        }
+        self.receive(Place::Remote(from), signed((message, Vec::new())))
     }
 
-    /// Returns the contents of an envelope, or `None` if it is invalid or its sender may not write.
-    fn open(
-        &mut self,
-        from: Public,
-        topic: &str,
-        body: &[u8],
-    ) -> Result<Option<Option<Message>>, NetError> {
+    /// Returns the contents of an envelope, or `None` if it is invalid or its sender was removed.
+    fn open(&mut self, from: Public, topic: &str, body: &[u8]) -> Option<Message> {
         let decoded = match topic {
+            _ if !self.is_contact(from) => Err("its sender is no contact"),
             TOPIC => envelope::decode(body),
             _ => Err("its topic is unknown"),
         };
-        let is_admitted = self.admit(from, decoded.as_ref().ok().map(|(pass, _)| pass))?;
-        let why = match decoded {
-            Ok((_, message)) if is_admitted => return Ok(Some(message)),
-            Ok(_) => "its sender has no invitation",
-            Err(why) => why,
-        };
-        self.dropped(Some(Place::Remote(from).to_string()), why.to_owned());
-        Ok(None)
+        if let Err(why) = decoded {
+            self.dropped(Some(Place::Remote(from).to_string()), why.to_owned());
+        }
+        decoded.ok()
     }
 
-    /// Returns whether `from` may write. A candidate becomes a remote contact, or is removed.
-    fn admit(&mut self, from: Public, pass: Option<&Pass>) -> Result<bool, NetError> {
-        let Some(outside) = &self.outside else {
-            return Ok(false);
-        };
-        if outside.remote.is_contact(from) {
-            return Ok(true);
+    fn is_contact(&self, key: Public) -> bool {
+        let outside = self.outside.as_ref();
+        outside.is_some_and(|outside| outside.remote.is_contact(key))
+    }
+
+    /// Makes a stranger who has used this user's invitation a remote contact.
+    fn admit(&mut self, card: Card) -> Result<(), NetError> {
+        // The user may have added the stranger while this event waited.
+        if self.is_contact(card.key) {
+            return Ok(());
         }
-        let card = pass.and_then(|pass| outside.remote.verify(from, pass));
         let pass = Pass::default();
-        if let Some(card) = card
-            && self.add_contact(Friend { card, pass })?
-        {
-            self.announce()?;
-            return Ok(true);
+        if self.add_contact(Friend { card, pass })? {
+            return self.announce();
         }
-        if let Some(outside) = &mut self.outside {
-            outside.remote.remove(from);
-        }
-        Ok(false)
+        self.warn("cannot admit a user of your invitation: the list of remote contacts is full");
+        Ok(())
     }
 
     fn on_legacy_frame(&mut self, from: &Address, frame: &[u8]) -> Result<(), NetError> {
@@ -139,31 +123,38 @@ impl Lan {
             return self.upgrade(from, friend.clone());
         }
         let parsed = Message::parse(frame).map_err(|flaw| flaw.why());
-        let (parsed, mut is_new) = (parsed.and_then(signed), false);
+        let (parsed, place) = (parsed.and_then(signed), Place::Legacy(from.clone()));
+        let (mut is_new, mut trusted) = (false, None);
         if let (Ok((message, _)), Some(outside)) = (&parsed, &mut self.outside) {
             is_new = outside.legacy.as_mut().is_some_and(|it| it.befriend(from));
-            if message.kind == Kind::Profile {
-                outside.offer_upgrade(from);
-            }
+            trusted = self.chat().correspondent(message, &place.host());
         }
-        self.receive(Place::Legacy(from.clone()), parsed)?;
+        self.receive(place, parsed)?;
         if is_new {
             self.announce()?;
+        }
+        if let (Some(key), Some(outside)) = (trusted, &mut self.outside)
+            && let Some(legacy) = &mut outside.legacy
+        {
+            legacy.trust(net_key(key), from);
+            outside.offer_upgrade(from);
         }
         Ok(())
     }
 
-    /// Moves a friend of version 0.1.0, who has sent an invitation with a card, to the `Net`.
+    /// Moves a trusted friend of version 0.1.0, who has sent their own invitation, to the `Net`.
     fn upgrade(&mut self, from: &Address, friend: Friend) -> Result<(), NetError> {
-        let is_valid = self.outside.as_ref().is_some_and(|outside| {
-            let is_friend = outside.legacy.as_ref().is_some_and(|it| it.is_friend(from));
-            is_friend && friend.card.key != outside.remote.me().card.key
-        });
+        let legacy = self.outside.as_ref().and_then(|it| it.legacy.as_ref());
+        let is_valid = legacy.is_some_and(|it| it.may_upgrade(friend.card.key, from));
         if !is_valid || !self.add_contact(friend)? {
             return Ok(());
         }
-        if let Some(legacy) = self.outside.as_mut().and_then(|it| it.legacy.as_mut()) {
-            legacy.retire(from);
+        if let Some(outside) = &mut self.outside {
+            // The friend may not have trusted this user yet when the earlier offer came.
+            outside.offer_upgrade(from);
+            if let Some(legacy) = &mut outside.legacy {
+                legacy.retire(from);
+            }
         }
         self.announce()
     }

@@ -106,7 +106,8 @@ impl Lan {
         settings.config().accepts_at_once = false;
         // A chat that starts afresh has another key, and must not open the file of the old one.
         let file = format!("{}.db", self.chat().fingerprint());
-        settings.embed(folder.join(file), secret);
+        let pass = pass_of(&secret);
+        settings.embed(folder.join(file), (secret, pass));
         let mut legacy = None;
         if let Some(overrides) = settings.node_overrides().map_err(io::Error::other)? {
             let node = ports::start(|| overrides(options())).await;
@@ -120,7 +121,7 @@ impl Lan {
         let net = settings.start().await.map_err(io::Error::other)?;
         let id = legacy.as_ref().map_or("", Legacy::id);
         self.addresses.set_ids(net.key(), id);
-        let remote = Remote::new(net, pass_of(&secret)).await;
+        let remote = Remote::new(net, pass).await;
         self.outside = Some(Outside {
             remote: remote.map_err(io::Error::other)?,
             legacy,
@@ -202,14 +203,17 @@ impl Lan {
             return Ok(false);
         };
         let (who, record) = ((key, &*friend.card.name), friend.to_string());
-        let (is_blocked, mut is_added) = (self.chat().blocks(key), false);
-        // The `Net` comes first, because the chat sends what has waited at once.
-        if let Some(outside) = &mut self.outside {
-            outside.remote.add(friend.clone(), is_blocked);
+        let (is_blocked, mut is_added, mut waiting) = (self.chat().blocks(key), false, Vec::new());
+        self.call(|chat, cx| {
+            is_added = chat.add_remote(who, record, peer, cx);
+            // The `Net` would reject these until it has the contact.
+            waiting = chat.take_requests();
+        })?;
+        if let Some(outside) = self.outside.as_mut().filter(|_| is_added) {
+            outside.remote.add(friend, is_blocked);
         }
-        self.call(|chat, cx| is_added = chat.add_remote(who, record, peer, cx))?;
-        if let Some(outside) = self.outside.as_mut().filter(|_| !is_added) {
-            outside.remote.remove(friend.card.key);
+        for request in waiting {
+            self.send_mail(request);
         }
         Ok(is_added)
     }
@@ -273,7 +277,7 @@ impl Lan {
         if is_complete && invitation != outside.invitation {
             outside.invitation.clone_from(&invitation);
             self.notices.extend(invitation.map(Notice::Invitation));
-            let friends = outside.legacy.iter().flat_map(Legacy::friends);
+            let friends = outside.legacy.iter().flat_map(Legacy::trusted);
             for friend in friends.cloned().collect::<Vec<_>>() {
                 outside.offer_upgrade(&friend);
             }
@@ -299,10 +303,10 @@ impl Outside {
         }
     }
 
-    /// Sends the invitation to a friend of version 0.1.0, who may have upgraded.
+    /// Sends the invitation to a trusted friend of version 0.1.0, who may have upgraded.
     pub(super) fn offer_upgrade(&mut self, to: &crate::Address) {
         if let (Some(legacy), Some(invitation)) = (&mut self.legacy, &self.invitation) {
-            // The friend's next profile causes another attempt.
+            // The friend's next announcement causes another attempt.
             let _ = legacy.send(to, invitation.to_string().into_bytes());
         }
     }
