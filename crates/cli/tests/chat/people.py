@@ -322,7 +322,9 @@ def beyond(home: Path) -> None:
         word = alice.wait("invitation")["word"]
         bob.type(f"MEET {word[:-1]}")
         assert "cut short" in bob.wait("refused")["why"]
-        bob.type(f"MEET {word}")
+        bob.type(word)
+        assert "MEET" in bob.wait("refused")["why"]
+        bob.type(f'MEET "{word}"')
         meet(alice, bob)
         bob.type("DM alice from far away")
         said = alice.wait("said", text="from far away")

@@ -102,6 +102,11 @@ def websocket(home: Path) -> None:
         assert history(alice) == []
         assert history(mallory) == [("let me in", ["waiting"])]
 
+        alice.kill()
+        alice.flags = ()
+        alice.start()
+        assert "--settings alice.toml" in str(alice.wait("warning"))
+
 
 def both(home: Path) -> None:
     """A friend on the LAN who has also used the invitation is one person, through crashes."""

@@ -83,6 +83,9 @@ impl Conversation {
             let output = self.screen.output;
             tokio::spawn(async move { routers::report(&node, output).await });
         }
+        if is_new && let Some(warning) = self.transports.note_settings() {
+            self.show(&Notice::Event(Event::Warning(warning)))?;
+        }
         Ok(())
     }
 
@@ -312,7 +315,7 @@ impl Conversation {
             Typed::Picture(path) => self.show_picture(&path)?,
             Typed::Me => self.ask(Command::Me)?,
             Typed::Invite => self.invite().await?,
-            Typed::Meet(token) => match token.parse() {
+            Typed::Meet(token) => match token.trim_matches(['"', '\'']).parse() {
                 Ok(friend) => self.meet(&friend).await?,
                 Err(why) => self.refuse(&why.to_string())?,
             },
@@ -350,6 +353,10 @@ impl Conversation {
     /// Says plain words to whom they are for: the conversation that is open, or the only one who is
     /// here, if they wait for an answer.
     fn talk(&mut self, text: &str) -> Result<(), Failure> {
+        // It contains a secret, and must not go to whoever happens to have written.
+        if self.with.is_none() && text.trim().starts_with("pgi1") {
+            return self.refuse("this is an invitation: type MEET before it");
+        }
         if self.with.is_none()
             && self.here.len() == 1
             && let Some(only) = self.caller.take_if(|caller| self.here.contains(caller))

@@ -1,5 +1,6 @@
 //! [`Transports`]: how friends outside the LAN are reached, according to the command line.
 
+use std::fs;
 use std::path::PathBuf;
 
 use peerglass_net::chat::Lan;
@@ -50,6 +51,23 @@ impl Transports {
         };
         let started = lan.go_beyond_with(settings, options).await;
         started.while_doing(doing)
+    }
+
+    /// Records the settings file of this run. Returns a warning if only the previous run had one,
+    /// because friends may know no other address than the one that it opened.
+    pub(super) fn note_settings(&self) -> Option<String> {
+        let note = self.folder.join("last-settings");
+        if let Some(file) = &self.settings {
+            // A failure costs only the warning.
+            let _ = peerglass_store::private::replace(&note, file.to_string_lossy().as_bytes());
+            return None;
+        }
+        let file = fs::read_to_string(&note).ok()?;
+        let _ = fs::remove_file(&note);
+        Some(format!(
+            "the previous run had `--settings {file}`: without it, friends cannot reach you at the \
+             addresses in that file"
+        ))
     }
 
     /// The flag overrides the environment, which overrides the file.
