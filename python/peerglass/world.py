@@ -59,6 +59,8 @@ class World:
     def __init__(
         self, seed: int = 0, carriers: Mapping[str, float] | None = None, *, record: bool = True
     ) -> None:
+        if isinstance(carriers, list | tuple | set) and any(isinstance(it, str) for it in carriers):
+            raise TypeError('`carriers` maps names to round-trip times, such as {"lan": 0.002}')
         self._record = record
         self._seed = seed
         self._carriers = dict(carriers or {"lan": 0.002})

@@ -172,3 +172,33 @@ def test_both_ends_log_one_id_and_no_contents(
     text = "".join(record.getMessage() for record in caplog.records)
     assert secret not in text
     assert "\x1b" not in text
+
+
+def test_handlers_that_never_ran_are_reported(caplog: pytest.LogCaptureFixture) -> None:
+    with World() as world:
+        bob = world.open("bob")
+        bob.on("price")(print)
+        world.run(bob.close())
+    assert "the handlers of ['price'] never ran: await `run()`" in caplog.text
+
+
+def test_a_generator_or_a_pattern_is_no_handler(simulation: World) -> None:
+    def stream(item: net.Message) -> Iterator[str]:
+        yield item.text
+
+    alice, bob = pair(simulation)
+    with pytest.raises(TypeError, match="cannot yield"):
+        bob.on("chat")(stream)
+    with pytest.raises(PeerglassError, match="no patterns"):
+        bob.on("chat/*")
+    bob.on("chat")(lambda item: stream(item))
+
+    async def send() -> None:
+        running = asyncio.create_task(bob.run())
+        await alice.send(bob.key, "hello", topic="chat")
+        await asyncio.sleep(1)
+        running.cancel()
+
+    simulation.run(send())
+    kept = simulation.run(anext(simulation.restart("bob")))
+    assert isinstance(kept, net.Message) and kept.again

@@ -176,3 +176,9 @@ def test_what_cannot_be_sent_is_explained() -> None:
         assert unsent.value.became == "not sent"
         with pytest.raises(PeerglassError, match="limit is 2095104"):
             world.run(alice.broadcast("large", bytes(3 << 20)))
+
+
+@pytest.mark.parametrize(("value", "cause"), [({(1, 2): 3}, "as keys"), (2**70, "64 bits")])
+def test_msgpack_that_python_cannot_read_fails_at_the_sender(value: object, cause: str) -> None:
+    with pytest.raises(net.PayloadError, match=cause):
+        encode(value, "msgpack")

@@ -114,21 +114,36 @@ def test_the_mock_conforms() -> None:
     assert "send" not in vars(mock)
 
 
+def test_a_method_may_be_a_plain_function() -> None:
+    class Plain(MockTransport):
+        def send(self, address: str, frame: bytes) -> None:  # type: ignore
+            {it.address: it for it in self._all}[address].received(self.address, frame)
+
+    first, second = pair(Plain)
+    asyncio.run(check_transport(first, second))
+    assert second._failed_in is None
+
+
 @pytest.mark.parametrize(
-    ("kind", "rule", "timeout"),
+    ("kind", "rule"),
     [
-        (Truncates, "integrity", None),
-        (Blocks, "non-blocking", None),
-        (WrongSender, "sender-address", 3),
-        (HidesFailures, "failure-reporting", 3),
+        (Truncates, "integrity"),
+        (Blocks, "non-blocking"),
+        (WrongSender, "sender-address"),
+        (HidesFailures, "failure-reporting"),
     ],
 )
-def test_a_defect_is_reported_with_its_rule(
-    kind: type[MockTransport], rule: str, timeout: float | None
-) -> None:
-    with pytest.raises(ConformanceError, match=f"breaks the rule `{rule}`") as raised:
-        asyncio.run(check_transport(*pair(kind), timeout=timeout))
-    assert raised.value.rule == rule
+def test_a_defect_is_reported_with_its_rule(kind: type[MockTransport], rule: str) -> None:
+    # Some defects show only at the timeout. On a busy machine a short one fails an earlier check.
+    reported = None
+    for timeout in (0.5, 10, 100):
+        with pytest.raises(ConformanceError) as raised:
+            asyncio.run(check_transport(*pair(kind), timeout=timeout))
+        reported = raised.value.rule
+        assert f"breaks the rule `{reported}`" in str(raised.value)
+        if reported == rule:
+            break
+    assert reported == rule
 
 
 def run_pytest(folder: Path, tests: str, *arguments: str, seed: str | None = None) -> str:

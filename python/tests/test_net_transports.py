@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 from peerglass import PeerglassError, net
+from peerglass.net.testing import assert_eventually
 from peerglass.world import World
 
 MANUAL = Path(__file__).resolve().parents[2] / "docs/transports.md"
@@ -44,9 +45,17 @@ def peer(folder: Path, name: str, *carriers: Any, **settings: Any) -> net.Net:
 
 
 async def state(of: net.Net, wanted: str) -> net.Status:
-    while (status := (await of.transports())[0]).state != wanted:
-        pass
-    return status
+    async def matching() -> net.Status | None:
+        status = (await of.transports())[0]
+        return status if status.state == wanted else None
+
+    return await assert_eventually(matching, timeout=60)
+
+
+async def metric(of: net.Net, name: str) -> float:
+    """Returns the sum of a metric over its labels."""
+    values = re.findall(rf"^\w*{name}(?:{{.*}})? (\S+)$", await of.metrics(), re.MULTILINE)
+    return sum(map(float, values))
 
 
 @pytest.mark.asyncio
@@ -104,7 +113,7 @@ async def test_the_transport_and_discovery_of_the_manual_work(
         exec(code, names)
     udp, folder = names["Udp"], names["Folder"]
     async with peer(tmp_path, "a", udp()) as a, peer(tmp_path, "b", udp()) as b:
-        key = await a.connect(f"udp://{b.addresses[0]}", timeout=60)
+        key = await a.connect(b.addresses[0], timeout=60)
         await (await a.send(key, b"x" * 20_000)).delivered(timeout=60)
     async with (
         net.open("c.db", carriers=[udp()], discovery=folder()) as c,
@@ -212,3 +221,124 @@ async def test_settings_come_from_yaml_and_from_arguments(tmp_path: Path) -> Non
     ]:
         with pytest.raises(PeerglassError, match=message):
             await net.open(settings=file, **wrong).__aenter__()
+    with pytest.raises(PeerglassError, match="settings="):
+        net.open(file)
+    with pytest.raises(PeerglassError, match="needs a file"):
+        net.open(":memory:")
+    with pytest.raises(TypeError, match="`listen` cannot take 8008"):
+        net.open(settings=file, listen=8008)  # type: ignore
+
+
+@pytest.mark.asyncio
+async def test_a_peer_can_be_reopened_at_once(tmp_path: Path) -> None:
+    for _ in range(3):
+        async with peer(tmp_path, "a", "libp2p", listen="/ip4/127.0.0.1/tcp/0") as a:
+            assert await a.transports() == [net.Status("libp2p", "up")]
+            with pytest.raises(net.ConnectError, match="starts with `ws://`"):
+                await a.connect("http://127.0.0.1:8008")
+            with pytest.raises(PeerglassError, match="own key"):
+                await a.send(a.key, "hello")
+
+
+@pytest.mark.asyncio
+async def test_what_is_sent_just_before_the_end_of_the_block_arrives(tmp_path: Path) -> None:
+    class Late(Wire):
+        async def send(self, address: str, frame: bytes) -> None:
+            for _ in range(100):
+                await asyncio.sleep(0)
+            await super().send(address, frame)
+
+    ends: dict[str, Wire] = {}
+    async with peer(tmp_path, "b", Wire(ends, "b")) as b:
+        async with peer(tmp_path, "a", Late(ends, "a")) as a:
+            await a.send(await a.connect("wire://b", timeout=60), "hello")
+            assert await a.broadcast("news", "bye") == 1
+        async with asyncio.timeout(60):
+            items = [await anext(b), await anext(b)]
+        assert {type(item) for item in items} == {net.Message, net.Broadcast}
+
+
+@pytest.mark.asyncio
+async def test_frames_wait_above_a_transport_whose_send_waits(tmp_path: Path) -> None:
+    valve = asyncio.Event()
+
+    class Throttled(Wire):
+        timeout = 300
+
+        async def send(self, address: str, frame: bytes) -> None:
+            await valve.wait()
+            await super().send(address, frame)
+
+    ends: dict[str, Wire] = {}
+    async with (
+        peer(tmp_path, "b", Wire(ends, "b")) as b,
+        peer(tmp_path, "a", Throttled(ends, "a")) as a,
+    ):
+        valve.set()
+        await a.connect("wire://b", timeout=60)
+        valve.clear()
+        before = await metric(a, "frames_sent_total")
+        await a.broadcast("news", bytes(100_000))
+        await assert_eventually(lambda: metric(a, "frames_queued"), timeout=60)
+        assert 0 < await metric(a, "frames_sent_total") - before <= 32
+        valve.set()
+        await (await a.send(b.key, "hello")).delivered(timeout=60)
+
+
+@pytest.mark.asyncio
+async def test_frames_are_paced_to_the_rate_of_a_transport(tmp_path: Path) -> None:
+    ends: dict[str, Wire] = {}
+    wire = Wire(ends, "a")
+    wire.capabilities = net.Capabilities(rate=1_000_000)
+    async with peer(tmp_path, "b", Wire(ends, "b")) as b, peer(tmp_path, "a", wire) as a:
+        await a.connect("wire://b", timeout=60)
+        with pytest.raises(PeerglassError, match="invalid rate"):
+            wire.set_rate(0)
+        # At this rate the message takes more than three minutes.
+        wire.set_rate(500)
+        sent = await a.send(b.key, bytes(100_000))
+        await assert_eventually(lambda: metric(a, "frames_queued"), timeout=60)
+        assert repr(sent) in (f"<Sent {sent.id}: queued>", f"<Sent {sent.id}: sent>")
+        wire.set_rate(None)
+        await sent.delivered(timeout=60)
+
+
+@pytest.mark.parametrize("wrong", [{"tier": "fast"}, {"max_frame": 512}, {"rate": 0}])
+def test_impossible_capabilities_are_refused(wrong: dict[str, Any]) -> None:
+    with pytest.raises(PeerglassError, match=next(iter(wrong))):
+        net.Capabilities(**wrong)
+
+
+@pytest.mark.asyncio
+async def test_the_retry_table_enables_retries_and_the_circuit_breaker(tmp_path: Path) -> None:
+    ends: dict[str, Wire] = {}
+    retry = {"attempts": 3, "delay_secs": 0.001, "breaker_failures": 3}
+    async with peer(tmp_path, "a", Wire(ends, "a"), retry=retry) as a:
+        async with peer(tmp_path, "b", Wire(ends, "b")) as b:
+            a.add(b.card)
+        with pytest.raises(net.Unanswered) as first:
+            await a.request(b.key, "price", timeout=0.01, repeatable=True)
+        assert first.value.id is not None and await metric(a, "retries_total") == 2
+        with pytest.raises(net.Unanswered) as second:
+            await a.request(b.key, "price", timeout=300)
+        assert (second.value.became, second.value.id) == ("not sent", None)
+
+
+@pytest.mark.asyncio
+async def test_the_gateway_table_joins_two_transports(tmp_path: Path) -> None:
+    class Radio(Wire):
+        name = "radio"
+
+    wired: dict[str, Wire] = {}
+    on_air: dict[str, Wire] = {}
+    both = (Wire(wired, "g"), Radio(on_air, "g"))
+    async with (
+        peer(tmp_path, "g", *both, gateway={"forward": True}) as g,
+        peer(tmp_path, "a", Wire(wired, "a"), gateway={"use": [g.key]}) as a,
+        peer(tmp_path, "b", Radio(on_air, "b"), gateway={"use": [g.key]}) as b,
+    ):
+        await a.connect("wire://g", timeout=60)
+        await b.connect("radio://g", timeout=60)
+        b.add(a.card)
+        await (await a.send(a.add(b.card), "hello")).delivered(timeout=60)
+        assert await a.routes()

@@ -230,3 +230,8 @@ def test_a_run_opens_in_the_replay(tmp_path: Path) -> None:
     assert len(world.replay(10).messages) < len(replay.messages)
     with World(record=False) as world, pytest.raises(PeerglassError, match="record=False"):
         world.replay()
+
+
+def test_carriers_without_round_trip_times_are_refused() -> None:
+    with pytest.raises(TypeError, match="round-trip times"):
+        World(carriers=["lan"])  # type: ignore

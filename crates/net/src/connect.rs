@@ -102,7 +102,8 @@ impl Net {
         self.dial_within(to, TIMEOUT).await
     }
 
-    /// Connects like [`Net::dial`], and keeps trying until `timeout` has passed.
+    /// Connects like [`Net::dial`], and keeps trying until `timeout` has passed, also after a
+    /// refused connection: the listener may still be starting.
     ///
     /// # Errors
     ///
@@ -212,7 +213,10 @@ fn explain(failure: Failure, address: &str, hints: &[Hint]) -> ConnectError {
             let mut names: Vec<&str> = hints.iter().map(|hint| &*hint.carrier).collect();
             names.dedup();
             let names = names.join("` or `");
-            let why = format!("it needs the transport `{names}`: add that to `carriers`");
+            let why = match &*names {
+                "http" | "https" => "a peer's URL starts with `ws://` or `wss://`".to_owned(),
+                _ => format!("it needs the transport `{names}`: add that to `carriers`"),
+            };
             (ErrorKind::NoTransport, why)
         }
         Failure::Silent(reasons) if reasons.is_empty() => {

@@ -12,13 +12,13 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::failure::DialFailure;
 use crate::log::{TARGET, trace};
-use crate::message::{Incoming, Message, Question, Received, ReceivedBroadcast, Stranger};
-
+use crate::message::{Incoming, Message, Question, Received, ReceivedBroadcast, Stranger, id_of};
+use crate::net::Answer;
 use crate::payload::Payload;
 use crate::topics::Queues;
 
-/// The id of a request, and its outcome.
-type Answered = (Option<Id>, Result<Payload, Unanswered>);
+/// The outcome of a request. A failure comes with the request's id, if it got one.
+type Answered = Result<Answer, (Option<Id>, Unanswered)>;
 
 /// What a message is told to whoever sent it.
 pub(crate) type Watched = (Id, watch::Receiver<State>);
@@ -229,8 +229,14 @@ impl Desk {
             Event::Refused { tag, why } => answer(&mut self.sends, tag, Err(why)),
             Event::Progress { to, id, state } => self.progress((to, id), state),
             Event::Answered { tag, answer: body } => {
-                let payload = body.map(|body| Payload::from_parts(body, headers.content_type));
-                answer(&mut self.asks, tag, (headers.id, payload));
+                let outcome = match body {
+                    Ok(body) => Ok(Answer {
+                        id: id_of(&headers),
+                        payload: Payload::from_parts(body, headers.content_type),
+                    }),
+                    Err(why) => Err((headers.id, why)),
+                };
+                answer(&mut self.asks, tag, outcome);
             }
             Event::Told { tag, reached } => answer(&mut self.casts, tag, reached),
             Event::People { tag, people } => answer(&mut self.people, tag, people),

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use peerglass_mail::endpoint::{Headers, Priority};
 use peerglass_mail::{Card, Draft, Public};
 
+pub(crate) use self::incoming::id_of;
 pub use self::incoming::{Incoming, Question, Received, ReceivedBroadcast};
 use crate::payload::Payload;
 

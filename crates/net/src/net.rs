@@ -1,5 +1,6 @@
 //! [`Net`]: the messaging API for applications.
 
+mod close;
 mod request;
 
 use std::pin::pin;
@@ -280,8 +281,8 @@ impl Net {
     ) -> Result<Bytes, AskError> {
         let mut request = Request::new(topic, body).timeout(patience);
         request.is_repeatable = is_repeatable;
-        let (_, answer) = self.exchange(to, request).await;
-        Ok(answer?.body)
+        let answer = self.exchange(to, request).await;
+        Ok(answer.map_err(|(_, why)| why)?.payload.body)
     }
 
     /// Whether there is a way to somebody now.
@@ -403,20 +404,6 @@ impl Net {
     /// When the peer has stopped.
     pub async fn metrics(&self) -> Result<String, Stopped> {
         self.dispatch(|reply| Call::Metrics { reply }).await
-    }
-
-    /// Stops the peer, for all handles to it, and waits until its file is free.
-    pub async fn close(self) {
-        // If it has stopped already, so much the better.
-        let _ = self.calls.send(Call::Stop);
-        self.closed().await;
-    }
-
-    /// Waits until the peer has stopped, for whatever reason.
-    pub async fn closed(&self) {
-        let mut card = self.card.clone();
-        // The peer's end of this goes last, after the file.
-        while card.changed().await.is_ok() {}
     }
 
     pub(crate) fn tell(&self, command: impl Into<endpoint::Command>) {

@@ -1,8 +1,11 @@
 //! Payloads, subscriptions and tracing.
 
+mod closing;
 mod exchange;
 mod formats;
 mod logging;
+mod manual;
+mod released;
 mod topics;
 
 use peerglass_net::{Net, World};

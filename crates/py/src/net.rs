@@ -13,6 +13,7 @@ mod testing;
 use std::time::Duration;
 
 use futures::FutureExt;
+use futures::future::maybe_done;
 use peerglass_net::Request;
 use peerglass_net::{AskError, Card, Message, Net, Payload, Public, Sent, Unanswered};
 use pyo3::prelude::*;
@@ -22,7 +23,6 @@ use self::items::NetStream;
 pub(crate) use self::items::{Shown, read_payload, read_priority};
 use crate::call::{Call, Done, Executor};
 use crate::error::{PeerglassError, raise};
-use crate::runtime::runtime;
 
 /// Adds the classes and functions of messaging to the module.
 pub(super) fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
@@ -66,7 +66,10 @@ impl NetPeer {
     fn card(&self) -> (String, String, Vec<String>) {
         let card = self.0.card();
         let (text, key) = (card.to_string(), card.key.to_string());
-        let addresses = card.hints.into_iter().map(|hint| hint.address);
+        let addresses = card.hints.into_iter().map(|hint| match &*hint.carrier {
+            "libp2p" | "websocket" => hint.address,
+            custom => format!("{custom}://{}", hint.address),
+        });
         (text, key, addresses.collect())
     }
 
@@ -114,6 +117,10 @@ impl NetPeer {
         done: Done,
     ) -> PyResult<Call> {
         let (net, executor, to) = (self.0.clone(), self.1.clone(), read_key(to)?);
+        if to == net.key() {
+            let why = "cannot send it: that is this peer's own key. Pass the key of a contact";
+            return Err(PeerglassError::new_err(why));
+        }
         let (topic, expires, key, priority, is_private) = options;
         let mut message = Message::new(read_payload(&payload.0, payload.1.as_deref())?)
             .topic(topic)
@@ -220,19 +227,19 @@ impl NetPeer {
 
     /// Stops the peer, and waits until its file is free.
     fn close(&self, done: Done) -> PyResult<Call> {
-        // The first poll stops the peer, even if the caller is cancelled at once.
-        self.0.clone().close().now_or_never();
-        self.1.spawn(done, self.0.clone().close().map(Ok))
+        // After its first poll the call stops the peer, even if the caller is cancelled at once.
+        let mut closing = Box::pin(maybe_done(self.0.clone().close()));
+        closing.as_mut().now_or_never();
+        self.1.spawn(done, closing.map(Ok))
     }
 }
 
 /// Calls that wait have a handle to the peer too, and would keep it alive.
 impl Drop for NetPeer {
     fn drop(&mut self) {
-        if matches!(self.1, Executor::Runtime)
-            && let Ok(runtime) = runtime()
-        {
-            runtime.spawn(self.0.clone().close());
+        if matches!(self.1, Executor::Runtime) {
+            // A cancelled `close` stops the peer at once.
+            self.0.clone().close().now_or_never();
         }
     }
 }

@@ -15,18 +15,71 @@ to that peer. A *carrier* is a transport, and a *stranger* is a peer that is not
 `peerglass.world` runs the same code on a simulated network.
 """
 
-from peerglass.net import _connect, _credits, _gateways, _open, _peer, _services
-from peerglass.net._connect import *  # noqa: F403
-from peerglass.net._credits import *  # noqa: F403
-from peerglass.net._gateways import *  # noqa: F403
-from peerglass.net._open import *  # noqa: F403
-from peerglass.net._peer import *  # noqa: F403
-from peerglass.net._services import *  # noqa: F403
+from peerglass.net._connect import ConnectError
+from peerglass.net._credits import AccessTicket, Exhausted, TicketRefused
+from peerglass.net._discovery import Discovery
+from peerglass.net._gateways import Allow, Route
+from peerglass.net._items import (
+    Broadcast,
+    Message,
+    Person,
+    Priority,
+    Question,
+    Sent,
+    Stranger,
+    Unanswered,
+)
+from peerglass.net._offline import BundleRefused, DataRefused, Decrypted, Exported, Imported
+from peerglass.net._open import open
+from peerglass.net._payload import Answer, Format, Payload, PayloadError
+from peerglass.net._peer import Net
+from peerglass.net._plugin import Status
+from peerglass.net._services import (
+    CallError,
+    Change,
+    CircuitBreaker,
+    Provider,
+    Providers,
+    Retry,
+    Server,
+)
+from peerglass.net._transport import Capabilities, Transport
 
-__all__ = []
-__all__ += _connect.__all__
-__all__ += _credits.__all__
-__all__ += _gateways.__all__
-__all__ += _open.__all__
-__all__ += _peer.__all__
-__all__ += _services.__all__
+__all__ = [
+    "AccessTicket",
+    "Allow",
+    "Answer",
+    "Broadcast",
+    "BundleRefused",
+    "CallError",
+    "Capabilities",
+    "Change",
+    "CircuitBreaker",
+    "ConnectError",
+    "DataRefused",
+    "Decrypted",
+    "Discovery",
+    "Exhausted",
+    "Exported",
+    "Format",
+    "Imported",
+    "Message",
+    "Net",
+    "Payload",
+    "PayloadError",
+    "Person",
+    "Priority",
+    "Provider",
+    "Providers",
+    "Question",
+    "Retry",
+    "Route",
+    "Sent",
+    "Server",
+    "Status",
+    "Stranger",
+    "TicketRefused",
+    "Transport",
+    "Unanswered",
+    "open",
+]

@@ -12,6 +12,7 @@ from unittest import mock
 from peerglass import _native
 from peerglass._native import PeerglassError
 from peerglass.net._base import _result
+from peerglass.net._plugin import _invoke
 from peerglass.net._transport import Transport, _running
 
 Steps = list[tuple[str, float]]
@@ -76,6 +77,6 @@ def _timed(
                 resume, value = cast(Any, inner.throw), thrown
 
     async def call(*arguments: Any) -> Any:
-        return await drive(method(*arguments).__await__())
+        return await drive(_invoke(method, *arguments).__await__())
 
     return call

@@ -10,12 +10,9 @@ from peerglass.net._base import _Base, _result
 from peerglass.net._discovery import Discovery, _discovering
 from peerglass.net._items import Unanswered
 from peerglass.net._plugin import Status
-from peerglass.net._transport import Capabilities, Transport
 
 if TYPE_CHECKING:
     from peerglass.net._peer import Net
-
-__all__ = ["Capabilities", "ConnectError", "Discovery", "Status", "Transport"]
 
 _Kind = Literal[
     "invalid address", "no transport", "unreachable", "not accepted", "key changed", "stopped"

@@ -9,24 +9,8 @@ from peerglass import _native
 from peerglass._native import PeerglassError
 from peerglass.net._base import _result
 from peerglass.net._offline import (
-    BundleRefused,
-    DataRefused,
-    Decrypted,
-    Exported,
-    Imported,
     _Offline,
 )
-
-__all__ = [
-    "AccessTicket",
-    "BundleRefused",
-    "DataRefused",
-    "Decrypted",
-    "Exhausted",
-    "Exported",
-    "Imported",
-    "TicketRefused",
-]
 
 _TicketReason = Literal[
     "malformed", "foreign", "expired", "used", "already credited", "no contact", "unanswered"

@@ -8,8 +8,6 @@ from dataclasses import dataclass
 from peerglass import _native
 from peerglass.net._base import _Base, _result
 
-__all__ = ["Allow", "Route"]
-
 
 @dataclass(frozen=True, kw_only=True)
 class Allow:

@@ -14,6 +14,7 @@ from peerglass.net._base import _Base, _result
 from peerglass.net._items import Broadcast, Message, Question, _Stream
 from peerglass.net._log import logger
 from peerglass.net._payload import Format
+from peerglass.net._plugin import _invoke
 
 Handler = Callable[[Any], object]
 H = TypeVar("H", bound=Handler)
@@ -22,6 +23,7 @@ H = TypeVar("H", bound=Handler)
 _MAX_CONCURRENT = 64
 # The maximum number of characters of an exception that a refusal quotes.
 _MAX_REASON = 500
+_NO_STREAMS = "a handler cannot yield: return one value, or call `send` for each"
 
 
 @dataclass
@@ -37,6 +39,7 @@ class _Handlers(_Base):
         super().__init__()
         self._routes: dict[str, _Route] = {}
         self._start_route: Callable[[_Route], None] | None = None
+        self._has_run = False
 
     def on(self, topic: str, *, format: Format | None = None) -> Callable[[H], H]:
         """Returns a decorator that registers the handler of a topic, for `run` to call.
@@ -48,8 +51,12 @@ class _Handlers(_Base):
         """
         if not isinstance(topic, str):
             raise TypeError('`on` takes a topic: write @peer.on("topic")')
+        if topic.endswith("*"):
+            raise PeerglassError(f"{topic!r}: `on` takes no patterns; filter in `async for`")
 
         def register(handler: H) -> H:
+            if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
+                raise TypeError(_NO_STREAMS)
             if topic in self._routes:
                 raise PeerglassError(f"the topic {topic!r} already has a handler: use only one")
             route = self._routes[topic] = _Route(handler, format)
@@ -71,6 +78,7 @@ class _Handlers(_Base):
         peer = self._peer
         if self._start_route is not None:
             raise PeerglassError("the handlers are already running: call `run` once")
+        self._has_run = True
         tasks: list[asyncio.Task[None]] = []
         async with asyncio.TaskGroup() as group:
 
@@ -92,6 +100,10 @@ class _Handlers(_Base):
                 self._start_route = None
             for task in tasks:
                 task.cancel()
+
+    def _warn_if_never_run(self) -> None:
+        if self._routes and not self._has_run:
+            logger.warning("the handlers of %r never ran: await `run()`", list(self._routes))
 
     def _subscribe(self) -> None:
         """Keeps the items of the registered topics from `async for`."""
@@ -137,14 +149,17 @@ async def _answer(handler: Handler, question: Question, format: Format | None = 
 
 async def _call(handler: Handler, item: object) -> object:
     try:
-        result = handler(item)
-        return await result if inspect.isawaitable(result) else result
+        result = await _invoke(handler, item)
     except asyncio.CancelledError as why:
         task = asyncio.current_task()
         if task is None or task.cancelling():
             raise
         # Unless it becomes an ordinary failure, it ends the topic's loop without a trace.
         raise PeerglassError("the handler awaited a task that was cancelled") from why
+    # Its body has not run, so the item must not count as handled.
+    if inspect.isgenerator(result) or inspect.isasyncgen(result):
+        raise TypeError(_NO_STREAMS)
+    return result
 
 
 def _log_failure(item: Message | Question | Broadcast, why: Exception) -> None:

@@ -169,7 +169,7 @@ class Unanswered(PeerglassError):
         self.became, self.id = became, id
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, repr=False)
 class Sent:
     """An outgoing message that is stored on the local disk."""
 
@@ -200,6 +200,9 @@ class Sent:
             raise TimeoutError(late + failures) from None
         finally:
             self._log_outcome()
+
+    def __repr__(self) -> str:
+        return f"<Sent {self.id}: {self.state}>"
 
     def _watch(self) -> None:
         """Logs the outcome even if the application never waits for it."""

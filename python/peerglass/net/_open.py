@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
 from os import PathLike, fspath
+from pathlib import Path
 from typing import Any, Literal, Self
 
 from peerglass import _native
@@ -14,8 +15,6 @@ from peerglass._native import PeerglassError
 from peerglass.net._discovery import Discovery, _discovering
 from peerglass.net._peer import Net
 from peerglass.net._transport import Transport, _running
-
-__all__ = ["open"]
 
 
 def open(
@@ -44,6 +43,8 @@ def open(
     """
     if strangers not in (None, "ask", "welcome", "ignore"):
         raise PeerglassError(f"strangers is {strangers!r}, and has to be ask, welcome or ignore")
+    if file is not None:
+        _check_file(Path(file))
     listed: list[str | Transport] = _as_list(carriers or (), str | Transport, "carriers")
     names = [one if isinstance(one, str) else one.name for one in listed]
     keys |= {"name": name, "strangers": strangers, "mode": mode, "max_peers": max_peers}
@@ -62,9 +63,20 @@ def open(
     return _Opened(start, transports, _as_list(discovery, Discovery, "discovery"), max_peers)
 
 
+def _check_file(file: Path) -> None:
+    """Explains two likely mistakes. Existing state opens under any name."""
+    if file.name == ":memory:" and not file.exists():
+        raise PeerglassError("a peer needs a file: put it in a `tempfile.TemporaryDirectory()`")
+    if file.suffix.lower() in (".toml", ".yaml", ".yml") and file.is_file():
+        with file.open("rb") as opened:
+            if opened.read(4) not in (b"", b"redb"):
+                raise PeerglassError(f"{file} is a settings file: pass it as `settings=`")
+
+
 def _as_list(values: Any, kind: Any, argument: str) -> list[Any]:
     """Accepts one value or several. A class in place of its instance gets a clear error."""
-    items = [values] if isinstance(values, kind | type) else list(values)
+    is_one = isinstance(values, kind | type) or not isinstance(values, Iterable)
+    items = [values] if is_one else list(values)
     for item in items:
         if not isinstance(item, kind):
             raise TypeError(f"`{argument}` cannot take {item!r}: see `help(peerglass.net.open)`")

@@ -105,7 +105,12 @@ def decode(body: bytes, content_type: str | None) -> Any:
             msgpack = _optional("msgpack", "msgpack")
             try:
                 return msgpack.unpackb(body, strict_map_key=False)
-            except (ValueError, TypeError) as why:
+            except TypeError:
+                raise PayloadError(
+                    "a MessagePack key is an array or a map, which Python cannot read: use strings "
+                    "or numbers as keys"
+                ) from None
+            except ValueError as why:
                 raise PayloadError(f"invalid MessagePack payload: {why}") from None
         case "protobuf":
             name = _message_name(content_type)
@@ -125,12 +130,13 @@ def _default_format(value: object) -> Format:
 def _serialize(value: object, format: str) -> tuple[bytes, str]:
     content_type = f"application/{format}"
     try:
+        # Both fail at the sender if the receiver would refuse the value.
         if format == "json":
             body = _JSON.encode(value).encode()
+            _native.check_payload(body, content_type)
         else:
             body = _optional("msgpack", "msgpack").packb(value, default=_fields)
-        # Fails at the sender if the receiver would refuse the value.
-        _native.check_payload(body, content_type)
+            decode(body, content_type)
     except (ValueError, OverflowError, RecursionError) as why:
         raise PayloadError(f"cannot encode the value as {format}: {why}") from None
     return body, content_type
@@ -140,9 +146,13 @@ def _fields(value: object) -> dict[str, Any]:
     """Converts a value that the serializer does not know."""
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         return {one.name: getattr(value, one.name) for one in dataclasses.fields(value)}
+    if isinstance(value, int):
+        raise OverflowError("an integer has more than 64 bits: send it as a string")
     remedy = "use dicts, lists, strings, numbers and dataclasses"
     if isinstance(value, bytes | bytearray):
         remedy = 'pass format="msgpack" for bytes within a value'
+    elif _is_protobuf(value):
+        remedy = "send a Protocol Buffers message by itself, without `format`"
     raise TypeError(f"cannot send a {type(value).__name__}: {remedy}")
 
 

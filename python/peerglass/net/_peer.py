@@ -27,24 +27,8 @@ from peerglass.net._items import (
     _Stream,
 )
 from peerglass.net._log import _log
-from peerglass.net._payload import Answer, Format, Payload, PayloadError, encode
+from peerglass.net._payload import Answer, Format, encode
 from peerglass.net._services import _Services
-
-__all__ = [
-    "Answer",
-    "Broadcast",
-    "Format",
-    "Message",
-    "Net",
-    "Payload",
-    "PayloadError",
-    "Person",
-    "Priority",
-    "Question",
-    "Sent",
-    "Stranger",
-    "Unanswered",
-]
 
 
 class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
@@ -66,7 +50,11 @@ class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
         await self.close()
 
     async def close(self) -> None:
-        """Stops the peer, and returns when its file is free. Leaving `async with` does the same."""
+        """Stops the peer, and returns when its file is free. Leaving `async with` calls this.
+
+        Contacts that are online first get up to two seconds to receive what was sent to them.
+        """
+        self._warn_if_never_run()
         await _result(self._peer.close)
 
     @property
@@ -81,7 +69,7 @@ class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
 
     @property
     def addresses(self) -> list[str]:
-        """The addresses in the card, at which this peer is reachable from outside the LAN."""
+        """The addresses in the card, in the form that `connect` takes. The LAN needs none."""
         return self._peer.card()[2]
 
     def add(self, card: str, *, friend: bool = False) -> str:
@@ -170,7 +158,7 @@ class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
         return reached
 
     async def metrics(self) -> str:
-        """Returns the peer's metrics in the Prometheus text format."""
+        """Returns the peer's metrics in the OpenMetrics text format, which Prometheus reads."""
         metrics: str = await _result(self._peer.metrics)
         return metrics
 

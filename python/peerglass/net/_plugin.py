@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import asynccontextmanager
@@ -69,7 +70,7 @@ class _Plugin:
         limit = asyncio.timeout(None if method == "run" else self.timeout)
         try:
             async with limit:
-                await call()
+                await _invoke(call)
         except (Exception, asyncio.CancelledError) as error:
             task = asyncio.current_task()
             if task and task.cancelling():
@@ -120,3 +121,9 @@ class _Plugin:
             self._tasks = None
             if self._state != "unavailable":
                 self._state, self._reason = "stopped", None
+
+
+async def _invoke(method: Callable[..., object], *arguments: object) -> object:
+    """Calls a function or a coroutine function."""
+    result = method(*arguments)
+    return await result if inspect.isawaitable(result) else result

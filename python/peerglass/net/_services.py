@@ -16,8 +16,6 @@ from peerglass.net._items import Priority, Question, Unanswered, _item
 from peerglass.net._log import _log
 from peerglass.net._payload import Answer, Format, encode
 
-__all__ = ["CallError", "Change", "CircuitBreaker", "Provider", "Providers", "Retry", "Server"]
-
 Trust = Literal["contacts", "anyone"] | Iterable[str]
 Cause = Literal[
     "invalid",

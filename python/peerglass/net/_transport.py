@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import AsyncIterator, Iterable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from typing import Literal
 
@@ -16,6 +17,8 @@ from peerglass.net._base import _result
 from peerglass.net._plugin import _Plugin
 
 _SMALLEST_FRAME = 1200
+# The seconds that a transport gets for the last frames of a peer that has stopped.
+_LINGER = 1
 _RESERVED = ("lan", "libp2p", "websocket", "ws", "wss")
 
 
@@ -118,7 +121,7 @@ class Transport(_Plugin, ABC):
             self._link.set_down(self._reason or "")
 
     async def _dispatch(self, link: _native.NetLink) -> None:
-        """Gives each address a queue and a task, so that a slow one delays no other."""
+        """Gives each address a queue and a task, so that their sends are concurrent."""
         queues: dict[str, deque[bytes]] = {}
         while True:
             for address, frame in await _result(link.next):
@@ -160,6 +163,10 @@ async def _running(transport: Transport) -> AsyncIterator[_native.NetLink]:
     try:
         async with transport._supervised():
             transport._spawn(transport._dispatch(link))
-            yield link
+            try:
+                yield link
+            finally:
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(_result(link.flushed), _LINGER)
     finally:
         transport._link = None

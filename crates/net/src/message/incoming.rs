@@ -57,13 +57,18 @@ impl Content {
     fn new(from: Public, topic: String, body: Bytes, headers: Headers) -> Self {
         Self {
             from,
-            // The endpoint sets the id of everything that it receives.
-            id: headers.id.unwrap_or(Id([0; 16])),
+            id: id_of(&headers),
             topic,
             payload: Payload::from_parts(body, headers.content_type),
             priority: headers.priority,
         }
     }
+}
+
+/// Returns the id of a received item.
+pub(crate) fn id_of(headers: &Headers) -> Id {
+    let id = headers.id;
+    id.expect("the endpoint sets the id of everything that it receives")
 }
 
 /// A received message. It stays on disk, and is redelivered after a restart, until it is accepted.
@@ -80,11 +85,9 @@ impl Received {
         letter: Letter,
         headers: Headers,
     ) -> Self {
-        let content = Content::new(letter.from, letter.topic, letter.body, headers);
-        let id = letter.id;
         Self {
             number: letter.number,
-            content: Content { id, ..content },
+            content: Content::new(letter.from, letter.topic, letter.body, headers),
             is_again: letter.is_again,
             calls,
         }

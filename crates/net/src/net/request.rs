@@ -69,8 +69,8 @@ impl Request {
 /// The response to a [`Request`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
-    id: Id,
-    payload: Payload,
+    pub(crate) id: Id,
+    pub(crate) payload: Payload,
 }
 
 impl Answer {
@@ -118,13 +118,9 @@ impl Net {
     /// When the request is too large, is refused, or is not answered in time.
     pub async fn request_with(&self, to: Public, request: Request) -> Result<Answer, RequestError> {
         let fits = request.payload.check_len(self.max_request);
-        let (id, answer) = self.exchange(to, request).await;
-        let kind = match answer {
-            Ok(payload) => {
-                let id = id.unwrap_or(Id([0; 16]));
-                return Ok(Answer { id, payload });
-            }
-            Err(kind) => kind,
+        let (id, kind) = match self.exchange(to, request).await {
+            Ok(answer) => return Ok(answer),
+            Err(failure) => failure,
         };
         let reason = match (fits, &kind) {
             (Err(why), AskError::Unanswered(Unanswered::NotSent)) => why.to_string(),
@@ -137,18 +133,14 @@ impl Net {
         Err(RequestError { kind, id, reason })
     }
 
-    /// Sends a request, and returns its id and its outcome.
+    /// Sends a request. A failure comes with the request's id, if it got one.
     pub(super) async fn exchange(
         &self,
         to: Public,
         request: Request,
-    ) -> (Option<Id>, Result<Payload, AskError>) {
-        match self
-            .dispatch(|reply| Call::Ask { to, request, reply })
-            .await
-        {
-            Ok((id, answer)) => (id, answer.map_err(AskError::from)),
-            Err(stopped) => (None, Err(stopped.into())),
-        }
+    ) -> Result<Answer, (Option<Id>, AskError)> {
+        let answered = self.dispatch(|reply| Call::Ask { to, request, reply });
+        let answered = answered.await.map_err(|stopped| (None, stopped.into()))?;
+        answered.map_err(|(id, why)| (id, why.into()))
     }
 }

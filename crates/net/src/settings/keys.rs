@@ -16,7 +16,7 @@ const ENVIRONMENT: &str = "PEERGLASS_NET_";
 
 /// A settings file, or the environment.
 #[derive(Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(default, deny_unknown_fields, expecting = "a table of settings")]
 struct Keys {
     file: Option<PathBuf>,
     log: Option<PathBuf>,
@@ -79,7 +79,11 @@ impl Settings {
             text.ok_or_else(|| wrong("unknown text encoding: save the file as UTF-8".to_owned()))?;
         let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
         if extension != "yaml" && extension != "yml" {
-            return Self::from_file(path, from_toml(&text).map_err(wrong)?);
+            let keys = from_toml(&text).map_err(|why| match extension.to_str() {
+                Some("toml") => wrong(why),
+                _ => wrong(format!("{why} (read as TOML: a YAML file ends in `.yaml`)")),
+            });
+            return Self::from_file(path, keys?);
         }
         let settings = Self::from_file(path, from_yaml(&text).map_err(wrong)?);
         settings.map_err(|error| {

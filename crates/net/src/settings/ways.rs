@@ -43,7 +43,7 @@ pub(super) struct Started {
 
 /// The table `[websocket]` of a file.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
-#[serde(default, deny_unknown_fields)]
+#[serde(default, deny_unknown_fields, expecting = "a table")]
 pub(super) struct WebSocketKeys {
     pub(super) listen: Option<String>,
     pub(super) address: Option<String>,
@@ -52,7 +52,7 @@ pub(super) struct WebSocketKeys {
 
 /// The table `[libp2p]` of a file.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
-#[serde(default, deny_unknown_fields)]
+#[serde(default, deny_unknown_fields, expecting = "a table")]
 pub(super) struct Libp2pKeys {
     pub(super) folder: Option<PathBuf>,
     pub(super) listen: Vec<String>,

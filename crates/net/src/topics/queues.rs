@@ -188,8 +188,8 @@ fn describe(item: &Incoming) -> (Kind, &str, usize) {
 mod tests {
     use bytes::Bytes;
     use futures::FutureExt;
-    use peerglass_mail::Mail;
     use peerglass_mail::endpoint::Headers;
+    use peerglass_mail::{Id, Mail};
 
     use super::*;
     use crate::message::ReceivedBroadcast;
@@ -200,7 +200,8 @@ mod tests {
         for (size, capacity) in [(0, MAX_ITEMS), ((1 << 20) - 1, 64)] {
             let (queues, body) = (Queues::default(), Bytes::from(vec![0; size]));
             let is_taken = |topic: &str| {
-                let (topic, headers) = (topic.to_owned(), Headers::default());
+                let (topic, mut headers) = (topic.to_owned(), Headers::default());
+                headers.id = Some(Id([1; 16]));
                 let item = ReceivedBroadcast::new(from, topic, body.clone(), headers);
                 queues.push(Incoming::Broadcast(item)).is_none()
             };

@@ -5,7 +5,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use futures::StreamExt;
-use peerglass_net::carriers::WebSocket;
+use peerglass_net::carriers::{Libp2p, WebSocket};
 use peerglass_net::connect::{ErrorKind, Mode};
 use peerglass_net::{Carrier, Item, Net, Settings, Signal, Strangers};
 use peerglass_node::{Node, Notice, Options};
@@ -177,4 +177,24 @@ async fn a_websocket_exerts_back_pressure_until_its_peer_reads() {
     };
     let reading = async { tokio::join!(read, poll_fn(|cx| web.poll_ready(cx))).0 };
     assert_eq!(tokio::time::timeout(LONG, reading).await, Ok(sent));
+}
+
+#[tokio::test]
+async fn libp2p_exerts_back_pressure_until_its_node_takes_frames() {
+    let folder = tempfile::tempdir().unwrap();
+    let options = || Options {
+        listen: vec!["/ip4/127.0.0.1/tcp/0".parse().unwrap()],
+        ..Options::new(folder.path())
+    };
+    let mut libp2p = Libp2p::start(options).await.unwrap();
+    // The runtime has one thread, so the node cannot run during this loop.
+    let mut queued = 0;
+    while poll_fn(|cx| Poll::Ready(libp2p.poll_ready(cx).is_ready())).await {
+        libp2p.send(&"nowhere".into(), vec![0]).unwrap();
+        queued += 1;
+    }
+    assert_eq!(queued, 64);
+    // In a task of its own, which only the transport wakes.
+    let ready = tokio::spawn(poll_fn(move |cx| libp2p.poll_ready(cx)));
+    tokio::time::timeout(LONG, ready).await.unwrap().unwrap();
 }

@@ -117,6 +117,19 @@ impl NetLink {
         self.0.on_room.wake();
     }
 
+    /// Waits until no frame is unsent. For use after the peer has stopped.
+    fn flushed(&self, done: Done) -> PyResult<Call> {
+        let shared = Arc::clone(&self.0);
+        let flushed = poll_fn(move |cx| {
+            shared.on_room.register(cx.waker());
+            match shared.queues().unsent {
+                0 => Poll::Ready(Ok(())),
+                _ => Poll::Pending,
+            }
+        });
+        Executor::Runtime.spawn(done, flushed)
+    }
+
     fn received(&self, from: &str, frame: &[u8]) {
         // A transport may lose frames, and none is longer than it has declared.
         if frame.len() <= self.0.about.frame && self.0.queues().signals.len() < QUEUE {

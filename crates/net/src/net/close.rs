@@ -1,0 +1,84 @@
+//! Graceful shutdown.
+//!
+//! Frames wait in several queues between `send` and the wire, and a program usually exits right
+//! after `close`. The peer therefore sends each online contact an empty request, which queues
+//! behind the earlier frames, and stops when it is answered. That covers broadcasts, answers and
+//! acknowledgements too, and needs no support from the transport.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use peerglass_mail::{Contact, Public};
+
+use super::{Net, Stopped};
+use crate::desk::Call;
+
+/// The longest that `close` waits for contacts.
+const LINGER: Duration = Duration::from_secs(2);
+/// The interval at which it checks which contacts are still online.
+const POLL: Duration = Duration::from_millis(20);
+
+impl Net {
+    /// Stops the peer, for all handles to it, and waits until its file is free.
+    ///
+    /// Contacts that are online first get up to two seconds to receive what was sent to them.
+    /// Cancelling the call, or dropping the last handle instead, stops the peer at once.
+    pub async fn close(self) {
+        let stop = StopOnDrop(&self);
+        // Messages that are still undelivered stay on disk.
+        let _ = self.timeout(LINGER, self.flush()).await;
+        drop(stop);
+        self.closed().await;
+    }
+
+    /// Waits until the peer has stopped, for whatever reason.
+    pub async fn closed(&self) {
+        let mut card = self.card.clone();
+        // The peer's end of this goes last, after the file.
+        while card.changed().await.is_ok() {}
+    }
+
+    /// Waits until each online contact has answered a ping and acknowledged its messages.
+    async fn flush(&self) -> Result<(), Stopped> {
+        let mut people = self.people().await?;
+        people.retain(|contact| contact.is_here);
+        let mut pinged: BTreeSet<Public> = people.iter().map(|it| it.card.key).collect();
+        let mut pings: FuturesUnordered<_> = pinged.iter().map(|key| self.ping(*key)).collect();
+        loop {
+            let is_open = |it: &Contact| it.waiting > 0 || pinged.contains(&it.card.key);
+            if !people.iter().any(|it| it.is_here && is_open(it)) {
+                return Ok(());
+            }
+            if pinged.is_empty() {
+                self.sleep(POLL).await;
+            } else {
+                let collect = async {
+                    while let Some(key) = pings.next().await {
+                        pinged.remove(&key);
+                    }
+                };
+                let _ = self.timeout(POLL, collect).await;
+            }
+            people = self.people().await?;
+        }
+    }
+
+    /// Returns `key` when that contact has answered or the request has failed.
+    async fn ping(&self, key: Public) -> Public {
+        // An empty topic is answered by the peer itself.
+        let _ = self.ask(key, "", Bytes::new(), LINGER, true).await;
+        key
+    }
+}
+
+struct StopOnDrop<'a>(&'a Net);
+
+impl Drop for StopOnDrop<'_> {
+    fn drop(&mut self) {
+        // The peer may have stopped already.
+        let _ = self.0.calls.send(Call::Stop);
+    }
+}

@@ -1,0 +1,83 @@
+//! What was sent just before `close` arrives, and `close` does not wait for long.
+
+use std::time::Duration;
+
+use futures::FutureExt;
+use peerglass_net::{Item, Net, Settings, Strangers};
+
+use super::pair;
+
+/// More than are in flight at a time.
+const MESSAGES: usize = 50;
+
+async fn send_and_close(net: Net, to: &Net, messages: usize) {
+    for _ in 0..messages {
+        net.send(to.key(), "hello").await.unwrap();
+    }
+    assert_eq!(net.broadcast("news", "bye").await, Ok(1));
+    net.close().await;
+}
+
+async fn receive(net: &Net, messages: usize) {
+    let mut counts = (0, 0);
+    while counts != (messages, 1) {
+        match net.next().await.unwrap() {
+            Item::Message(_) => counts.0 += 1,
+            Item::Broadcast(_) => counts.1 += 1,
+            _ => {}
+        }
+    }
+}
+
+#[test]
+fn messages_and_a_broadcast_leave_a_slow_transport_before_the_peer_stops() {
+    for messages in [0, MESSAGES] {
+        let (mut world, alice, bob) = pair();
+        world.set_rate("lan", 20_000);
+        world.run(send_and_close(alice, &bob, messages)).unwrap();
+        let received = world.run_within(Duration::from_secs(60), receive(&bob, messages));
+        assert_eq!(received, Some(()));
+    }
+}
+
+#[test]
+fn close_waits_two_seconds_at_most_and_not_for_a_contact_that_closes_too() {
+    let (mut world, alice, _bob) = pair();
+    world.crash("bob");
+    let start = world.now();
+    world.run(alice.close()).unwrap();
+    assert!(world.now() - start <= Duration::from_secs(2));
+
+    let (mut world, alice, bob) = pair();
+    let start = world.now();
+    let both = futures::future::join(alice.close(), bob.close());
+    world.run(both).unwrap();
+    assert!(world.now() - start < Duration::from_millis(100));
+}
+
+#[test]
+fn a_cancelled_close_stops_the_peer() {
+    let (mut world, alice, _bob) = pair();
+    assert_eq!(alice.clone().close().now_or_never(), None);
+    let closed = world.run_within(Duration::from_millis(1), alice.closed());
+    assert_eq!(closed, Some(()));
+}
+
+#[test]
+fn a_program_may_exit_right_after_close() {
+    let folder = tempfile::tempdir().unwrap();
+    let settings = |name| Settings::new(folder.path().join(name)).carriers(["websocket"]);
+    let server = tokio::runtime::Runtime::new().unwrap();
+    let bob = settings("bob").unwrap().listen("127.0.0.1:0").unwrap();
+    let bob = server.block_on(bob.strangers(Strangers::Welcome).start());
+    let (bob, long) = (bob.unwrap(), Duration::from_secs(60));
+    let mut client = tokio::runtime::Builder::new_current_thread();
+    // Dropping the runtime ends its tasks, as the end of a process does.
+    client.enable_all().build().unwrap().block_on(async {
+        let alice = settings("alice").unwrap().start().await.unwrap();
+        let address = bob.card().hints.remove(0).address;
+        alice.dial_within(&address, long).await.unwrap();
+        send_and_close(alice, &bob, 1).await;
+    });
+    assert_eq!(server.block_on(bob.timeout(long, receive(&bob, 1))), Ok(()));
+}
