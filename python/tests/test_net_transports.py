@@ -259,6 +259,16 @@ async def test_what_is_sent_just_before_the_end_of_the_block_arrives(tmp_path: P
 
 
 @pytest.mark.asyncio
+async def test_concurrent_sends_arrive_in_the_order_of_the_calls(tmp_path: Path) -> None:
+    ends: dict[str, Wire] = {}
+    async with peer(tmp_path, "b", Wire(ends, "b")) as b, peer(tmp_path, "a", Wire(ends, "a")) as a:
+        key = await a.connect("wire://b", timeout=60)
+        await asyncio.gather(*(a.send(key, number) for number in range(50)))
+        items = [await anext(b) for _ in range(50)]
+        assert [item.value for item in items if isinstance(item, net.Message)] == list(range(50))
+
+
+@pytest.mark.asyncio
 async def test_frames_wait_above_a_transport_whose_send_waits(tmp_path: Path) -> None:
     valve = asyncio.Event()
 

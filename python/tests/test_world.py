@@ -235,3 +235,11 @@ def test_a_run_opens_in_the_replay(tmp_path: Path) -> None:
 def test_carriers_without_round_trip_times_are_refused() -> None:
     with pytest.raises(TypeError, match="round-trip times"):
         World(carriers=["lan"])  # type: ignore
+
+
+def test_introduce_does_not_overtake_an_earlier_remove() -> None:
+    with World() as world:
+        alice, bob = world.open("alice"), world.open("bob")
+        alice.remove(world.introduce("alice", "bob"))
+        world.introduce("alice", "bob")
+        assert [person.key for person in world.run(alice.people())] == [bob.key]

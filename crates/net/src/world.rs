@@ -284,6 +284,8 @@ impl World {
     /// Makes two peers add each other as contacts, and returns the card of the second.
     pub fn introduce(&mut self, one: &str, other: &str) -> Card {
         let (one, other) = (self.peer(one), self.peer(other));
+        // An earlier `remove` must not take effect after this.
+        self.take_calls();
         for (peer, contact) in [(one, other), (other, one)] {
             let (card, is_friend) = (self.card(contact), false);
             self.command(peer, Command::Add { card, is_friend });

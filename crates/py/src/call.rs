@@ -60,6 +60,22 @@ impl WorldCalls {
 }
 
 impl Executor {
+    /// Like [`Self::spawn`], but `work` begins in the order of the calls, which the runtime's threads
+    /// would not keep. Its first poll must need no runtime.
+    pub(crate) fn spawn_in_order<T, F>(&self, done: Done, work: F) -> PyResult<Call>
+    where
+        T: for<'py> IntoPyObject<'py> + Send + 'static,
+        F: Future<Output = PyResult<T>> + Send + 'static,
+    {
+        let mut work = Box::pin(work);
+        if matches!(self, Self::Runtime)
+            && let Some(result) = work.as_mut().now_or_never()
+        {
+            return self.spawn(done, std::future::ready(result));
+        }
+        self.spawn(done, work)
+    }
+
     /// Runs `work` and passes its result to `done`.
     pub(crate) fn spawn<T, F>(&self, done: Done, work: F) -> PyResult<Call>
     where

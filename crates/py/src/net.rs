@@ -134,7 +134,7 @@ impl NetPeer {
         if let Some(key) = key {
             message = message.key(key);
         }
-        self.1.spawn(done, async move {
+        self.1.spawn_in_order(done, async move {
             let sent = net.send(to, message).await;
             Ok(NetSent(
                 sent.map_err(|why| raise("send it", &why))?,
@@ -165,7 +165,7 @@ impl NetPeer {
         if is_repeatable {
             request = request.repeatable();
         }
-        self.1.spawn(done, async move {
+        self.1.spawn_in_order(done, async move {
             Ok(match net.request_with(to, request).await {
                 Ok(answer) => {
                     let payload = answer.payload();
@@ -192,7 +192,7 @@ impl NetPeer {
         );
         let fits = payload.check_len(Payload::MAX_LEN);
         fits.map_err(|why| raise("broadcast", &why))?;
-        self.1.spawn(done, async move {
+        self.1.spawn_in_order(done, async move {
             let reached = net.broadcast(topic, payload).await;
             reached.map_err(|why| raise("broadcast", &why))
         })

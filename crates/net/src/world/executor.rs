@@ -137,7 +137,7 @@ impl World {
     }
 
     /// Passes the applications' calls to their peers. Returns whether there were any.
-    fn take_calls(&mut self) -> bool {
+    pub(super) fn take_calls(&mut self) -> bool {
         let (now, mut any, mut stopped) = (self.sim.now(), false, Vec::new());
         for (peer, program) in (0..).map(Peer).zip(&mut self.programs) {
             let Some((desk, called)) = &mut program.desk else {
@@ -174,6 +174,8 @@ impl World {
             self.command(peer, Input::Leave);
             // Its earlier calls take effect too.
             self.sim.run_until(now);
+            // Its handles must not report that it was killed.
+            self.programs[peer.index()].end = Arc::default();
             self.kill(peer);
         }
         any

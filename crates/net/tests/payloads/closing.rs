@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::FutureExt;
-use peerglass_net::{Item, Net, Settings, Strangers};
+use peerglass_net::{Item, Net, Settings, Stopped, Strangers};
 
 use super::pair;
 
@@ -61,6 +61,7 @@ fn a_cancelled_close_stops_the_peer() {
     assert_eq!(alice.clone().close().now_or_never(), None);
     let closed = world.run_within(Duration::from_millis(1), alice.closed());
     assert_eq!(closed, Some(()));
+    assert_eq!(world.run(alice.now()), Ok(Err(Stopped(None))));
 }
 
 #[test]
