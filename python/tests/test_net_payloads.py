@@ -108,7 +108,7 @@ MALFORMED = {
     "map claim": (b"\xdf\xff\xff\xff\xff", MSGPACK, "claims"),
     "string claim": (b"\xdb\xff\xff\xff\xff", MSGPACK, "claims"),
     "deep msgpack": (b"\x91" * 200_000, MSGPACK, "100 levels"),
-    "unhashable key": (b"\x81\x90\x01", MSGPACK, "unhashable"),
+    "unhashable key": (b"\x81\x90\x01", MSGPACK, "key is an array"),
     "bad string": (b"\xa1\xff", MSGPACK, "utf-8"),
     "bad timestamp": (b"\xd4\xff\x00", MSGPACK, "invalid MessagePack"),
     "deep json": (b"[" * 200_000, JSON, "100 levels"),

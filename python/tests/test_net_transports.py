@@ -269,11 +269,15 @@ async def test_concurrent_sends_arrive_in_the_order_of_the_calls(tmp_path: Path)
 
 
 @pytest.mark.asyncio
-async def test_frames_wait_above_a_transport_whose_send_waits(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("tier", "backlog"), [("direct", 32), ("slow", 2)])
+async def test_frames_wait_above_a_transport_whose_send_waits(
+    tmp_path: Path, tier: Any, backlog: int
+) -> None:
     valve = asyncio.Event()
 
     class Throttled(Wire):
         timeout = 300
+        capabilities = net.Capabilities(tier=tier)
 
         async def send(self, address: str, frame: bytes) -> None:
             await valve.wait()
@@ -290,7 +294,7 @@ async def test_frames_wait_above_a_transport_whose_send_waits(tmp_path: Path) ->
         before = await metric(a, "frames_sent_total")
         await a.broadcast("news", bytes(100_000))
         await assert_eventually(lambda: metric(a, "frames_queued"), timeout=60)
-        assert 0 < await metric(a, "frames_sent_total") - before <= 32
+        assert before > 0 and await metric(a, "frames_sent_total") - before <= backlog
         valve.set()
         await (await a.send(b.key, "hello")).delivered(timeout=60)
 

@@ -118,7 +118,8 @@ impl NetPeer {
     ) -> PyResult<Call> {
         let (net, executor, to) = (self.0.clone(), self.1.clone(), read_key(to)?);
         if to == net.key() {
-            let why = "cannot send it: that is this peer's own key. Pass the key of a contact";
+            let why =
+                "cannot send it: there is no contact with this key: it is this peer's own key";
             return Err(PeerglassError::new_err(why));
         }
         let (topic, expires, key, priority, is_private) = options;

@@ -10,7 +10,7 @@ use peerglass_store::private;
 const FILE: &str = "listens";
 
 /// Starts a node. Unless the options say where it listens, it is where it was before.
-pub(crate) async fn start(options: impl Fn() -> Options) -> Result<Node, StartError> {
+pub(crate) async fn start(mut options: impl FnMut() -> Options) -> Result<Node, StartError> {
     let mut wanted = options();
     let file = wanted.data_dir.join(FILE);
     if !wanted.listen.is_empty() {

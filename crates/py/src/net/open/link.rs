@@ -24,6 +24,8 @@ use crate::net::seconds;
 
 /// The number of unsent frames from which the transport exerts back-pressure.
 const BACKLOG: usize = 32;
+/// The same for the slow tier, where a backlog would delay urgent frames by many seconds.
+const SLOW_BACKLOG: usize = 2;
 /// The capacity of each queue.
 const QUEUE: usize = 4_096;
 
@@ -221,7 +223,9 @@ impl Carrier for Adapter {
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         self.0.on_room.register(cx.waker());
-        if self.0.queues().unsent < BACKLOG {
+        let is_slow = self.0.about.tier == Tier::Slow;
+        let backlog = if is_slow { SLOW_BACKLOG } else { BACKLOG };
+        if self.0.queues().unsent < backlog {
             Poll::Ready(())
         } else {
             Poll::Pending
