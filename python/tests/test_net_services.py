@@ -1,9 +1,11 @@
 """Services, retries and circuit breakers."""
 
 import asyncio
+import gc
 import runpy
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 from peerglass import PeerglassError, net
@@ -40,7 +42,7 @@ def test_a_handler_answers_with_its_result_and_refuses_with_an_exception(world: 
     assert (error.kind, error.became, error.may_have_run) == ("refused", "refused", True)
     with pytest.raises(net.CallError, match="other versions") as absent:
         world.run(caller.call("square", "^2", {"x": 7}))
-    assert (absent.value.kind, absent.value.became) == ("no_provider", "not sent")
+    assert (absent.value.kind, absent.value.became) == ("no provider", "not sent")
     assert world.run(caller.call("square", "1", {"x": 2}, format="msgpack")).value == {"y": 4}
 
 
@@ -96,6 +98,33 @@ def test_a_server_without_a_handler_yields_calls_until_it_is_closed(world: World
     assert answer.text == f"{caller.key} {answer.id}"
 
 
+def test_cancelled_loops_leave_no_service_and_no_task_behind(world: World) -> None:
+    caller, worker = pair(world)
+
+    async def serve() -> None:
+        async for request in worker.serve("job", "1.0.0"):
+            request.answer("done")
+
+    async def find() -> None:
+        async for _ in caller.find("job"):
+            pass
+
+    async def test() -> None:
+        before = asyncio.all_tasks()
+        serving, finding = asyncio.create_task(serve()), asyncio.create_task(find())
+        assert (await caller.call("job", "1")).text == "done"
+        serving.cancel()
+        finding.cancel()
+        await asyncio.wait([serving, finding])
+        await worker.serve("job", "2.0.0")
+        del finding
+        gc.collect()
+        await asyncio.sleep(1)
+        assert asyncio.all_tasks() == before
+
+    world.run(test())
+
+
 def test_a_repeatable_call_moves_on_when_its_provider_shuts_down(world: World) -> None:
     caller, worker = pair(world)
 
@@ -125,7 +154,7 @@ def test_policies_retry_and_open_the_circuit(world: World) -> None:
                 await caller.call("hang", "1", "first", repeatable=True)
             with pytest.raises(net.CallError) as rejected:
                 await caller.call("hang", "1", "second")
-        assert rejected.value.kind == "circuit_open"
+        assert rejected.value.kind == "circuit open"
         assert rejected.value.retry_after == pytest.approx(60, abs=0.1)
 
     world.run(test())
@@ -141,16 +170,26 @@ def test_invalid_arguments_name_the_remedy(world: World) -> None:
         peer.find("square", trust=peer.key)
     with pytest.raises(PeerglassError, match="from 1"):
         net.Retry(attempts=0)
+    server = peer.serve("square", "1.0.0")
     with pytest.raises(PeerglassError, match="not started"):
-        peer.serve("square", "1.0.0").set_healthy(False)
+        server.set_healthy(False)
+    with pytest.warns(RuntimeWarning, match="never awaited"):
+        del server
+    wrong: Any = 5
+    with pytest.raises(TypeError, match="a function"):
+        peer.serve("square", "1.0.0", wrong)
+    with pytest.raises(TypeError, match=r"net\.Retry"):
+        peer.set_retry(wrong)
+    with pytest.raises(TypeError, match="its versions"):
+        world.run(peer.call("square", wrong))
 
 
 @pytest.mark.parametrize("where", ["simulated", "on_sockets"])
-def test_the_job_queue_example(where: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_job_queue_example(where: str, capfd: pytest.CaptureFixture[str]) -> None:
     path = Path(__file__).parent.parent / "examples/jobs.py"
     start = runpy.run_path(str(path))[where]
     results = start() if where == "simulated" else asyncio.run(asyncio.wait_for(start(), 120))
     assert [result["square"] for result in results] == [x * x for x in range(1, 31)]
     assert {result["worker"] for result in results} == {"ann", "far"}
-    assert "bob is killed" in capsys.readouterr().out
+    assert "bob is killed" in capfd.readouterr().err
     assert len(path.read_text().splitlines()) < 80

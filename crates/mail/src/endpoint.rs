@@ -86,6 +86,7 @@ impl Endpoint {
 
     /// Tells the contacts who are near that this peer is closing. A driver calls this last.
     pub fn leave(&mut self, cx: &mut Cx<'_, Self>) {
+        self.withdraw_services(cx);
         self.with_mail(cx, Mail::leave);
         self.close_gateways(cx);
     }
@@ -115,7 +116,7 @@ impl Endpoint {
         self.after_mail_for_gateways(cx);
     }
 
-    /// Tells the layers that a silent contact has been heard.
+    /// Tells the layers that a silent contact has been heard, or a welcomed one added.
     fn on_reachable(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         self.on_reachable_for_services(who, cx);
     }

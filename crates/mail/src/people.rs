@@ -233,6 +233,9 @@ impl Mail {
                 }
                 person.is_welcomed &= !is_adopted;
                 person.is_introduced &= !is_adopted;
+                if is_adopted && self.controls.is_some() {
+                    self.reachable.insert(who);
+                }
                 person.is_friend = is_friend;
                 if is_newer {
                     has_new_key = card.sealing != person.card.sealing;

@@ -213,7 +213,7 @@ impl Mail {
             id,
             answer: None,
             headers: headers.priority.into(),
-            until: now + left.max(REMEMBERED).min(REMEMBERED * 10),
+            until: now + left.max(REMEMBERED),
         };
         self.requests.served.insert(number, served);
         self.requests.ids.insert((from, id), number);
@@ -265,6 +265,7 @@ impl Mail {
             answer
         };
         served.answer = Some((id, answer));
+        served.until = served.until.min(cx.now() + REMEMBERED * 10);
         let from = served.from;
         self.requests.answers.insert(id, number);
         self.send_live(from, id, cx);

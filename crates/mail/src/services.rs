@@ -18,6 +18,7 @@
 //! | `serving` | the provider: publishing records and admitting calls |
 //! | `directory`, `discovery`, `query` | known records; searches; matching and trust |
 //! | `calls`, `balance` | the caller: fail-over; load balancing and health probes |
+//! | `introduction` | calling providers that are not contacts |
 //! | `retry`, `breaker`, `requests` | backoff; circuit breakers; both applied to plain requests |
 
 mod balance;
@@ -27,6 +28,7 @@ mod commands;
 mod directory;
 mod discovery;
 mod error;
+mod introduction;
 mod metrics;
 mod query;
 mod record;
@@ -105,6 +107,7 @@ impl Endpoint {
     pub(crate) fn on_services_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
         match timer {
             Timer::Publish => self.publish_due(cx),
+            Timer::Backlog => self.services.serving.expire_calls(cx),
             Timer::Search => self.search_due(cx),
             Timer::Call(tag) => self.on_call_timer(tag, cx),
             Timer::Request(tag) => self.attempt_request(tag, cx),
@@ -112,7 +115,7 @@ impl Endpoint {
         }
     }
 
-    /// Exchanges records with a contact that was silent until now.
+    /// Exchanges records with a contact that was silent until now, or has just become trusted.
     pub(crate) fn on_reachable_for_services(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         self.publish_to(who, None, cx);
         self.search_at(who, cx);

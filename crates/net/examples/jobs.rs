@@ -3,25 +3,22 @@
 
 use std::pin::pin;
 
-use futures::future::{Either, join3, select, try_join_all};
+use futures::future::{Either, FutureExt, select, try_join_all, try_join3};
 use peerglass_net::{Net, Payload, Settings, World, carriers::WebSocket, services::Query};
+use tokio::{runtime::Runtime, sync::oneshot};
 
-type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
+type Result<T = Vec<(u64, String)>> = std::result::Result<T, Box<dyn std::error::Error>>;
 
-async fn work(net: &Net, is_killed: bool) -> Result<()> {
+async fn work(net: &Net) -> Result<()> {
     let mut server = net.serve("square", "1.0.0").await?;
     while let Some(job) = server.next().await {
-        if is_killed {
-            println!("{} is killed during a job", net.card().name);
-            net.clone().close().await;
-        }
         let x: u64 = job.payload().decode()?;
         job.answer(Payload::json(&(x * x, net.card().name))?);
     }
     Ok(())
 }
 
-async fn dispatch(net: &Net) -> Result<Vec<(u64, String)>> {
+async fn dispatch(net: &Net) -> Result {
     let query = Query::new("square", "^1")?.repeatable();
     let mut workers = net.find_with(&query);
     for _ in 0..3 {
@@ -31,8 +28,8 @@ async fn dispatch(net: &Net) -> Result<Vec<(u64, String)>> {
     try_join_all((1..=30).map(job)).await
 }
 
-/// The application, which is the same on sockets and in the simulation.
-async fn run([queue, far, gateway, ann, bob]: [Net; 5]) -> Result<Vec<(u64, String)>> {
+/// The application, on sockets and in the simulation alike. It calls `kill` when `bob` has a job.
+async fn run([queue, far, gateway, ann, bob]: [Net; 5], kill: impl FnOnce()) -> Result {
     for a in [&queue, &far] {
         for b in [&queue, &far, &gateway, &ann, &bob] {
             a.add(b.card());
@@ -41,33 +38,38 @@ async fn run([queue, far, gateway, ann, bob]: [Net; 5]) -> Result<Vec<(u64, Stri
         a.use_gateway(gateway.key());
     }
     gateway.become_gateway();
-    let workers = join3(work(&ann, false), work(&bob, true), work(&far, false));
+    let mut doomed = bob.serve("square", "1.0.0").await?;
+    let killed = doomed.next().inspect(|_| kill()).map(Ok);
+    let workers = try_join3(work(&ann), work(&far), killed);
     match select(pin!(dispatch(&queue)), pin!(workers)).await {
         Either::Left((results, _)) => results,
-        Either::Right(_) => Err("all workers have stopped".into()),
+        Either::Right(_) => Err("a worker has failed".into()),
     }
 }
 
-pub(crate) fn simulated() -> Result<Vec<(u64, String)>> {
-    let mut world = World::new(1);
+pub(crate) fn simulated() -> Result {
+    let (mut world, (kill, killed)) = (World::new(1), oneshot::channel::<()>());
     let peers = ["queue", "far", "gateway", "ann", "bob"].map(|name| world.open(name));
     world.cut("queue", "far");
-    world.run(run(peers))?
+    let mut queue = pin!(run(peers, || drop(kill)));
+    world.run(select(killed, &mut queue))?;
+    world.crash("bob");
+    world.run(queue)?
 }
 
-#[tokio::main]
-pub(crate) async fn on_sockets() -> Result<Vec<(u64, String)>> {
-    let (folder, mut peers) = (tempfile::tempdir()?, Vec::new());
-    for name in ["queue", "far", "gateway", "ann", "bob"] {
-        // `queue` and `far` only dial out, so they have no direct connection.
+pub(crate) fn on_sockets() -> Result {
+    let (folder, main, doomed) = (tempfile::tempdir()?, Runtime::new()?, Runtime::new()?);
+    let start = async |name: &str| -> Result<Net> {
         let carrier = match name {
-            "queue" | "far" => WebSocket::new(),
+            "queue" | "far" => WebSocket::new(), // Both only dial out, so they cannot connect.
             _ => WebSocket::new().listen("127.0.0.1:0".parse()?).await?,
         };
         let settings = Settings::new(folder.path().join(name)).named(name);
-        peers.push(settings.carrier(carrier).start().await?);
-    }
-    run(std::array::from_fn(|at| peers[at].clone())).await
+        Ok(settings.carrier(carrier).start().await?)
+    };
+    let [a, b, c, d] = ["queue", "far", "gateway", "ann"].map(|name| main.block_on(start(name)));
+    let peers = [a?, b?, c?, d?, doomed.block_on(start("bob"))?];
+    main.block_on(run(peers, || doomed.shutdown_background()))
 }
 
 fn main() -> Result<()> {

@@ -23,14 +23,17 @@
 
 mod keys;
 
+use std::collections::VecDeque;
 use std::fmt;
 
+use futures::FutureExt;
 use peerglass_mail::Id;
 use peerglass_mail::endpoint::{self, Headers};
 pub use peerglass_mail::services::{
     Change, CircuitBreaker, Provider, Query, Retry, Service, ServiceError, ServiceErrorKind,
 };
 use peerglass_mail::services::{Reply, Request};
+use tokio::task::unconstrained;
 
 pub(crate) use self::keys::RetryKeys;
 use crate::log::TARGET;
@@ -60,7 +63,12 @@ impl Net {
         loop {
             if let endpoint::Reply::Services(Reply::Serving(result)) = replies.next().await? {
                 let net = self.clone();
-                return result.map(|()| Server { net, name, replies });
+                return result.map(|()| Server {
+                    net,
+                    name,
+                    replies,
+                    waiting: VecDeque::new(),
+                });
             }
         }
     }
@@ -169,33 +177,58 @@ pub struct Server {
     net: Net,
     name: String,
     replies: Replies,
+    /// The [`Reply::Called`] that have been read ahead, to learn which have expired.
+    waiting: VecDeque<Reply>,
 }
 
 impl Server {
-    /// Waits for the next call. `None`: the peer has stopped. This is cancel safe.
+    /// Waits for the next call, and skips those whose timeout has passed. `None`: the peer has
+    /// stopped. This is cancel safe.
     pub async fn next(&mut self) -> Option<Question> {
         loop {
-            if let endpoint::Reply::Services(Reply::Called {
+            while let Some(reply) = unconstrained(self.replies.next()).now_or_never() {
+                self.note(reply.ok()?);
+            }
+            if let Some(Reply::Called {
                 number,
                 from,
                 body,
                 headers,
-            }) = self.replies.next().await.ok()?
+                interruption,
+            }) = self.waiting.pop_front()
             {
-                let server = self.replies.tag();
-                self.net.notify(endpoint::Request::Services(Request::Taken {
-                    server,
-                    number,
-                }));
+                self.take(number);
                 tracing::debug!(
                     target: TARGET,
                     peer = %self.net.key().short(), id = headers.id.map(tracing::field::display),
                     from = %from.short(), service = self.name, "call received"
                 );
                 let (calls, topic) = (self.net.calls.clone(), self.name.clone());
-                return Some(Question::new(calls, number, from, topic, body, headers));
+                let question = Question::new(calls, number, from, topic, body, headers);
+                return Some(question.refusing_on_drop(interruption));
             }
+            let reply = self.replies.next().await.ok()?;
+            self.note(reply);
         }
+    }
+
+    fn note(&mut self, reply: endpoint::Reply) {
+        match reply {
+            endpoint::Reply::Services(Reply::Expired(expired)) => {
+                self.waiting
+                    .retain(|it| !matches!(it, Reply::Called { number, .. } if *number == expired));
+                self.take(expired);
+            }
+            endpoint::Reply::Services(call @ Reply::Called { .. }) => self.waiting.push_back(call),
+            _ => {}
+        }
+    }
+
+    /// Removes a call from the peer's backlog.
+    fn take(&self, number: u64) {
+        let server = self.replies.tag();
+        let taken = Request::Taken { server, number };
+        self.net.notify(endpoint::Request::Services(taken));
     }
 
     /// Returns the switch for the service's health, which other tasks can use meanwhile.

@@ -144,7 +144,7 @@ async def _answer(handler: Handler, question: Question, format: Format | None = 
         reason = f"{type(why).__name__}: {why}"[:_MAX_REASON]
         question._try_refuse(reason.encode(errors="replace").decode())
     finally:
-        question._try_refuse("the handler was cancelled")
+        question._item.discard()
 
 
 async def _call(handler: Handler, item: object) -> object:

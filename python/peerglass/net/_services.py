@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import warnings
 from collections.abc import Callable, Generator, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Literal, Self
 
@@ -19,12 +21,12 @@ from peerglass.net._payload import Answer, Format, encode
 Trust = Literal["contacts", "anyone"] | Iterable[str]
 Cause = Literal[
     "invalid",
-    "no_provider",
+    "no provider",
     "unavailable",
-    "no_answer",
+    "no answer",
     "refused",
-    "rate_limited",
-    "circuit_open",
+    "rate limited",
+    "circuit open",
     "stopped",
 ]
 
@@ -117,6 +119,12 @@ class _Reader:
         self._pending: asyncio.Future[Any] | None = None
         self._turn = asyncio.Lock()
 
+    def __del__(self) -> None:
+        # The read that a cancelled caller has left behind keeps the stream open.
+        if self._pending is not None:
+            with suppress(RuntimeError):  # The loop is closed.
+                self._pending.get_loop().call_soon_threadsafe(self._pending.cancel)
+
     async def next(self) -> Any:
         async with self._turn:
             if self._pending is None:
@@ -170,6 +178,13 @@ class Server:
         self._format: Format | None = format
         self._running: tuple[_native.NetServer, _Reader] | None = None
         self._task: asyncio.Task[None] | None = None
+        self._is_used = False
+        self._ends_with_loop = False
+
+    def __del__(self) -> None:
+        if not self._is_used:
+            why = "`serve` was never awaited, so nothing is served: use `await` or `async with`"
+            warnings.warn(why, RuntimeWarning, stacklevel=2)
 
     def set_healthy(self, healthy: bool) -> None:
         """Tells callers whether the service takes calls. An unhealthy one is still listed."""
@@ -186,6 +201,7 @@ class Server:
             await asyncio.wait([self._task])
 
     def __await__(self) -> Generator[Any, None, Self]:
+        self._is_used = True
         return self._run().__await__()
 
     async def __aenter__(self) -> Self:
@@ -198,14 +214,22 @@ class Server:
         await self.close()
 
     def __aiter__(self) -> Self:
+        self._ends_with_loop = self._running is None
         return self
 
     async def __anext__(self) -> Question:
         stream = await self._start()
-        question: Any = _item(await stream.next())
+        try:
+            question: Any = _item(await stream.next())
+        except asyncio.CancelledError:
+            # Otherwise the traceback keeps a service alive that the application cannot reach.
+            if self._ends_with_loop:
+                await self.close()
+            raise
         return question
 
     async def _start(self) -> _Reader:
+        self._is_used = True
         if self._running is None:
             server = await _result(self._service.serve, self._peer)
             self._running = server, _Reader(server)
@@ -243,6 +267,8 @@ class _Services(_Base):
         Gateways pass a `public` service on to peers that are not contacts. Callers list a silent
         provider for `life` seconds.
         """
+        if handler is not None and not callable(handler):
+            raise TypeError(f"`handler` must be a function of the request, not {handler!r}")
         service = _native.NetService(name, version, dict(metadata or {}), life, public)
         return Server(self._peer, service, handler, format)
 
@@ -257,7 +283,8 @@ class _Services(_Base):
         """Watches the providers of a service, starting with those that are already known.
 
         `versions` is written as for Cargo: `"^1"`, `">=1.2, <3"`. Providers must have the entries
-        of `metadata`. `trust` is `"contacts"`, `"anyone"` or a list of keys.
+        of `metadata`. `trust` is `"contacts"`, `"anyone"` or a list of keys. A stranger that was
+        only welcomed does not count as a contact here.
         """
         return Providers(_query(name, versions, metadata, trust).find(self._peer))
 
@@ -294,18 +321,27 @@ class _Services(_Base):
 
     def set_retry(self, retry: Retry | None) -> None:
         """Sets the retry policy of `request` and `call`. Their timeout applies to each attempt."""
+        _check_policy("retry", retry, Retry)
         policy = retry and (retry.attempts, retry.delay, retry.max_delay)
         _native.net_set_retry(self._peer, policy)
 
     def set_circuit_breaker(self, breaker: CircuitBreaker | None) -> None:
         """Sets the circuit breaker of `request` and `call`, and closes all circuits."""
+        _check_policy("breaker", breaker, CircuitBreaker)
         policy = breaker and (breaker.failures, breaker.cooldown)
         _native.net_set_circuit_breaker(self._peer, policy)
 
 
+def _check_policy(name: str, policy: object, kind: type) -> None:
+    if policy is not None and not isinstance(policy, kind):
+        raise TypeError(f"`{name}` must be a `net.{kind.__name__}` or None, not {policy!r}")
+
+
 def _query(
-    name: str, versions: str, metadata: Mapping[str, str] | None, trust: Trust
+    name: str, versions: object, metadata: Mapping[str, str] | None, trust: Trust
 ) -> _native.NetQuery:
+    if not isinstance(versions, str):
+        raise TypeError('the name of a service is followed by its versions, such as "^1" or "*"')
     if isinstance(trust, str) and trust not in ("contacts", "anyone"):
         raise PeerglassError(
             f"invalid `trust` {trust!r}: use 'contacts', 'anyone' or a list of keys"

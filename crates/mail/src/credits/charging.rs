@@ -15,6 +15,8 @@ use crate::parcel::{Id, Item, Kind, Parcel, Refusal};
 const LONGEST_ACK: usize = 2048;
 /// By how many powers of two a parcel may shrink when its sender encrypts it again without a card.
 const SHRINKAGE: u32 = 3;
+/// How many further copies of a held message its first charge covers.
+pub(super) const FREE_COPIES: u8 = 4;
 
 impl Mail {
     /// A peer that `Strangers::Welcome` has added is still a stranger: keys cost nothing.
@@ -48,7 +50,9 @@ impl Mail {
     /// Charges `from` for holding a parcel of `length` bytes for `to`.
     ///
     /// A sender repeats its request until the receiver's acknowledgement returns, each time with a
-    /// new ciphertext. Repetitions are free unless the parcel has grown past a power of two.
+    /// new ciphertext. One that comes here has to be stored and forwarded anew. A few of those are
+    /// free unless the parcel has grown past a power of two; not all, because this peer cannot tell
+    /// them from other messages under the same id.
     pub(crate) fn charge_holding(
         &mut self,
         from: Public,
@@ -66,10 +70,20 @@ impl Mail {
         let key = |size: u32| [&id.0[..], &to.to_bytes(), &size.to_be_bytes()].concat();
         let is_paid = |size| self.inbox.has(from, self.receipt(HELD, &key(size)));
         let size = length.max(1).ilog2();
-        if is_ack || (size..=size + SHRINKAGE).any(is_paid) {
-            return Ok(());
-        }
-        let charged = self.charge_once(from, (HELD, length as u64), &key(size), cx);
+        let charged = if is_ack {
+            Ok(())
+        } else if (size..=size + SHRINKAGE).any(is_paid) {
+            let copy = |number: u8| [&id.0[..], &to.to_bytes(), &[number]].concat();
+            let mut copies = (0..FREE_COPIES).map(|number| self.receipt(HELD, &copy(number)));
+            if let Some(unused) = copies.find(|receipt| !self.inbox.has(from, *receipt)) {
+                self.note_id(from, unused, cx.config().longest_life, cx);
+                return Ok(());
+            }
+            self.ledger
+                .charge(self.payer(from), HELD, length as u64, cx)
+        } else {
+            self.charge_once(from, (HELD, length as u64), &key(size), cx)
+        };
         charged.map_err(|_| Refusal::Full)
     }
 

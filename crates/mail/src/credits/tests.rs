@@ -153,6 +153,21 @@ fn a_repeated_request_to_hold_is_free_unless_the_parcel_has_grown() {
 }
 
 #[test]
+fn one_charge_does_not_pay_for_endless_parcels_under_one_id() {
+    let (mut host, sender) = Machine::pair();
+    let (from, request) = (sender.key(), (crate::Id([1; 16]), fresh_key(0)));
+    host.allow(HELD, Allowance::new(3_000));
+    let held = (0..20).filter(|_| {
+        host.restart(host.now);
+        let charge = |mail: &mut crate::Mail, cx: &mut Cx<'_, _>| {
+            mail.charge_holding(from, request, 1_000, cx)
+        };
+        host.call(|it, cx| it.with_mail(cx, charge)) == Some(Ok(()))
+    });
+    assert_eq!(held.count(), 3 + usize::from(charging::FREE_COPIES));
+}
+
+#[test]
 fn an_allowance_from_the_settings_ends_with_them_and_what_was_used_does_not() {
     let (mut host, who) = (Machine::new(1), fresh_key(0));
     let configure = || Request::Configure("jobs".into(), Allowance::new(5));

@@ -135,9 +135,16 @@ impl Feed {
         }
         let (mut current, mut due) = (BTreeSet::new(), Vec::new());
         for record @ (provider, name, counter, _) in records {
-            let mut filters = filters.get(provider).into_iter().flatten();
-            if filters.any(|it| it.as_ref().is_none_or(|it| it.allows_service(name))) {
-                let key = (*provider, name.clone());
+            let key = (*provider, name.clone());
+            let is_passed = match filters.get(provider) {
+                Some(filters) => {
+                    let mut filters = filters.iter();
+                    filters.any(|it| it.as_ref().is_none_or(|it| it.allows_service(name)))
+                }
+                // A provider that closes withdraws its service and its route together.
+                None => self.records.get(&key).is_some_and(|it| it.0 != *counter),
+            };
+            if is_passed {
                 match self.records.get(&key) {
                     Some((told, _)) if told == counter => {}
                     told => due.push((told.map(|(_, page)| *page), record)),

@@ -2,7 +2,8 @@
 //!
 //! A call goes to a random provider, with a weight of 1 / cost², where the cost is the measured
 //! latency times one more than the calls in flight. Equal providers share the load, and one that is
-//! ten times slower gets a hundredth of it, which keeps its measurement fresh.
+//! ten times slower gets a hundredth of it. A measurement expires, so that one slow call does not
+//! starve a provider.
 //!
 //! A slow handler and a dead provider look the same to a caller. So while an answer is overdue, the
 //! caller probes the provider, whose services layer answers without the application. A provider
@@ -22,12 +23,14 @@ use crate::keys::Public;
 
 /// The weight of a new measurement in the moving average of the latency.
 const SMOOTHING: f64 = 0.3;
+/// A measurement counts for ten times the latency, within these bounds.
+const SHORTEST_LIFE: Duration = Duration::from_secs(30);
+const LONGEST_LIFE: Duration = Duration::from_secs(300);
 /// Latencies below this count as equal.
 const MIN_LATENCY: Duration = Duration::from_micros(100);
 /// How long a probe waits for a provider without a known path.
 const DEFAULT_PATIENCE: Duration = Duration::from_secs(2);
-/// The maximum number of strangers that are kept as contacts in order to call them.
-const MAX_INTRODUCED: usize = 64;
+const MIN_PATIENCE: Duration = Duration::from_secs(1);
 
 /// One run of a service at one provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,8 +73,7 @@ impl Endpoint {
         let (mut ready, mut rejections, mut may_recover) = (Vec::new(), Vec::new(), false);
         for entry in self.services.directory.live(&query.name, now) {
             let (provider, record) = (entry.record.provider, &entry.record);
-            let is_eligible = query.matches(&record.service) && query.trusts(provider, &self.mail);
-            if !is_eligible || record.status != Status::Healthy {
+            if !query.selects(record, &self.mail) || record.status != Status::Healthy {
                 continue;
             }
             let instance = Instance::of(entry);
@@ -94,7 +96,7 @@ impl Endpoint {
                 ready.push(entry);
             }
         }
-        if let Some(entry) = pick(&ready, cx.rng().unit()) {
+        if let Some(entry) = pick(&ready, cx.rng().unit(), now) {
             return Choice::Send(Instance::of(entry));
         }
         let rejections = rejections.into_iter();
@@ -118,8 +120,8 @@ impl Endpoint {
     /// Probes an instance if it has shown no sign of life for a while. `sent` is the time of an
     /// attempt at it, which gets that long to be answered first.
     pub(super) fn probe_if_due(&mut self, to: Instance, sent: Option<Time>, cx: &mut Cx<'_, Self>) {
-        let (now, provider) = (cx.now(), to.target.0);
-        let patience = self.patience_with(provider, cx);
+        let (now, is_up) = (cx.now(), self.is_up(&to, cx.now()));
+        let patience = self.patience_with(to.target.0, is_up, cx);
         let Some(entry) = to.entry_mut(&mut self.services.directory) else {
             return;
         };
@@ -131,45 +133,32 @@ impl Endpoint {
             return;
         }
         observed.is_probed = true;
-        if self.mail.people.get(provider).is_none() {
-            self.introduce_provider(&to, cx);
-        }
         // Twice the patience leaves time for one retransmission.
         self.send_attempt(None, to, patience * 2, cx);
     }
 
-    /// Returns how long the delivery layer waits for an acknowledgement on the slowest live path.
-    fn patience_with(&self, who: Public, cx: &Cx<'_, Self>) -> Duration {
+    /// Returns how long an answer may take on the slowest live path.
+    ///
+    /// For a path without a measurement, the delivery layer waits longer than most calls last. So
+    /// its carrier's typical round trip counts, until the provider has failed a probe.
+    fn patience_with(&self, who: Public, is_up: bool, cx: &Cx<'_, Self>) -> Duration {
         let patience = self.mail.people.get(who).and_then(|person| {
             let heard = person.paths.iter().filter(|known| known.heard.is_some());
-            heard
-                .map(|it| person.paths.patience(it.path, cx.config()))
-                .max()
+            let patience = heard.map(|known| {
+                let full = person.paths.patience(known.path, cx.config());
+                match cx.config().carrier(known.path.carrier) {
+                    Some(carrier) if is_up && known.rtt.is_none() => {
+                        full.min(carrier.typical.saturating_mul(4).max(MIN_PATIENCE))
+                    }
+                    _ => full,
+                }
+            });
+            patience.max()
         });
         patience.unwrap_or(DEFAULT_PATIENCE)
     }
 
-    /// Adds a stranger that a call trusts to the contacts, because only they can be asked.
-    fn introduce_provider(&mut self, instance: &Instance, cx: &mut Cx<'_, Self>) {
-        let entry = instance.entry_mut(&mut self.services.directory);
-        let Some(card) = entry.and_then(|entry| entry.card.clone()) else {
-            return;
-        };
-        let people = self.mail.people.known.iter();
-        let mut introduced = people
-            .filter(|(_, it)| it.is_introduced)
-            .map(|(who, _)| *who);
-        if introduced.clone().count() >= MAX_INTRODUCED {
-            let is_unused = |who: &Public| !self.services.directory.provides_any(*who, cx.now());
-            let Some(unused) = introduced.find(is_unused) else {
-                return;
-            };
-            self.with_mail(cx, |mail, cx| mail.remove_person(unused, cx));
-        }
-        self.with_mail(cx, |mail, cx| mail.introduce(card, cx));
-    }
-
-    /// Notes whether an attempt was answered, and how long it took if it succeeded.
+    /// Notes whether an attempt was answered, and how long it took if it succeeded or timed out.
     pub(super) fn observe_call(
         &mut self,
         to: &Instance,
@@ -193,8 +182,10 @@ impl Endpoint {
             observed.checked = Some(cx.now());
         }
         if let Some(took) = took {
-            let old = observed.latency.unwrap_or(took);
-            observed.latency = Some(old.mul_f64(1.0 - SMOOTHING) + took.mul_f64(SMOOTHING));
+            let old = observed.latency(cx.now() - took).unwrap_or(took);
+            let new = old.mul_f64(1.0 - SMOOTHING) + took.mul_f64(SMOOTHING);
+            let life = new.saturating_mul(10).clamp(SHORTEST_LIFE, LONGEST_LIFE);
+            observed.measured = Some((new, cx.now() + life));
         }
     }
 
@@ -217,22 +208,24 @@ impl Endpoint {
     pub(super) fn explain_absence(&self, query: &Query, now: Time) -> ServiceError {
         let (mut matching, mut trusted, mut all) = (0, 0, 0);
         for Entry { record, .. } in self.services.directory.live(&query.name, now) {
-            let matches = query.matches(&record.service);
             all += 1;
-            matching += usize::from(matches);
-            trusted += usize::from(matches && query.trusts(record.provider, &self.mail));
+            matching += usize::from(query.matches(&record.service));
+            trusted += usize::from(query.selects(record, &self.mail));
         }
         let (kind, cause) = if trusted > 0 {
             let cause = "all are unreachable, unhealthy or busy; try again later";
             (Kind::Unavailable, cause)
         } else if matching > 0 {
-            let cause = "those that match are not trusted; add one as a contact, or trust its key";
+            let cause = "those that match are not trusted; `add` the card of one, or set the call's \
+                         `trust`";
             (Kind::NoProvider, cause)
         } else if all > 0 {
             let cause = "those that are known have other versions or metadata; `find` lists them";
             (Kind::NoProvider, cause)
         } else {
-            let cause = "none is known; check that one runs, and that both peers are contacts";
+            let cause = "none is known; check that another peer serves it, and that the two are \
+                         contacts with a path between them or the service is public at a gateway \
+                         that both use";
             (Kind::NoProvider, cause)
         };
         let (name, versions, timeout) = (&query.name, &query.versions, query.timeout);
@@ -243,11 +236,11 @@ impl Endpoint {
 }
 
 /// Picks a provider by weight. `draw` is uniform in [0, 1).
-fn pick<'a>(ready: &[&'a Entry], draw: f64) -> Option<&'a Entry> {
+fn pick<'a>(ready: &[&'a Entry], draw: f64, now: Time) -> Option<&'a Entry> {
     // A provider without a measurement counts as the fastest, so that it gets one.
-    let fastest = ready.iter().filter_map(|it| it.observed.latency).min();
+    let fastest = ready.iter().filter_map(|it| it.observed.latency(now)).min();
     let weight = |entry: &Entry| {
-        let latency = entry.observed.latency.or(fastest).unwrap_or_default();
+        let latency = entry.observed.latency(now).or(fastest).unwrap_or_default();
         let cost = latency.max(MIN_LATENCY).as_secs_f64() * f64::from(entry.observed.in_flight + 1);
         1.0 / (cost * cost)
     };

@@ -64,7 +64,7 @@ pub(super) enum State {
     Open {
         until: Time,
     },
-    /// `trial` is the tag and the deadline of the attempt that has been admitted.
+    /// `trial` is the tag of the attempt that has been admitted, and until when it excludes others.
     HalfOpen {
         trial: Option<(u64, Time)>,
     },
@@ -93,17 +93,21 @@ impl Circuits {
     pub(super) fn wait(&self, target: &Target, now: Time) -> Option<Duration> {
         match *self.states.get(target)? {
             State::Open { until } if now < until => Some(until.since(now)),
-            State::HalfOpen { trial } => trial.map(|(_, deadline)| deadline.since(now)),
+            State::HalfOpen {
+                trial: Some((_, until)),
+            } if now < until => Some(until.since(now)),
             _ => None,
         }
     }
 
     /// Notes that an admitted attempt leaves. It is the trial unless the circuit is closed.
-    pub(super) fn begin(&mut self, target: &Target, tag: u64, deadline: Time) {
-        if let Some(state) = self.states.get_mut(target)
+    pub(super) fn begin(&mut self, target: &Target, tag: u64, now: Time, timeout: Duration) {
+        if let Some(breaker) = self.breaker
+            && let Some(state) = self.states.get_mut(target)
             && !matches!(state, State::Closed { .. })
         {
-            let trial = Some((tag, deadline));
+            // A trial with a long timeout, or a cancelled one, does not keep the circuit shut.
+            let trial = Some((tag, now + timeout.min(breaker.cooldown)));
             *state = State::HalfOpen { trial };
         }
     }

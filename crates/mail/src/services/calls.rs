@@ -18,7 +18,8 @@ use peerglass_core::plain::one_line;
 use peerglass_core::{Cx, Time};
 
 use super::balance::{Choice, Instance};
-use super::wire::{Decline, INTERRUPTED, Prefix};
+use super::record::millis;
+use super::wire::{Decline, Prefix};
 use super::{Alarm, Query, Reply, ServiceError, ServiceErrorKind as Kind, TOPIC, Timer, reply};
 use crate::endpoint::{Endpoint, Headers, Tag};
 use crate::keys::Public;
@@ -85,6 +86,12 @@ pub(super) const fn is_attempt(tag: u64) -> bool {
 impl Calls {
     pub(super) fn abandon(&mut self, tag: Tag) {
         self.calls.remove(&tag);
+    }
+
+    /// Returns whether a call waits for the answer of `provider`.
+    pub(super) fn awaits(&self, provider: Public) -> bool {
+        let mut attempts = self.attempts.values();
+        attempts.any(|attempt| attempt.call.is_some() && attempt.to.target.0 == provider)
     }
 
     pub(super) fn lacks_provider(&self, name: &str) -> bool {
@@ -179,7 +186,12 @@ impl Endpoint {
         let (open, mut probes) = (call.round.open.clone(), Vec::new());
         if is_stalled && call.may_repeat() && !is_late {
             let choice = self.choose(call, &mut probes, cx);
+            let is_waiting = !matches!(choice, Choice::Send(_));
+            let query = (!probes.is_empty()).then(|| call.query.clone());
             self.act_on(tag, choice, cx);
+            if let Some(query) = query {
+                self.introduce_providers(&mut probes, &query, is_waiting, cx);
+            }
         }
         for (to, sent) in open {
             self.probe_if_due(to, Some(sent), cx);
@@ -230,7 +242,7 @@ impl Endpoint {
         let (token, body, headers, is_repeatable) =
             match call.and_then(|call| services.calls.calls.get(&call)) {
                 Some(call) => {
-                    services.circuits.begin(&to.target, tag, start + timeout);
+                    services.circuits.begin(&to.target, tag, start, timeout);
                     if let Some(entry) = to.entry_mut(&mut services.directory) {
                         entry.observed.in_flight += 1;
                     }
@@ -239,12 +251,16 @@ impl Endpoint {
                 }
                 None => (Prefix::PROBE, &[][..], Headers::default(), true),
             };
-        let instance = to.number;
+        let prefix = Prefix {
+            instance: to.number,
+            token,
+            timeout: millis(timeout).try_into().unwrap_or(u32::MAX),
+        };
         let command = Command::Ask {
             tag,
             to: to.target.0,
             topic: format!("{TOPIC}{}", to.target.1),
-            body: Prefix { instance, token }.join(body),
+            body: prefix.join(body),
             patience: timeout,
             is_repeatable,
         };
@@ -276,7 +292,8 @@ impl Endpoint {
         let is_gone = decline == Some(Decline::Gone);
         let (to, now) = (&attempt.to, cx.now());
         if let Some(call) = attempt.call {
-            let took = answer.is_ok().then(|| now.since(attempt.start));
+            let is_timed = matches!(answer, Ok(_) | Err(Unanswered::MayHaveRun));
+            let took = is_timed.then(|| now.since(attempt.start));
             self.observe_call(to, tag, (is_answered, took), cx);
             self.observe_if_gone(to, is_gone, now);
             self.on_call_answered(call, to, decline, answer, headers, cx);
@@ -306,19 +323,17 @@ impl Endpoint {
         call.round.open.retain(|(other, _)| other != from);
         match (decline, answer) {
             (_, Ok(body)) => return self.end_call(tag, Ok((body, headers)), cx),
-            (None, Err(Unanswered::Refused(why)))
-                if call.query.is_repeatable && INTERRUPTED.contains(&why.as_str()) =>
-            {
+            (Some(Decline::Interrupted), _) if call.query.is_repeatable => {
                 call.may_have_run = true;
                 call.round.interrupted.push(from.clone());
             }
-            (None, Err(Unanswered::Refused(why))) => {
-                let message = format!(
-                    "the provider {} of {:?} refused the call: {}",
-                    provider.short(),
-                    call.query.name,
-                    one_line(why)
-                );
+            (None | Some(Decline::Interrupted), Err(Unanswered::Refused(why))) => {
+                let what = match decline {
+                    None => format!("refused the call: {}", one_line(why)),
+                    Some(_) => "dropped the call without an answer, as in a shutdown".to_owned(),
+                };
+                let (provider, name) = (provider.short(), &call.query.name);
+                let message = format!("the provider {provider} of {name:?} {what}");
                 let mut error = ServiceError::new(Kind::Refused, message);
                 error.may_have_run = true;
                 return self.end_call(tag, Err(error), cx);
@@ -340,9 +355,13 @@ impl Endpoint {
         if !call.may_have_run {
             return self.explain_absence(&call.query, now);
         }
+        let remedy = match call.query.is_repeatable {
+            true => "check that its providers run and answer",
+            false => "if running it twice does no harm, mark it as repeatable",
+        };
         let message = format!(
-            "the call to {:?} has no answer, and may have run: if running it twice does no harm, \
-             mark it as repeatable; if it takes longer than {:?}, raise its timeout",
+            "the call to {:?} has no answer, and may have run: {remedy}; if it takes longer than \
+             {:?}, raise its timeout",
             call.query.name, call.query.timeout
         );
         ServiceError::new(Kind::NoAnswer, message)

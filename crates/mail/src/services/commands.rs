@@ -61,7 +61,12 @@ pub enum Reply {
         body: Bytes,
         /// The argument's headers.
         headers: Headers,
+        /// The refusal to send if the application drops the call. The application must not see it.
+        interruption: String,
     },
+    /// The caller of the call with this number has given up. If it is still waiting, it is to be
+    /// taken and skipped.
+    Expired(u64),
     /// A provider has arrived, changed or left.
     Change(Change),
     /// The result of a call, after the id of its last attempt if it has made one.
@@ -74,6 +79,8 @@ pub enum Reply {
 pub enum Timer {
     /// A record of this peer is due to be sent again.
     Publish,
+    /// The caller of a call in a backlog gives up.
+    Backlog,
     /// A search is due to be repeated, or a watched record expires.
     Search,
     /// A call is due to be retried, checked or ended.
@@ -113,6 +120,7 @@ impl Describe for Reply {
         match self {
             Self::Serving(_) => "serving",
             Self::Called { .. } => "called",
+            Self::Expired(_) => "call_expired",
             Self::Change(Change::Arrived(_)) => "provider_arrived",
             Self::Change(Change::Updated(_)) => "provider_updated",
             Self::Change(Change::Left(_)) => "provider_left",
@@ -150,6 +158,7 @@ impl Describe for Timer {
     fn name(&self) -> &'static str {
         match self {
             Self::Publish => "publish_services",
+            Self::Backlog => "expire_calls",
             Self::Search => "search_services",
             Self::Call(_) => "call",
             Self::Request(_) => "retry_request",

@@ -31,14 +31,21 @@ pub(super) struct Entry {
 /// What calls and probes have shown of one instance of a service.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Observed {
-    /// The moving average of the time that a call takes.
-    pub(super) latency: Option<Duration>,
+    /// The moving average of the time that a call takes, and when it expires.
+    pub(super) measured: Option<(Duration, Time)>,
     pub(super) in_flight: u32,
     /// Whether the latest probe or call had no answer.
     pub(super) is_down: bool,
     /// When the instance last answered, or a probe last ended.
     pub(super) checked: Option<Time>,
     pub(super) is_probed: bool,
+}
+
+impl Observed {
+    pub(super) fn latency(&self, now: Time) -> Option<Duration> {
+        let (latency, expires) = self.measured?;
+        (now < expires).then_some(latency)
+    }
 }
 
 impl Entry {

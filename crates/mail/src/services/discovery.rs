@@ -166,7 +166,7 @@ impl Endpoint {
             let mut current = BTreeMap::new();
             for entry in self.services.directory.live(&query.name, cx.now()) {
                 let record = &entry.record;
-                if query.matches(&record.service) && query.trusts(record.provider, &self.mail) {
+                if query.selects(record, &self.mail) {
                     current.insert(record.provider, Provider::of(record));
                     alarm.set(entry.expires, Timer::Search, cx);
                 }

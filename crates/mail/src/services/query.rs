@@ -37,7 +37,8 @@ enum Trust {
 
 impl Query {
     /// Selects the contacts that provide `name` in one of `versions`. These are written as for
-    /// Cargo: `^1`, `~1.2`, `>=1.2, <3`, `=1.2.0` or `*`.
+    /// Cargo: `^1`, `~1.2`, `>=1.2, <3`, `=1.2.0` or `*`. A peer that was only welcomed as a stranger
+    /// is not selected until the application adds it.
     ///
     /// # Errors
     ///
@@ -75,7 +76,7 @@ impl Query {
         self
     }
 
-    /// Trusts every provider, including those that are known only through a gateway.
+    /// Trusts every provider, including welcomed strangers and those that only a gateway reports.
     #[must_use]
     pub fn trust_anyone(mut self) -> Self {
         self.trust = Trust::Anyone;
@@ -114,12 +115,18 @@ impl Query {
         self.versions.matches(&service.version) && self.metadata.iter().all(has)
     }
 
-    pub(super) fn trusts(&self, provider: Public, mail: &Mail) -> bool {
-        match &self.trust {
-            Trust::Contacts => is_contact(provider, mail),
-            Trust::Keys(keys) => keys.contains(&provider),
+    /// Returns whether a record matches, and its provider is trusted.
+    pub(super) fn selects(&self, record: &Record, mail: &Mail) -> bool {
+        let is_trusted = match &self.trust {
+            // Any peer that is heard can be welcomed, so that proves nothing.
+            Trust::Contacts => mail
+                .people
+                .get(record.provider)
+                .is_some_and(|it| !it.is_welcomed),
+            Trust::Keys(keys) => keys.contains(&record.provider),
             Trust::Anyone => true,
-        }
+        };
+        is_trusted && self.matches(&record.service)
     }
 }
 

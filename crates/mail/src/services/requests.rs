@@ -71,7 +71,7 @@ impl Endpoint {
         };
         let (circuits, now) = (&mut self.services.circuits, cx.now());
         if circuits.wait(&pending.target, now).is_none() {
-            circuits.begin(&pending.target, tag, now + pending.timeout);
+            circuits.begin(&pending.target, tag, now, pending.timeout);
             let (command, headers) = (pending.command.clone(), pending.headers.clone());
             return self.with_mail(cx, |mail, cx| mail.execute(command, headers, cx));
         }

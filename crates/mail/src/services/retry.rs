@@ -60,7 +60,7 @@ impl Retry {
             return None;
         }
         let backoff = ExponentialBuilder::new()
-            .with_min_delay(self.delay)
+            .with_min_delay(self.delay.min(self.max_delay))
             .with_max_delay(self.max_delay)
             .without_max_times()
             .with_jitter()
@@ -91,6 +91,13 @@ mod tests {
         }
         assert_eq!(delays(1), delays(1));
         assert_ne!(delays(1), delays(2));
+    }
+
+    #[test]
+    fn the_maximum_applies_to_the_first_delay_too() {
+        let retry = Retry::new(2).delay(SECOND * 60).max_delay(SECOND);
+        let delay = retry.next_delay(0, Duration::ZERO, &mut Rng::new(1));
+        assert!(delay.unwrap() <= SECOND * 2);
     }
 
     #[test]

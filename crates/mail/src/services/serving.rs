@@ -34,6 +34,8 @@ pub(super) struct Serving {
     offers: BTreeMap<String, Offer>,
     counter: u64,
     alarm: Alarm,
+    /// For the earliest deadline in the backlogs.
+    expiry: Alarm,
 }
 
 /// A running service, or one whose withdrawal is still being repeated.
@@ -45,8 +47,16 @@ struct Offer {
     /// How often the record was sent since it last changed.
     sent: usize,
     due: Time,
-    /// The number and token of each call that the application has not taken yet.
-    backlog: VecDeque<(u64, u64)>,
+    backlog: VecDeque<Waiting>,
+}
+
+/// A call that the application has not taken yet.
+#[derive(Clone, Copy, Debug)]
+struct Waiting {
+    number: u64,
+    token: u64,
+    /// When its caller has given up. `None`: the application has been told so.
+    deadline: Option<Time>,
 }
 
 impl Offer {
@@ -78,7 +88,24 @@ impl Serving {
 
     pub(super) fn taken(&mut self, server: Tag, number: u64) {
         if let Some(offer) = self.running(server) {
-            offer.backlog.retain(|(other, _)| *other != number);
+            offer.backlog.retain(|call| call.number != number);
+        }
+    }
+
+    /// Reports the waiting calls whose callers have given up. They count towards the backlog until
+    /// the application has skipped them, because they are still in its queue.
+    pub(super) fn expire_calls(&mut self, cx: &mut Cx<'_, Endpoint>) {
+        if !self.expiry.fire(cx.now()) {
+            return;
+        }
+        for offer in self.offers.values_mut() {
+            for call in &mut offer.backlog {
+                if call.deadline.take_if(|at| *at <= cx.now()).is_some() {
+                    reply(offer.tag, Reply::Expired(call.number), cx);
+                } else if let Some(deadline) = call.deadline {
+                    self.expiry.set(deadline, Timer::Backlog, cx);
+                }
+            }
         }
     }
 
@@ -147,8 +174,17 @@ impl Endpoint {
         };
         let backlog = core::mem::take(&mut offer.backlog);
         self.set_status(server, Status::Withdrawn, cx);
-        for (number, token) in backlog {
+        for Waiting { number, token, .. } in backlog {
             self.answer_call(number, Err(Decline::Gone.encode(token)), cx);
+        }
+    }
+
+    /// Withdraws all services of a peer that closes. Their backlogs are not declined, because the
+    /// application can still take those calls.
+    pub(crate) fn withdraw_services(&mut self, cx: &mut Cx<'_, Self>) {
+        let offers = self.services.serving.offers.values();
+        for server in offers.map(|offer| offer.tag).collect::<Vec<_>>() {
+            self.set_status(server, Status::Withdrawn, cx);
         }
     }
 
@@ -247,12 +283,22 @@ impl Endpoint {
         } else if prefix.token == Prefix::PROBE {
             self.answer_call(number, Ok(Bytes::new()), cx);
         } else if let Some(offer) = self.services.serving.offers.get_mut(name) {
-            offer.backlog.push_back((number, prefix.token));
+            let deadline = cx.now() + Duration::from_millis(prefix.timeout.into());
+            offer.backlog.push_back(Waiting {
+                number,
+                token: prefix.token,
+                deadline: Some(deadline),
+            });
+            self.services
+                .serving
+                .expiry
+                .set(deadline, Timer::Backlog, cx);
             let called = Reply::Called {
                 number,
                 from,
                 body,
                 headers,
+                interruption: Decline::Interrupted.encode(prefix.token),
             };
             reply(offer.tag, called, cx);
         }

@@ -7,9 +7,10 @@ use peerglass_core::{Acquaintances, Cx, Effect, Peer, Protocol, Rng, Time};
 use proptest::prelude::*;
 
 use super::directory::{OF_STRANGERS, PER_PROVIDER};
+use super::introduction::MAX_INTRODUCED;
 use super::record::{Record, Status};
 use super::wire::{Advert, Decline, Notice, Prefix};
-use super::{Service, check_decoders};
+use super::{Query, Service, check_decoders};
 use crate::control::{Channel, Control};
 use crate::endpoint::Endpoint;
 use crate::keys::{Public, Secret};
@@ -214,6 +215,33 @@ fn the_records_of_removed_contacts_do_not_accumulate() {
 }
 
 #[test]
+fn a_flood_of_providers_adds_few_contacts_and_does_not_lock_out_a_trusted_key() {
+    let mut caller = Caller::new();
+    for provider in (0..1_000).map(secret) {
+        let card = Some(card(&provider));
+        caller.hear(&Advert {
+            card,
+            ..healthy(&provider, "weather", 1)
+        });
+    }
+    let call = |caller: &mut Caller, tag, query| {
+        caller.run(|it, cx| it.start_call(tag, query, Bytes::new(), None, cx));
+        assert_eq!(caller.endpoint.mail.people.known.len(), MAX_INTRODUCED);
+        Vec::from_iter(caller.endpoint.introduced())
+    };
+    let query = || Query::new("weather", "1").unwrap();
+    let first = call(&mut caller, 1, query().trust_anyone());
+    assert_eq!(call(&mut caller, 2, query().trust_anyone()), first);
+
+    // It displaces one for which no message waits.
+    let (tag, to, draft) = (3, first[0], crate::Draft::default());
+    caller.run(|it, cx| it.on_command(Command::Send { tag, to, draft }.into(), cx));
+    let wanted = *caller.live("weather").last().unwrap();
+    let second = call(&mut caller, 4, query().trust([wanted]));
+    assert!(!first.contains(&wanted) && second.contains(&wanted) && second.contains(&to));
+}
+
+#[test]
 fn a_decline_needs_the_token_of_its_call() {
     let decline = Decline::RateLimited(Some(Duration::from_millis(1_500)));
     assert_eq!(Decline::decode(&decline.encode(7), 7), Some(decline));
@@ -226,11 +254,15 @@ fn the_fuzz_target_reaches_every_decoder() {
     let service = service("weather").metadata("region", "north");
     let mut advert = advert(&bob, &service, 2, Status::Healthy);
     advert.card = Some(card(&bob));
-    let (instance, token) = (1, 2);
+    let prefix = Prefix {
+        instance: 1,
+        token: 2,
+        timeout: 3,
+    };
     let inputs = [
         ("search", Notice::Search("weather".to_owned()).encode(), 1),
-        ("call", Prefix { instance, token }.join(b"Oslo"), 1),
-        // Whatever has 16 bytes is also a call.
+        ("call", prefix.join(b"Oslo"), 1),
+        // Whatever has 20 bytes is also a call.
         ("decline", Decline::Busy.encode(1).into(), 2),
         ("advert", Notice::Advert(advert.clone().into()).encode(), 2),
     ];

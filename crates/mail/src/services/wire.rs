@@ -3,15 +3,15 @@
 //! ```text
 //!   control item = protobuf { 1: name that is searched for }  or  { 2: advert }
 //!   advert       = protobuf { 1: signed record, 2: its age in ms, 3: the provider's card }
-//!   call         = instance (8 bytes) ‖ token (8 bytes) ‖ argument
+//!   call         = instance (8 bytes) ‖ token (8 bytes) ‖ timeout in ms (4 bytes) ‖ argument
 //!   decline      = the text "<token in hex> <reason>", as the refusal of the request
 //! ```
 //!
 //! The age is not signed, because it can only shorten the signed life.
 //!
-//! A decline states that the call has not run. An application must not be able to produce one, for
-//! example by echoing its input in a refusal, so it starts with a token that the application never
-//! sees.
+//! A decline can move a call to another provider. An application must not be able to produce one,
+//! for example by echoing its input in a refusal, so it starts with a token that the application
+//! never sees.
 
 use core::time::Duration;
 
@@ -20,13 +20,6 @@ use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 
 use super::record::{Record, Rejection, millis, text};
 use crate::card::Card;
-
-/// The refusals of a Rust request that is dropped and of a Python handler that is cancelled, as
-/// happens when a provider shuts down. They say nothing about the call itself.
-pub(super) const INTERRUPTED: [&str; 2] = [
-    "the application did not handle the request",
-    "the handler was cancelled",
-];
 
 /// What the services layers of two contacts send each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,26 +96,33 @@ impl Advert {
 pub(super) struct Prefix {
     pub(super) instance: u64,
     pub(super) token: u64,
+    /// How many milliseconds the caller waits.
+    pub(super) timeout: u32,
 }
 
 impl Prefix {
-    pub(super) const LEN: usize = 16;
+    pub(super) const LEN: usize = 20;
     /// The token of a health probe, which the application does not see.
     pub(super) const PROBE: u64 = 0;
 
     pub(super) fn join(self, argument: &[u8]) -> Bytes {
         let (instance, token) = (self.instance.to_be_bytes(), self.token.to_be_bytes());
-        [&instance, &token, argument].concat().into()
+        let timeout = self.timeout.to_be_bytes();
+        [&instance[..], &token, &timeout, argument].concat().into()
     }
 
     pub(super) fn split(call: &Bytes) -> Option<(Self, Bytes)> {
         let mut rest = call.clone();
-        let (instance, token) = (rest.try_get_u64().ok()?, rest.try_get_u64().ok()?);
-        Some((Self { instance, token }, rest))
+        let prefix = Self {
+            instance: rest.try_get_u64().ok()?,
+            token: rest.try_get_u64().ok()?,
+            timeout: rest.try_get_u32().ok()?,
+        };
+        Some((prefix, rest))
     }
 }
 
-/// Why a provider has not passed a call to its application.
+/// Why a provider's application gives no answer. Only an interrupted call may have run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Decline {
     /// The instance has stopped.
@@ -131,6 +131,8 @@ pub(super) enum Decline {
     Busy,
     /// The caller's allowance covers the call after this time. `None`: never.
     RateLimited(Option<Duration>),
+    /// The application has taken the call and dropped it, as happens when it shuts down.
+    Interrupted,
 }
 
 impl Decline {
@@ -139,6 +141,7 @@ impl Decline {
             Self::Gone => "gone",
             Self::Busy => "busy",
             Self::RateLimited(_) => "rate_limited",
+            Self::Interrupted => "interrupted",
         }
     }
 
@@ -159,7 +162,9 @@ impl Decline {
                 let wait = words.next().and_then(|wait| wait.parse().ok());
                 Self::RateLimited(wait.map(Duration::from_millis))
             }
-            _ => Self::Busy,
+            "busy" => Self::Busy,
+            // A reason of a later version does not show that the call has not run.
+            _ => Self::Interrupted,
         })
     }
 }

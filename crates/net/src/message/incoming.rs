@@ -161,6 +161,8 @@ pub struct Question {
     content: Content,
     /// `None`: it was answered.
     calls: Option<mpsc::UnboundedSender<Call>>,
+    /// The refusal if it is dropped, instead of the usual one.
+    on_drop: Option<String>,
 }
 
 impl Question {
@@ -176,7 +178,13 @@ impl Question {
             number,
             content: Content::new(from, topic, body, headers),
             calls: Some(calls),
+            on_drop: None,
         }
+    }
+
+    pub(crate) fn refusing_on_drop(mut self, why: String) -> Self {
+        self.on_drop = Some(why);
+        self
     }
 
     /// Returns the authenticated requester.
@@ -254,7 +262,9 @@ impl Question {
 impl Drop for Question {
     fn drop(&mut self) {
         if self.calls.is_some() {
-            self.reply(Err("the application did not handle the request".to_owned()));
+            let usual = || "the application did not handle the request".to_owned();
+            let why = self.on_drop.take().unwrap_or_else(usual);
+            self.reply(Err(why));
         }
     }
 }

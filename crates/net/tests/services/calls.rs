@@ -148,6 +148,18 @@ fn a_slow_provider_gets_few_calls() {
 }
 
 #[test]
+fn a_provider_whose_handlers_hang_gets_few_calls() {
+    let mut bed = Bed::new(1);
+    bed.provider("fast", MILLI * 50);
+    bed.provider("hung", SECOND * 3_600);
+    bed.world.run_for(SECOND);
+    for _ in 0..200 {
+        let _ = bed.call(&query().timeout(SECOND * 2), "");
+    }
+    assert!((1..4).contains(&bed.runs.at("hung")));
+}
+
+#[test]
 fn a_call_waits_for_a_provider_within_its_timeout() {
     let mut bed = Bed::new(1);
     let error = bed.call(&query().timeout(SECOND * 2), "").unwrap_err();
@@ -165,9 +177,9 @@ fn a_call_waits_for_a_provider_within_its_timeout() {
 #[test]
 fn a_long_job_is_not_mistaken_for_a_dead_provider() {
     let mut bed = Bed::new(1);
-    bed.provider("ann", SECOND * 200);
-    bed.provider("bob", SECOND * 200);
-    let patient = query().repeatable().timeout(SECOND * 300);
+    bed.provider("ann", SECOND * 700);
+    bed.provider("bob", SECOND * 700);
+    let patient = query().repeatable().timeout(SECOND * 800);
     bed.call(&patient, "job").unwrap();
     assert_eq!(bed.runs.of("job"), 1);
 }
@@ -243,4 +255,76 @@ fn payloads_keep_their_type_and_a_refusal_is_final() {
     let error = refused.unwrap_err();
     assert_eq!((error.kind(), error.may_have_run()), (Kind::Refused, true));
     assert!(error.to_string().ends_with(r"no\u{1b}[2J"), "{error}");
+}
+
+#[test]
+fn no_refusal_of_an_application_passes_for_an_interruption() {
+    let mut bed = Bed::new(1);
+    let (ann, caller, query) = (bed.contact("ann"), bed.caller.clone(), query().repeatable());
+    let mut server = bed.world.run(ann.serve("work", "1.0.0")).unwrap().unwrap();
+    for text in ["the application did not handle the request", "interrupted"] {
+        let refuse = async { server.next().await.unwrap().refuse(text) };
+        let (result, ()) = bed
+            .world
+            .run(join(call(&caller, &query, ""), refuse))
+            .unwrap();
+        assert_eq!(result.unwrap_err().kind(), Kind::Refused);
+    }
+}
+
+#[test]
+fn a_call_whose_timeout_passes_in_the_backlog_does_not_run() {
+    let mut bed = Bed::new(1);
+    let (bob, caller) = (bed.contact("bob"), bed.caller.clone());
+    let mut server = bed.world.run(bob.serve("work", "1.0.0")).unwrap().unwrap();
+    let (hasty, patient) = (query().timeout(SECOND), query());
+    // Twice as many as the backlog has places, so the first must have freed theirs.
+    for _ in 0..2 {
+        let stale = join_all((0..200).map(|_| call(&caller, &hasty, "stale")));
+        let provider = async {
+            bob.sleep(SECOND * 2).await;
+            let request = server.next().await.unwrap();
+            let argument = request.body().clone();
+            request.answer(argument);
+        };
+        let calls = join(stale, call(&caller, &patient, "fresh"));
+        let ((_, fresh), ()) = bed.world.run(join(calls, provider)).unwrap();
+        assert_eq!(fresh.unwrap(), "fresh");
+    }
+    let metrics = bed.world.run(bob.metrics()).unwrap().unwrap();
+    assert!(!metrics.contains("outcome=\"busy\""), "{metrics}");
+}
+
+#[test]
+fn one_slow_call_does_not_starve_a_provider() {
+    let mut bed = Bed::new(1);
+    let (ann, caller, query) = (bed.contact("ann"), bed.caller.clone(), query());
+    let mut server = bed.world.run(ann.serve("work", "1.0.0")).unwrap().unwrap();
+    let slow = async {
+        let request = server.next().await.unwrap();
+        ann.sleep(SECOND * 4).await;
+        request.answer("ann");
+    };
+    bed.world
+        .run(join(call(&caller, &query, ""), slow))
+        .unwrap()
+        .0
+        .unwrap();
+    bed.provider("bob", Duration::ZERO);
+    let quick = async {
+        while let Some(request) = server.next().await {
+            request.answer("ann");
+        }
+    };
+    let calls = async {
+        let mut answers = Vec::new();
+        for _ in 0..100 {
+            caller.sleep(SECOND).await;
+            answers.push(call(&caller, &query, "").await.unwrap());
+        }
+        answers
+    };
+    let both = join(calls, ann.timeout(SECOND * 120, quick));
+    let (answers, _) = bed.world.run(both).unwrap();
+    assert!(answers[50..].iter().filter(|it| *it == "ann").count() > 10);
 }

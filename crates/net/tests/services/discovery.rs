@@ -1,9 +1,9 @@
 //! Finding providers: versions, metadata, health, trust, and departures.
 
-use peerglass_net::Trouble;
 use peerglass_net::services::{Change, Providers, Query, ServiceErrorKind as Kind};
+use peerglass_net::{Strangers, Trouble};
 
-use super::{Bed, MILLI, SECOND, Service, query, work};
+use super::{Bed, MILLI, SECOND, Service, provide, query, work};
 
 /// Returns the next change within so many seconds, in words.
 fn change(bed: &mut Bed, found: &mut Providers, seconds: u32) -> Option<String> {
@@ -101,6 +101,36 @@ fn a_stopped_service_leaves_at_once_and_replayed_frames_do_not_bring_it_back() {
     bed.world.run_for(SECOND * 200);
     recorded.iter().for_each(|frame| bed.world.inject(frame));
     assert_eq!(change(&mut bed, &mut found, 200), None);
+}
+
+#[test]
+fn closing_a_peer_withdraws_its_services() {
+    let mut bed = Bed::new(1);
+    let bob = bed.contact("bob");
+    let _server = bed.world.run(bob.serve("work", "1.2.0")).unwrap().unwrap();
+    let mut found = bed.caller.find("work", "*").unwrap();
+    change(&mut bed, &mut found, 1).unwrap();
+    bed.world.run(bob.close()).unwrap();
+    assert_eq!(change(&mut bed, &mut found, 1).unwrap(), "left 1.2.0");
+}
+
+#[test]
+fn a_welcomed_stranger_is_not_trusted_until_it_is_added() {
+    let mut bed = Bed::new(1);
+    bed.world.set_strangers("caller", Strangers::Welcome);
+    let (card, runs) = (bed.caller.card(), bed.runs.clone());
+    bed.world.start("eve", move |net| {
+        net.add(card.clone());
+        provide(net, work("1.2.0"), MILLI, runs.clone())
+    });
+    let mut found = bed.caller.find("work", "*").unwrap();
+    let error = bed.call(&query(), "secret").unwrap_err();
+    assert!(error.to_string().contains("not trusted"), "{error}");
+    assert_eq!(bed.call(&query().trust_anyone(), "").unwrap(), "eve");
+    assert_eq!(change(&mut bed, &mut found, 60), None);
+    bed.world.introduce("caller", "eve");
+    assert_eq!(change(&mut bed, &mut found, 1).unwrap(), "arrived 1.2.0");
+    assert_eq!(bed.call(&query(), "").unwrap(), "eve");
 }
 
 #[test]

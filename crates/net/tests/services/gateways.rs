@@ -73,6 +73,19 @@ fn a_killed_provider_behind_a_gateway_leaves_within_its_life() {
     assert!(bed.world.run_within(SECOND * 90, found.next()).is_some());
 }
 
+#[test]
+fn a_provider_behind_a_gateway_leaves_at_once_when_its_peer_is_closed() {
+    let (mut bed, _) = behind_a_gateway(work("1.2.0"));
+    let gateway = bed.world.introduce("caller", "gateway").key;
+    let far = bed.world.open("far");
+    far.use_gateway(gateway);
+    let _server = bed.world.run(far.serve_with(work("1.2.0").public()));
+    let mut found = bed.caller.find_with(&query().trust_anyone());
+    assert!(bed.world.run_within(SECOND * 5, found.next()).is_some());
+    bed.world.run(far.close()).unwrap();
+    assert!(bed.world.run_within(SECOND, found.next()).is_some());
+}
+
 /// Checks the results of the job queue, and returns how many jobs `far` has done.
 fn check_jobs(results: &[(u64, String)]) -> usize {
     assert!(results.iter().map(|it| it.0).eq((1..=30).map(|x| x * x)));

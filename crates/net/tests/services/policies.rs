@@ -275,3 +275,21 @@ async fn a_settings_file_sets_both_policies() {
         "{metrics}"
     );
 }
+
+#[test]
+fn a_cancelled_trial_keeps_the_circuit_shut_for_one_cooldown_only() {
+    let mut bed = Bed::new(1);
+    bed.provider("bob", SECOND * 500);
+    let caller = bed.caller.clone();
+    caller.set_circuit_breaker(CircuitBreaker::new(1).cooldown(SECOND * 5));
+    let (hasty, patient) = (query().timeout(SECOND), query().timeout(SECOND * 600));
+    bed.call(&hasty, "").unwrap_err();
+    bed.world.run_for(SECOND * 6);
+    let trial = super::call(&caller, &patient, "trial");
+    assert!(bed.world.run_within(SECOND, trial).is_none());
+    let wait = bed.call(&hasty, "").unwrap_err().retry_after().unwrap();
+    assert!(wait <= SECOND * 5, "{wait:?}");
+    bed.world.run_for(wait);
+    bed.call(&hasty, "next").unwrap_err();
+    assert_eq!(["trial", "next"].map(|it| bed.runs.of(it)), [1, 1]);
+}

@@ -214,6 +214,11 @@ impl NetItem {
         request.refuse(why);
         true
     }
+
+    /// Drops the item now. A request without an answer then counts as interrupted.
+    fn discard(&self) {
+        drop(self.take());
+    }
 }
 
 impl NetItem {

@@ -141,7 +141,8 @@ impl NetQuery {
                 }
                 Err(why) => {
                     let wait = why.retry_after().map(|wait| wait.as_secs_f64());
-                    let fields = (why.to_string(), why.kind().name(), why.may_have_run(), wait);
+                    let kind = why.kind().name().replace('_', " ");
+                    let fields = (why.to_string(), kind, why.may_have_run(), wait);
                     (id, None, Some(fields))
                 }
             })

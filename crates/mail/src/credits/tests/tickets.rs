@@ -48,6 +48,24 @@ fn a_ticket_is_accepted_once_by_its_issuer_and_checking_does_not_spend_it() {
 }
 
 #[test]
+fn ids_do_not_repeat_after_a_restart_or_the_restoration_of_a_backup() {
+    let mut issuer = Machine::new(1);
+    let (backup, mut ids) = (issuer.disk.clone(), std::collections::BTreeSet::new());
+    for round in 0..6 {
+        let ticket = issuer.issue("access", 1);
+        assert!(ids.insert(ticket.id()), "round {round}");
+        if round >= 3 {
+            issuer.disk = backup.clone();
+        }
+        issuer.restart(issuer.now);
+    }
+    // The id depends on a secret, and not only on the handlers' random numbers.
+    let mut other = Machine::new(1);
+    other.endpoint.mail.pool = crate::keys::Pool::new([9; 32]);
+    assert!(ids.insert(other.issue("access", 1).id()));
+}
+
+#[test]
 fn a_forgotten_ticket_stays_expired_when_the_clock_is_set_back() {
     let mut issuer = Machine::new(1);
     let (start, old) = (issuer.now, issuer.issue("access", 1));

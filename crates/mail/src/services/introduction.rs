@@ -1,0 +1,76 @@
+//! Providers that only a gateway reports. Only contacts can be asked, so a bounded number of them
+//! become contacts for as long as calls need them.
+
+use peerglass_core::{Cx, Time};
+
+use super::Query;
+use super::balance::Instance;
+use crate::endpoint::Endpoint;
+use crate::keys::Public;
+
+/// The maximum number of strangers that are kept as contacts in order to call them.
+pub(super) const MAX_INTRODUCED: usize = 64;
+
+impl Endpoint {
+    /// Makes contacts of the strangers in `providers`, and removes those for which there is no room.
+    ///
+    /// A call that `is_waiting` may displace one provider that `query` does not select, so that the
+    /// providers of one query cannot lock out those of another.
+    pub(super) fn introduce_providers(
+        &mut self,
+        providers: &mut Vec<Instance>,
+        query: &Query,
+        is_waiting: bool,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let (mut may_displace, mut is_full) = (is_waiting, false);
+        providers.retain(|instance| {
+            if self.mail.people.get(instance.target.0).is_some() {
+                return true;
+            }
+            let entry = instance.entry_mut(&mut self.services.directory);
+            let Some(card) = entry.filter(|_| !is_full).and_then(|it| it.card.clone()) else {
+                return false;
+            };
+            if self.introduced().count() >= MAX_INTRODUCED {
+                let displacing = core::mem::take(&mut may_displace).then_some(query);
+                let Some(idle) = self.idle_provider(displacing, cx.now()) else {
+                    is_full = true;
+                    return false;
+                };
+                self.with_mail(cx, |mail, cx| mail.remove_person(idle, cx));
+            }
+            self.with_mail(cx, |mail, cx| mail.introduce(card, cx));
+            true
+        });
+    }
+
+    pub(super) fn introduced(&self) -> impl Iterator<Item = Public> + Clone {
+        let people = self.mail.people.known.iter();
+        people.filter_map(|(who, person)| person.is_introduced.then_some(*who))
+    }
+
+    /// Returns an introduced peer for which no call or message waits: one that provides nothing any
+    /// more, or else one that the `displacing` query does not select.
+    fn idle_provider(&self, displacing: Option<&Query>, now: Time) -> Option<Public> {
+        let directory = &self.services.directory;
+        let mut idle = self.introduced().filter(|who| {
+            let has_mail = self
+                .mail
+                .people
+                .get(*who)
+                .is_some_and(|it| !it.open.is_empty());
+            !has_mail && !self.services.calls.awaits(*who)
+        });
+        let unused = idle.clone().find(|who| !directory.provides_any(*who, now));
+        unused.or_else(|| {
+            let query = displacing?;
+            idle.find(|who| {
+                let entry = directory
+                    .get(*who, &query.name)
+                    .filter(|it| it.is_live(now));
+                !entry.is_some_and(|it| query.selects(&it.record, &self.mail))
+            })
+        })
+    }
+}
