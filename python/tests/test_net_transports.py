@@ -223,7 +223,7 @@ async def test_settings_come_from_yaml_and_from_arguments(tmp_path: Path) -> Non
             await net.open(settings=file, **wrong).__aenter__()
     with pytest.raises(PeerglassError, match="settings="):
         net.open(file)
-    with pytest.raises(PeerglassError, match="needs a file"):
+    with pytest.warns(UserWarning, match="ordinary file name"):
         net.open(":memory:")
     with pytest.raises(TypeError, match="`listen` cannot take 8008"):
         net.open(settings=file, listen=8008)  # type: ignore

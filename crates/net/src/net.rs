@@ -250,8 +250,8 @@ impl Net {
     }
 
     /// Asks somebody who is there now, and waits ten seconds for the answer. It runs once at most,
-    /// also if a copy arrives late or the receiver restarts. [`Net::request_with`] has more options, and
-    /// also returns the answer's content type.
+    /// also if a copy arrives late or the receiver restarts. [`Net::request_with`] has more
+    /// options, and also returns the answer's content type.
     ///
     /// # Errors
     ///

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
@@ -66,7 +67,8 @@ def open(
 def _check_file(file: Path) -> None:
     """Explains two likely mistakes. Existing state opens under any name."""
     if file.name == ":memory:" and not file.exists():
-        raise PeerglassError("a peer needs a file: put it in a `tempfile.TemporaryDirectory()`")
+        advice = "for a temporary peer, use a `tempfile.TemporaryDirectory()`"
+        warnings.warn(f"`:memory:` is an ordinary file name here: {advice}", stacklevel=3)
     if file.suffix.lower() in (".toml", ".yaml", ".yml") and file.is_file():
         with file.open("rb") as opened:
             if opened.read(4) not in (b"", b"redb"):
