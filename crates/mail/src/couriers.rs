@@ -125,8 +125,8 @@ fn is_forwarding(item: &Item) -> bool {
     item.forwarded().is_some() || matches!(item, Item::Ack { .. } | Item::Card(_))
 }
 
-/// Returns whether the body of an item begins with the pass of this hash. Comparing hashes keeps the
-/// time taken from revealing the pass.
+/// Returns whether the body of an item begins with the pass of this hash. Comparing hashes keeps
+/// the time taken from revealing the pass.
 fn shows_pass(item: &Item, hash: Key) -> bool {
     let (Item::Letter { body, .. } | Item::Ask { body, .. }) = item else {
         return false;

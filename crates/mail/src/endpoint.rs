@@ -1,7 +1,7 @@
 //! [`Endpoint`]: [`Mail`] together with the layers that build on it.
 //!
 //! ```text
-//!   dialling    services and calls    credits    bundles      commands, replies, timers of their own
+//!   dialling    services and calls    credits    bundles      own commands, replies and timers
 //!   ───────────────────── Mail ─────────────────────────      delivery and encryption
 //!   gateways                                                  one more carrier
 //! ```

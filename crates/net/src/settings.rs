@@ -211,8 +211,8 @@ impl Settings {
     }
 
     /// Listens at an address and enables its transport: `websocket` for `0.0.0.0:8008` or
-    /// `ws://127.0.0.1:8008`, and `libp2p` for a multiaddr. Port 0 selects a free port. The card has
-    /// the address when [`Settings::start`] returns.
+    /// `ws://127.0.0.1:8008`, and `libp2p` for a multiaddr. Port 0 selects a free port. The card
+    /// has the address when [`Settings::start`] returns.
     ///
     /// # Errors
     ///

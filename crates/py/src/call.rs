@@ -60,8 +60,8 @@ impl WorldCalls {
 }
 
 impl Executor {
-    /// Like [`Self::spawn`], but `work` begins in the order of the calls, which the runtime's threads
-    /// would not keep. Its first poll must need no runtime.
+    /// Like [`Self::spawn`], but `work` begins in the order of the calls, which the runtime's
+    /// threads would not keep. Its first poll must need no runtime.
     pub(crate) fn spawn_in_order<T, F>(&self, done: Done, work: F) -> PyResult<Call>
     where
         T: for<'py> IntoPyObject<'py> + Send + 'static,

@@ -45,7 +45,8 @@ pub(crate) fn tell(made: &Protected, share: &Share, output: Output) -> Result<()
     output.result(
         made,
         format_args!(
-            "parity for {}: {}{part}. `peerglass repair` restores up to {} lost blocks in every {}\n",
+            "parity for {}: {}{part}. `peerglass repair` restores up to {} lost blocks in every \
+             {}\n",
             one_line(path),
             HumanBytes(made.parity_bytes),
             code.spare(),

@@ -137,8 +137,8 @@ fn check_line(last: &LastCheck) -> String {
             HumanBytes(last.bytes)
         ),
         damaged => format!(
-            "checked {ago} ago: {} damaged (`peerglass verify` names all, `peerglass repair` restores \
-                 them)",
+            "checked {ago} ago: {} damaged (`peerglass verify` names all, `peerglass repair` \
+             restores     them)",
             count(damaged, "thing")
         ),
     }

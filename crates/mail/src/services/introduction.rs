@@ -12,7 +12,8 @@ use crate::keys::Public;
 pub(super) const MAX_INTRODUCED: usize = 64;
 
 impl Endpoint {
-    /// Makes contacts of the strangers in `providers`, and removes those for which there is no room.
+    /// Makes contacts of the strangers in `providers`, and removes those for which there is no
+    /// room.
     ///
     /// A call that `is_waiting` may displace one provider that `query` does not select, so that the
     /// providers of one query cannot lock out those of another.

@@ -37,8 +37,8 @@ enum Trust {
 
 impl Query {
     /// Selects the contacts that provide `name` in one of `versions`. These are written as for
-    /// Cargo: `^1`, `~1.2`, `>=1.2, <3`, `=1.2.0` or `*`. A peer that was only welcomed as a stranger
-    /// is not selected until the application adds it.
+    /// Cargo: `^1`, `~1.2`, `>=1.2, <3`, `=1.2.0` or `*`. A peer that was only welcomed as a
+    /// stranger is not selected until the application adds it.
     ///
     /// # Errors
     ///

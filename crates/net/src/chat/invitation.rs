@@ -6,8 +6,8 @@
 //! ```
 //!
 //! Version 0.1.0 wrote only the libp2p addresses and the peer ID. The card is written as one more
-//! multiaddr, which no transport dials, so that each version can use the other's invitations. A user
-//! without libp2p has neither addresses nor an ID.
+//! multiaddr, which no transport dials, so that each version can use the other's invitations. A
+//! user without libp2p has neither addresses nor an ID.
 //!
 //! The card is signed, and every libp2p connection authenticates the ID. An invitation therefore
 //! leads only to the user who issued it.

@@ -4,9 +4,9 @@
 //! receives by unicast the announcements that a LAN receives by broadcast.
 //!
 //! That version's invitations have no secret, so anyone who finds the libp2p port becomes such a
-//! friend. Only those to whom the user has written are *trusted*, and are sent the invitation, which
-//! version 0.1.0 drops. A friend who has upgraded answers with theirs, and is a contact of the
-//! [`Net`](crate::Net) from then on.
+//! friend. Only those to whom the user has written are *trusted*, and are sent the invitation,
+//! which version 0.1.0 drops. A friend who has upgraded answers with theirs, and is a contact of
+//! the [`Net`](crate::Net) from then on.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;

@@ -153,7 +153,8 @@ impl Harbour {
         }
     }
 
-    /// Resolves the addresses that are being dialled, before their peers' first frames are reported.
+    /// Resolves the addresses that are being dialled, before their peers' first frames are
+    /// reported.
     async fn resolve(&mut self) {
         for address in self.unresolved.clone() {
             if let Some(peer) = self.handle(&address).await {

@@ -67,8 +67,8 @@ pub(super) fn limits() -> WebSocketConfig {
         .max_frame_size(Some(LONGEST))
 }
 
-/// Accepts links until the carrier is gone. The carrier owns the listener, so that dropping it frees
-/// the port at once.
+/// Accepts links until the carrier is gone. The carrier owns the listener, so that dropping it
+/// frees the port at once.
 pub(super) async fn accept(listener: Weak<TcpListener>, shared: Shared) {
     let (mut number, room) = (0u64, Arc::new(Semaphore::new(LINKS)));
     loop {

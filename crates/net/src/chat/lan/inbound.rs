@@ -56,8 +56,8 @@ impl Lan {
         }
     }
 
-    /// Handles a stored message. It leaves the inbox only after the chat has saved it, so a crash in
-    /// between brings it again, and the chat recognises its id.
+    /// Handles a stored message. It leaves the inbox only after the chat has saved it, so a crash
+    /// in between brings it again, and the chat recognises its id.
     fn on_mail(&mut self, received: Received) -> Result<(), NetError> {
         let from = received.from();
         if let Some(message) = self.open(from, received.topic(), received.body()) {

@@ -82,9 +82,9 @@ impl Lan {
         self.go_beyond_with(Settings::new(""), options).await
     }
 
-    /// Like [`Lan::go_beyond`], with the transports and limits of `settings`. The chat chooses their
-    /// file, name, key and policy for strangers. If it already reaches outside the LAN, it only
-    /// reports the invitation again.
+    /// Like [`Lan::go_beyond`], with the transports and limits of `settings`. The chat chooses
+    /// their file, name, key and policy for strangers. If it already reaches outside the LAN, it
+    /// only reports the invitation again.
     ///
     /// # Errors
     ///
