@@ -193,3 +193,23 @@ def test_the_job_queue_example(where: str, capfd: pytest.CaptureFixture[str]) ->
     assert {result["worker"] for result in results} == {"ann", "far"}
     assert "bob is killed" in capfd.readouterr().err
     assert len(path.read_text().splitlines()) < 80
+
+
+def test_serving_ends_with_the_peer_although_a_handler_still_runs(world: World) -> None:
+    caller, worker = pair(world)
+    started = asyncio.Event()
+
+    async def forever(_: net.Question) -> None:
+        started.set()
+        await asyncio.Event().wait()
+
+    async def test() -> None:
+        serving = asyncio.ensure_future(worker.serve("slow", "1.0.0", forever))
+        call = asyncio.ensure_future(caller.call("slow", "*"))
+        await started.wait()
+        await worker.close()
+        await serving
+        with pytest.raises(net.CallError):
+            await call
+
+    world.run(test(), timeout=60)

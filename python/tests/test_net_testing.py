@@ -90,6 +90,12 @@ class WrongSender(MockTransport):
         super().received(self.address, frame)
 
 
+class RaisesAfterSending(MockTransport):
+    async def send(self, address: str, frame: bytes) -> None:
+        await super().send(address, frame)
+        raise AttributeError("a typo")
+
+
 class Blocks(MockTransport):
     async def send(self, address: str, frame: bytes) -> None:
         threading.Event().wait(0.025)
@@ -128,6 +134,7 @@ def test_a_method_may_be_a_plain_function() -> None:
     ("kind", "rule"),
     [
         (Truncates, "integrity"),
+        (RaisesAfterSending, "delivery"),
         (Blocks, "non-blocking"),
         (WrongSender, "sender-address"),
         (HidesFailures, "failure-reporting"),

@@ -143,6 +143,9 @@ impl Endpoint {
             Request::Credits(request) => self.on_credits_request(tag, request, cx),
             Request::Bundles(request) => self.on_bundles_request(tag, request, cx),
             Request::Detached(request) => self.on_detached_request(tag, request, cx),
+            Request::Answering => {
+                cx.emit(Event::Reply(tag, Reply::Answering(self.mail.answering())));
+            }
         }
     }
 

@@ -271,6 +271,16 @@ impl Mail {
         self.send_live(from, id, cx);
     }
 
+    /// Returns the contacts to which an answer is queued or in flight.
+    pub(crate) fn answering(&self) -> Vec<Public> {
+        let is_answer = |id| self.requests.answers.contains_key(id);
+        let people = self.people.known.iter();
+        people
+            .filter(|(_, it)| it.live.iter().chain(it.flights.keys()).any(is_answer))
+            .map(|(key, _)| *key)
+            .collect()
+    }
+
     /// Sends a request or an answer, unless it is on its way.
     fn send_live(&mut self, to: Public, id: Id, cx: &mut Cx<'_, Self>) {
         if let Some(person) = self.people.get_mut(to) {

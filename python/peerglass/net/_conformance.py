@@ -40,18 +40,35 @@ async def check_transport(
     if dialler is listener:
         raise PeerglassError("the conformance suite needs two instances of the transport")
     steps: Steps = []
+    working: set[int] = set()
     with ExitStack() as patches:
         for transport in (dialler, listener):
             for name in ("send", "run"):
                 timed = _timed(getattr(transport, name), name, steps)
                 patches.enter_context(mock.patch.object(transport, name, timed))
+            noting = _noting_success(transport, working)
+            patches.enter_context(mock.patch.object(transport, "send", noting))
         async with _running(listener) as second, _running(dialler) as first:
             verdict = await _result(_native.check_transport, first, second, timeout, address)
+    if verdict is None and len(working) < 2:
+        why = "every call of `send` raises, although its frames arrive: see the log `peerglass.net`"
+        verdict = "delivery", f"the transport breaks the rule `delivery`: {why}"
     # Blocking makes other checks time out, so it is the cause to report.
     if verdict := _native.check_blocking(steps) or verdict:
         error = ConformanceError(verdict[1])
         error.rule = verdict[0]
         raise error
+
+
+def _noting_success(transport: Transport, working: set[int]) -> Callable[..., Awaitable[None]]:
+    """Wraps `send`, to add the transport's id to `working` once a call has not raised."""
+    send = transport.send
+
+    async def call(address: str, frame: bytes) -> None:
+        await send(address, frame)
+        working.add(id(transport))
+
+    return call
 
 
 def _timed(

@@ -207,7 +207,7 @@ class Server:
     async def __aenter__(self) -> Self:
         await self._start()
         if self._handler is not None and self._task is None:
-            self._task = asyncio.create_task(_answer_all(self, self._handler, self._format))
+            self._task = asyncio.create_task(self._serve(self._handler))
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -239,10 +239,23 @@ class Server:
         await self._start()
         if self._handler is not None:
             try:
-                await _answer_all(self, self._handler, self._format)
+                await self._serve(self._handler)
             finally:
                 await self.close()
         return self
+
+    async def _serve(self, handler: Callable[[Question], object]) -> None:
+        """Answers calls. Handlers that still run when the peer stops are cancelled."""
+        answering = asyncio.ensure_future(_answer_all(self, handler, self._format))
+        stopped = asyncio.ensure_future(_result(self._peer.closed))
+        try:
+            await asyncio.wait([answering, stopped], return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            stopped.cancel()
+            answering.cancel()
+            await asyncio.wait([answering])
+        if not answering.cancelled():
+            answering.result()
 
 
 class _Services(_Base):

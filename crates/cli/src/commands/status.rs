@@ -138,7 +138,7 @@ fn check_line(last: &LastCheck) -> String {
         ),
         damaged => format!(
             "checked {ago} ago: {} damaged (`peerglass verify` names all, `peerglass repair` \
-             restores     them)",
+             restores them)",
             count(damaged, "thing")
         ),
     }

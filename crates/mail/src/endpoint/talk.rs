@@ -54,6 +54,8 @@ pub enum Request {
     Bundles(bundles::Request),
     /// For [`detached`].
     Detached(detached::Request),
+    /// Asks which contacts have not acknowledged an answer yet.
+    Answering,
 }
 
 /// A reply, by layer.
@@ -72,6 +74,8 @@ pub enum Reply {
     Bundles(bundles::Reply),
     /// From [`detached`].
     Detached(detached::Reply),
+    /// The contacts that have not acknowledged an answer yet.
+    Answering(Vec<crate::Public>),
 }
 
 /// A timer, by layer.
@@ -199,6 +203,7 @@ impl Describe for Request {
             Self::Credits(inner) => inner.name(),
             Self::Bundles(inner) => inner.name(),
             Self::Detached(inner) => inner.name(),
+            Self::Answering => "answering",
         }
     }
 
@@ -210,6 +215,7 @@ impl Describe for Request {
             Self::Credits(inner) => inner.fields(fields),
             Self::Bundles(inner) => inner.fields(fields),
             Self::Detached(inner) => inner.fields(fields),
+            Self::Answering => {}
         }
     }
 }
@@ -223,6 +229,7 @@ impl Describe for Reply {
             Self::Credits(inner) => inner.name(),
             Self::Bundles(inner) => inner.name(),
             Self::Detached(inner) => inner.name(),
+            Self::Answering(_) => "answering",
         }
     }
 
@@ -234,6 +241,7 @@ impl Describe for Reply {
             Self::Credits(inner) => inner.fields(fields),
             Self::Bundles(inner) => inner.fields(fields),
             Self::Detached(inner) => inner.fields(fields),
+            Self::Answering(_) => {}
         }
     }
 }

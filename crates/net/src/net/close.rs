@@ -2,8 +2,9 @@
 //!
 //! Frames wait in several queues between `send` and the wire, and a program usually exits right
 //! after `close`. The peer therefore sends each online contact an empty request, which queues
-//! behind the earlier frames, and stops when it is answered. That covers broadcasts, answers and
-//! acknowledgements too, and needs no support from the transport.
+//! behind the earlier frames, and stops when it is answered. That covers broadcasts and
+//! acknowledgements, and needs no support from the transport. Messages and answers may take several
+//! rounds, so their own acknowledgements are awaited too.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use peerglass_mail::endpoint::{Reply, Request};
 use peerglass_mail::{Contact, Public};
 
 use super::{Net, Stopped};
@@ -41,14 +43,19 @@ impl Net {
         while card.changed().await.is_ok() {}
     }
 
-    /// Waits until each online contact has answered a ping and acknowledged its messages.
+    /// Waits until each online contact has answered a ping and acknowledged its messages and
+    /// answers.
     async fn flush(&self) -> Result<(), Stopped> {
         let mut people = self.people().await?;
         people.retain(|contact| contact.is_here);
         let mut pinged: BTreeSet<Public> = people.iter().map(|it| it.card.key).collect();
         let mut pings: FuturesUnordered<_> = pinged.iter().map(|key| self.ping(*key)).collect();
         loop {
-            let is_open = |it: &Contact| it.waiting > 0 || pinged.contains(&it.card.key);
+            let answering = self.answering().await?;
+            let is_open = |it: &Contact| {
+                let key = &it.card.key;
+                it.waiting > 0 || pinged.contains(key) || answering.contains(key)
+            };
             if !people.iter().any(|it| it.is_here && is_open(it)) {
                 return Ok(());
             }
@@ -63,6 +70,15 @@ impl Net {
                 let _ = self.timeout(POLL, collect).await;
             }
             people = self.people().await?;
+        }
+    }
+
+    async fn answering(&self) -> Result<Vec<Public>, Stopped> {
+        let mut replies = self.submit(Request::Answering);
+        loop {
+            if let Reply::Answering(contacts) = replies.next().await? {
+                return Ok(contacts);
+            }
         }
     }
 

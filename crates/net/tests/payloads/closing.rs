@@ -41,6 +41,19 @@ fn messages_and_a_broadcast_leave_a_slow_transport_before_the_peer_stops() {
 }
 
 #[test]
+fn an_answer_of_several_rounds_arrives_before_the_peer_stops() {
+    let (mut world, alice, bob) = pair();
+    let to = bob.key();
+    let answer_and_close = async {
+        let question = bob.requests("large").next().await.unwrap();
+        question.answer(vec![7; 200_000]);
+        bob.close().await;
+    };
+    let both = async { tokio::join!(alice.request(to, "large", ""), answer_and_close) };
+    assert_eq!(world.run(both).unwrap().0.unwrap().len(), 200_000);
+}
+
+#[test]
 fn close_waits_two_seconds_at_most_and_not_for_a_contact_that_closes_too() {
     let (mut world, alice, _bob) = pair();
     world.crash("bob");
