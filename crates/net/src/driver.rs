@@ -16,7 +16,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::future::{pending, poll_fn};
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::task::Poll;
+use std::task::{Context, Poll, Waker};
 
 use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Save, Saved, Time};
 use peerglass_mail::endpoint::{self, Endpoint, Event, Request, Tag};
@@ -89,6 +89,8 @@ pub(crate) struct Driver {
     down: BTreeSet<u8>,
     /// What happened while effects took hold.
     waiting: VecDeque<Input>,
+    /// Signals from the start, which wait for the application's first calls.
+    early: Vec<Input>,
 }
 
 impl Driver {
@@ -112,6 +114,7 @@ impl Driver {
             failures: Failures::default(),
             down: BTreeSet::new(),
             waiting: VecDeque::new(),
+            early: Vec::new(),
         }
     }
 
@@ -130,8 +133,24 @@ impl Driver {
         if !is_started {
             return Ok(false);
         }
+        self.take_first_signals(&mut batch);
         self.carry_out(batch).await?;
         Ok(true)
+    }
+
+    /// Puts the addresses that the carriers know at once on the card. Traffic is held back: a peer
+    /// that the application adds right after the start should not first appear as a stranger.
+    fn take_first_signals(&mut self, batch: &mut Batch<Endpoint>) {
+        let (mut cx, mut signals) = (Context::from_waker(Waker::noop()), Vec::new());
+        for (number, carrier) in (0..).zip(&mut self.parts.carriers) {
+            poll_signals((number, carrier.as_mut()), &mut cx, &mut signals);
+        }
+        for input in signals {
+            match input {
+                Input::Signal(_, Signal::Hints(_) | Signal::Down(_)) => self.take(input, batch),
+                _ => self.early.push(input),
+            }
+        }
     }
 
     /// Runs until nobody can call any more or wants to, or nothing more can be saved.
@@ -173,7 +192,7 @@ impl Driver {
         let Parts {
             called, carriers, ..
         } = &mut self.parts;
-        let gauges = &mut self.gauges;
+        let (gauges, early) = (&mut self.gauges, &mut self.early);
         poll_fn(|cx| {
             let mut inputs = Vec::new();
             for ((number, carrier), gauge) in (0..).zip(carriers.iter_mut()).zip(&mut *gauges) {
@@ -190,13 +209,9 @@ impl Driver {
                     Poll::Pending => break,
                 }
             }
+            inputs.append(early);
             for (number, carrier) in (0..).zip(carriers.iter_mut()) {
-                for _ in 0..AT_ONCE {
-                    match carrier.poll(cx) {
-                        Poll::Ready(signal) => inputs.push(Input::Signal(number, signal)),
-                        Poll::Pending => break,
-                    }
-                }
+                poll_signals((number, carrier.as_mut()), cx, &mut inputs);
             }
             if sleep.as_mut().poll(cx).is_ready() {
                 inputs.push(Input::Due);
@@ -480,6 +495,20 @@ impl Driver {
             why: DropCause::Closed,
         });
         self.waiting.push_back(Input::Unreachable(to));
+    }
+}
+
+/// Appends the signals that a carrier has ready, up to [`AT_ONCE`].
+fn poll_signals(
+    (number, carrier): (u8, &mut dyn Carrier),
+    cx: &mut Context<'_>,
+    inputs: &mut Vec<Input>,
+) {
+    for _ in 0..AT_ONCE {
+        match carrier.poll(cx) {
+            Poll::Ready(signal) => inputs.push(Input::Signal(number, signal)),
+            Poll::Pending => break,
+        }
     }
 }
 

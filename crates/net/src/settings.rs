@@ -370,13 +370,9 @@ fn transport_requests(max_peers: Option<usize>, failed: Vec<(String, String)>) -
     all.map(Request::Dialling).collect()
 }
 
-/// Waits until the card has the addresses that the transports knew at their start, and one for each
-/// of `listening`. A peer that stops meanwhile reports that on its first use.
+/// Waits until the card has an address for each of `listening`. A peer that stops meanwhile reports
+/// that on its first use.
 async fn await_addresses(net: &Net, listening: &BTreeSet<&str>) {
-    // The second reply comes after all that the driver's first turn has emitted.
-    for _ in 0..2 {
-        let _ = net.transports().await;
-    }
     let has = |card: &Card, name: &str| card.hints.iter().any(|hint| hint.carrier == name);
     let mut card = net.card.clone();
     let listens = card.wait_for(|card| listening.iter().all(|name| has(card, name)));

@@ -104,7 +104,7 @@ fn on_slow_links_traffic_leaves_a_killed_gateway_within_30_seconds() {
     while !wire
         .take()
         .iter()
-        .any(|it| (&*it.from, &*it.to, &*it.kind) == pair)
+        .any(|it| (&*it.from, &*it.to, it.kind) == pair)
     {
         site.world.run_for(Duration::from_millis(100));
     }
