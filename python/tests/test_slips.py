@@ -142,8 +142,11 @@ def test_a_message_that_loss_prevents_counts_as_none() -> None:
 
 
 def test_a_number_is_not_sent_as_so_many_zeros() -> None:
-    with World() as world, pytest.raises(TypeError, match="text or bytes"):
-        world.run(world.open("alice").broadcast("news", 5))
+    with World() as world:
+        alice, bob = world.open("alice"), world.open("bob")
+        world.run(alice.send(world.introduce("alice", "bob"), 5, topic="news"))
+        item = world.run(anext(bob))
+    assert (item.body, item.value) == (b"5", 5)
 
 
 class Keeper(pg.Protocol):

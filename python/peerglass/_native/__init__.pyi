@@ -279,6 +279,7 @@ def simulate(
     progress: Callable[[float], None] | None = None,
     protocol: Setup | None = None,
 ) -> str | None: ...
+
 class Call:
     def cancel(self) -> None: ...
 
