@@ -10,7 +10,7 @@ use crate::tools::{self, Failure};
 
 /// The tool, in a version that understands the rustdoc of the compilers that we support.
 const TOOL: (&str, &str) = ("cargo-semver-checks", "0.51.0");
-/// Even unoptimised, the tool runs for about a minute, so its build time matters more.
+/// Even unoptimised, the tool runs for half a minute, so its build time matters more.
 const QUICK_BUILD: [(&str, &str); 2] = [
     ("CARGO_PROFILE_RELEASE_OPT_LEVEL", "0"),
     ("CARGO_PROFILE_RELEASE_LTO", "off"),
