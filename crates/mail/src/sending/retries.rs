@@ -15,13 +15,13 @@ use crate::people::Pace;
 use crate::presence::SHORTEST_SILENCE;
 use crate::talk::Timer;
 
-/// So many times the patience with a path, and somebody counts as silent.
+/// After this many of a path's timeouts, a contact counts as silent.
 const SILENCE: u32 = 4;
 /// Maximum pause between attempts at a peer that is present but acknowledges nothing.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
 impl Mail {
-    /// The alarm of somebody went off.
+    /// Handles a contact's timer.
     pub(crate) fn look_after(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let Some(person) = self.people.get_mut(who) else {
@@ -98,7 +98,7 @@ impl Mail {
         }
     }
 
-    /// Flights that nobody has answered in time. Each path has failed once, however many there are.
+    /// Returns the flights that have timed out. Each path counts one failure for all of them.
     fn lost_flights(&mut self, who: Public, now: Time) -> Vec<Id> {
         let Some(person) = self.people.get_mut(who) else {
             return Vec::new();
@@ -129,7 +129,7 @@ impl Mail {
         // To start again would waste what has arrived, and a large body might never get through.
         let is_resumed = flight.is_some_and(Flight::is_partly_received);
         if what == What::Live && !(is_resumed && self.requests.is_open(id, cx.now())) {
-            // It is sealed anew, because it says how old it is; or not, if nobody waits for it.
+            // It states its age, so it is encrypted again, unless no caller waits for it.
             if let Some(person) = self.people.get_mut(who) {
                 person.flights.remove(&id);
                 person.live.push_back(id);
@@ -157,7 +157,7 @@ impl Mail {
         path.is_some()
     }
 
-    /// Whether somebody has not answered for so long that it makes no sense to go on.
+    /// Marks a contact as silent if it has not answered for too long, and returns whether it did.
     fn fall_silent(&mut self, who: Public, cx: &mut Cx<'_, Self>) -> bool {
         let (now, config) = (cx.now(), cx.config());
         let Some(person) = self.people.get_mut(who) else {
@@ -188,7 +188,7 @@ impl Mail {
         true
     }
 
-    /// A carrier says that nobody is at some addresses: what is on its way there goes elsewhere.
+    /// Moves what is in flight to other paths when a carrier reports addresses as unreachable.
     pub(crate) fn lose(&mut self, is_lost: impl Fn(Path) -> bool, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let mut affected = Vec::new();
@@ -211,7 +211,7 @@ impl Mail {
         }
     }
 
-    /// Sees to it that somebody is looked after when something is next to be done.
+    /// Sets a contact's timer to its next deadline.
     pub(crate) fn set_alarm(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let Some(person) = self.people.get_mut(who) else {
