@@ -24,7 +24,6 @@ use crate::frame::{Frame, Message};
 use crate::gateways::{Gateways, Routed};
 use crate::headers::headers_of;
 pub use crate::headers::{Headers, Priority};
-use crate::keys::Public;
 use crate::mail::Mail;
 use crate::parcel::Parcel;
 use crate::services::Services;
@@ -78,7 +77,7 @@ impl Endpoint {
         cx: &mut Cx<'_, Self>,
         handler: impl FnOnce(&mut Mail, &mut Cx<'_, Mail>) -> R,
     ) -> R {
-        let (result, effects) = collect(cx, |cx| handler(&mut self.mail, cx));
+        let (result, effects) = collect(cx, cx.config(), |cx| handler(&mut self.mail, cx));
         let effects = self.pace(effects, cx);
         self.carry_out(effects, cx);
         result
@@ -111,14 +110,9 @@ impl Endpoint {
             self.on_control(control, cx);
         }
         for who in reachable {
-            self.on_reachable(who, cx);
+            self.on_reachable_for_services(who, cx);
         }
         self.after_mail_for_gateways(cx);
-    }
-
-    /// Tells the layers that a silent contact has been heard, or a welcomed one added.
-    fn on_reachable(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        self.on_reachable_for_services(who, cx);
     }
 
     fn on_mail_event(&mut self, event: crate::Event, headers: Headers, cx: &mut Cx<'_, Self>) {
@@ -169,7 +163,7 @@ impl Protocol for Endpoint {
     }
 
     fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
-        let (mail, effects) = collect(cx, |cx| Mail::restore_for(true, saved, cx));
+        let (mail, effects) = collect(cx, cx.config(), |cx| Mail::restore_for(true, saved, cx));
         let mut endpoint = Self::new(mail?);
         endpoint.carry_out(effects, cx);
         endpoint.start_layers(saved, cx);
@@ -238,19 +232,20 @@ pub fn recode_parcel(text: &[u8]) -> Option<Vec<u8>> {
     Some(Parcel::decode(text).ok()?.encode())
 }
 
-/// Runs a handler of [`Mail`]. Its saves go to `cx`, and its effects are returned.
+/// Runs a handler of the inner protocol `C`. Its saves go to `cx`, and its effects are returned.
 ///
-/// [`Cx::child`] does not serve, because gateways have to see what the handler sends.
-pub(crate) fn collect<R>(
-    cx: &mut Cx<'_, Endpoint>,
-    handler: impl FnOnce(&mut Cx<'_, Mail>) -> R,
-) -> (R, Vec<Effect<Mail>>) {
+/// [`Cx::child`] does not serve where the outer protocol has to see what the handler sends.
+pub fn collect<C: Protocol, R>(
+    cx: &mut Cx<'_, impl Protocol>,
+    config: &C::Config,
+    handler: impl FnOnce(&mut Cx<'_, C>) -> R,
+) -> (R, Vec<Effect<C>>) {
     let mut sink = Collected {
         saves: Vec::new(),
         effects: Vec::new(),
         is_watched: cx.watched(),
     };
-    let (now, me, config, peers) = (cx.now(), cx.me(), cx.config(), cx.acquaintances());
+    let (now, me, peers) = (cx.now(), cx.me(), cx.acquaintances());
     let result = handler(&mut Cx::new(now, me, config, peers, cx.rng(), &mut sink));
     for Save { name, value } in sink.saves {
         match value {
@@ -261,14 +256,14 @@ pub(crate) fn collect<R>(
     (result, sink.effects)
 }
 
-struct Collected {
+struct Collected<C: Protocol> {
     saves: Vec<Save>,
-    effects: Vec<Effect<Mail>>,
+    effects: Vec<Effect<C>>,
     is_watched: bool,
 }
 
-impl Sink<Mail> for Collected {
-    fn push(&mut self, effect: Effect<Mail>) {
+impl<C: Protocol> Sink<C> for Collected<C> {
+    fn push(&mut self, effect: Effect<C>) {
         self.effects.push(effect);
     }
 

@@ -208,7 +208,7 @@ impl Endpoint {
             }
         }
         self.mail.pacer.labels.clear();
-        let (timers, released) = collect(cx, |cx| self.mail.release(cx));
+        let (timers, released) = collect(cx, cx.config(), |cx| self.mail.release(cx));
         for (delay, timer) in timers {
             cx.wake_in(delay, endpoint::Timer::Pacing(timer));
         }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-use peerglass_core::{Cx, Describe, Effect, Fields, Peer, Protocol, Save, Saved, Sink};
+use peerglass_core::{Cx, Describe, Effect, Fields, Peer, Protocol, Saved};
 use peerglass_mail::endpoint::{self, Endpoint};
 use peerglass_mail::{Mail, Message};
 
@@ -188,41 +188,8 @@ fn collect<R>(
     cx: &mut Cx<'_, Station>,
     handler: impl FnOnce(&mut Cx<'_, Endpoint>) -> R,
 ) -> (R, Vec<Effect<Endpoint>>) {
-    let mut sink = Collected {
-        saves: Vec::new(),
-        effects: Vec::new(),
-        is_watched: cx.watched(),
-    };
-    let (now, me, peers) = (cx.now(), cx.me(), cx.acquaintances());
-    let config = cx.config().0.config(me);
-    let result = handler(&mut Cx::new(now, me, &*config, peers, cx.rng(), &mut sink));
-    for Save { name, value } in sink.saves {
-        match value {
-            Some(value) => cx.save(name, value),
-            None => cx.unsave(name),
-        }
-    }
-    (result, sink.effects)
-}
-
-struct Collected {
-    saves: Vec<Save>,
-    effects: Vec<Effect<Endpoint>>,
-    is_watched: bool,
-}
-
-impl Sink<Endpoint> for Collected {
-    fn push(&mut self, effect: Effect<Endpoint>) {
-        self.effects.push(effect);
-    }
-
-    fn save(&mut self, save: Save) {
-        self.saves.push(save);
-    }
-
-    fn watched(&self) -> bool {
-        self.is_watched
-    }
+    let config = cx.config().0.config(cx.me());
+    endpoint::collect(cx, &*config, handler)
 }
 
 impl<C: Into<endpoint::Command>> From<C> for Input {
