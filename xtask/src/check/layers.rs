@@ -1,11 +1,12 @@
 //! Who may lean on whom. The table is the drawing of ARCHITECTURE.md as data.
 //!
 //! ```text
-//! 6  cli  py                          -> runs, net, files, catalog       fuzz -> lab, node
+//! 6  cli  py                          -> runs, net, files, catalog       fuzz -> lab, net     mobile -> net
 //! 5  runs                             -> lab, node, archive
 //!    files -> node, archive              catalog -> lab
-//!    net -> node, chat, mail, sim, store, and tokio
+//!    net -> node, ble, sim, and tokio
 //! 4  lab -> sim, stack, trace, wired, check     node -> stack, trace, store, wired, offers, and tokio, libp2p     archive -> trace
+//!    ble -> mesh
 //! 3  sim -> core, record                 stack -> every protocol crate
 //! 2  transfer -> core, store             chat -> core      trace, wired -> core, record
 //! 1  kad overlay gossip agree mesh mix mail offers -> core        store, record -> core
@@ -37,7 +38,7 @@ const fn place(name: &'static str, rank: i8, below: &'static [&'static str]) -> 
     Place { name, rank, below }
 }
 
-const TABLE: [Place; 29] = [
+const TABLE: [Place; 31] = [
     place("derive", -1, &[]),
     place("core", 0, &["derive"]),
     place("kad", 1, &["core"]),
@@ -64,13 +65,15 @@ const TABLE: [Place; 29] = [
     ),
     place("lab", 4, &["sim", "stack", "trace", "wired", "check"]),
     place("node", 4, &["stack", "trace", "store", "wired", "offers"]),
-    place("net", 5, &["node", "chat", "mail", "sim", "store", "wired"]),
+    place("ble", 4, &["mesh"]),
+    place("net", 5, &["node", "ble", "sim"]),
     place("archive", 4, &["trace"]),
     place("runs", 5, &["lab", "node", "archive"]),
     place("catalog", 5, &["lab"]),
     place("files", 5, &["node", "archive"]),
     place("cli", 6, &["runs", "net", "files", "catalog"]),
     place("py", 6, &["runs", "net", "files", "catalog"]),
+    place("mobile", 6, &["net"]),
     place("check", 1, &["core"]),
     place("fuzz", 6, &["lab", "net"]),
 ];

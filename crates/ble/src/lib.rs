@@ -1,0 +1,1 @@
+//! Bluetooth LE as a radio.

@@ -1,0 +1,3 @@
+//! The BitChat mesh protocol.
+
+pub mod radio;

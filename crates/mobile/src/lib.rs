@@ -1,0 +1,3 @@
+//! The mobile bridge.
+
+uniffi::setup_scaffolding!();
