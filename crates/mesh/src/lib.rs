@@ -1,3 +1,4 @@
 //! The BitChat mesh protocol.
 
 pub mod radio;
+pub mod wire;

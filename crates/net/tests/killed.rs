@@ -53,27 +53,16 @@ fn isolate(judge: &str) {
     alone.arg(std::env::current_exe().unwrap());
     let judge = match as_part(&mut alone, judge, folder.path()).output() {
         Ok(judge) => judge,
-        Err(error) => return skip(&error.to_string()),
+        Err(error) => return crate::support::skip("killed", &error.to_string()),
     };
     let why = String::from_utf8_lossy(&judge.stderr);
     if why.contains("unshare failed") {
-        return skip(&why);
+        return crate::support::skip("killed", &why);
     }
     let said = String::from_utf8_lossy(&judge.stdout);
     assert!(judge.status.success(), "{said}{why}");
     assert!(said.contains("1 passed"), "nothing was tried: {said}");
     println!("{said}");
-}
-
-/// Says that a test cannot run on this machine; `cargo xtask test` counts it.
-fn skip(why: &str) {
-    println!("skipped: {why}");
-    if let Some(file) = std::env::var_os("PEERGLASS_SKIPS") {
-        note(
-            &mut append(Path::new(&file)),
-            &format!("killed: {}", why.trim()),
-        );
-    }
 }
 
 /// Has a command run this program again, in another part.

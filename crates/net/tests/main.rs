@@ -2,12 +2,19 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
 mod addresses;
+mod anonymous;
+mod bluetooth;
 mod carriers;
+mod covert;
 mod credits;
 mod delivery;
 mod gateways;
 mod killed;
 mod kit;
+mod mesh;
+mod mix;
 mod payloads;
 mod services;
+mod support;
 mod together;
+mod tor;

@@ -1,0 +1,1 @@
+//! SKELETON: runs the mesh on a radio.

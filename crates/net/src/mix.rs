@@ -1,0 +1,1 @@
+//! SKELETON: runs a mix node.
