@@ -164,8 +164,8 @@ impl Settings {
         self
     }
 
-    /// Takes the carriers of these names, in this order: `lan`, `libp2p`, `websocket`, and those
-    /// that were [added](Self::carrier) before.
+    /// Takes the carriers of these names, in this order: `lan`, `libp2p`, `websocket`, `ble`,
+    /// `tor`, `mix`, and those that were [added](Self::carrier) before.
     ///
     /// # Errors
     ///
@@ -194,8 +194,8 @@ impl Settings {
         self
     }
 
-    /// Selects the kinds of transport. Unless [`Settings::carriers`] names some, the hybrid and the
-    /// direct mode use all that are built in.
+    /// Selects the kinds of transport. Each mode has default transports, which
+    /// [`Settings::carriers`] replaces.
     #[must_use]
     pub fn mode(mut self, mode: Mode) -> Self {
         self.ways.mode = Some(mode);
@@ -348,7 +348,7 @@ impl Settings {
     ) -> Result<Option<impl Fn(Options) -> Options + use<>>, OpenError> {
         let ways = &self.ways;
         let is_selected = ways.selected().iter().any(|name| name == "libp2p");
-        let is_used = is_selected && ways.mode.is_none_or(Mode::allows_built_in);
+        let is_used = is_selected && ways.mode.is_none_or(|mode| mode.allows("libp2p"));
         let overrides = is_used.then(|| ways.libp2p.overrides(ways.max_peers));
         let overrides = overrides.transpose();
         overrides.map_err(|why| OpenError::carrier("libp2p", why))

@@ -35,12 +35,14 @@ def open(
     """Returns a peer that stores its identity and messages in `file`, or as `settings` specifies.
 
     `settings` is the path of a TOML or YAML file. `name` is the display name. `carriers` are `lan`,
-    `libp2p`, `websocket` and instances of `Transport`, in order of preference; the default is
-    `lan`, or all three in the modes `hybrid` and `direct`. `strangers` selects whether unknown
+    `libp2p`, `websocket`, `ble`, `tor`, `mix` and instances of `Transport`, in order of preference.
+    The default is `lan`; the first three in the modes `hybrid` and `direct`; `ble` in the mode
+    `mesh`; and `tor` in the mode `anonymous`. `strangers` selects whether unknown
     senders are reported (`ask`), added (`welcome`) or ignored (`ignore`). `log` is a file that gets
     one line of JSON per event. `max_peers` limits connections and automatically added strangers.
     `listen` is `host:port` for `websocket`, or a multiaddr for `libp2p`. `discovery` runs while the
-    peer does. Any other key of a settings file may be passed too, a table as a dictionary.
+    peer does. Any other key of a settings file may be passed too, a table as a dictionary:
+    `tor={"control": "127.0.0.1:9051"}`.
     """
     if strangers not in (None, "ask", "welcome", "ignore"):
         raise PeerglassError(f"strangers is {strangers!r}, and has to be ask, welcome or ignore")

@@ -20,7 +20,8 @@ const LONGEST: usize = 1_024;
 /// | `ws://host:8008`, `wss://host/path` | `websocket` |
 /// | `/ip4/192.0.2.1/tcp/4001`, with or without `/p2p/ID` | `libp2p` |
 /// | `host:8008` | both of these, whichever answers |
-/// | `NAME://ADDRESS` | the one called `NAME` |
+/// | `NAME.onion` | `tor` |
+/// | `NAME://ADDRESS` | the one called `NAME`, such as `ble`, `tor` or `mix` |
 /// | a card, or the key of a contact | all for which the card has an address |
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target(pub(crate) Kind);
@@ -103,6 +104,9 @@ fn address(text: &str) -> Parsed {
     if text.starts_with('/') {
         return multiaddr(text);
     }
+    if let Some(onion) = onion(text) {
+        return Ok((format!("tor://{onion}"), vec![hint("tor", onion)]));
+    }
     let Some((scheme, rest)) = text.split_once("://") else {
         return host_and_port(text);
     };
@@ -116,6 +120,16 @@ fn address(text: &str) -> Parsed {
     }
     reject_login(rest)?;
     Ok((text.to_owned(), vec![hint(scheme, rest)]))
+}
+
+/// Returns the canonical form of an onion address. It must never reach a resolver (RFC 7686), so it
+/// is recognised with a port too; a peer's onion service has only one.
+fn onion(text: &str) -> Option<String> {
+    let text = text.to_ascii_lowercase();
+    let place = text.strip_prefix("tor://").unwrap_or(&text);
+    let (host, _) = authority(place.trim_end_matches('/'), Some(1)).ok()?;
+    let host = host.trim_end_matches('.');
+    host.ends_with(".onion").then(|| host.to_owned())
 }
 
 fn host_and_port(text: &str) -> Parsed {
@@ -239,6 +253,14 @@ mod tests {
     fn another_scheme_names_a_transport() {
         let (_, hints) = address("radio://channel/7").unwrap();
         assert_eq!(hints, [hint("radio", "channel/7")]);
+    }
+
+    #[test]
+    fn an_onion_address_goes_to_tor_alone() {
+        for text in ["abc.onion", "ABC.onion.:80", "tor://abc.onion/"] {
+            let expected = ("tor://abc.onion".to_owned(), vec![hint("tor", "abc.onion")]);
+            assert_eq!(address(text), Ok(expected), "{text}");
+        }
     }
 
     #[test]

@@ -10,6 +10,7 @@ use serde::Deserialize;
 use super::syntax::{from_toml, from_yaml, line_in_yaml};
 use super::ways::{Libp2pKeys, WebSocketKeys};
 use super::{Settings, SettingsError};
+use crate::carriers::{ble, mix, tor};
 
 /// The prefix of the environment variables.
 const ENVIRONMENT: &str = "PEERGLASS_NET_";
@@ -33,6 +34,9 @@ struct Keys {
     held: Option<usize>,
     websocket: Option<WebSocketKeys>,
     libp2p: Option<Libp2pKeys>,
+    ble: Option<ble::Keys>,
+    tor: Option<tor::Keys>,
+    mix: Option<mix::Keys>,
     gateway: Option<crate::gateways::Keys>,
     credits: Option<crate::credits::Keys>,
     retry: Option<crate::services::RetryKeys>,
@@ -104,6 +108,9 @@ impl Settings {
         if let Some(node) = node {
             *node = folder.join(&node);
         }
+        keys.ble.iter_mut().for_each(|it| it.relative_to(folder));
+        keys.tor.iter_mut().for_each(|it| it.relative_to(folder));
+        keys.mix.iter_mut().for_each(|it| it.relative_to(folder));
         keys.log = keys.log.map(|log| folder.join(log));
         Self::new(file).with(keys)
     }
@@ -197,6 +204,9 @@ impl Settings {
         let websocket = keys.websocket.unwrap_or_default();
         ways.websocket = websocket.or(ways.websocket.clone());
         ways.libp2p = keys.libp2p.unwrap_or_else(|| ways.libp2p.clone());
+        ways.ble = keys.ble.unwrap_or_else(|| ways.ble.clone());
+        ways.tor = keys.tor.unwrap_or_else(|| ways.tor.clone());
+        ways.mix = keys.mix.unwrap_or_else(|| ways.mix.clone());
         tables.gateway = keys.gateway.or(tables.gateway.take());
         tables.credits = keys.credits.or(tables.credits.take());
         tables.retry = keys.retry.or(tables.retry.take());

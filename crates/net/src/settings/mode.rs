@@ -4,6 +4,7 @@ use std::str::FromStr;
 
 use peerglass_mail::Tier;
 
+use super::ways::PLAIN;
 use super::{OpenError, SettingsError};
 use crate::carrier::Carrier;
 
@@ -12,14 +13,15 @@ use crate::carrier::Carrier;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Mode {
-    /// Every available transport. Those that cannot start are reported by
-    /// [`Net::transports`](crate::Net::transports), unless they were told where to listen.
+    /// Any transports; by default `lan`, `libp2p` and `websocket`. Those that cannot start are
+    /// reported by [`Net::transports`](crate::Net::transports). It is still an error for `tor`,
+    /// `mix`, and a transport with settings of its own.
     Hybrid,
     /// Only transports that connect two machines directly, and all of them must start.
     Direct,
-    /// Only mesh transports ([`Carrier::is_mesh`]). None is built in.
+    /// Only mesh transports ([`Carrier::is_mesh`]); by default `ble`.
     Mesh,
-    /// Only transports that hide who talks to whom (`is_private`). None is built in.
+    /// Only transports that hide who talks to whom (`is_private`); by default `tor`.
     Anonymous,
 }
 
@@ -44,8 +46,14 @@ impl Mode {
         }
     }
 
-    pub(super) fn allows_built_in(self) -> bool {
-        matches!(self, Self::Hybrid | Self::Direct)
+    /// Returns whether the built-in transport `name` may be started.
+    pub(super) fn allows(self, name: &str) -> bool {
+        match self {
+            Self::Hybrid => true,
+            Self::Direct => PLAIN.contains(&name),
+            Self::Mesh => name == "ble",
+            Self::Anonymous => name == "tor" || name == "mix",
+        }
     }
 
     /// Fails if `carrier` does not fit this mode.
@@ -65,13 +73,6 @@ impl Mode {
         let (mode, kind) = (self.name(), self.kind());
         let why = format!("the mode `{mode}` allows only {kind} transports: remove this one");
         OpenError::carrier(carrier, why)
-    }
-
-    /// Returns the error for a mode without any transport.
-    pub(super) fn lacks_transport(self) -> OpenError {
-        let kind = self.kind();
-        let why = format!("no {kind} transport is built in: add a custom one that is {kind}");
-        OpenError::carrier(self.name(), why)
     }
 
     fn kind(self) -> &'static str {

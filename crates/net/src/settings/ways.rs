@@ -9,11 +9,13 @@ use serde::Deserialize;
 
 use super::{Mode, OpenError, SettingsError};
 use crate::carrier::Carrier;
-use crate::carriers::{Lan, Libp2p, WebSocket};
+use crate::carriers::{Lan, Libp2p, WebSocket, ble, mix, tor};
 use crate::redact::redact;
 
 /// The names of the built-in transports.
-const BUILT_IN: [&str; 3] = ["lan", "libp2p", "websocket"];
+const BUILT_IN: [&str; 6] = ["lan", "libp2p", "websocket", "ble", "tor", "mix"];
+/// Those that need nothing but an IP network.
+pub(super) const PLAIN: [&str; 3] = ["lan", "libp2p", "websocket"];
 
 /// The settings of the transports, before they are started.
 #[derive(Default)]
@@ -30,6 +32,9 @@ pub(super) struct Ways {
     pub(super) max_peers: Option<usize>,
     pub(super) websocket: WebSocketKeys,
     pub(super) libp2p: Libp2pKeys,
+    pub(super) ble: ble::Keys,
+    pub(super) tor: tor::Keys,
+    pub(super) mix: mix::Keys,
     /// The node for `libp2p`, if it does not start its own.
     pub(super) node: Option<Node>,
 }
@@ -76,7 +81,8 @@ impl Ways {
         let mut seen = BTreeSet::new();
         for name in &names {
             if !BUILT_IN.contains(&&**name) && !self.is_added(name) {
-                let expected = "`lan`, `libp2p` or `websocket`; other transports are added in code";
+                let expected = "`lan`, `libp2p`, `websocket`, `ble`, `tor` or `mix`; other \
+                                transports are added in code";
                 return Err(SettingsError::value("carriers", name, expected));
             }
             if !seen.insert(name) {
@@ -109,16 +115,22 @@ impl Ways {
 
     /// Returns whether nothing says which transports to use.
     pub(super) fn is_unspecified(&self) -> bool {
-        let has_added = !self.added.is_empty() || !self.failed.is_empty();
-        self.names.is_empty() && !has_added && self.mode.is_none()
+        self.names.is_empty() && !self.has_added() && self.mode.is_none()
+    }
+
+    fn has_added(&self) -> bool {
+        !self.added.is_empty() || !self.failed.is_empty()
     }
 
     /// Returns the names of the transports to use, except those that are added and not named.
     pub(super) fn selected(&self) -> Vec<String> {
-        let defaults = match self.mode {
-            _ if self.is_unspecified() => &BUILT_IN[..1],
-            Some(mode) if mode.allows_built_in() && self.names.is_empty() => &BUILT_IN[..],
-            _ => &[],
+        let defaults: &[&str] = match self.mode {
+            _ if !self.names.is_empty() => &[],
+            Some(Mode::Hybrid | Mode::Direct) => &PLAIN,
+            _ if self.has_added() => &[],
+            Some(Mode::Mesh) => &["ble"],
+            Some(Mode::Anonymous) => &["tor"],
+            None => &["lan"],
         };
         let mut names = self.names.clone();
         let defaults = defaults.iter().filter(|name| !self.is_added(name));
@@ -135,6 +147,12 @@ impl Ways {
         has_failed || self.added.iter().any(|added| added.about().name == name)
     }
 
+    /// Returns whether `name` means a built-in transport. Programs had custom ones called `ble`,
+    /// `tor` or `mix` before those were built in, and keep them.
+    fn is_built_in(&self, name: &str) -> bool {
+        PLAIN.contains(&name) || BUILT_IN.contains(&name) && !self.is_added(name)
+    }
+
     /// Starts the transports of the peer in `file`.
     pub(super) async fn open(mut self, file: &Path) -> Result<Started, OpenError> {
         let names = self.selected();
@@ -142,14 +160,14 @@ impl Ways {
         let (mut carriers, mut unavailable) = (Vec::new(), Vec::new());
         let is_hybrid = self.mode == Some(Mode::Hybrid);
         for name in names {
-            if !BUILT_IN.contains(&&*name) {
+            if !self.is_built_in(&name) {
                 let at = self.added.iter().position(|it| it.about().name == name);
                 carriers.extend(at.map(|at| self.added.remove(at)));
                 continue;
             }
             match self.open_built_in(&name, file).await {
                 Ok(carrier) => carriers.push(carrier),
-                Err(why) if is_hybrid && !self.is_configured(&name) => {
+                Err(why) if is_hybrid && self.is_optional(&name) => {
                     unavailable.push((name, why));
                 }
                 Err(why) => return Err(OpenError::carrier(&name, why)),
@@ -161,6 +179,10 @@ impl Ways {
             && (carriers.is_empty() || !is_hybrid)
         {
             return Err(OpenError::carrier(name, why));
+        }
+        if let Some(mode) = self.mode {
+            // Whether `mix` is private depends on its settings.
+            carriers.iter().try_for_each(|it| mode.check(&**it))?;
         }
         if let Some(max) = self.max_peers {
             carriers.iter_mut().for_each(|it| it.limit_connections(max));
@@ -177,12 +199,9 @@ impl Ways {
             return Err(SettingsError::value("max_peers", "0", "at least 1").into());
         }
         if let Some(mode) = self.mode {
-            let built_in = names.iter().find(|name| BUILT_IN.contains(&name.as_str()));
-            if let Some(name) = built_in.filter(|_| !mode.allows_built_in()) {
+            let mut built_in = names.iter().filter(|name| self.is_built_in(name));
+            if let Some(name) = built_in.find(|name| !mode.allows(name)) {
                 return Err(mode.refuse(name));
-            }
-            if names.is_empty() && self.added.is_empty() && self.failed.is_empty() {
-                return Err(mode.lacks_transport());
             }
             if mode == Mode::Direct && !self.libp2p.relay.is_empty() {
                 let why = "the mode `direct` allows no relay: remove `libp2p.relay`";
@@ -199,12 +218,20 @@ impl Ways {
         Ok(())
     }
 
-    /// Returns whether a transport has settings of its own. Its failure is then never tolerated: a
-    /// listener whose port is taken must not run on as if it listened.
+    /// Returns whether hybrid mode may go on without a transport. A listener whose port is taken
+    /// must not run on as if it listened, and no plain transport stands in for an anonymous one.
+    fn is_optional(&self, name: &str) -> bool {
+        !self.is_configured(name) && !Mode::Anonymous.allows(name)
+    }
+
+    /// Returns whether a transport has settings of its own.
     fn is_configured(&self, name: &str) -> bool {
         match name {
             "websocket" => self.websocket != WebSocketKeys::default(),
             "libp2p" => self.libp2p != Libp2pKeys::default(),
+            "ble" => self.ble != ble::Keys::default(),
+            "tor" => self.tor != tor::Keys::default(),
+            "mix" => self.mix != mix::Keys::default(),
             _ => false,
         }
     }
@@ -216,6 +243,9 @@ impl Ways {
                 Some(node) => Libp2p::on(node).await.map_err(|why| why.to_string())?,
                 None => self.libp2p.open(file, self.max_peers).await?,
             }),
+            "ble" => self.ble.open(file).await?,
+            "tor" => self.tor.open(file).await?,
+            "mix" => self.mix.open(file).await?,
             _ => Box::new(self.websocket.open(self.max_peers).await?),
         })
     }

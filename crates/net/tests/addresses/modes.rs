@@ -73,7 +73,6 @@ async fn mesh_and_anonymous_never_start_a_plain_transport() {
     let folder = tempfile::tempdir().unwrap();
     for mode in [Mode::Mesh, Mode::Anonymous] {
         let new = || settings(&folder, mode);
-        assert!(error(new()).await.contains("add a custom one"));
         for plain in [
             new().carriers(["lan"]).unwrap(),
             new().listen("127.0.0.1:0").unwrap(),
