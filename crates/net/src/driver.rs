@@ -7,27 +7,29 @@
 //! ```
 //!
 //! All ready inputs are handled before a single disk write (group commit), so a disk that needs two
-//! milliseconds per write still sustains thousands of messages a second. The [`Runtime`] releases
-//! no effect before the state that it depends on is written.
+//! milliseconds per write still sustains thousands of messages a second. No effect is released
+//! before the state that it depends on is written; [`Disk`] defers the other saves.
 
+mod disk;
 mod gauge;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::future::{pending, poll_fn};
 use std::pin::pin;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Waker};
 
-use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Save, Saved, Time};
+use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Saved, Time};
 use peerglass_mail::endpoint::{self, Endpoint, Event, Request, Tag};
 use peerglass_mail::pacing::Report;
 use peerglass_mail::{Command, Config, Frame, Hint, Mail, Message, Path, dialling};
 use peerglass_record::{Cause, Described, DropCause, Journal, Recorder, What};
-use peerglass_store::{SavedError, SavedFile};
+use peerglass_store::SavedError;
 use peerglass_wired::Timers;
 use peerglass_wired::runtime::{Batch, Environment, Output, Runtime};
 use tokio::sync::{mpsc, oneshot};
 
+pub(crate) use self::disk::Disk;
+use self::disk::depends_on_saves;
 use self::gauge::Gauge;
 use crate::carrier::{Address, Carrier, Signal};
 use crate::clock::Clock;
@@ -66,7 +68,7 @@ pub(crate) struct Parts {
     pub(crate) config: Config,
     pub(crate) table: Table,
     pub(crate) carriers: Vec<Box<dyn Carrier>>,
-    pub(crate) disk: Arc<Mutex<SavedFile>>,
+    pub(crate) disk: Disk,
     pub(crate) dice: Rng,
     pub(crate) desk: Desk,
     pub(crate) called: mpsc::UnboundedReceiver<Call>,
@@ -135,6 +137,7 @@ impl Driver {
         }
         self.take_first_signals(&mut batch);
         self.carry_out(batch).await?;
+        self.parts.disk.flush().await?;
         Ok(true)
     }
 
@@ -167,6 +170,7 @@ impl Driver {
             }
             self.carry_out(batch).await?;
         }
+        self.parts.disk.flush().await?;
         // If the records cannot be written out, the recorder knows why.
         let _ = self.log.finish();
         Ok(())
@@ -178,7 +182,8 @@ impl Driver {
             return self.waiting.drain(..).collect();
         }
         let now = self.clock.now();
-        let due = [self.parts.runtime.next_timer(), self.wakes.next()]
+        let timer = self.parts.runtime.next_timer();
+        let due = [timer, self.wakes.next(), self.parts.disk.deadline()]
             .into_iter()
             .flatten()
             .min();
@@ -438,13 +443,19 @@ impl Driver {
         self.parts.runtime.call(batch, env, handler)
     }
 
-    /// Writes the saves of a batch, then carries out its effects.
+    /// Carries out the effects of a batch, each after the saves that it depends on are written.
     async fn carry_out(&mut self, mut batch: Batch<Endpoint>) -> Result<(), SavedError> {
+        let (disk, now) = (&mut self.parts.disk, self.clock.now());
         if let Some(saves) = batch.take_saves() {
-            let disk = Arc::clone(&self.parts.disk);
-            peerglass_node::blocking(move || write(&disk, saves)).await?;
+            disk.queue(saves, now);
+        }
+        if disk.deadline().is_some_and(|deadline| deadline <= now) {
+            disk.flush().await?;
         }
         while let Some((output, cause)) = self.parts.runtime.next_output(&mut batch) {
+            if depends_on_saves(&output) {
+                self.parts.disk.flush().await?;
+            }
             match output {
                 Output::Send(to, message) if self.has_room(message.carrier) => {
                     self.send(to, &message, cause);
@@ -509,15 +520,5 @@ fn poll_signals(
             Poll::Ready(signal) => inputs.push(Input::Signal(number, signal)),
             Poll::Pending => break,
         }
-    }
-}
-
-/// Saves a batch. If it deletes a key, the old bytes are erased too.
-fn write(disk: &Mutex<SavedFile>, saves: Vec<Save>) -> Result<(), SavedError> {
-    let mut disk = disk.lock().unwrap_or_else(PoisonError::into_inner);
-    if saves.iter().any(Mail::deletes_key) {
-        disk.write_and_erase(saves)
-    } else {
-        disk.write(saves)
     }
 }

@@ -28,7 +28,7 @@ pub use self::mode::Mode;
 use self::ways::{Started, Ways};
 use crate::carrier::Carrier;
 use crate::desk::Desk;
-use crate::driver::{BoxedRecorder, Driver, Parts};
+use crate::driver::{BoxedRecorder, Disk, Driver, Parts};
 use crate::log::Log;
 use crate::net::Net;
 use crate::places::Table;
@@ -308,7 +308,7 @@ impl Settings {
             config,
             table,
             carriers,
-            disk: Arc::new(disk.into()),
+            disk: Disk::new(disk),
             dice: Rng::new(u64::from_le_bytes(*dice.first_chunk().unwrap_or(&[0; 8]))),
             desk,
             called,

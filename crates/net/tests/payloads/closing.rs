@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::FutureExt;
-use peerglass_net::{Item, Net, Settings, Stopped, Strangers};
+use peerglass_net::{Item, Message, Net, Settings, State, Stopped, Strangers};
 
 use super::pair;
 
@@ -94,4 +94,30 @@ fn a_program_may_exit_right_after_close() {
         send_and_close(alice, &bob, 1).await;
     });
     assert_eq!(server.block_on(bob.timeout(long, receive(&bob, 1))), Ok(()));
+}
+
+#[test]
+fn a_program_that_exits_without_close_remembers_what_was_delivered() {
+    let folder = tempfile::tempdir().unwrap();
+    let settings = |name| Settings::new(folder.path().join(name)).carriers(["websocket"]);
+    let runtime = || {
+        let mut builder = tokio::runtime::Builder::new_current_thread();
+        builder.enable_all().build().unwrap()
+    };
+    let message = || Message::from("17 rolls").key("order-17");
+    let bob = runtime().block_on(async {
+        let bob = settings("bob").unwrap().listen("127.0.0.1:0").unwrap();
+        let bob = bob.strangers(Strangers::Welcome).start().await.unwrap();
+        let alice = settings("alice").unwrap().start().await.unwrap();
+        let address = bob.card().hints.remove(0).address;
+        let bob = alice.dial_within(&address, Duration::from_secs(60)).await;
+        let mut sent = alice.send(bob.unwrap(), message()).await.unwrap();
+        sent.delivered().await.unwrap();
+        sent.to()
+    });
+    runtime().block_on(async {
+        let alice = settings("alice").unwrap().start().await.unwrap();
+        let again = alice.send(bob, message()).await.unwrap();
+        assert_eq!(again.state(), State::Delivered);
+    });
 }
