@@ -34,6 +34,10 @@ const PERMISSIVE: [&str; 14] = [
 /// Exceptions that widen a permissive licence.
 const EXCEPTIONS: [&str; 1] = ["LLVM-exception"];
 
+/// The crate that may link UniFFI, whose MPL-2.0 asks that changes to its own files be published.
+/// Nothing depends on this crate, so the program and the other libraries stay permissive.
+const BRIDGE: &str = "peerglass-mobile";
+
 /// Crates that may not come in, by name and version, and why.
 const BANNED: [(&str, &str, &str); 10] = [
     (
@@ -91,14 +95,19 @@ pub(crate) fn check(metadata: &Metadata) -> Result<Verdict, Failure> {
     ))
 }
 
-/// Everything that some crate of ours links or builds with.
+/// Everything that some crate of ours links or builds with, except UniFFI in the [`BRIDGE`].
 fn linked(graph: &Graph) -> BTreeSet<String> {
-    let ours = graph
-        .iter()
-        .filter(|(_, package)| package.ours)
-        .map(|(key, _)| key);
-    ours.flat_map(|key| dependencies::reach(graph, key).into_keys())
-        .collect()
+    let is_uniffi = |key: &String| {
+        graph
+            .get(key)
+            .is_some_and(|it| it.name.starts_with("uniffi"))
+    };
+    let ours = graph.iter().filter(|(_, package)| package.ours);
+    ours.flat_map(|(key, package)| {
+        let reached = dependencies::reach(graph, key).into_keys();
+        reached.filter(|key| package.name != BRIDGE || !is_uniffi(key))
+    })
+    .collect()
 }
 
 /// What is wrong with the licence of `package`.
@@ -210,6 +219,21 @@ mod tests {
         }
         for (name, versions, _) in BANNED {
             assert!(VersionReq::parse(versions).is_ok(), "{name}");
+        }
+    }
+
+    #[test]
+    fn only_the_bridge_may_link_uniffi() {
+        use super::super::dependencies::fake;
+        for (of_the_program, is_judged) in [("serde", false), ("uniffi", true), (BRIDGE, true)] {
+            let graph = fake::graph(&[
+                (BRIDGE, true, &["uniffi"], &[]),
+                ("peerglass", true, &[of_the_program], &[]),
+                ("uniffi", false, &["below"], &[]),
+                ("below", false, &[], &[]),
+            ]);
+            assert_eq!(linked(&graph).contains("uniffi"), is_judged);
+            assert!(linked(&graph).contains("below"));
         }
     }
 
