@@ -7,6 +7,7 @@
 //! the file that `PEERGLASS_SKIPS` names and returns: it is then reported as skipped, and in CI
 //! (`CI=true`), where everything has to be there, as failed.
 
+mod debian;
 mod determinism;
 pub(crate) mod programs;
 mod python;
@@ -37,7 +38,11 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     ));
     total.add(single("the build for WebAssembly", wasm::check()));
     total.add(python::check());
-    println!("\n{total}");
+    println!();
+    for failure in &total.failures {
+        println!("failed: {failure}");
+    }
+    println!("{total}");
     if total.failed == 0 {
         Ok(())
     } else {
@@ -48,32 +53,17 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
 /// The tally of a test that is a function of ours: `Ok(Some(why))` is a skip.
 fn single(what: &str, outcome: Result<Option<String>, Failure>) -> Tally {
     println!("== {what}");
-    let (word, why, tally) = match outcome {
-        Ok(None) => (
-            "ok",
-            String::new(),
-            Tally {
-                passed: 1,
-                ..Tally::default()
-            },
-        ),
-        Ok(Some(why)) => (
-            "skipped",
-            why,
-            Tally {
-                skipped: 1,
-                ..Tally::default()
-            },
-        ),
-        Err(why) => (
-            "FAIL",
-            why,
-            Tally {
-                failed: 1,
-                ..Tally::default()
-            },
-        ),
-    };
-    println!("{word} {why}");
+    let mut tally = Tally::default();
+    match outcome {
+        Ok(None) => {
+            println!("ok");
+            tally.passed = 1;
+        }
+        Ok(Some(why)) => {
+            println!("skipped {why}");
+            tally.skipped = 1;
+        }
+        Err(why) => tally.fail(format!("{what}: {why}")),
+    }
     tally
 }

@@ -27,7 +27,12 @@ pub(crate) fn target_dir() -> PathBuf {
 
 /// The Python below the target folder, with the packages that `cargo xtask` installs there.
 pub(crate) fn python() -> PathBuf {
-    target_dir().join("python").join(if cfg!(windows) {
+    python_in(&target_dir().join("python"))
+}
+
+/// The Python of the virtual environment in `folder`.
+pub(crate) fn python_in(folder: &Path) -> PathBuf {
+    folder.join(if cfg!(windows) {
         "Scripts/python.exe"
     } else {
         "bin/python"

@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use crate::tools::{self, Failure};
 
 /// A program, how it is asked for its version, and the package of Debian that holds it.
-const PROGRAMS: [(&str, &str, &str); 8] = [
+const PROGRAMS: [(&str, &str, &str); 10] = [
     ("tshark", "--version", "tshark"),
     ("dot", "-V", "graphviz"),
     ("node", "--version", "nodejs"),
@@ -17,6 +17,8 @@ const PROGRAMS: [(&str, &str, &str); 8] = [
     ("nft", "--version", "nftables"),
     ("faketime", "--version", "faketime"),
     ("chromium", "--version", "chromium"),
+    ("java", "-version", "default-jre-headless"),
+    ("openssl", "version", "openssl"),
 ];
 
 /// Installs what is missing, in CI. Where that cannot be, the tests that need it say so.

@@ -24,11 +24,9 @@ pub(crate) fn check() -> Tally {
     match lay_out().and_then(|package| tests(&python, &package)) {
         Ok(tally) => tally,
         Err(why) => {
-            println!("FAIL {why}");
-            Tally {
-                failed: 1,
-                ..Tally::default()
-            }
+            let mut tally = Tally::default();
+            tally.fail(why);
+            tally
         }
     }
 }
@@ -73,7 +71,7 @@ fn tests(python: &Path, package: &Path) -> Result<Tally, Failure> {
         .current_dir(tools::root());
     let fine = tools::aloud(&mut command, |line| tally.hear_pytest(line))?;
     if !fine && tally.failed == 0 {
-        tally.failed = 1;
+        tally.fail("pytest: see its report above".to_owned());
     }
     Ok(tally)
 }

@@ -1,5 +1,5 @@
 //! Other programs that tests use: packages for Python and for Node that read exports, Kubo and
-//! Helia, and the player's linters. Each kind has a folder of its own below the target folder.
+//! Helia, the programs of the test beds, and the player's linters. Each kind has a folder of its own below the target folder.
 //! Nothing outside is touched.
 
 use std::path::{Path, PathBuf};
@@ -31,7 +31,7 @@ const LINTERS: Packages = Packages {
     install: with_npm,
 };
 
-const PACKAGES: [Packages; 4] = [
+const PACKAGES: [Packages; 7] = [
     PYTHON,
     Packages {
         what: "packages for Node",
@@ -50,6 +50,24 @@ const PACKAGES: [Packages; 4] = [
         folder: "helia",
         list: "crates/cli/tests/ipfs/package-lock.json",
         install: with_npm,
+    },
+    Packages {
+        what: "qemu, BlueZ, tor and nginx for the test beds",
+        folder: "beds/debs",
+        list: "beds/debian.txt",
+        install: super::debian::unpack,
+    },
+    Packages {
+        what: "virtual Bluetooth controllers and BitChat clients",
+        folder: "beds/python",
+        list: "beds/requirements.txt",
+        install: with_pip,
+    },
+    Packages {
+        what: "Kotlin",
+        folder: "beds/kotlin",
+        list: "beds/conda.txt",
+        install: with_micromamba_alone,
     },
 ];
 
@@ -114,7 +132,7 @@ fn with_pip(folder: &Path, list: &Path) -> Result<(), Failure> {
         "--disable-pip-version-check",
         "--requirement",
     ];
-    tools::quiet(Command::new(tools::python()).args(pip).arg(list)).map(|_| ())
+    tools::quiet(Command::new(tools::python_in(folder)).args(pip).arg(list)).map(|_| ())
 }
 
 fn with_npm(folder: &Path, list: &Path) -> Result<(), Failure> {
@@ -134,14 +152,17 @@ fn with_npm(folder: &Path, list: &Path) -> Result<(), Failure> {
 }
 
 fn with_micromamba(folder: &Path, list: &Path) -> Result<(), Failure> {
+    tools::quiet(&mut micromamba(folder, list)).map(|_| ())
+}
+
+/// Leaves out the dependencies: Kotlin runs on the system's Java.
+fn with_micromamba_alone(folder: &Path, list: &Path) -> Result<(), Failure> {
+    tools::quiet(micromamba(folder, list).arg("--no-deps")).map(|_| ())
+}
+
+fn micromamba(folder: &Path, list: &Path) -> Command {
     let mut command = Command::new("micromamba");
-    command.args([
-        "create",
-        "--yes",
-        "--quiet",
-        "--channel",
-        "conda-forge",
-        "--prefix",
-    ]);
-    tools::quiet(command.arg(folder).arg("--file").arg(list)).map(|_| ())
+    command.args(["create", "--yes", "--quiet", "--channel", "conda-forge"]);
+    command.arg("--prefix").arg(folder).arg("--file").arg(list);
+    command
 }

@@ -3,24 +3,37 @@
 use std::fmt;
 
 /// How many tests ended how.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Tally {
     pub(crate) passed: usize,
     pub(crate) failed: usize,
     pub(crate) skipped: usize,
+    /// What failed, to be repeated at the end of a long log.
+    pub(crate) failures: Vec<String>,
 }
 
 impl Tally {
+    /// Counts a failure that no test runner reports.
+    pub(crate) fn fail(&mut self, why: String) {
+        println!("FAIL {why}");
+        self.failed += 1;
+        self.failures.push(why);
+    }
+
     /// Adds another.
     pub(crate) fn add(&mut self, other: Self) {
         self.passed += other.passed;
         self.failed += other.failed;
         self.skipped += other.skipped;
+        self.failures.extend(other.failures);
     }
 
     /// Hears a line of `cargo test`: `test result: ok. 3 passed; 0 failed; 1 ignored; ...` counts,
-    /// every other line does not.
+    /// and `---- NAME stdout ----` names a failed test.
     pub(crate) fn hear(&mut self, line: &str) {
+        let heading = line.strip_prefix("---- ");
+        let name = heading.and_then(|rest| rest.strip_suffix(" stdout ----"));
+        self.failures.extend(name.map(str::to_owned));
         let Some(counts) = line.strip_prefix("test result: ") else {
             return;
         };
@@ -42,6 +55,8 @@ impl Tally {
 
     /// Hears a line of pytest: the last, `1 failed, 12 passed, 2 skipped in 3.21s`, counts.
     pub(crate) fn hear_pytest(&mut self, line: &str) {
+        let name = line.strip_prefix("FAILED ");
+        self.failures.extend(name.map(str::to_owned));
         let Some((counts, _)) = line.rsplit_once(" in ") else {
             return;
         };
@@ -66,21 +81,14 @@ impl Tally {
     /// Takes the tests that said they could not run (`name: why`) out of those that passed. Where
     /// `required`, they have failed.
     pub(crate) fn set_aside(&mut self, skips: &[&str], required: bool) {
-        for skip in skips {
-            println!(
-                "{} {skip}",
-                if required {
-                    "FAIL (may not be skipped in CI)"
-                } else {
-                    "skipped"
-                }
-            );
-        }
         self.passed = self.passed.saturating_sub(skips.len());
-        if required {
-            self.failed += skips.len();
-        } else {
-            self.skipped += skips.len();
+        for skip in skips {
+            if required {
+                self.fail(format!("(may not be skipped in CI) {skip}"));
+            } else {
+                println!("skipped {skip}");
+                self.skipped += 1;
+            }
         }
     }
 }
@@ -108,6 +116,7 @@ mod tests {
             "test result: ok. 4 passed; 0 failed; 0 ignored; 0 measured; 0 filtered out; \
                     finished in 0.01s",
         );
+        tally.hear("---- chat::says_hello stdout ----");
         tally.hear(
             "test result: FAILED. 1 passed; 2 failed; 3 ignored; 0 measured; 9 filtered \
                     out; finished in 1.50s",
@@ -117,7 +126,8 @@ mod tests {
             Tally {
                 passed: 5,
                 failed: 2,
-                skipped: 3
+                skipped: 3,
+                failures: vec!["chat::says_hello".to_owned()]
             }
         );
         assert_eq!(tally.to_string(), "5 passed, 2 failed, 3 skipped");
@@ -146,24 +156,11 @@ mod tests {
             passed: 3,
             ..Tally::default()
         };
-        let (mut here, mut there) = (ran, ran);
+        let (mut here, mut there) = (ran.clone(), ran);
         here.set_aside(&["interop: no such program"], false);
-        assert_eq!(
-            here,
-            Tally {
-                passed: 2,
-                failed: 0,
-                skipped: 1
-            }
-        );
+        assert_eq!(here.to_string(), "2 passed, 0 failed, 1 skipped");
         there.set_aside(&["interop: no such program"], true);
-        assert_eq!(
-            there,
-            Tally {
-                passed: 2,
-                failed: 1,
-                skipped: 0
-            }
-        );
+        assert_eq!(there.to_string(), "2 passed, 1 failed");
+        assert!(there.failures[0].contains("interop"));
     }
 }

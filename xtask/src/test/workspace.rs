@@ -30,11 +30,9 @@ pub(crate) fn check(skips: &Path) -> Result<Tally, Failure> {
     let programs = match build() {
         Ok(programs) => Mutex::new(programs),
         Err(why) => {
-            println!("FAIL {why}");
-            return Ok(Tally {
-                failed: 1,
-                ..Tally::default()
-            });
+            let mut tally = Tally::default();
+            tally.fail(why);
+            return Ok(tally);
         }
     };
     let tally = Mutex::new(Tally::default());
@@ -49,7 +47,7 @@ pub(crate) fn check(skips: &Path) -> Result<Tally, Failure> {
             });
         }
     });
-    let mut tally = with(&tally, |tally| *tally);
+    let mut tally = with(&tally, std::mem::take);
     // Only examples have a file's name in theirs. With `--doc` cargo would share other crates between
     // macros and programs than it did above, and build nearly everything again.
     let mut examples = tools::cargo(&[
@@ -62,8 +60,7 @@ pub(crate) fn check(skips: &Path) -> Result<Tally, Failure> {
     ]);
     let fine = tools::aloud(&mut examples, |line| tally.hear(line))?;
     if !fine && tally.failed == 0 {
-        println!("FAIL cargo stopped before the examples in the documentation did");
-        tally.failed = 1;
+        tally.fail("cargo stopped before the examples in the documentation did".to_owned());
     }
     let skipped = std::fs::read_to_string(skips).unwrap_or_default();
     tally.set_aside(&skipped.lines().collect::<Vec<_>>(), tools::in_ci());
@@ -149,12 +146,11 @@ fn hear(tally: &mut Tally, program: &Program, said: Result<Said, std::io::Error>
             said.is_fine
         }
         Err(why) => {
-            println!("\nFAIL cannot start {name}: {why}");
+            println!("\ncannot start {name}: {why}");
             false
         }
     };
     if !is_fine && tally.failed == failed {
-        println!("FAIL {name} stopped before its tests did");
-        tally.failed += 1;
+        tally.fail(format!("{name} stopped before its tests did"));
     }
 }
