@@ -1,0 +1,1 @@
+//! The integration tests of this crate, in one program so that it is linked once.
