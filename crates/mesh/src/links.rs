@@ -1,0 +1,188 @@
+//! [`Links`]: the connections to neighbours, and the writes that wait for them.
+//!
+//! A write holds exactly one packet, because the Android app decodes no more and no less. A packet
+//! above the link's limit becomes fragments. Writes are paced, since some radios drop what they
+//! cannot queue. Directed packets overtake broadcasts, which sync can repair.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use peerglass_core::{Cx, Peer, Time};
+
+use crate::presence::Greeting;
+use crate::radio::{MAX_LIMIT, MIN_LIMIT, Role};
+use crate::seen::prefix;
+use crate::sync::SyncState;
+use crate::wire::{Packet, Stream};
+use crate::{Config, LinkError, Mesh, PeerId, Timer};
+
+/// One connection.
+pub(crate) struct Link {
+    pub(crate) handle: Peer,
+    pub(crate) role: Role,
+    /// The peer at the other end, once its announce has arrived.
+    pub(crate) neighbour: Option<PeerId>,
+    pub(crate) stream: Stream,
+    pub(crate) greeting: Greeting,
+    pub(crate) sync: SyncState,
+    limit: usize,
+    directed: VecDeque<Bytes>,
+    broadcast: VecDeque<Bytes>,
+    is_busy: bool,
+    /// The end of the current pacing interval, and the number of writes in it.
+    interval: (Time, usize),
+    has_timer: bool,
+}
+
+/// All links that are up, oldest first.
+#[derive(Default)]
+pub(crate) struct Links(Vec<Link>);
+
+impl Links {
+    pub(crate) fn add(
+        &mut self,
+        handle: Peer,
+        role: Role,
+        limit: usize,
+        config: &Config,
+    ) -> Result<(), LinkError> {
+        if limit < MIN_LIMIT {
+            return Err(LinkError::TooNarrow(limit));
+        }
+        if self.0.len() >= config.max_links {
+            return Err(LinkError::TooMany(config.max_links));
+        }
+        self.0.push(Link {
+            handle,
+            role,
+            neighbour: None,
+            stream: Stream::default(),
+            greeting: Greeting::default(),
+            sync: SyncState::new(self.0.is_empty()),
+            limit: limit.min(MAX_LIMIT),
+            directed: VecDeque::new(),
+            broadcast: VecDeque::new(),
+            is_busy: false,
+            interval: (Time::ZERO, 0),
+            has_timer: false,
+        });
+        Ok(())
+    }
+
+    pub(crate) fn remove(&mut self, handle: Peer) -> Option<Link> {
+        let index = self.0.iter().position(|link| link.handle == handle)?;
+        Some(self.0.remove(index))
+    }
+
+    pub(crate) fn get(&mut self, handle: Peer) -> Option<&mut Link> {
+        self.0.iter_mut().find(|link| link.handle == handle)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Link> {
+        self.0.iter()
+    }
+
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Link> {
+        self.0.iter_mut()
+    }
+
+    pub(crate) fn degree(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(crate) fn neighbours(&self) -> impl Iterator<Item = PeerId> {
+        self.0.iter().filter_map(|link| link.neighbour)
+    }
+
+    pub(crate) fn is_neighbour(&self, id: PeerId) -> bool {
+        self.neighbours().any(|neighbour| neighbour == id)
+    }
+
+    /// Forgets which links lead to `id`.
+    pub(crate) fn unbind(&mut self, id: PeerId) {
+        for link in &mut self.0 {
+            link.neighbour.take_if(|neighbour| *neighbour == id);
+        }
+    }
+
+    pub(crate) fn backlog(&self) -> usize {
+        let waiting = |link: &Link| link.directed.len() + link.broadcast.len();
+        self.0.iter().map(waiting).sum()
+    }
+
+    /// Writes `packet` to one link.
+    pub(crate) fn send_on(&mut self, handle: Peer, packet: &Packet, cx: &mut Cx<'_, Mesh>) {
+        self.send(packet, &|link| link.handle == handle, cx);
+    }
+
+    /// Writes `packet` to every chosen link. Returns whether there was one.
+    pub(crate) fn send(
+        &mut self,
+        packet: &Packet,
+        is_chosen: &dyn Fn(&Link) -> bool,
+        cx: &mut Cx<'_, Mesh>,
+    ) -> bool {
+        let (mut limit, mut writes) = (None, Vec::new());
+        for link in self.0.iter_mut().filter(|link| is_chosen(link)) {
+            if limit.replace(link.limit) != Some(link.limit) {
+                // Every peer derives the same id, so a receiver can combine the fragments of
+                // several neighbours and of retransmissions.
+                let id = prefix(&packet.id()) ^ link.limit as u64;
+                writes = packet.split(link.limit, id).unwrap_or_default();
+            }
+            let queue = match packet.addressee() {
+                Some(_) => &mut link.directed,
+                None => &mut link.broadcast,
+            };
+            if queue.len() + writes.len() <= cx.config().max_queued {
+                queue.extend(writes.iter().cloned());
+                link.flush(cx);
+            }
+        }
+        limit.is_some()
+    }
+
+    pub(crate) fn set_busy(&mut self, handle: Peer, is_busy: bool, cx: &mut Cx<'_, Mesh>) {
+        if let Some(link) = self.get(handle) {
+            link.is_busy = is_busy;
+            link.flush(cx);
+        }
+    }
+
+    pub(crate) fn on_pace(&mut self, handle: Peer, cx: &mut Cx<'_, Mesh>) {
+        if let Some(link) = self.get(handle) {
+            link.has_timer = false;
+            link.flush(cx);
+        }
+    }
+}
+
+impl Link {
+    /// Writes as much as the radio and the pace allow.
+    fn flush(&mut self, cx: &mut Cx<'_, Mesh>) {
+        let (now, config) = (cx.now(), cx.config());
+        while !self.is_busy {
+            let queue = if self.directed.is_empty() {
+                &mut self.broadcast
+            } else {
+                &mut self.directed
+            };
+            let (end, written) = &mut self.interval;
+            if now >= *end {
+                (*end, *written) = (now + config.pace, 0);
+            }
+            if *written >= config.burst.max(1) {
+                if !queue.is_empty() && !self.has_timer {
+                    self.has_timer = true;
+                    cx.wake_in(end.since(now), Timer::Pace(self.handle));
+                }
+                return;
+            }
+            let Some(write) = queue.pop_front() else {
+                return;
+            };
+            *written += 1;
+            cx.send(self.handle, write.into());
+        }
+    }
+}

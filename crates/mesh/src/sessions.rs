@@ -1,0 +1,369 @@
+//! Noise XX sessions over a network that loses, repeats and forges packets.
+//!
+//! ```text
+//!   initiator                    responder
+//!       │ ── 1: e ──────────────────▶ │   repeated while there is something to send
+//!       │ ◀───────── 2: e, ee, s, es ─│   repeated for each copy of 1
+//!       │ ── 3: s, se ──────────────▶ │   repeated ahead of ciphertexts, until one comes back
+//! ```
+//!
+//! | case | rule |
+//! |---|---|
+//! | both sides initiate | the smaller id stays initiator |
+//! | message 1 despite a session | answer it; the session stays until the new one is authenticated |
+//! | a session is replaced | the old one still decrypts what is in flight |
+//! | a ciphertext overtakes message 3 | it waits for the handshake |
+//! | no session decrypts a ciphertext | one side has restarted: initiate |
+//!
+//! Handshake packets are not signed, so no unauthenticated packet ever ends a session.
+
+use core::mem::take;
+use core::time::Duration;
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+use peerglass_core::{Cx, Time};
+
+use crate::wire::{Handshake, Plaintext, Session, kind};
+use crate::{Config, Event, MAX_FRAME, Mesh, PeerId, SendError};
+
+/// The shortest interval between two copies of a handshake message.
+const REPEAT: Duration = Duration::from_millis(1500);
+
+/// How long another client gets to answer. It would take a copy of message 1 for a new handshake.
+const FOREIGN_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long after a handshake message an undecryptable packet is put down to reordering.
+const GRACE: Duration = Duration::from_secs(3);
+
+/// How long a frame or read receipt waits for a session.
+const WAIT: Duration = Duration::from_secs(10);
+
+/// The maximum number of plaintexts, and of ciphertexts, that wait for one handshake.
+const MAX_WAITING: usize = 32;
+
+/// The largest ciphertext that waits for a handshake, in bytes.
+const MAX_EARLY: usize = 2048;
+
+#[derive(Default)]
+pub(crate) struct Sessions {
+    channels: BTreeMap<PeerId, Channel>,
+    /// The number of handshakes that other peers have caused since the last tick.
+    caused: usize,
+}
+
+/// The sessions and handshakes with one peer.
+#[derive(Default)]
+struct Channel {
+    current: Option<Session>,
+    previous: Option<Session>,
+    initiating: Option<Flight<Handshake>>,
+    /// The handshake, with the message 1 that it answers.
+    responding: Option<Flight<(Handshake, Bytes)>>,
+    /// Message 3 of the current session, until the responder is known to have it.
+    unconfirmed: Option<Flight<()>>,
+    /// Plaintexts with their deadlines.
+    waiting: VecDeque<(Time, Plaintext)>,
+    early: Vec<Bytes>,
+    /// The signing key that the peer has stated inside a session.
+    signing_key: Option<[u8; 32]>,
+    has_sent_receipt: bool,
+    /// When a handshake message last gave cause to expect undecryptable packets.
+    changed: Option<Time>,
+    used: Time,
+}
+
+/// A handshake message that may have to be repeated.
+struct Flight<T> {
+    state: T,
+    message: Vec<u8>,
+    sent: Time,
+}
+
+impl<T> Flight<T> {
+    fn new(state: T, message: &[u8], sent: Time) -> Option<Self> {
+        let message = message.to_vec();
+        Some(Self {
+            state,
+            message,
+            sent,
+        })
+    }
+
+    fn repeat(&mut self, now: Time) -> Option<Vec<u8>> {
+        (now.since(self.sent) >= REPEAT).then(|| {
+            self.sent = now;
+            self.message.clone()
+        })
+    }
+}
+
+impl Sessions {
+    pub(crate) fn signing_key(&self, id: PeerId) -> Option<[u8; 32]> {
+        self.channels.get(&id)?.signing_key
+    }
+
+    pub(crate) fn has_sent_receipt(&self, id: PeerId) -> bool {
+        (self.channels.get(&id)).is_some_and(|channel| channel.has_sent_receipt)
+    }
+
+    pub(crate) fn remove(&mut self, id: PeerId) {
+        self.channels.remove(&id);
+    }
+
+    /// Returns the channel to `id`. A new one evicts unfinished handshakes before sessions.
+    fn channel(&mut self, id: PeerId, cx: &Cx<'_, Mesh>) -> &mut Channel {
+        if self.channels.len() >= cx.config().max_sessions && !self.channels.contains_key(&id) {
+            let worth = |(_, channel): &(_, &Channel)| (channel.current.is_some(), channel.used);
+            if let Some((&evicted, _)) = self.channels.iter().min_by_key(worth) {
+                self.channels.remove(&evicted);
+            }
+        }
+        let channel = self.channels.entry(id).or_default();
+        channel.used = cx.now();
+        channel
+    }
+
+    fn may_cause_handshake(&mut self, config: &Config) -> bool {
+        self.caused += 1;
+        self.caused <= config.handshake_rate
+    }
+}
+
+impl Mesh {
+    pub(crate) fn send_frame(&mut self, to: PeerId, frame: Bytes, cx: &mut Cx<'_, Self>) {
+        match self.check_recipient(to, frame.len(), MAX_FRAME) {
+            Ok(()) => self.encrypt_soon(to, Plaintext::Frame(frame), cx),
+            Err(error) => cx.emit(Event::Refused(error)),
+        }
+    }
+
+    pub(crate) fn check_recipient(
+        &self,
+        to: PeerId,
+        length: usize,
+        limit: usize,
+    ) -> Result<(), SendError> {
+        if to == self.id() {
+            return Err(SendError::ToSelf);
+        }
+        SendError::check_length(length, limit)
+    }
+
+    /// Sends `plaintext` now, or when a handshake completes within a few seconds.
+    pub(crate) fn encrypt_soon(&mut self, to: PeerId, plaintext: Plaintext, cx: &mut Cx<'_, Self>) {
+        if !self.encrypt(to, &plaintext, cx) {
+            let waiting = &mut self.sessions.channel(to, cx).waiting;
+            if waiting.len() < MAX_WAITING {
+                waiting.push_back((cx.now() + WAIT, plaintext));
+            }
+        }
+    }
+
+    /// Sends `plaintext` in the session with `to`. Without one, it starts a handshake instead and
+    /// returns false.
+    pub(crate) fn encrypt(
+        &mut self,
+        to: PeerId,
+        plaintext: &Plaintext,
+        cx: &mut Cx<'_, Self>,
+    ) -> bool {
+        let Some(plaintext) = plaintext.encode() else {
+            return false;
+        };
+        let channel = self.sessions.channel(to, cx);
+        let session = channel.current.as_mut();
+        let Some(ciphertext) = session.and_then(|session| session.encrypt(&plaintext)) else {
+            self.initiate(to, cx);
+            return false;
+        };
+        let unconfirmed = channel.unconfirmed.as_mut();
+        if let Some(last) = unconfirmed.and_then(|flight| flight.repeat(cx.now())) {
+            self.send_to(to, kind::HANDSHAKE, last, cx);
+        }
+        self.send_to(to, kind::ENCRYPTED, ciphertext, cx);
+        true
+    }
+
+    fn send_to(&mut self, to: PeerId, kind: u8, payload: Vec<u8>, cx: &mut Cx<'_, Self>) {
+        let packet = self.packet(kind, payload, cx).to(to);
+        self.route(&packet, None, cx);
+    }
+
+    /// Sends message 1, unless one has just been sent.
+    fn initiate(&mut self, to: PeerId, cx: &mut Cx<'_, Self>) {
+        if self.links.degree() == 0 {
+            return;
+        }
+        let (now, is_foreign) = (cx.now(), self.peers.is_foreign(to));
+        let channel = self.sessions.channel(to, cx);
+        let message = match &mut channel.initiating {
+            Some(flight) if !is_foreign => flight.repeat(now),
+            Some(flight) if now.since(flight.sent) < FOREIGN_TIMEOUT => None,
+            _ => Handshake::initiate(&self.identity, self.entropy.seed()).map(|(state, first)| {
+                channel.initiating = Flight::new(state, &first, now);
+                first
+            }),
+        };
+        if let Some(message) = message {
+            self.send_to(to, kind::HANDSHAKE, message, cx);
+        }
+    }
+
+    pub(crate) fn on_handshake(&mut self, from: PeerId, message: &Bytes, cx: &mut Cx<'_, Self>) {
+        if Handshake::is_initiation(message) {
+            return self.respond(from, message, cx);
+        }
+        let Some(channel) = self.sessions.channels.get_mut(&from) else {
+            return;
+        };
+        let initiator = channel.initiating.as_mut().map(|flight| &mut flight.state);
+        let responder = (channel.responding.as_mut()).map(|flight| &mut flight.state.0);
+        let mut handshakes = initiator.into_iter().chain(responder);
+        if let Some((session, last)) =
+            handshakes.find_map(|handshake| handshake.finish(&self.identity, from, message))
+        {
+            self.establish(from, session, last, cx);
+        }
+    }
+
+    fn respond(&mut self, from: PeerId, first: &Bytes, cx: &mut Cx<'_, Self>) {
+        if !self.sessions.may_cause_handshake(cx.config()) {
+            return;
+        }
+        let has_priority = self.id() < from;
+        let channel = self.sessions.channel(from, cx);
+        if has_priority && channel.initiating.is_some() {
+            return self.initiate(from, cx);
+        }
+        channel.changed = Some(cx.now());
+        let second = match &channel.responding {
+            Some(flight) if flight.state.1 == first => flight.message.clone(),
+            _ => {
+                let seed = self.entropy.seed();
+                let Some((state, second)) = Handshake::respond(&self.identity, seed, first) else {
+                    return;
+                };
+                channel.responding = Flight::new((state, first.clone()), &second, cx.now());
+                second
+            }
+        };
+        self.send_to(from, kind::HANDSHAKE, second, cx);
+    }
+
+    /// Starts to use a new session. `last` is message 3 if this peer initiated it.
+    fn establish(
+        &mut self,
+        id: PeerId,
+        session: Session,
+        last: Option<Vec<u8>>,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let (now, is_foreign) = (cx.now(), self.peers.is_foreign(id));
+        let channel = self.sessions.channel(id, cx);
+        channel.previous = channel.current.replace(session);
+        (channel.initiating, channel.responding) = (None, None);
+        channel.changed = Some(now);
+        let repeatable = last.as_ref().filter(|_| !is_foreign);
+        channel.unconfirmed = repeatable.and_then(|last| Flight::new((), last, now));
+        let (waiting, early) = (take(&mut channel.waiting), take(&mut channel.early));
+        if let Some(last) = last {
+            self.send_to(id, kind::HANDSHAKE, last, cx);
+        }
+        self.note_heard(id, self.clock.read(now), cx);
+        let state = Plaintext::PeerState {
+            capabilities: 0,
+            signing_key: self.identity.signing_key(),
+        };
+        self.encrypt(id, &state, cx);
+        for ciphertext in early {
+            self.on_encrypted(id, &ciphertext, cx);
+        }
+        for (_, plaintext) in waiting {
+            self.encrypt(id, &plaintext, cx);
+        }
+        self.resend_to(id, cx);
+    }
+
+    pub(crate) fn on_encrypted(&mut self, from: PeerId, ciphertext: &Bytes, cx: &mut Cx<'_, Self>) {
+        let now = cx.now();
+        if let Some(channel) = self.sessions.channels.get_mut(&from) {
+            if let Some((key, plaintext)) = channel.decrypt(ciphertext) {
+                channel.used = now;
+                self.note_heard(from, self.clock.read(now), cx);
+                return self.on_plaintext(from, key, &plaintext, cx);
+            }
+            if channel.responding.is_some()
+                && channel.early.len() < MAX_WAITING
+                && ciphertext.len() <= MAX_EARLY
+            {
+                channel.early.push(ciphertext.clone());
+            }
+            if channel.changed.is_some_and(|at| now.since(at) < GRACE) {
+                return;
+            }
+        }
+        if self.sessions.may_cause_handshake(cx.config()) {
+            self.initiate(from, cx);
+        }
+    }
+
+    fn on_plaintext(
+        &mut self,
+        from: PeerId,
+        key: [u8; 32],
+        plaintext: &Bytes,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let channel = self.sessions.channel(from, cx);
+        match Plaintext::decode(plaintext) {
+            Some(Plaintext::Message { id, text }) => {
+                self.deliver(key, &id, text, cx);
+                self.encrypt(from, &Plaintext::Delivered(id), cx);
+            }
+            Some(Plaintext::Delivered(id)) => {
+                channel.has_sent_receipt = true;
+                self.on_delivered(from, &id, cx);
+            }
+            Some(Plaintext::Read(id)) => self.on_read(from, &id, cx),
+            Some(Plaintext::Frame(frame)) => cx.emit(Event::Frame { from, frame }),
+            Some(Plaintext::PeerState { signing_key, .. }) => {
+                channel.signing_key = Some(signing_key);
+                // An impostor announced first. The peer's next announce takes its place.
+                let known = self.peers.get(from);
+                if known.is_some_and(|known| known.announce.signing_key != signing_key) {
+                    self.peers.remove(from, cx);
+                    self.links.unbind(from);
+                }
+            }
+            None => {}
+        }
+    }
+
+    pub(crate) fn tick_sessions(&mut self, cx: &mut Cx<'_, Self>) {
+        self.sessions.caused = 0;
+        let mut stalled = Vec::new();
+        for (&id, channel) in &mut self.sessions.channels {
+            channel.waiting.retain(|(deadline, _)| cx.now() < *deadline);
+            if !channel.waiting.is_empty() {
+                stalled.push(id);
+            }
+        }
+        for id in stalled {
+            self.initiate(id, cx);
+        }
+    }
+}
+
+impl Channel {
+    /// Returns the sender's Noise key and the plaintext.
+    fn decrypt(&mut self, ciphertext: &[u8]) -> Option<([u8; 32], Bytes)> {
+        let open =
+            |session: &mut Session| Some((session.remote_key(), session.decrypt(ciphertext)?));
+        let opened = self.current.as_mut().and_then(open);
+        if opened.is_some() {
+            self.unconfirmed = None;
+        }
+        opened.or_else(|| self.previous.as_mut().and_then(open))
+    }
+}
