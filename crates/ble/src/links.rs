@@ -1,0 +1,268 @@
+//! The table of links, shared by the radio's user and the Bluetooth thread.
+//!
+//! Each link that this device dialled has its own queue of writes. Links that others dialled share
+//! one queue of notifications, because no backend can notify a single central on every system.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Waker};
+
+use bytes::Bytes;
+use futures::channel::mpsc::{self, Receiver, Sender, UnboundedReceiver, UnboundedSender};
+use peerglass_mesh::radio::{LinkId, RadioEvent, Role};
+
+/// Packets in one queue. It is short, so that packets wait above the radio, where priorities apply.
+const QUEUE: usize = 16;
+/// Unread events beyond which packets are dropped and links are refused.
+const MAX_EVENTS: usize = 1024;
+/// Maximum number of links in both roles together.
+const MAX_LINKS: usize = 32;
+/// Notifications that are remembered, to recognise the same packet on another link.
+const REMEMBERED: usize = 64;
+
+/// A handle to the [`Table`].
+#[derive(Clone, Default)]
+pub(crate) struct Links(Arc<Mutex<Table>>);
+
+impl Links {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Table> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Table {
+    links: BTreeMap<LinkId, Link>,
+    next: LinkId,
+    events: VecDeque<RadioEvent>,
+    reader: Option<Waker>,
+    /// Present while the radio is available.
+    adapter: Option<Adapter>,
+    /// The reason that was last reported, while it is not.
+    failure: Option<String>,
+    /// Recent notifications, each with the other links that it has reached.
+    notified: VecDeque<(Bytes, Vec<LinkId>)>,
+}
+
+struct Link {
+    device: String,
+    limit: usize,
+    /// The queue of a link that this device dialled.
+    writes: Option<Sender<Bytes>>,
+}
+
+struct Adapter {
+    notifications: Sender<Bytes>,
+    disconnects: UnboundedSender<String>,
+}
+
+/// What the radio's user asks of the adapter as a whole.
+pub(crate) struct Requests {
+    pub(crate) notifications: Receiver<Bytes>,
+    /// Devices whose last link the user has ended.
+    pub(crate) disconnects: UnboundedReceiver<String>,
+}
+
+// The side of the radio's user.
+impl Table {
+    pub(crate) fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<RadioEvent> {
+        let event = self.events.pop_front();
+        self.reader = event.is_none().then(|| cx.waker().clone());
+        event.map_or(Poll::Pending, Poll::Ready)
+    }
+
+    pub(crate) fn poll_ready(&mut self, link: LinkId, cx: &mut Context<'_>) -> Poll<()> {
+        match self.queue(link) {
+            Some(queue) => queue.poll_ready(cx).map(drop),
+            None => Poll::Ready(()),
+        }
+    }
+
+    pub(crate) fn write(&mut self, id: LinkId, packet: Bytes) {
+        let Some(link) = self
+            .links
+            .get(&id)
+            .filter(|link| packet.len() <= link.limit)
+        else {
+            return;
+        };
+        let is_notification = link.writes.is_none();
+        if is_notification && self.take_notified(id, &packet) {
+            return;
+        }
+        let queued = self.queue(id).map(|queue| queue.try_send(packet.clone()));
+        if is_notification && matches!(queued, Some(Ok(()))) {
+            self.remember_notified(id, packet);
+        }
+    }
+
+    pub(crate) fn disconnect(&mut self, link: LinkId) {
+        // The links of both roles to one device share a connection.
+        if let Some(device) = self.close(link)
+            && !self.has_link(&device, None)
+            && let Some(adapter) = &self.adapter
+        {
+            let _ = adapter.disconnects.unbounded_send(device);
+        }
+    }
+
+    fn queue(&mut self, link: LinkId) -> Option<&mut Sender<Bytes>> {
+        match &mut self.links.get_mut(&link)?.writes {
+            Some(writes) => Some(writes),
+            None => Some(&mut self.adapter.as_mut()?.notifications),
+        }
+    }
+
+    /// Returns whether `packet` has reached `link` as a notification for another link. Each counts
+    /// once, so that a retransmission is sent.
+    fn take_notified(&mut self, link: LinkId, packet: &Bytes) -> bool {
+        let mut notified = self.notified.iter_mut();
+        let found = notified.find(|(sent, reached)| reached.contains(&link) && sent == packet);
+        found.is_some_and(|(_, reached)| {
+            reached.retain(|other| *other != link);
+            true
+        })
+    }
+
+    fn remember_notified(&mut self, written: LinkId, packet: Bytes) {
+        let others = self.links.iter();
+        let others = others.filter(|(id, link)| **id != written && link.writes.is_none());
+        let reached = others.map(|(id, _)| *id).collect();
+        self.notified.truncate(REMEMBERED - 1);
+        self.notified.push_front((packet, reached));
+    }
+}
+
+// The side of the Bluetooth thread.
+impl Table {
+    /// Reports that the radio is available.
+    pub(crate) fn resume(&mut self) -> Requests {
+        let (notify, notifications) = mpsc::channel(QUEUE);
+        let (disconnect, disconnects) = mpsc::unbounded();
+        self.adapter = Some(Adapter {
+            notifications: notify,
+            disconnects: disconnect,
+        });
+        self.failure = None;
+        self.emit(RadioEvent::Available);
+        Requests {
+            notifications,
+            disconnects,
+        }
+    }
+
+    /// Ends all links, and reports why the radio is unavailable unless that is known already.
+    pub(crate) fn fail(&mut self, why: String) {
+        self.adapter = None;
+        while let Some((link, _)) = self.links.pop_first() {
+            self.emit(RadioEvent::LinkDown(link));
+        }
+        if self.failure.as_ref() != Some(&why) {
+            self.failure = Some(why.clone());
+            self.emit(RadioEvent::Unavailable(why));
+        }
+    }
+
+    /// Adds a link that this device dialled, and returns the packets to write on it. They end when
+    /// the link is closed.
+    pub(crate) fn dialled(
+        &mut self,
+        device: &str,
+        limit: usize,
+    ) -> Option<(LinkId, Receiver<Bytes>)> {
+        let (writes, packets) = mpsc::channel(QUEUE);
+        Some((self.open(device, limit, Some(writes))?, packets))
+    }
+
+    /// Delivers a central's write, and returns its link if that is new.
+    ///
+    /// A link starts at the first write and not at the subscription, which BlueZ reports without a
+    /// device or an MTU. Every BitChat peer announces itself as soon as it has subscribed.
+    pub(crate) fn written(&mut self, device: &str, limit: usize, packet: Bytes) -> Option<LinkId> {
+        let known = self.find(device, Some(Role::Peripheral));
+        let link = known.or_else(|| self.open(device, limit, None))?;
+        self.receive(link, packet);
+        known.is_none().then_some(link)
+    }
+
+    pub(crate) fn receive(&mut self, link: LinkId, packet: Bytes) {
+        if self.links.contains_key(&link) && self.events.len() < MAX_EVENTS {
+            self.emit(RadioEvent::Received(link, packet));
+        }
+    }
+
+    /// Ends a link, and returns its device if it had not ended before.
+    pub(crate) fn close(&mut self, link: LinkId) -> Option<String> {
+        let closed = self.links.remove(&link)?;
+        self.emit(RadioEvent::LinkDown(link));
+        Some(closed.device)
+    }
+
+    /// Returns a link to `device` on which this device has `role`, or any role.
+    pub(crate) fn find(&self, device: &str, role: Option<Role>) -> Option<LinkId> {
+        let mut links = self.links.iter();
+        let found = links.find(|(_, link)| link.device == device && link.has_role(role));
+        found.map(|(id, _)| *id)
+    }
+
+    pub(crate) fn has_link(&self, device: &str, role: Option<Role>) -> bool {
+        self.find(device, role).is_some()
+    }
+
+    /// Returns the devices of the links on which this device has `role`, or any role.
+    pub(crate) fn devices(&self, role: Option<Role>) -> Vec<String> {
+        let links = self.links.values().filter(|link| link.has_role(role));
+        let mut devices: Vec<_> = links.map(|link| link.device.clone()).collect();
+        devices.sort();
+        devices.dedup();
+        devices
+    }
+
+    fn open(
+        &mut self,
+        device: &str,
+        limit: usize,
+        writes: Option<Sender<Bytes>>,
+    ) -> Option<LinkId> {
+        let is_full = self.links.len() >= MAX_LINKS || self.events.len() >= MAX_EVENTS;
+        if is_full || self.adapter.is_none() {
+            return None;
+        }
+        self.next += 1;
+        let link = Link {
+            device: device.to_owned(),
+            limit,
+            writes,
+        };
+        self.emit(RadioEvent::LinkUp {
+            link: self.next,
+            role: link.role(),
+            limit,
+        });
+        self.links.insert(self.next, link);
+        Some(self.next)
+    }
+
+    fn emit(&mut self, event: RadioEvent) {
+        self.events.push_back(event);
+        if let Some(reader) = self.reader.take() {
+            reader.wake();
+        }
+    }
+}
+
+impl Link {
+    fn role(&self) -> Role {
+        match self.writes {
+            Some(_) => Role::Central,
+            None => Role::Peripheral,
+        }
+    }
+
+    fn has_role(&self, role: Option<Role>) -> bool {
+        role.is_none_or(|role| role == self.role())
+    }
+}
+
+#[cfg(test)]
+mod tests;
