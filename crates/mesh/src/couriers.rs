@@ -122,8 +122,10 @@ impl Carried {
 impl Mesh {
     /// Deposits, hands over and sprays envelopes among the current neighbours.
     pub(crate) fn exchange_envelopes(&mut self, cx: &mut Cx<'_, Self>) {
-        let mut due = self.deposits(cx);
-        let (now, couriers) = (self.clock.read(cx.now()), self.couriers());
+        let (now, mut couriers) = (self.clock.read(cx.now()), self.couriers());
+        // In a fixed order, the couriers of one crowd would all spray the same few peers.
+        cx.rng().shuffle(&mut couriers);
+        let mut due = self.deposits(&couriers, cx);
         self.envelopes.0.retain(|&key, carried| {
             let mut neighbours = self.links.neighbours().filter_map(|id| self.peers.get(id));
             let recipient =
@@ -148,19 +150,16 @@ impl Mesh {
         self.send_envelopes(due, cx);
     }
 
-    /// Returns the neighbours that are expected to carry envelopes. Older clients, which state no
-    /// capabilities, drop them.
+    /// Returns the neighbours that are expected to carry envelopes.
     fn couriers(&self) -> Vec<PeerId> {
         let neighbours = self.links.neighbours().filter_map(|id| self.peers.get(id));
-        let able = neighbours
-            .filter(|known| known.is_peerglass() || known.announce.capabilities.is_some());
+        let able = neighbours.filter(|known| !known.is_basic());
         able.map(|known| known.id()).collect()
     }
 
     /// Returns the deposits that are due for this peer's own messages.
-    fn deposits(&mut self, cx: &Cx<'_, Self>) -> Vec<(PeerId, Envelope)> {
-        let (now, couriers) = (self.clock.read(cx.now()), self.couriers());
-        let mut due = Vec::new();
+    fn deposits(&mut self, couriers: &[PeerId], cx: &Cx<'_, Self>) -> Vec<(PeerId, Envelope)> {
+        let (now, mut due) = (self.clock.read(cx.now()), Vec::new());
         for pending in self.outbox.iter_mut() {
             let is_late = cx.now().since(pending.queued) > RECEIPT_TIMEOUT;
             let recipient = self.peers.get(pending.to);

@@ -91,7 +91,7 @@ pub enum Event {
         /// The contents.
         frame: Bytes,
     },
-    /// A public text or a frame was not sent.
+    /// A public text, a frame or a read receipt was not sent.
     Refused(SendError),
     /// A link is not used. The driver should disconnect it.
     #[non_exhaustive]

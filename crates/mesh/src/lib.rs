@@ -60,6 +60,9 @@
 //! restart. Messages may arrive out of order. Because the id is saved first, a crash between that
 //! write and the application's handling of the event loses the text.
 //!
+//! Private text needs a path of at most 7 links. Loss compounds along it: with 20 % on each of 7
+//! links and no second path, 4 % of round trips succeed, and a receipt takes minutes.
+//!
 //! [Frames](Command::Frame) use the same sessions without retransmission. They carry the `ble`
 //! transport, which has its own. Other BitChat clients relay them like any ciphertext.
 //!

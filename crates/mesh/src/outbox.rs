@@ -3,8 +3,8 @@
 //! A message is saved, then retransmitted with exponential backoff until it is acknowledged or
 //! expires. A new session, or the recipient's return, restarts the backoff.
 //!
-//! Some clients send no receipts and would show every copy. Until another client has acknowledged
-//! a message, it therefore gets each message once for each session.
+//! Some clients send no receipts and would show every copy. A client that states no capabilities
+//! and has never sent a receipt therefore gets each message only once in each session.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -13,6 +13,7 @@ use peerglass_core::{Cx, Saved, Time};
 
 use crate::clock::millis;
 use crate::couriers::Deposit;
+use crate::peers::Known;
 use crate::seen::prefix;
 use crate::wire::Plaintext;
 use crate::{Event, MAX_PRIVATE_TEXT, Mesh, PeerId, SendError, stored};
@@ -185,7 +186,8 @@ impl Mesh {
         };
         let (id, to, is_present) = (pending.id, pending.to, self.peers.is_present(pending.to));
         self.peers.keep_contact(to, cx);
-        let may_repeat = !self.peers.is_foreign(to) || self.sessions.has_sent_receipt(to);
+        let is_basic = self.peers.get(to).is_some_and(Known::is_basic);
+        let may_repeat = !is_basic || self.sessions.has_sent_receipt(to);
         if pending.is_in_flight && !may_repeat {
             if is_present {
                 (self.outbox).finish(number, |id, to| Event::Unconfirmed { id, to }, cx);

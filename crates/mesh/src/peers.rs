@@ -190,6 +190,12 @@ impl Known {
         self.announce.extension.is_some()
     }
 
+    /// Returns whether the peer runs a client that may send no receipts and carry no envelopes.
+    /// Clients that state their capabilities do both.
+    pub(crate) fn is_basic(&self) -> bool {
+        !self.is_peerglass() && self.announce.capabilities.is_none()
+    }
+
     pub(crate) fn profile(&self) -> Profile {
         Profile {
             nickname: self.announce.nickname.clone(),

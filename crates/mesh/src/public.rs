@@ -9,6 +9,7 @@ use bytes::Bytes;
 use peerglass_core::{Cx, Peer, Saved, Time};
 
 use crate::clock::WINDOW;
+use crate::receive::size;
 use crate::seen::prefix;
 use crate::wire::{Packet, PacketId, kind};
 use crate::{Config, Event, MAX_PUBLIC_TEXT, Mesh, SendError, stored};
@@ -16,7 +17,7 @@ use crate::{Config, Event, MAX_PUBLIC_TEXT, Mesh, SendError, stored};
 /// How long a message is kept, in milliseconds.
 const LIFETIME: u64 = 6 * 3600 * 1000;
 
-/// The longest text that is accepted, in bytes. Other clients may send more than this one does.
+/// The largest message that is accepted, in bytes. Other clients may send more than this one does.
 const MAX_ACCEPTED: usize = 4 * MAX_PUBLIC_TEXT;
 
 /// Verified public messages by timestamp and id.
@@ -95,7 +96,7 @@ impl Mesh {
         let max_age = if is_sync_reply { LIFETIME } else { WINDOW };
         // A message whose author is unknown is dropped too: sync brings it again, with the key.
         let is_valid = (now.saturating_sub(max_age)..=now + WINDOW).contains(&packet.timestamp)
-            && packet.payload().len() <= MAX_ACCEPTED
+            && size(packet) <= MAX_ACCEPTED
             && self.history.is_new(packet, cx.config())
             && self.peers.verify(packet, cx.config());
         let Some(author) = self.peers.get(from).filter(|_| is_valid) else {

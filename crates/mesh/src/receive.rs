@@ -19,8 +19,8 @@ use crate::Mesh;
 use crate::seen::prefix;
 use crate::wire::{MAX_TTL, Packet, Reassembler, kind};
 
-/// The largest payload that is handled, in bytes: about 256 fragments on the widest link.
-const MAX_PAYLOAD: usize = 120_000;
+/// The largest packet or payload that is handled, in bytes: about 256 fragments on the widest link.
+const MAX_SIZE: usize = 120_000;
 
 /// The maximum depth of fragments within fragments.
 const MAX_NESTING: usize = 4;
@@ -36,7 +36,7 @@ impl Mesh {
         let id = prefix(&packet.id());
         // The packet id does not cover the recipient, which a relay could change.
         let recipient = packet.addressee().map_or([0xff; 8], |to| to.to_bytes());
-        let key = u128::from(id) << 64 | u128::from(prefix(&recipient));
+        let key = (u128::from(id) << 64) | u128::from(prefix(&recipient));
         if self.seen.contains(key) {
             return self.on_duplicate(link, id, &packet, cx);
         }
@@ -68,7 +68,7 @@ impl Mesh {
     fn reassemble(&mut self, mut packet: Packet, cx: &Cx<'_, Self>) -> Option<Packet> {
         let config = cx.config();
         for _ in 0..=MAX_NESTING {
-            if packet.sender == self.id() || packet.payload().len() > MAX_PAYLOAD {
+            if packet.sender == self.id() || packet.payload().len() > MAX_SIZE {
                 return None;
             }
             if packet.kind != kind::FRAGMENT {
@@ -78,7 +78,9 @@ impl Mesh {
                 let bytes = config.max_assembly_bytes;
                 Reassembler::new(config.max_assemblies, bytes, ASSEMBLY_LIFETIME)
             });
-            packet = reassembler.push(cx.now(), &packet)?;
+            // A packet shares the buffer that it was decoded from, whatever else that holds.
+            let whole = reassembler.push(cx.now(), &packet)?.encode();
+            packet = Packet::decode(&whole).filter(|_| whole.len() <= MAX_SIZE)?;
         }
         None
     }
@@ -92,4 +94,10 @@ impl Mesh {
             self.on_repeated_announce(link, packet, cx);
         }
     }
+}
+
+/// Returns the memory that storing `packet` takes, roughly. Either form of a compressed payload can
+/// be far larger than the other.
+pub(crate) fn size(packet: &Packet) -> usize {
+    packet.payload().len().max(packet.encode().len())
 }

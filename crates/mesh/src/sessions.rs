@@ -1,37 +1,20 @@
-//! Noise XX sessions over a network that loses, repeats and forges packets.
+//! Noise sessions: encrypting and decrypting what two peers send each other.
 //!
-//! ```text
-//!   initiator                    responder
-//!       │ ── 1: e ──────────────────▶ │   repeated while there is something to send
-//!       │ ◀───────── 2: e, ee, s, es ─│   repeated for each copy of 1
-//!       │ ── 3: s, se ──────────────▶ │   repeated ahead of ciphertexts, until one comes back
-//! ```
-//!
-//! | case | rule |
-//! |---|---|
-//! | both sides initiate | the smaller id stays initiator |
-//! | message 1 despite a session | answer it; the session stays until the new one is authenticated |
-//! | a session is replaced | the old one still decrypts what is in flight |
-//! | a ciphertext overtakes message 3 | it waits for the handshake |
-//! | no session decrypts a ciphertext | one side has restarted: initiate |
-//!
-//! Handshake packets are not signed, so no unauthenticated packet ever ends a session.
+//! A session is made when there is first something to send, and ends with the process. A replaced
+//! session still decrypts what is in flight. A ciphertext that overtakes the end of its handshake
+//! waits for it. One that no session decrypts suggests a restart, and starts a new handshake.
 
-use core::mem::take;
+mod handshake;
+
 use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use peerglass_core::{Cx, Time};
 
+use self::handshake::Flight;
 use crate::wire::{Handshake, Plaintext, Session, kind};
 use crate::{Config, Event, MAX_FRAME, Mesh, PeerId, SendError};
-
-/// The shortest interval between two copies of a handshake message.
-const REPEAT: Duration = Duration::from_millis(1500);
-
-/// How long another client gets to answer. It would take a copy of message 1 for a new handshake.
-const FOREIGN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long after a handshake message an undecryptable packet is put down to reordering.
 const GRACE: Duration = Duration::from_secs(3);
@@ -71,31 +54,6 @@ struct Channel {
     /// When a handshake message last gave cause to expect undecryptable packets.
     changed: Option<Time>,
     used: Time,
-}
-
-/// A handshake message that may have to be repeated.
-struct Flight<T> {
-    state: T,
-    message: Vec<u8>,
-    sent: Time,
-}
-
-impl<T> Flight<T> {
-    fn new(state: T, message: &[u8], sent: Time) -> Option<Self> {
-        let message = message.to_vec();
-        Some(Self {
-            state,
-            message,
-            sent,
-        })
-    }
-
-    fn repeat(&mut self, now: Time) -> Option<Vec<u8>> {
-        (now.since(self.sent) >= REPEAT).then(|| {
-            self.sent = now;
-            self.message.clone()
-        })
-    }
 }
 
 impl Sessions {
@@ -188,101 +146,6 @@ impl Mesh {
     fn send_to(&mut self, to: PeerId, kind: u8, payload: Vec<u8>, cx: &mut Cx<'_, Self>) {
         let packet = self.packet(kind, payload, cx).to(to);
         self.route(&packet, None, cx);
-    }
-
-    /// Sends message 1, unless one has just been sent.
-    fn initiate(&mut self, to: PeerId, cx: &mut Cx<'_, Self>) {
-        if self.links.degree() == 0 {
-            return;
-        }
-        let (now, is_foreign) = (cx.now(), self.peers.is_foreign(to));
-        let channel = self.sessions.channel(to, cx);
-        let message = match &mut channel.initiating {
-            Some(flight) if !is_foreign => flight.repeat(now),
-            Some(flight) if now.since(flight.sent) < FOREIGN_TIMEOUT => None,
-            _ => Handshake::initiate(&self.identity, self.entropy.seed()).map(|(state, first)| {
-                channel.initiating = Flight::new(state, &first, now);
-                first
-            }),
-        };
-        if let Some(message) = message {
-            self.send_to(to, kind::HANDSHAKE, message, cx);
-        }
-    }
-
-    pub(crate) fn on_handshake(&mut self, from: PeerId, message: &Bytes, cx: &mut Cx<'_, Self>) {
-        if Handshake::is_initiation(message) {
-            return self.respond(from, message, cx);
-        }
-        let Some(channel) = self.sessions.channels.get_mut(&from) else {
-            return;
-        };
-        let initiator = channel.initiating.as_mut().map(|flight| &mut flight.state);
-        let responder = (channel.responding.as_mut()).map(|flight| &mut flight.state.0);
-        let mut handshakes = initiator.into_iter().chain(responder);
-        if let Some((session, last)) =
-            handshakes.find_map(|handshake| handshake.finish(&self.identity, from, message))
-        {
-            self.establish(from, session, last, cx);
-        }
-    }
-
-    fn respond(&mut self, from: PeerId, first: &Bytes, cx: &mut Cx<'_, Self>) {
-        if !self.sessions.may_cause_handshake(cx.config()) {
-            return;
-        }
-        let has_priority = self.id() < from;
-        let channel = self.sessions.channel(from, cx);
-        if has_priority && channel.initiating.is_some() {
-            return self.initiate(from, cx);
-        }
-        channel.changed = Some(cx.now());
-        let second = match &channel.responding {
-            Some(flight) if flight.state.1 == first => flight.message.clone(),
-            _ => {
-                let seed = self.entropy.seed();
-                let Some((state, second)) = Handshake::respond(&self.identity, seed, first) else {
-                    return;
-                };
-                channel.responding = Flight::new((state, first.clone()), &second, cx.now());
-                second
-            }
-        };
-        self.send_to(from, kind::HANDSHAKE, second, cx);
-    }
-
-    /// Starts to use a new session. `last` is message 3 if this peer initiated it.
-    fn establish(
-        &mut self,
-        id: PeerId,
-        session: Session,
-        last: Option<Vec<u8>>,
-        cx: &mut Cx<'_, Self>,
-    ) {
-        let (now, is_foreign) = (cx.now(), self.peers.is_foreign(id));
-        let channel = self.sessions.channel(id, cx);
-        channel.previous = channel.current.replace(session);
-        (channel.initiating, channel.responding) = (None, None);
-        channel.changed = Some(now);
-        let repeatable = last.as_ref().filter(|_| !is_foreign);
-        channel.unconfirmed = repeatable.and_then(|last| Flight::new((), last, now));
-        let (waiting, early) = (take(&mut channel.waiting), take(&mut channel.early));
-        if let Some(last) = last {
-            self.send_to(id, kind::HANDSHAKE, last, cx);
-        }
-        self.note_heard(id, self.clock.read(now), cx);
-        let state = Plaintext::PeerState {
-            capabilities: 0,
-            signing_key: self.identity.signing_key(),
-        };
-        self.encrypt(id, &state, cx);
-        for ciphertext in early {
-            self.on_encrypted(id, &ciphertext, cx);
-        }
-        for (_, plaintext) in waiting {
-            self.encrypt(id, &plaintext, cx);
-        }
-        self.resend_to(id, cx);
     }
 
     pub(crate) fn on_encrypted(&mut self, from: PeerId, ciphertext: &Bytes, cx: &mut Cx<'_, Self>) {

@@ -1,0 +1,11 @@
+//! Whole meshes in the simulator.
+
+mod client;
+mod couriers;
+mod delivery;
+mod hostile;
+mod links;
+mod presence;
+mod sessions;
+mod stored;
+mod world;
