@@ -8,12 +8,12 @@ use peerglass_core::{Cx, Operation, Peer, Protocol, Saved, Time};
 use crate::files::Files;
 use crate::games::{self, Games};
 use crate::groups::{self, Groups};
-use crate::history::{Change, Entry, History, What};
+use crate::history::{Change, Entry, History};
 use crate::keys::{Proof, Secret, prove};
 use crate::lines::{Lines, Style};
 use crate::message::{Kind, Message};
 use crate::outbox::Outbox;
-use crate::people::{Details, People, Person, Unclear, Who};
+use crate::people::{Details, People, Unclear, Who};
 use crate::pictures;
 use crate::posts::Posts;
 use crate::relay::RELAY_TO;
@@ -101,17 +101,7 @@ impl Chat {
     /// Returns the details of a contact from one of this peer's events.
     #[must_use]
     pub fn details(&self, contact: &Contact) -> Details {
-        let mut people = self.people.iter();
-        let found = people.find(|(who, person)| {
-            person.user == contact.user && self.people.label(who) == contact.label
-        });
-        found.map_or_else(Details::default, |(who, person)| Details {
-            fingerprint: match who {
-                Who::Key(key) => Some(key.fingerprint()),
-                Who::User(_) => None,
-            },
-            is_blocked: person.is_blocked,
-        })
+        self.people.details(contact)
     }
 
     /// Returns the [fingerprint](crate::keys::Public::fingerprint) of this peer's own key.
@@ -219,38 +209,10 @@ impl Chat {
                 Self::refuse(why, cx);
                 None
             }
-            Err(Unclear::Nobody) => {
-                Self::refuse(
-                    format!("nobody here is called {text}: LIST shows who is"),
-                    cx,
-                );
+            Err(unclear) => {
+                Self::refuse(unclear.explain(text), cx);
                 None
             }
-            Err(Unclear::Several(names)) => {
-                let names = names.join(", ");
-                Self::refuse(
-                    format!("{text} may be one of several: type one of {names}"),
-                    cx,
-                );
-                None
-            }
-        }
-    }
-
-    /// Somebody, as they are shown.
-    pub(crate) fn contact(&self, who: &Who, person: &Person) -> Contact {
-        Contact {
-            label: self.people.label(who),
-            user: person.user.clone(),
-            name: person.name.clone(),
-            status: person.status.clone(),
-            key: match who {
-                Who::Key(key) => Some(key.short()),
-                Who::User(_) => None,
-            },
-            is_here: person.address.is_some(),
-            follows: person.follows,
-            followed: person.followed,
         }
     }
 
@@ -298,28 +260,6 @@ impl Chat {
             self.save_profile(cx);
             self.announce(Kind::Profile, cx);
         }
-    }
-
-    fn look_back(&self, with: Option<&str>, word: Option<&str>, most: usize) -> Vec<Entry> {
-        let who = with.map(|with| self.people.find(with).ok());
-        let is_with = |entry: &&Entry| {
-            let Some(who) = &who else { return true };
-            let in_group = entry.group.as_deref() == with;
-            let is_theirs = who.as_ref().is_some_and(|who| {
-                entry.from.as_ref() == Some(who)
-                    || entry.what == What::Dm && entry.to.contains_key(who)
-            });
-            in_group || is_theirs
-        };
-        let word = word.map(str::to_lowercase);
-        let has_word = |entry: &&Entry| {
-            let has = |word: &String| entry.text.to_lowercase().contains(word);
-            word.as_ref().is_none_or(has)
-        };
-        let found = self.history.latest().filter(is_with).filter(has_word);
-        let mut found: Vec<Entry> = found.take(most).cloned().collect();
-        found.reverse();
-        found
     }
 }
 
@@ -421,11 +361,13 @@ impl Protocol for Chat {
             Command::Me => cx.emit(Event::Me(self.myself(cx))),
             Command::People => {
                 let all = self.people.iter();
-                let all = all.map(|(who, person)| self.contact(who, person));
+                let all = all.map(|(who, person)| self.people.contact(who, person));
                 cx.emit(Event::People(all.collect()));
             }
             Command::History { with, word, most } => {
-                let found = self.look_back(with.as_deref(), word.as_deref(), most);
+                let found =
+                    self.history
+                        .search(&self.people, with.as_deref(), word.as_deref(), most);
                 cx.emit(Event::History(found));
             }
             Command::Shown { number } => {

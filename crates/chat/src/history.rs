@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use peerglass_core::Saved;
 
 use crate::lines::{Lines, Style};
-use crate::people::Who;
+use crate::people::{People, Who};
 
 /// What an entry is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -228,6 +228,35 @@ impl History {
     /// All entries, the last first.
     pub(crate) fn latest(&self) -> impl Iterator<Item = &Entry> {
         self.entries.values().rev()
+    }
+
+    /// Returns the latest `most` entries with a person or group and with a word, in order.
+    pub(crate) fn search(
+        &self,
+        people: &People,
+        with: Option<&str>,
+        word: Option<&str>,
+        most: usize,
+    ) -> Vec<Entry> {
+        let who = with.map(|with| people.find(with).ok());
+        let is_with = |entry: &&Entry| {
+            let Some(who) = &who else { return true };
+            let in_group = entry.group.as_deref() == with;
+            let is_theirs = who.as_ref().is_some_and(|who| {
+                entry.from.as_ref() == Some(who)
+                    || entry.what == What::Dm && entry.to.contains_key(who)
+            });
+            in_group || is_theirs
+        };
+        let word = word.map(str::to_lowercase);
+        let has_word = |entry: &&Entry| {
+            let has = |word: &String| entry.text.to_lowercase().contains(word);
+            word.as_ref().is_none_or(has)
+        };
+        let found = self.latest().filter(is_with).filter(has_word);
+        let mut found: Vec<Entry> = found.take(most).cloned().collect();
+        found.reverse();
+        found
     }
 
     /// All entries after `number`, in order.

@@ -35,8 +35,12 @@
 //! | `relay` | relaying between group members that have no direct path |
 //! | `remote` | contacts outside the LAN, whose messages go through a mail service |
 //! | [`history`] | the message history on disk |
+//! | `account` | contacts and history of a chat that runs on another protocol |
 //! | `talk` | configuration, commands, events |
 
+// For the mesh chat of `peerglass-net`; not part of the stable API.
+#[doc(hidden)]
+pub mod account;
 mod blocking;
 pub mod board;
 mod chat;

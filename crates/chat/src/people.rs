@@ -12,12 +12,13 @@
 use core::fmt;
 use std::collections::BTreeMap;
 
-use peerglass_core::{Peer, Time};
+use peerglass_core::{Key, Peer, Time};
 
 use crate::keys::Public;
 use crate::lines::{Lines, Style};
 use crate::message::Kind;
 use crate::remote::Link;
+use crate::talk::Contact;
 use crate::user;
 
 /// Whom a message is from or for.
@@ -203,6 +204,24 @@ pub(crate) enum Unclear {
     Several(Vec<String>),
 }
 
+impl Unclear {
+    /// Returns the refusal for the name `text`.
+    pub(crate) fn explain(&self, text: &str) -> String {
+        match self {
+            Self::Nobody => format!("nobody here is called {text}: LIST shows who is"),
+            Self::Several(names) => {
+                let names = names.join(", ");
+                format!("{text} may be one of several: type one of {names}")
+            }
+        }
+    }
+}
+
+/// Returns the name under which a person is saved.
+pub(crate) fn row_of(who: &Who) -> (&'static str, u64) {
+    ("person", Key::of(who.to_string().as_bytes()).high())
+}
+
 /// Everybody who is known.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct People {
@@ -260,6 +279,37 @@ impl People {
         }
         self.all.insert(who.clone(), Person::new(user));
         Some(forgotten)
+    }
+
+    /// Somebody, as they are shown.
+    pub(crate) fn contact(&self, who: &Who, person: &Person) -> Contact {
+        Contact {
+            label: self.label(who),
+            user: person.user.clone(),
+            name: person.name.clone(),
+            status: person.status.clone(),
+            key: match who {
+                Who::Key(key) => Some(key.short()),
+                Who::User(_) => None,
+            },
+            is_here: person.address.is_some(),
+            follows: person.follows,
+            followed: person.followed,
+        }
+    }
+
+    /// Returns the details of a contact.
+    pub(crate) fn details(&self, contact: &Contact) -> Details {
+        let mut people = self.iter();
+        let found = people
+            .find(|(who, person)| person.user == contact.user && self.label(who) == contact.label);
+        found.map_or_else(Details::default, |(who, person)| Details {
+            fingerprint: match who {
+                Who::Key(key) => Some(key.fingerprint()),
+                Who::User(_) => None,
+            },
+            is_blocked: person.is_blocked,
+        })
     }
 
     /// What to call somebody: as short as it is clear. Whoever is typed like this is found again.

@@ -12,19 +12,19 @@
 
 use core::time::Duration;
 
-use peerglass_core::{Cx, Key, Peer, Time};
+use peerglass_core::{Cx, Peer, Time};
 
 use crate::Chat;
 use crate::inbox::Sender;
 use crate::lines::Style;
 use crate::message::{Kind, Message};
-use crate::people::{Person, Who};
+use crate::people::{Person, Who, row_of};
 use crate::talk::{Event, Timer};
 
 /// Programs that announce themselves every second are not answered each time.
 const ANSWER_AGAIN: Duration = Duration::from_secs(60);
 /// Characters of a name or a status that are kept.
-const LONGEST_NAME: usize = 100;
+pub(crate) const LONGEST_NAME: usize = 100;
 
 impl Chat {
     /// Tells everybody on the LAN who is here.
@@ -163,7 +163,7 @@ impl Chat {
     ) -> Result<(), &'static str> {
         let forgotten = self.people.admit(who, user, cx.config().people);
         if let Some(forgotten) = forgotten.ok_or("more people are here than can be known")? {
-            cx.unsave(("person", row_of(&forgotten)));
+            cx.unsave(row_of(&forgotten));
         }
         Ok(())
     }
@@ -336,14 +336,14 @@ impl Chat {
         cx: &mut Cx<'_, Self>,
     ) {
         if let Some(person) = self.people.get(who) {
-            cx.emit(event(self.contact(who, person)));
+            cx.emit(event(self.people.contact(who, person)));
         }
     }
 
     pub(crate) fn forget_person(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
         self.part(who, cx);
         self.people.remove(who);
-        cx.unsave(("person", row_of(who)));
+        cx.unsave(row_of(who));
     }
 
     /// Saves what is known of somebody, from the first time that it matters.
@@ -352,7 +352,7 @@ impl Chat {
             && (matters || person.is_kept)
         {
             person.is_kept = true;
-            cx.save(("person", row_of(who)), person.save(who));
+            cx.save(row_of(who), person.save(who));
         }
     }
 }
@@ -361,9 +361,4 @@ impl Chat {
 fn is_due(person: &Person, now: Time) -> bool {
     let answered = person.answered;
     answered.is_none_or(|answered| now.since(answered) >= ANSWER_AGAIN)
-}
-
-/// Under which number somebody is saved.
-fn row_of(who: &Who) -> u64 {
-    Key::of(who.to_string().as_bytes()).high()
 }

@@ -1,0 +1,312 @@
+//! [`Account`]: the contacts and the history of a user whose messages another protocol carries.
+//!
+//! The BitChat mesh has its own packets, encryption and receipts, but its users get the same
+//! labels, history and blocking as those of [`Chat`](crate::Chat), in the same stored format. The
+//! driver writes [`Account::take_saves`] to disk before it shows [`Account::next_event`].
+
+use std::collections::VecDeque;
+
+use peerglass_core::plain::is_obeyed;
+use peerglass_core::{Name, Peer, Save, Saved, Time};
+
+use crate::history::{Change, Delivery, Entry, History, What};
+use crate::keys::Public;
+use crate::people::{Details, People, Who, row_of};
+use crate::presence::LONGEST_NAME;
+use crate::talk::{Config, Contact, Event};
+use crate::user::flaw_of_name;
+
+/// The name under which the number of the last shown entry is saved.
+const SHOWN: &str = "shown";
+/// The longest user name, in bytes.
+const LONGEST_USER: usize = 64;
+/// The address of everyone who is present. The other protocol knows the real ones.
+const PRESENT: Peer = Peer(0);
+
+/// See the [module documentation](self).
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Account {
+    config: Config,
+    people: People,
+    history: History,
+    saves: Vec<Save>,
+    events: VecDeque<Event>,
+}
+
+impl Account {
+    /// Restores an account, and reports again the messages that were not shown. `saved` may be
+    /// empty.
+    #[must_use]
+    pub fn restore(saved: &Saved) -> Self {
+        let history = History::restore(saved);
+        let shown = saved.get(SHOWN).and_then(|value| value.try_into().ok());
+        let unshown = history.after(shown.map_or(0, u64::from_be_bytes));
+        let again = |entry: &Entry| Event::Said {
+            entry: entry.clone(),
+            is_again: true,
+        };
+        Self {
+            config: Config::default(),
+            people: People::restore(saved.row("person").map(|(_, value)| value)),
+            events: unshown.filter(|it| it.from.is_some()).map(again).collect(),
+            history,
+            saves: Vec::new(),
+        }
+    }
+
+    /// Removes and returns the changes to the stored state.
+    pub fn take_saves(&mut self) -> Vec<Save> {
+        std::mem::take(&mut self.saves)
+    }
+
+    /// Removes and returns the next event for the user.
+    pub fn next_event(&mut self) -> Option<Event> {
+        self.events.pop_front()
+    }
+
+    /// Returns whether events wait.
+    #[must_use]
+    pub fn has_events(&self) -> bool {
+        !self.events.is_empty()
+    }
+
+    /// Queues an event for the user.
+    pub fn emit(&mut self, event: Event) {
+        self.events.push_back(event);
+    }
+
+    /// Reports why a command is not carried out.
+    pub fn refuse(&mut self, why: impl Into<String>) {
+        self.emit(Event::Refused { why: why.into() });
+    }
+}
+
+/// Contacts.
+impl Account {
+    /// Notes the nickname and the address of a key. Returns false if there is no room for it.
+    pub fn learn(&mut self, key: Public, nickname: &str, host: &str, now: Time) -> bool {
+        let (who, user) = (Who::Key(key), user_id(nickname, host));
+        let Some(forgotten) = self.people.admit(&who, &user, self.config.people) else {
+            return false;
+        };
+        if let Some(forgotten) = forgotten {
+            self.save(row_of(&forgotten), None);
+        }
+        let Some(person) = self.people.get_mut(&who) else {
+            return false;
+        };
+        let name: String = nickname.chars().take(LONGEST_NAME).collect();
+        person.heard = now;
+        if !name.is_empty() && name != person.name {
+            (person.user, person.name) = (user, name);
+            let (is_kept, is_present) = (person.is_kept, person.address.is_some());
+            if is_kept {
+                self.keep(&who);
+            }
+            if is_present {
+                self.report(&who, Event::Here);
+            }
+        }
+        true
+    }
+
+    /// Notes that a [known](Self::learn) key has come or gone. A blocked one is never present.
+    pub fn set_present(&mut self, key: Public, is_present: bool) {
+        let who = Who::Key(key);
+        let Some(person) = self.people.get_mut(&who) else {
+            return;
+        };
+        let address = (is_present && !person.is_blocked).then_some(PRESENT);
+        if std::mem::replace(&mut person.address, address) != address {
+            self.report(&who, address.map_or(Event::Gone, |_| Event::Here));
+        }
+    }
+
+    /// Returns the key that `name` means.
+    ///
+    /// # Errors
+    ///
+    /// The refusal, if the name is unknown or ambiguous.
+    pub fn find(&self, name: &str) -> Result<Public, String> {
+        match self.people.find(name) {
+            Ok(Who::Key(key)) => Ok(key),
+            Ok(Who::User(_)) => Err(format!("{name} has no key")),
+            Err(unclear) => Err(unclear.explain(name)),
+        }
+    }
+
+    /// Returns whether a key is blocked.
+    #[must_use]
+    pub fn blocks(&self, key: Public) -> bool {
+        let person = self.people.get(&Who::Key(key));
+        person.is_some_and(|person| person.is_blocked)
+    }
+
+    /// Blocks a key or ends its block, and notes that in the history.
+    pub fn set_blocked(&mut self, key: Public, is_blocked: bool, now: Time) {
+        let who = Who::Key(key);
+        let verb = if is_blocked { "block" } else { "unblock" };
+        let deed = format!("{verb} {}", self.people.label(&who));
+        if let Some(person) = self.people.get_mut(&who) {
+            person.is_blocked = is_blocked;
+        }
+        self.keep(&who);
+        self.note(entry(What::Deed, deed, now));
+    }
+
+    /// Returns the [label](Contact::label) of a key.
+    #[must_use]
+    pub fn label(&self, key: Public) -> String {
+        self.people.label(&Who::Key(key))
+    }
+
+    /// Returns all known peers.
+    pub fn contacts(&self) -> impl Iterator<Item = Contact> {
+        let all = self.people.iter();
+        all.map(|(who, person)| self.people.contact(who, person))
+    }
+
+    /// Returns the details of a contact.
+    #[must_use]
+    pub fn details(&self, contact: &Contact) -> Details {
+        self.people.details(contact)
+    }
+
+    fn report(&mut self, who: &Who, event: fn(Contact) -> Event) {
+        let person = self.people.get(who);
+        let contact = person.map(|person| self.people.contact(who, person));
+        self.events.extend(contact.map(event));
+    }
+
+    /// Saves a contact, so that a later namesake cannot take its place.
+    fn keep(&mut self, who: &Who) {
+        if let Some(person) = self.people.get_mut(who) {
+            person.is_kept = true;
+            let value = person.save(who);
+            self.save(row_of(who), Some(value));
+        }
+    }
+
+    fn save(&mut self, name: impl Into<Name>, value: Option<Vec<u8>>) {
+        let name = name.into();
+        self.saves.push(Save { name, value });
+    }
+}
+
+/// The history.
+impl Account {
+    /// Notes a message of this user: a direct one if it has a receiver, otherwise a post. Returns
+    /// the number of its entry.
+    pub fn sent(&mut self, to: Option<Public>, text: String, now: Time) -> u64 {
+        let Some(to) = to.map(Who::Key) else {
+            return self.note(entry(What::Post, text, now));
+        };
+        self.keep(&to);
+        self.note(Entry {
+            name: self.people.label(&to),
+            to: [(to, Delivery::Waiting)].into(),
+            ..entry(What::Dm, text, now)
+        })
+    }
+
+    /// Notes a message of a [known](Self::learn) key, unless that is blocked. A direct message has
+    /// an id, and a post has none.
+    pub fn received(&mut self, from: Public, id: Option<String>, text: String, at: Time) {
+        if self.blocks(from) {
+            return;
+        }
+        let from = Who::Key(from);
+        let what = if id.is_some() { What::Dm } else { What::Post };
+        if what == What::Dm {
+            self.keep(&from);
+        }
+        self.note(Entry {
+            name: self.people.label(&from),
+            from: Some(from),
+            id: id.unwrap_or_default(),
+            ..entry(what, text, at)
+        });
+    }
+
+    /// Returns the receiver of a direct message of this user.
+    #[must_use]
+    pub fn receiver(&self, number: u64) -> Option<Public> {
+        match self.history.get(number)?.to.first_key_value()? {
+            (Who::Key(key), _) => Some(*key),
+            (Who::User(_), _) => None,
+        }
+    }
+
+    /// Notes how far a direct message has come on its way to `to`.
+    pub fn advance(&mut self, number: u64, to: Public, delivery: Delivery) {
+        if let Some(change) = self.history.mark(number, &Who::Key(to), delivery) {
+            self.save_entries([change]);
+            let to = self.label(to);
+            self.emit(Event::Delivery {
+                number,
+                to,
+                delivery,
+            });
+        }
+    }
+
+    /// Notes that all entries up to `number` were shown, and returns that one.
+    pub fn shown(&mut self, number: u64) -> Option<&Entry> {
+        self.save(SHOWN, Some(number.to_be_bytes().into()));
+        self.history.get(number)
+    }
+
+    /// Answers [`Command::History`](crate::Command::History).
+    pub fn search(&mut self, with: Option<&str>, word: Option<&str>, most: usize) {
+        let found = self.history.search(&self.people, with, word, most);
+        self.emit(Event::History(found));
+    }
+
+    fn note(&mut self, entry: Entry) -> u64 {
+        let (entry, changes) = self.history.add(entry, self.config.history);
+        self.save_entries(changes);
+        let (number, is_again) = (entry.number, false);
+        self.emit(Event::Said { entry, is_again });
+        number
+    }
+
+    fn save_entries(&mut self, changes: impl IntoIterator<Item = Change>) {
+        for (number, value) in changes {
+            self.save((History::ROW, number), value);
+        }
+    }
+}
+
+/// Returns an entry of this user without receivers.
+fn entry(what: What, text: String, at: Time) -> Entry {
+    Entry {
+        number: 0,
+        at: at.as_secs(),
+        what,
+        from: None,
+        name: String::new(),
+        group: None,
+        text,
+        id: String::new(),
+        stamp: String::new(),
+        is_sealed: what == What::Dm,
+        to: [].into(),
+    }
+}
+
+/// Returns `name@host`, where the name is `nickname` made fit to be typed as one word.
+#[must_use]
+pub fn user_id(nickname: &str, host: &str) -> String {
+    let mut name = String::new();
+    for c in nickname.trim().chars() {
+        let is_fit = !is_obeyed(c) && flaw_of_name(c.encode_utf8(&mut [0; 4])).is_none();
+        let c = if is_fit { c } else { '_' };
+        if name.len() + c.len_utf8() > LONGEST_USER {
+            break;
+        }
+        name.push(c);
+    }
+    let name = if name.is_empty() { "unnamed" } else { &name };
+    format!("{name}@{host}")
+}
