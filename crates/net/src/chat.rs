@@ -20,6 +20,8 @@
 //!
 //! [`Lan`] does not spawn a task for the protocol. Its owner calls [`Lan::next`] in a loop, and the
 //! protocol makes no progress between calls, so it needs no locks or queues.
+//!
+//! [`MeshChat`] has the same commands and events, and talks to BitChat users instead.
 
 mod addresses;
 mod courier;
@@ -28,9 +30,11 @@ pub mod envelope;
 mod invitation;
 mod lan;
 mod legacy;
+mod mesh;
 mod received;
 mod remote;
 mod transfers;
 
 pub use invitation::{Invitation, InvitationError};
 pub use lan::{Lan, NetError, Notice, Options};
+pub use mesh::{MeshChat, MeshNotice};

@@ -333,6 +333,13 @@ impl Settings {
         Ok(net)
     }
 
+    /// Returns whether the mode is [`Mode::Anonymous`], for which a chat uses another identity.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_anonymous(&self) -> bool {
+        self.ways.mode == Some(Mode::Anonymous)
+    }
+
     /// Makes this the peer of a chat: sets its file, its key, its pass and the default transports.
     pub(crate) fn embed(&mut self, file: PathBuf, identity: ([u8; 32], [u8; 16])) {
         (self.file, self.identity) = (file, Some(identity));

@@ -1,22 +1,242 @@
-//! SKELETON: the transport `ble`.
+//! The transport `ble`: frames over the BitChat mesh, on Bluetooth LE or any other [`Radio`].
+//!
+//! A frame travels in a Noise session between two mesh peers, so the peers in between relay it
+//! unread, whether or not they run Peerglass. An address is a mesh peer id.
 
+use std::collections::VecDeque;
+use std::fmt;
 use std::path::Path;
+use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
 
+use peerglass_core::plain::one_line;
+use peerglass_mail::{Carrier as About, Tier};
+use peerglass_mesh::radio::{MAX_LIMIT, MIN_LIMIT, Radio};
+use peerglass_mesh::{Command, Event, PeerId};
+use peerglass_store::SavedError;
 use serde::Deserialize;
 
-use crate::carrier::Carrier;
+use crate::carrier::{Address, Carrier, Signal};
+use crate::mesh::{self, Driver, MeshError, Report};
+
+/// What BitChat users see. Announcements are public, so this is not the peer's name.
+const NICKNAME: &str = "peerglass";
+/// The writes a second that the rate assumes: about one in each connection interval of a phone.
+const WRITES: usize = 40;
+/// The bytes of a write that are headers of a fragment.
+const HEADERS: usize = 43;
+/// Maximum number of peers that this one announces itself to. Each costs a session and airtime.
+const PLACES: usize = 32;
+
+/// Peers within seven hops of a BitChat mesh.
+///
+/// ```no_run
+/// # async fn start() -> Result<(), Box<dyn std::error::Error>> {
+/// use peerglass_net::Settings;
+/// use peerglass_net::carriers::Ble;
+///
+/// let ble = Ble::open(Some("hci1"), "alice.db").await?;
+/// let net = Settings::new("alice.db").carrier(ble).start().await?;
+/// # Ok(()) }
+/// ```
+pub struct Ble {
+    address: Address,
+    /// `Err`: the state could not be saved, and why.
+    driver: Result<Driver, String>,
+    places: Vec<Address>,
+    signals: VecDeque<Signal>,
+    /// The task that waits for room.
+    sender: Option<Waker>,
+}
+
+impl Ble {
+    /// Starts the transport on a Bluetooth adapter of this machine, such as `hci1`, or on the
+    /// default one. See [`Ble::on`] for `file`.
+    ///
+    /// # Errors
+    ///
+    /// When Bluetooth or the file of the mesh keys cannot be used.
+    pub async fn open(adapter: Option<&str>, file: impl AsRef<Path>) -> Result<Self, MeshError> {
+        Self::start(mesh::bluetooth(adapter).await?, file.as_ref()).await
+    }
+
+    /// Starts the transport on any radio. `file` is the peer's database; the mesh keys are kept
+    /// beside it, for `alice.db` in `alice.mesh`.
+    ///
+    /// # Errors
+    ///
+    /// When the file of the mesh keys cannot be used.
+    pub async fn on(
+        radio: impl Radio + 'static,
+        file: impl AsRef<Path>,
+    ) -> Result<Self, MeshError> {
+        Self::start(Box::new(radio), file.as_ref()).await
+    }
+
+    /// Returns this peer's address: its mesh peer id, as 16 hexadecimal digits.
+    #[must_use]
+    pub fn address(&self) -> Address {
+        self.address.clone()
+    }
+
+    async fn start(radio: Box<dyn Radio>, file: &Path) -> Result<Self, MeshError> {
+        let file = file.with_extension("mesh");
+        let (driver, _) = Driver::start(radio, Some(&file), NICKNAME).await?;
+        let address = address_of(driver.mesh().id());
+        Ok(Self {
+            signals: [Signal::Hints(vec![address.to_string()])].into(),
+            address,
+            driver: Ok(driver),
+            places: Vec::new(),
+            sender: None,
+        })
+    }
+
+    fn poll_signal(&mut self, cx: &mut Context<'_>) -> Poll<Result<Signal, SavedError>> {
+        loop {
+            while let Some(report) = self.driver.as_mut().ok().and_then(Driver::next_report) {
+                self.on_report(report);
+            }
+            let Ok(driver) = &mut self.driver else {
+                return Poll::Pending;
+            };
+            let committed = driver.poll_commit(cx)?;
+            if let Some(sender) = self.sender.take_if(|_| driver.has_room()) {
+                sender.wake();
+            }
+            ready!(committed);
+            if let Some(signal) = self.signals.pop_front() {
+                return Poll::Ready(Ok(signal));
+            }
+            ready!(driver.poll_input(cx));
+        }
+    }
+
+    fn on_report(&mut self, report: Report) {
+        match report {
+            Report::Event(Event::Frame { from, frame, .. }) => {
+                let from = address_of(from);
+                self.signals.push_back(Signal::Frame { from, frame });
+            }
+            Report::Event(Event::PeerUp(_)) => self.update_places(false),
+            Report::Event(Event::PeerDown(id)) => {
+                self.signals.push_back(Signal::Lost(address_of(id)));
+                self.update_places(false);
+            }
+            Report::Event(_) => {}
+            Report::Unavailable(why) => {
+                self.signals.extend(self.places.drain(..).map(Signal::Lost));
+                self.signals.push_back(Signal::Down(why));
+            }
+            Report::Available => self.update_places(true),
+            Report::Warning(why) => tracing::warn!(transport = "ble", "{}", one_line(why)),
+        }
+    }
+
+    /// Reports the Peerglass peers of the mesh, neighbours first, if they have changed or
+    /// `is_forced`. It reports none during an outage, because that would end it.
+    fn update_places(&mut self, is_forced: bool) {
+        let Some(driver) = self.driver.as_ref().ok().filter(|it| it.outage().is_none()) else {
+            return;
+        };
+        let peers = driver.mesh().present().filter(|peer| peer.is_peerglass);
+        let (near, far): (Vec<_>, Vec<_>) = peers.partition(|peer| peer.is_neighbour);
+        let places = near.iter().chain(&far).take(PLACES);
+        let places: Vec<Address> = places.map(|peer| address_of(peer.id)).collect();
+        let is_same = places.len() == self.places.len()
+            && places.iter().all(|place| self.places.contains(place));
+        if is_forced || !is_same {
+            self.places.clone_from(&places);
+            self.signals.push_back(Signal::Places(places));
+        }
+    }
+}
+
+impl Carrier for Ble {
+    fn about(&self) -> About {
+        About {
+            typical: Duration::from_millis(300),
+            patience: Duration::from_secs(4),
+            ..About::new("ble", Tier::Slow)
+        }
+    }
+
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Signal> {
+        self.poll_signal(cx).map(|signal| {
+            signal.unwrap_or_else(|why| {
+                self.driver = Err(why.to_string());
+                Signal::Down(why.to_string())
+            })
+        })
+    }
+
+    fn send(&mut self, to: &Address, frame: Vec<u8>) -> Result<(), String> {
+        let invalid = |_| format!("{} is not a mesh peer id of 16 hex digits", one_line(to));
+        let to = to.parse().map_err(invalid)?;
+        let driver = self.driver.as_mut().map_err(|why| why.clone())?;
+        if driver.smallest_limit().is_none() {
+            let why = driver.outage().unwrap_or("no mesh peer is in range");
+            return Err(why.to_owned());
+        }
+        let frame = frame.into();
+        driver.command(Command::Frame { to, frame });
+        Ok(())
+    }
+
+    fn is_mesh(&self) -> bool {
+        true
+    }
+
+    fn rate(&self) -> Option<u64> {
+        let limit = self.driver.as_ref().ok().and_then(Driver::smallest_limit);
+        let limit = limit.unwrap_or(MAX_LIMIT).clamp(MIN_LIMIT, MAX_LIMIT);
+        Some((WRITES * (limit - HEADERS)) as u64)
+    }
+
+    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if self.driver.as_ref().ok().is_none_or(Driver::has_room) {
+            return Poll::Ready(());
+        }
+        self.sender = Some(cx.waker().clone());
+        Poll::Pending
+    }
+}
+
+impl Drop for Ble {
+    fn drop(&mut self) {
+        if let Ok(driver) = &mut self.driver {
+            driver.leave_at_once();
+        }
+    }
+}
+
+impl fmt::Debug for Ble {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut out = f.debug_struct("Ble");
+        out.field("address", &self.address).finish_non_exhaustive()
+    }
+}
+
+fn address_of(id: PeerId) -> Address {
+    id.to_string().into()
+}
 
 /// The table `[ble]` of a settings file.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq)]
 #[serde(default, deny_unknown_fields, expecting = "a table")]
-pub(crate) struct Keys {}
+pub(crate) struct Keys {
+    adapter: Option<String>,
+}
 
 impl Keys {
-    /// Resolves relative paths against the folder of the settings file.
+    /// Resolves relative paths against the folder of the settings file. This table has none.
     pub(crate) fn relative_to(&mut self, _folder: &Path) {}
 
     /// Starts the transport of the peer in `file`.
-    pub(crate) async fn open(&self, _file: &Path) -> Result<Box<dyn Carrier>, String> {
-        Err("SKELETON".to_owned())
+    pub(crate) async fn open(&self, file: &Path) -> Result<Box<dyn Carrier>, String> {
+        match Ble::open(self.adapter.as_deref(), file).await {
+            Ok(ble) => Ok(Box::new(ble)),
+            Err(why) => Err(why.to_string()),
+        }
     }
 }

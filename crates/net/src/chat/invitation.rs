@@ -87,8 +87,15 @@ impl Invitation {
     pub fn reach(&self) -> Reach {
         let libp2p = self.address.iter().flat_map(|all| all.split(','));
         let hints = self.card().into_iter().flat_map(|card| &card.hints);
-        let all = libp2p.chain(hints.map(|hint| &*hint.address));
-        all.map(reach_of).max().unwrap_or(Reach::Nobody)
+        let hints = hints.map(|hint| match &*hint.carrier {
+            "ble" => Reach::Network,
+            _ => reach_of(&hint.address),
+        });
+        libp2p
+            .map(reach_of)
+            .chain(hints)
+            .max()
+            .unwrap_or(Reach::Nobody)
     }
 
     pub(super) fn address(&self) -> Option<&Address> {

@@ -1,9 +1,11 @@
 //! [`Lan`]: the event loop that connects the chat protocol to sockets, disk and clock.
 
+mod anonymous;
 mod inbound;
 mod outside;
 
 use std::collections::VecDeque;
+use std::future::pending;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -113,9 +115,10 @@ pub struct Lan {
     addresses: Addresses,
     interfaces: Vec<Interface>,
     received: PathBuf,
-    sockets: Sockets,
+    /// `None`: the chat is anonymous.
+    sockets: Option<Sockets>,
     outside: Option<Outside>,
-    /// Only a peer that keeps something has any.
+    /// `None`: the peer keeps nothing, or is anonymous.
     transfers: Option<Transfers>,
     file: Option<SavedFile>,
     clock: Clock,
@@ -133,16 +136,26 @@ impl Lan {
     ///
     /// When there are no sockets, or the file cannot be used.
     pub fn start(options: Options) -> Result<Self, NetError> {
+        Self::start_as(options, false)
+    }
+
+    fn start_as(options: Options, is_anonymous: bool) -> Result<Self, NetError> {
         let file = options.file.as_deref().map(SavedFile::open).transpose()?;
         let (file, saved) = file.map_or((None, Saved::new()), |(file, saved)| (Some(file), saved));
+        anonymous::check_state(&saved, is_anonymous)?;
         let mut seeds = [[0; 32], [0; 32]];
         for seed in &mut seeds {
             getrandom::fill(seed)?;
         }
         let [secret, dice] = seeds;
-        let (sockets, unshared) = Sockets::open(PORT)?;
-        let addresses = Addresses::new(sockets.port()?);
-        let interfaces = interfaces()?;
+        let (sockets, unshared, port, interfaces) = if is_anonymous {
+            (None, None, 0, Vec::new())
+        } else {
+            let (sockets, unshared) = Sockets::open(PORT)?;
+            let port = sockets.port()?;
+            (Some(sockets), unshared, port, interfaces()?)
+        };
+        let addresses = Addresses::new(port);
         let mut config = options.config;
         config.lan = addresses.set_interfaces(interfaces.clone());
         config.hosts = Arc::new(addresses.clone());
@@ -154,7 +167,7 @@ impl Lan {
             config,
             addresses,
             interfaces,
-            transfers: options.file.as_ref().map(|file| {
+            transfers: options.file.as_ref().filter(|_| !is_anonymous).map(|file| {
                 Transfers::new(file.with_extension("transfers"), options.received.clone())
             }),
             received: options.received,
@@ -186,7 +199,12 @@ impl Lan {
                 }
             }
             None if !saved.is_empty() => return Err(NetError::Unreadable(options.file)),
-            None => lan.call(|chat, cx| chat.start(cx))?,
+            None => lan.call(|chat, cx| {
+                chat.start(cx);
+                if is_anonymous {
+                    cx.save(anonymous::MARK, [1]);
+                }
+            })?,
         }
         Ok(lan)
     }
@@ -306,8 +324,14 @@ impl Lan {
             let now = self.clock.now();
             let due = self.runtime.next_timer().unwrap_or(Time::MAX);
             let pause = due.min(self.look).since(now);
+            let received = async {
+                match &mut self.sockets {
+                    Some(sockets) => sockets.receive().await,
+                    None => pending().await,
+                }
+            };
             tokio::select! {
-                received = self.sockets.receive() => {
+                received = received => {
                     // Errors of earlier datagrams come out here, for addresses where nobody listens.
                     if let Ok((SocketAddr::V4(from), datagram)) = received {
                         let parsed = Message::parse(datagram).map_err(|flaw| flaw.why());
@@ -380,6 +404,9 @@ impl Lan {
     }
 
     fn look_for_networks(&mut self) -> Result<(), NetError> {
+        if self.is_anonymous() {
+            return Ok(());
+        }
         let interfaces = interfaces()?;
         if interfaces != self.interfaces {
             self.interfaces = interfaces;
@@ -440,9 +467,11 @@ impl Lan {
         match event {
             Event::Arrived(file) => self.store(file)?,
             Event::Picture { of, picture } => self.store_picture(of, &picture),
-            event @ Event::File(_) => {
+            Event::File(file) => {
+                let number = file.number;
                 self.follow_shares();
-                self.notices.push_back(Notice::Event(event));
+                self.notices.push_back(Notice::Event(Event::File(file)));
+                self.decline_revealing_share(number)?;
             }
             event => self.notices.push_back(Notice::Event(event)),
         }
@@ -506,8 +535,8 @@ impl Lan {
         };
         let to = place.to_string();
         let sent = match (&place, &mut self.outside) {
-            (Place::Near(address), _) => {
-                let sent = self.sockets.send((*address).into(), &message.encode());
+            (Place::Near(address), _) if let Some(sockets) = &self.sockets => {
+                let sent = sockets.send((*address).into(), &message.encode());
                 sent.map_err(|error| error.to_string())
             }
             (Place::Remote(key), Some(outside)) => outside.remote.send_datagram(*key, &message),

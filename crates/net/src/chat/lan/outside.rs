@@ -88,7 +88,8 @@ impl Lan {
     ///
     /// # Errors
     ///
-    /// If a transport cannot start, or the directory cannot be used.
+    /// If a transport cannot start, or the directory cannot be used. The mode `anonymous` needs an
+    /// [anonymous chat](Lan::start_anonymous).
     pub async fn go_beyond_with(
         &mut self,
         settings: Settings,
@@ -99,6 +100,7 @@ impl Lan {
             self.notices.extend(invitation.map(Notice::Invitation));
             return Ok(());
         }
+        let settings = self.fit_mode(settings)?;
         let folder = options().data_dir;
         peerglass_store::private::directory(&folder)?;
         let (secret, name) = self.chat().identity();
@@ -153,6 +155,7 @@ impl Lan {
     ///
     /// If the state cannot be saved.
     pub fn meet(&mut self, invitation: &Invitation) -> Result<bool, NetError> {
+        let is_anonymous = self.is_anonymous();
         let Some(Outside { remote, legacy, .. }) = &mut self.outside else {
             return Ok(true);
         };
@@ -167,6 +170,9 @@ impl Lan {
             (None, Some((legacy, address))) => {
                 legacy.befriend(address);
                 None
+            }
+            (None, None) if is_anonymous => {
+                Some("this invitation works only over libp2p, which an anonymous chat never uses")
             }
             (None, None) => Some(
                 "this invitation works only over libp2p: add `libp2p` to the transports, or ask \

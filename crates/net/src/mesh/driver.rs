@@ -1,0 +1,309 @@
+//! [`Driver`]: connects [`Mesh`] to a radio, a disk and a clock.
+//!
+//! It has no task. Its owner repeats four steps:
+//!
+//! ```text
+//!   next_report ──▶ poll_commit ──▶ pass results on ──▶ poll_input
+//!   may save more   disk, then radio                    radio, timers
+//! ```
+//!
+//! Reports come before the disk write, so that the owner's state and the protocol's are written
+//! together: a chat stores a message before its receipt leaves, and no crash separates the two.
+
+use std::collections::VecDeque;
+use std::path::Path;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use peerglass_core::{Acquaintances, Cx, Effect, Peer, Protocol, Rng, Save, Saved, Time};
+use peerglass_mail::endpoint::collect;
+use peerglass_mesh::radio::{LinkId, Radio, RadioEvent};
+use peerglass_mesh::{Command, Config, Event, Mesh};
+use peerglass_node::blocking;
+use peerglass_record::Cause;
+use peerglass_store::{SavedError, SavedFile};
+use peerglass_wired::runtime::{Batch, Environment, Output, Runtime};
+use tokio::time::{Instant, Sleep, sleep};
+
+use super::MeshError;
+use super::links::Links;
+use crate::clock::Clock;
+
+/// Maximum number of radio events, and of timers, that are handled before one disk write.
+const AT_ONCE: usize = 32;
+/// The smallest backward step of the system clock that the protocol is told of.
+const CLOCK_STEP: Duration = Duration::from_secs(5);
+
+/// Something that the owner has to handle.
+pub(crate) enum Report {
+    Event(Event),
+    /// The radio cannot be used, and why.
+    Unavailable(String),
+    /// It can be used again.
+    Available,
+    /// A fault that the user may be able to remedy.
+    Warning(String),
+}
+
+pub(crate) struct Driver {
+    runtime: Runtime<Mesh>,
+    config: Config,
+    batch: Batch<Mesh>,
+    /// `None`: nothing is kept.
+    file: Option<Arc<SavedFile>>,
+    write: Option<BoxFuture<'static, Result<(), SavedError>>>,
+    links: Links,
+    /// Why the radio cannot be used. `None`: it can.
+    outage: Option<String>,
+    clock: Clock,
+    /// How far `clock` is ahead of the system's, as the protocol knows it.
+    lead: Duration,
+    alarm: Pin<Box<Sleep>>,
+    rng: Rng,
+    reports: VecDeque<Report>,
+}
+
+impl Driver {
+    /// Starts the peer in `path`, or a new one with this nickname. Also returns all that is saved
+    /// there.
+    pub(crate) async fn start(
+        radio: Box<dyn Radio>,
+        path: Option<&Path>,
+        nickname: &str,
+    ) -> Result<(Self, Saved), MeshError> {
+        let (file, saved) = match path.map(Path::to_owned) {
+            Some(path) => {
+                let (file, saved) = blocking(move || SavedFile::open(&path)).await?;
+                (Some(Arc::new(file)), saved)
+            }
+            None => (None, Saved::new()),
+        };
+        let mut driver = Self {
+            runtime: Runtime::new(Mesh::new(&random()?, nickname)),
+            config: Config::new(random()?),
+            batch: Batch::default(),
+            file,
+            write: None,
+            links: Links::new(radio),
+            outage: None,
+            clock: Clock::new(),
+            lead: Duration::ZERO,
+            alarm: Box::pin(sleep(Duration::ZERO)),
+            rng: Rng::new(u64::from_le_bytes(random()?)),
+            reports: VecDeque::new(),
+        };
+        let is_started = driver.call(|mesh, cx| {
+            if saved.is_empty() {
+                mesh.start(cx);
+                return true;
+            }
+            let restored = Mesh::restore(&saved, cx);
+            restored.map(|restored| *mesh = restored).is_some()
+        });
+        if let Some(path) = path.filter(|_| !is_started) {
+            return Err(MeshError::Unreadable(path.to_owned()));
+        }
+        std::future::poll_fn(|cx| driver.poll_commit(cx)).await?;
+        Ok((driver, saved))
+    }
+
+    pub(crate) fn mesh(&self) -> &Mesh {
+        self.runtime.protocol()
+    }
+
+    /// Returns why the radio cannot be used. `None`: it can.
+    pub(crate) fn outage(&self) -> Option<&str> {
+        self.outage.as_deref()
+    }
+
+    /// Returns the smallest payload limit of a link. `None`: there is no link.
+    pub(crate) fn smallest_limit(&self) -> Option<usize> {
+        self.links.smallest_limit()
+    }
+
+    /// Returns whether the radio keeps up with the writes.
+    pub(crate) fn has_room(&self) -> bool {
+        self.links.has_room()
+    }
+
+    pub(crate) fn command(&mut self, command: Command) {
+        self.call(|mesh, cx| mesh.on_command(command, cx));
+    }
+
+    /// Adds state of the owner to the next disk write.
+    pub(crate) fn save(&mut self, save: Save) {
+        self.call(|_, cx| match save.value {
+            Some(value) => cx.save(save.name, value),
+            None => cx.unsave(save.name),
+        });
+    }
+
+    pub(crate) fn next_report(&mut self) -> Option<Report> {
+        self.reports.pop_front()
+    }
+
+    /// Writes all saves to disk, and then all packets to the radio. After an error, the driver
+    /// must be dropped.
+    pub(crate) fn poll_commit(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), SavedError>> {
+        loop {
+            if let Some(write) = &mut self.write {
+                let written = ready!(write.poll_unpin(cx));
+                self.write = None;
+                written.inspect_err(|_| self.batch = Batch::default())?;
+            }
+            let (Some(saves), Some(file)) = (self.batch.take_saves(), self.file.clone()) else {
+                self.transmit(cx);
+                return Poll::Ready(Ok(()));
+            };
+            self.write = Some(blocking(move || file.write(saves)).boxed());
+        }
+    }
+
+    /// Handles the inputs that are ready. `Pending`: there were none.
+    pub(crate) fn poll_input(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        self.follow_system_clock();
+        let changes = self.links.flush(cx);
+        let mut handled = changes.len();
+        changes.into_iter().for_each(|change| self.command(change));
+        for _ in 0..AT_ONCE {
+            let Poll::Ready(event) = self.links.poll_event(cx) else {
+                break;
+            };
+            self.on_radio(event);
+            handled += 1;
+        }
+        let now = self.clock.now();
+        for _ in 0..AT_ONCE {
+            let Some((timer, _)) = self.runtime.due_timer(now) else {
+                break;
+            };
+            self.call(|mesh, cx| mesh.on_timer(timer, cx));
+            handled += 1;
+        }
+        match self.runtime.next_timer() {
+            _ if handled > 0 => Poll::Ready(()),
+            Some(due) => {
+                self.alarm.as_mut().reset(Instant::now() + due.since(now));
+                self.alarm.poll_unpin(cx)
+            }
+            None => Poll::Pending,
+        }
+    }
+
+    /// Says goodbye without waiting, unless that would need the disk.
+    pub(crate) fn leave_at_once(&mut self) {
+        self.command(Command::Leave);
+        if self.write.is_none() {
+            // The runtime releases nothing if saves are left.
+            self.transmit(&mut Context::from_waker(Waker::noop()));
+        }
+    }
+
+    fn transmit(&mut self, cx: &mut Context<'_>) {
+        while let Some((output, _)) = self.runtime.next_output(&mut self.batch) {
+            if let Output::Send(to, message) = output {
+                self.links.write(to, message.into_bytes(), cx);
+            }
+        }
+    }
+
+    fn on_radio(&mut self, event: RadioEvent) {
+        match event {
+            RadioEvent::LinkUp { link, role, limit } => {
+                self.on_radio(RadioEvent::Available);
+                self.end_link(link);
+                let link = self.links.add(link, limit);
+                self.command(Command::LinkUp { link, role, limit });
+            }
+            RadioEvent::LinkDown(link) => self.end_link(link),
+            RadioEvent::Received(link, bytes) => {
+                if let Some(from) = self.links.peer(link) {
+                    self.call(|mesh, cx| mesh.on_message(from, bytes.into(), cx));
+                }
+            }
+            RadioEvent::Unavailable(why) if self.outage.as_ref() != Some(&why) => {
+                self.outage = Some(why.clone());
+                self.reports.push_back(Report::Unavailable(why));
+                for link in self.links.ids() {
+                    self.end_link(link);
+                }
+            }
+            RadioEvent::Available if self.outage.is_some() => {
+                self.outage = None;
+                self.reports.push_back(Report::Available);
+            }
+            _ => {}
+        }
+    }
+
+    fn end_link(&mut self, link: LinkId) {
+        if let Some(peer) = self.links.peer(link) {
+            self.links.remove(link);
+            self.command(Command::LinkDown(peer));
+        }
+    }
+
+    /// Tells the protocol when the system clock was set back. Timers need a clock that never goes
+    /// back, but other peers drop packets whose time is two minutes off.
+    fn follow_system_clock(&mut self) {
+        let system = system_time();
+        let lead = self.clock.now().since(system);
+        if lead.abs_diff(self.lead) >= CLOCK_STEP {
+            self.lead = lead;
+            self.command(Command::SetClock(system));
+        }
+    }
+
+    /// Calls a handler. Its events become reports at once; its other effects wait in the batch.
+    fn call<R>(&mut self, handler: impl FnOnce(&mut Mesh, &mut Cx<'_, Mesh>) -> R) -> R {
+        let env = Environment {
+            now: self.clock.now(),
+            me: Peer(0),
+            config: &self.config,
+            acquaintances: Acquaintances::derived(0),
+            rng: &mut self.rng,
+            cause: Cause::NONE,
+            watches_steps: false,
+        };
+        let (links, reports) = (&mut self.links, &mut self.reports);
+        self.runtime.call(&mut self.batch, env, |mesh, cx| {
+            let (result, effects) = collect(cx, cx.config(), |cx| handler(mesh, cx));
+            for effect in effects {
+                match effect {
+                    Effect::Send { to, message } => cx.send(to, message),
+                    Effect::Wake { delay, timer } => cx.wake_in(delay, timer),
+                    Effect::Event(event) => reports.push_back(report(*event, links)),
+                    Effect::Step(_) => {}
+                }
+            }
+            result
+        })
+    }
+}
+
+/// Returns the report for an event, and ends a link that the protocol has refused.
+fn report(event: Event, links: &mut Links) -> Report {
+    match event {
+        Event::LinkRefused { link, error, .. } => {
+            links.disconnect(link);
+            Report::Warning(error.to_string())
+        }
+        Event::WrongClock(skew) => Report::Warning(skew.to_string()),
+        event => Report::Event(event),
+    }
+}
+
+/// Returns the time on the system clock, which may go back.
+pub(crate) fn system_time() -> Time {
+    Clock::new().now()
+}
+
+fn random<const N: usize>() -> Result<[u8; N], MeshError> {
+    let mut bytes = [0; N];
+    getrandom::fill(&mut bytes).map_err(|why| MeshError::Random(why.to_string()))?;
+    Ok(bytes)
+}

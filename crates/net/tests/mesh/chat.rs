@@ -1,0 +1,260 @@
+//! The mesh chat.
+
+use std::collections::BTreeMap;
+
+use futures::future::select_all;
+use peerglass_chat::{Command, Contact, Delivery, Entry, Event, What};
+use peerglass_core::plain::is_obeyed;
+use peerglass_net::chat::{MeshChat, MeshNotice};
+use tempfile::TempDir;
+
+use super::air::Air;
+use super::{contains, within};
+
+/// Users on one medium, known by the names of their radios.
+struct Room {
+    air: Air,
+    folder: TempDir,
+    chats: BTreeMap<&'static str, MeshChat>,
+    /// The notices that no test step has taken yet.
+    notices: Vec<(&'static str, MeshNotice)>,
+}
+
+impl Room {
+    /// Starts users whose nicknames are their names, in a line, and waits until the first has met
+    /// all others and they have met the first.
+    async fn of(names: &[&'static str]) -> Self {
+        let mut room = Self {
+            air: Air::new(0),
+            folder: tempfile::tempdir().unwrap(),
+            chats: BTreeMap::new(),
+            notices: Vec::new(),
+        };
+        for name in names {
+            room.start(name, name).await;
+        }
+        room.air.line(names, 180);
+        for other in &names[1..] {
+            room.here(names[0], other).await;
+            room.here(other, names[0]).await;
+        }
+        room
+    }
+
+    async fn start(&mut self, name: &'static str, nickname: &str) {
+        let (radio, file) = (self.air.radio(name), self.folder.path().join(name));
+        let chat = MeshChat::start(radio, Some(&file), nickname).await;
+        self.chats.insert(name, chat.unwrap());
+    }
+
+    fn chat(&mut self, name: &str) -> &mut MeshChat {
+        self.chats.get_mut(name).unwrap()
+    }
+
+    fn dm(&mut self, from: &str, to: &str, text: &str) {
+        let (to, text) = (to.to_owned(), text.to_owned());
+        self.chat(from).command(Command::Dm { to, text });
+    }
+
+    fn post(&mut self, from: &str, text: &str) {
+        let text = text.to_owned();
+        self.chat(from).command(Command::Post { text });
+    }
+
+    /// Runs all chats until `pick` accepts a notice of `name`.
+    async fn notice<T>(&mut self, name: &str, pick: impl Fn(&MeshNotice) -> Option<T>) -> T {
+        loop {
+            let all = self.notices.iter().enumerate();
+            let mut theirs = all.filter(|(_, (user, _))| *user == name);
+            if let Some((at, found)) = theirs.find_map(|(at, (_, it))| Some((at, pick(it)?))) {
+                self.notices.remove(at);
+                return found;
+            }
+            let what = format!("a notice of {name} after {:?}", self.notices);
+            let chats = self.chats.iter_mut();
+            let next = chats.map(|(name, chat)| Box::pin(async { (*name, chat.next().await) }));
+            let ((user, notice), ..) = within(&what, select_all(next)).await;
+            self.notices.push((user, notice.unwrap()));
+        }
+    }
+
+    async fn event<T>(&mut self, name: &str, pick: impl Fn(&Event) -> Option<T>) -> T {
+        self.notice(name, |notice| match notice {
+            MeshNotice::Event(event) => pick(event),
+            _ => None,
+        })
+        .await
+    }
+
+    /// Waits until `name` sees a user whose label starts with `label`.
+    async fn here(&mut self, name: &str, label: &str) -> Contact {
+        self.event(name, |event| match event {
+            Event::Here(contact) if contact.label.starts_with(label) => Some(contact.clone()),
+            _ => None,
+        })
+        .await
+    }
+
+    /// Returns the next message of another user, and whether it may have been shown before.
+    async fn said(&mut self, name: &str) -> (Entry, bool) {
+        self.event(name, |event| match event {
+            Event::Said { entry, is_again } if entry.from.is_some() => {
+                Some((entry.clone(), *is_again))
+            }
+            _ => None,
+        })
+        .await
+    }
+
+    async fn delivered(&mut self, name: &str) -> u64 {
+        self.event(name, |event| match event {
+            Event::Delivery {
+                number,
+                delivery: Delivery::Delivered,
+                ..
+            } => Some(*number),
+            _ => None,
+        })
+        .await
+    }
+
+    async fn refusal(&mut self, name: &str) -> String {
+        self.event(name, |event| match event {
+            Event::Refused { why } => Some(why.clone()),
+            _ => None,
+        })
+        .await
+    }
+
+    async fn history(&mut self, name: &str) -> Vec<String> {
+        let (with, word, most) = (None, None, 100);
+        self.chat(name)
+            .command(Command::History { with, word, most });
+        self.event(name, |event| match event {
+            Event::History(all) => Some(all.iter().map(|it| it.text.clone()).collect()),
+            _ => None,
+        })
+        .await
+    }
+}
+
+#[tokio::test]
+async fn users_two_hops_apart_post_and_write_privately_with_receipts() {
+    let mut room = Room::of(&["alice", "bob", "carol"]).await;
+    let seen = room.chat("alice").contacts().find(|it| it.label == "carol");
+    let seen = room.chat("alice").details(&seen.unwrap()).fingerprint;
+    assert_eq!(seen, Some(room.chat("carol").fingerprint()));
+
+    room.post("alice", "to everyone");
+    for name in ["bob", "carol"] {
+        let (post, _) = room.said(name).await;
+        let expected = (What::Post, "alice", "to everyone", false);
+        assert_eq!(
+            (post.what, &*post.name, &*post.text, post.is_sealed),
+            expected
+        );
+    }
+    room.dm("alice", "carol", "for you alone");
+    let (dm, _) = room.said("carol").await;
+    assert_eq!(
+        (dm.what, &*dm.text, dm.is_sealed),
+        (What::Dm, "for you alone", true)
+    );
+    let number = room.delivered("alice").await;
+    room.chat("carol")
+        .command(Command::Shown { number: dm.number });
+    let read = room.notice("alice", |notice| match notice {
+        MeshNotice::Read { entry, by, .. } => Some((*entry, by.clone())),
+        _ => None,
+    });
+    assert_eq!(read.await, (number, "carol".to_owned()));
+
+    assert_eq!(room.history("bob").await, ["to everyone"]);
+    let writes = room.air.writes();
+    let is_heard = |text: &[u8]| writes.iter().any(|it| contains(it, text));
+    assert!(is_heard(b"to everyone") && !is_heard(b"for you alone"));
+
+    room.chats.remove("bob").unwrap().close().await.unwrap();
+    let is_gone = |event: &Event| matches!(event, Event::Gone(it) if it.label == "bob");
+    room.event("alice", |it| is_gone(it).then_some(())).await;
+}
+
+#[tokio::test]
+async fn the_history_and_the_outbox_survive_crashes() {
+    let mut room = Room::of(&["alice", "bob"]).await;
+    let fingerprint = room.chat("bob").fingerprint();
+    room.dm("alice", "bob", "first");
+    room.delivered("alice").await;
+    room.said("bob").await;
+    room.chats.remove("bob");
+    room.dm("alice", "bob", "second");
+    assert_eq!(room.history("alice").await, ["first", "second"]);
+    room.chats.remove("alice");
+
+    room.start("alice", "alice").await;
+    room.start("bob", "bob").await;
+    assert_eq!(room.chat("bob").fingerprint(), fingerprint);
+    room.air.line(&["alice", "bob"], 180);
+    for expected in [("first", true), ("second", false)] {
+        let (entry, is_again) = room.said("bob").await;
+        assert_eq!((&*entry.text, is_again), expected);
+    }
+    assert_eq!(room.delivered("alice").await, 2);
+    assert_eq!(room.history("bob").await, ["first", "second"]);
+}
+
+#[tokio::test]
+async fn a_namesake_gets_nothing_and_a_nickname_is_one_harmless_word() {
+    let mut room = Room::of(&["alice", "bob"]).await;
+    room.start("impostor", "bob").await;
+    room.start("vandal", "x\x1b[2J y@z#1\n\u{202e}").await;
+    room.air.line(&["impostor", "alice", "vandal"], 512);
+    let vandal = room.here("alice", "x").await;
+    assert_eq!(vandal.label, "x_[2J_y_z_1__");
+    assert!(!vandal.user.contains(is_obeyed));
+
+    room.here("alice", "bob#").await;
+    room.dm("alice", "bob", "a secret");
+    assert!(room.refusal("alice").await.contains("one of several"));
+    let real = format!("bob#{}", room.chat("bob").fingerprint());
+    room.dm("alice", &real, "a secret");
+    assert_eq!(room.said("bob").await.0.text, "a secret");
+    assert_eq!(room.history("impostor").await, [""; 0]);
+}
+
+#[tokio::test]
+async fn a_blocked_user_is_neither_shown_nor_written_to() {
+    let mut room = Room::of(&["alice", "bob"]).await;
+    room.chat("alice").set_blocked("bob", true);
+    room.dm("alice", "bob", "hello");
+    assert!(room.refusal("alice").await.contains("UNBLOCK bob"));
+    room.dm("bob", "alice", "unwanted");
+    room.delivered("bob").await;
+
+    room.chat("alice").set_blocked("bob", false);
+    room.dm("bob", "alice", "wanted");
+    assert_eq!(room.said("alice").await.0.text, "wanted");
+    let history = room.history("alice").await;
+    assert_eq!(history, ["block bob", "unblock bob", "wanted"]);
+}
+
+#[tokio::test]
+async fn what_the_mesh_cannot_do_is_refused_with_a_reason() {
+    let mut room = Room::of(&["alice", "bob"]).await;
+    room.dm("alice", "bob", &"x".repeat(256));
+    assert!(room.refusal("alice").await.contains("holds 255"));
+    room.dm("alice", "zoe", "hello");
+    assert!(room.refusal("alice").await.contains("LIST"));
+    room.chat("alice").command(Command::Groups);
+    assert!(room.refusal("alice").await.contains("no groups"));
+    assert_eq!(room.history("alice").await, [""; 0]);
+
+    room.start("carol", "carol").await;
+    room.air.line(&["alice", "carol"], 106);
+    let warning = room.event("alice", |event| match event {
+        Event::Warning(why) => Some(why.clone()),
+        _ => None,
+    });
+    assert!(warning.await.contains("106"));
+    assert_eq!(room.air.links(), 1);
+}
