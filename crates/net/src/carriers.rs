@@ -20,5 +20,5 @@ pub(crate) mod websocket;
 pub use lan::Lan;
 pub use libp2p::{Libp2p, Libp2pError};
 pub use memory::{Hub, Plug};
-pub use websocket::{ListenError, ProxyError, WebSocket};
+pub use websocket::{ListenError, ProxyError, WebSocket, covert};
 pub use {ble::*, mix::*, tor::*};

@@ -26,6 +26,7 @@ use thiserror::Error;
 
 use self::target::Kind;
 pub use self::target::Target;
+use crate::carriers::covert::line::is_line;
 use crate::net::{Net, Stopped};
 pub use crate::settings::Mode;
 
@@ -117,6 +118,10 @@ impl Net {
                 self.dial_contact(key, timeout).await
             }
             Kind::Address { text, pin, hints } => {
+                if let Some(covert) = self.covert.as_ref().filter(|_| is_line(to)) {
+                    let unsaved = |why| ConnectError::new(ErrorKind::NoTransport, why);
+                    covert.join(to).map_err(unsaved)?;
+                }
                 let request = Request::Dial {
                     name: pin,
                     hints: hints.clone(),

@@ -16,6 +16,7 @@ use thiserror::Error;
 use tokio::sync::{mpsc, oneshot, watch};
 
 pub use self::request::{Answer, Request, RequestError};
+use crate::carriers::covert::Covert;
 use crate::desk::{Call, Ends};
 use crate::failure::DialFailure;
 use crate::log::TARGET;
@@ -39,6 +40,8 @@ pub struct Net {
     /// The maximum size of a request in bytes.
     pub(crate) max_request: usize,
     pub(crate) card: watch::Receiver<Card>,
+    /// Where access lines are saved. A simulated peer has no such place.
+    pub(crate) covert: Option<Covert>,
     end: Arc<std::sync::OnceLock<String>>,
 }
 
@@ -172,6 +175,7 @@ impl Net {
             queues,
             max_request,
             card,
+            covert: None,
             end,
         }
     }
@@ -416,7 +420,7 @@ impl Net {
         Stopped(self.end.get().cloned())
     }
 
-    async fn dispatch<T>(
+    pub(crate) async fn dispatch<T>(
         &self,
         make: impl FnOnce(oneshot::Sender<T>) -> Call,
     ) -> Result<T, Stopped> {

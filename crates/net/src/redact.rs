@@ -5,8 +5,21 @@
 
 use std::net::Ipv6Addr;
 
+use crate::carriers::covert::line;
+
+/// Describes an invalid address, which may be a secret under the wrong key.
+pub(crate) fn invalid(what: &str, address: &str, example: &str) -> String {
+    format!(
+        "invalid {what} {:?}: use the form `{example}`",
+        redact(address)
+    )
+}
+
 /// Returns `address` with `***` in place of anything that may be a password.
 pub(crate) fn redact(address: &str) -> String {
+    if let Some(shown) = line::hide(address) {
+        return shown;
+    }
     let is_scheme = |scheme: &str| scheme.chars().all(|c| c.is_ascii_alphanumeric());
     let start = match address.split_once("://") {
         Some((scheme, _)) if is_scheme(scheme) => scheme.len() + "://".len(),

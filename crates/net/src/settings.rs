@@ -27,6 +27,7 @@ use self::keys::Tables;
 pub use self::mode::Mode;
 use self::ways::{Started, Ways};
 use crate::carrier::Carrier;
+use crate::carriers::covert::Covert;
 use crate::desk::Desk;
 use crate::driver::{BoxedRecorder, Disk, Driver, Parts};
 use crate::log::Log;
@@ -278,7 +279,9 @@ impl Settings {
             let log = Log::open(&path).map_err(|source| OpenError::File { path, source })?;
             recorder = Box::new(Tee(recorder, log));
         }
-        let (max_peers, listening) = (ways.max_peers, ways.listening.clone());
+        let (max_peers, mut listening) = (ways.max_peers, ways.listening.clone());
+        // A covert listener never has an address to wait for.
+        listening.retain(|name| *name != "websocket" || ways.websocket.covert.is_none());
         let Started {
             carriers,
             unavailable,
@@ -318,7 +321,8 @@ impl Settings {
             return Err(OpenError::Unreadable(file));
         }
         let end = Arc::new(OnceLock::new());
-        let net = Net::new(ends, Arc::clone(&end));
+        let mut net = Net::new(ends, Arc::clone(&end));
+        net.covert = Some(Covert::of(&file));
         requests.into_iter().for_each(|request| net.notify(request));
         if let Some(name) = name {
             net.rename(name);

@@ -3,6 +3,7 @@
 //! Nothing but starting waits here: each call is given a function that gets the result,
 //! from another thread. `python/peerglass/net` makes awaitables of that.
 
+mod covert;
 mod credits;
 mod gateways;
 mod items;
@@ -28,6 +29,7 @@ use crate::error::{PeerglassError, raise};
 pub(super) fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<NetPeer>()?;
     module.add_class::<NetSent>()?;
+    module.add_class::<covert::NetCovert>()?;
     items::register(module)?;
     services::register(module)?;
     gateways::register(module)?;

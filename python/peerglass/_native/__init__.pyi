@@ -4,6 +4,7 @@ from os import PathLike
 from pathlib import Path
 from typing import Any, TypeVar
 
+from peerglass._native._covert import *  # noqa: F403
 from peerglass._native._credits import *  # noqa: F403
 from peerglass._native._gateways import *  # noqa: F403
 from peerglass._native._net import *  # noqa: F403

@@ -16,6 +16,7 @@ to that peer. A *carrier* is a transport, and a *stranger* is a peer that is not
 """
 
 from peerglass.net._connect import ConnectError
+from peerglass.net._covert import Covert, Grant
 from peerglass.net._credits import AccessTicket, Exhausted, TicketRefused
 from peerglass.net._discovery import Discovery
 from peerglass.net._gateways import Allow, Route
@@ -56,12 +57,14 @@ __all__ = [
     "Change",
     "CircuitBreaker",
     "ConnectError",
+    "Covert",
     "DataRefused",
     "Decrypted",
     "Discovery",
     "Exhausted",
     "Exported",
     "Format",
+    "Grant",
     "Imported",
     "Message",
     "Net",

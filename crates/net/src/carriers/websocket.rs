@@ -14,8 +14,12 @@
 //!
 //! The listener cannot dial its clients. A client therefore reconnects when a connection fails or
 //! breaks, even if it has nothing to send.
+//!
+//! A [`covert`] listener hides behind a web site, and admits only the holders of its tickets.
 
+pub mod covert;
 mod dial;
+mod keys;
 mod link;
 mod slots;
 
@@ -23,7 +27,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -32,8 +36,13 @@ use thiserror::Error;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
+use self::covert::client::Client;
+use self::covert::line::ADDRESS_PREFIX;
+use self::covert::listener::Listener;
+use self::covert::{Covert, CovertError};
 pub use self::dial::ProxyError;
 use self::dial::{DialError, Dialler};
+pub(crate) use self::keys::Keys;
 use self::link::{LONGEST, News, Shared};
 use self::slots::Slots;
 use super::room::Room;
@@ -79,6 +88,9 @@ pub struct WebSocket {
     shared: Shared,
     news: mpsc::Receiver<News>,
     dialler: Dialler,
+    covert: Option<Covert>,
+    /// Whether it has a covert listener, and so reports no address.
+    is_hidden: bool,
     listens: Option<SocketAddr>,
     /// Wrapped, so that this released type keeps its auto traits.
     listeners: AssertUnwindSafe<Vec<Arc<TcpListener>>>,
@@ -111,6 +123,8 @@ impl WebSocket {
             },
             news,
             dialler: Dialler::default(),
+            covert: None,
+            is_hidden: false,
             listens: None,
             listeners: AssertUnwindSafe(Vec::new()),
             hints: None,
@@ -139,15 +153,40 @@ impl WebSocket {
     ///
     /// When the system refuses.
     pub async fn listen(mut self, address: SocketAddr) -> Result<Self, ListenError> {
-        let failed = |source| ListenError { address, source };
-        let listener = TcpListener::bind(address).await.map_err(failed)?;
-        let bound = listener.local_addr().map_err(failed)?;
-        let listener = Arc::new(listener);
-        tokio::spawn(link::accept(Arc::downgrade(&listener), self.shared.clone()));
-        self.listeners.push(listener);
-        self.listens = Some(bound);
-        self.hints.get_or_insert(hints(bound).map_err(failed)?);
+        let (listener, bound) = self.bind(address).await?;
+        tokio::spawn(link::accept(listener, self.shared.clone()));
+        let hints = hints(bound).map_err(|source| ListenError { address, source })?;
+        self.hints.get_or_insert(hints);
         Ok(self)
+    }
+
+    /// Listens at `address` for the holders of the access lines that `covert` issues. A web server
+    /// forwards `url`, whose path is a secret, to that address. The transport then puts no address
+    /// on the card, not even an [announced](Self::announce) one.
+    ///
+    /// # Errors
+    ///
+    /// When the URL would not hide the listener, or the address or the directory cannot be used.
+    pub async fn listen_covertly(
+        mut self,
+        address: SocketAddr,
+        url: &str,
+        covert: &Covert,
+    ) -> Result<Self, CovertError> {
+        let (socket, _) = self.bind(address).await?;
+        let (url, state, shared) = (url.to_owned(), covert.clone(), self.shared.clone());
+        let listener = peerglass_node::blocking(move || Listener::new(&url, state, shared));
+        tokio::spawn(listener.await?.run(socket));
+        self.is_hidden = true;
+        Ok(self.covert(covert))
+    }
+
+    /// Lets the transport dial the covert listeners that a peer has [joined](Covert::join). Pass
+    /// the state of the peer that uses it. A transport that is selected by name has that already.
+    #[must_use]
+    pub fn covert(mut self, covert: &Covert) -> Self {
+        self.covert = Some(covert.clone());
+        self
     }
 
     /// Where it listens, if it does.
@@ -163,8 +202,24 @@ impl WebSocket {
         self
     }
 
+    /// Returns a new socket and its address. The transport owns the socket, so that dropping it
+    /// frees the port at once.
+    async fn bind(
+        &mut self,
+        address: SocketAddr,
+    ) -> Result<(Weak<TcpListener>, SocketAddr), ListenError> {
+        let failed = |source| ListenError { address, source };
+        let listener = Arc::new(TcpListener::bind(address).await.map_err(failed)?);
+        let bound = listener.local_addr().map_err(failed)?;
+        let socket = Arc::downgrade(&listener);
+        self.listeners.push(listener);
+        self.listens = Some(bound);
+        Ok((socket, bound))
+    }
+
     fn dial(&mut self, to: &Address) -> Result<(), String> {
-        if !to.starts_with("ws://") && !to.starts_with("wss://") {
+        let prefixes = ["ws://", "wss://", ADDRESS_PREFIX];
+        if !prefixes.iter().any(|prefix| to.starts_with(prefix)) {
             return Err(format!("the connection to {to} is closed"));
         }
         if self.links.len() >= 2 * LINKS {
@@ -173,12 +228,27 @@ impl WebSocket {
                 self.links.len()
             ));
         }
+        self.start_link(to, false);
+        Ok(())
+    }
+
+    /// Starts the task that dials `to`. A persistent link to a covert listener never gives up.
+    fn start_link(&mut self, to: &Address, is_persistent: bool) {
         let (frames, out) = mpsc::channel(QUEUE);
-        let (address, dialler) = (Arc::clone(to), self.dialler.clone());
-        tokio::spawn(link::keep(dialler, address, out, self.shared.clone()));
+        let (address, dialler, shared) =
+            (Arc::clone(to), self.dialler.clone(), self.shared.clone());
+        if to.starts_with(ADDRESS_PREFIX) {
+            let client = Client {
+                dialler,
+                covert: self.covert.clone(),
+                is_persistent,
+            };
+            tokio::spawn(client.run(address, out, shared));
+        } else {
+            tokio::spawn(link::keep(dialler, address, out, shared));
+        }
         let is_open = false;
         self.links.insert(Arc::clone(to), Link { frames, is_open });
-        Ok(())
     }
 
     /// What there is to tell of a link. It is told which are open, if others are than before.
@@ -256,7 +326,7 @@ impl Carrier for WebSocket {
     }
 
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Signal> {
-        if let Some(hints) = self.hints.take() {
+        if let Some(hints) = self.hints.take().filter(|_| !self.is_hidden) {
             return Poll::Ready(Signal::Hints(hints));
         }
         loop {

@@ -8,6 +8,7 @@ use peerglass_mail::{Card, Hint, Public, card};
 use peerglass_node::Multiaddr;
 
 use super::{ConnectError, ErrorKind};
+use crate::carriers::covert::line;
 use crate::redact::redact;
 
 /// Maximum length of an address, in bytes.
@@ -20,6 +21,7 @@ const LONGEST: usize = 1_024;
 /// | `ws://host:8008`, `wss://host/path` | `websocket` |
 /// | `/ip4/192.0.2.1/tcp/4001`, with or without `/p2p/ID` | `libp2p` |
 /// | `host:8008` | both of these, whichever answers |
+/// | an [access line](crate::carriers::covert), which is shown without its secrets | `websocket` |
 /// | `NAME.onion` | `tor` |
 /// | `NAME://ADDRESS` | the one called `NAME`, such as `ble`, `tor` or `mix` |
 /// | a card, or the key of a contact | all for which the card has an address |
@@ -65,6 +67,10 @@ impl FromStr for Target {
         if text.starts_with(card::PREFIX) && !text.contains(':') {
             let card = text.parse().map(Kind::Card).map(Self);
             return card.map_err(|why| ConnectError::new(ErrorKind::InvalidAddress, why));
+        }
+        if line::is_line(text) {
+            let invalid = |why| ConnectError::new(ErrorKind::InvalidAddress, why);
+            return format!("websocket://{}", line::address_of(text).map_err(invalid)?).parse();
         }
         let (pin, hints) = address(text).map_err(|problem| invalid(text, problem))?;
         let text = text.to_owned();

@@ -8,8 +8,9 @@ use peerglass_mail::endpoint::Request;
 use serde::Deserialize;
 
 use super::syntax::{from_toml, from_yaml, line_in_yaml};
-use super::ways::{Libp2pKeys, WebSocketKeys};
+use super::ways::Libp2pKeys;
 use super::{Settings, SettingsError};
+use crate::carriers::websocket;
 use crate::carriers::{ble, mix, tor};
 
 /// The prefix of the environment variables.
@@ -32,7 +33,7 @@ struct Keys {
     waiting: Option<usize>,
     room: Option<usize>,
     held: Option<usize>,
-    websocket: Option<WebSocketKeys>,
+    websocket: Option<websocket::Keys>,
     libp2p: Option<Libp2pKeys>,
     ble: Option<ble::Keys>,
     tor: Option<tor::Keys>,
@@ -132,8 +133,8 @@ impl Settings {
     }
 
     /// Applies the environment: `PEERGLASS_NET_NAME`, `_CARRIERS` (separated by commas), `_MODE`,
-    /// `_MAX_PEERS`, `_PREFER`, `_STRANGERS`, `_LOG`, and for WebSockets `_LISTEN`, `_ADDRESS` and
-    /// `_PROXY`. It overrides a file, and later calls override it.
+    /// `_MAX_PEERS`, `_PREFER`, `_STRANGERS`, `_LOG`, and for WebSockets `_LISTEN`, `_ADDRESS`,
+    /// `_PROXY`, `_COVERT` and `_ACCESS`. It overrides a file, and later calls override it.
     ///
     /// # Errors
     ///
@@ -152,10 +153,12 @@ impl Settings {
             text.parse().map_err(wrong)
         };
         self.with(Keys {
-            websocket: Some(WebSocketKeys {
+            websocket: Some(websocket::Keys {
                 listen: variable("LISTEN"),
                 address: variable("ADDRESS"),
                 proxy: variable("PROXY"),
+                covert: variable("COVERT"),
+                access: variable("ACCESS"),
             }),
             name: variable("NAME"),
             log: variable("LOG").map(PathBuf::from),

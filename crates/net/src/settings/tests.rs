@@ -1,6 +1,5 @@
 //! Tests of settings files and the environment.
 
-use super::ways::WebSocketKeys;
 use super::*;
 
 fn read(text: &str) -> Result<Settings, SettingsError> {
@@ -48,7 +47,7 @@ fn the_environment_counts_more_than_a_file() {
     };
     let settings = read(file).unwrap().variables(variable).unwrap();
     assert_eq!(settings.ways.names, ["websocket", "libp2p"]);
-    let WebSocketKeys { listen, proxy, .. } = settings.ways.websocket;
+    let crate::carriers::websocket::Keys { listen, proxy, .. } = settings.ways.websocket;
     assert_eq!(listen.as_deref(), Some("0.0.0.0:80"));
     assert_eq!(proxy.as_deref(), Some("http://b:2"));
 }

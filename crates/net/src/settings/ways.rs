@@ -9,8 +9,8 @@ use serde::Deserialize;
 
 use super::{Mode, OpenError, SettingsError};
 use crate::carrier::Carrier;
-use crate::carriers::{Lan, Libp2p, WebSocket, ble, mix, tor};
-use crate::redact::redact;
+use crate::carriers::{Lan, Libp2p, ble, mix, tor, websocket};
+use crate::redact::invalid;
 
 /// The names of the built-in transports.
 const BUILT_IN: [&str; 6] = ["lan", "libp2p", "websocket", "ble", "tor", "mix"];
@@ -30,7 +30,7 @@ pub(super) struct Ways {
     pub(super) listening: BTreeSet<&'static str>,
     pub(super) mode: Option<Mode>,
     pub(super) max_peers: Option<usize>,
-    pub(super) websocket: WebSocketKeys,
+    pub(super) websocket: websocket::Keys,
     pub(super) libp2p: Libp2pKeys,
     pub(super) ble: ble::Keys,
     pub(super) tor: tor::Keys,
@@ -46,15 +46,6 @@ pub(super) struct Started {
     pub(super) unavailable: Vec<(String, String)>,
 }
 
-/// The table `[websocket]` of a file.
-#[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
-#[serde(default, deny_unknown_fields, expecting = "a table")]
-pub(super) struct WebSocketKeys {
-    pub(super) listen: Option<String>,
-    pub(super) address: Option<String>,
-    pub(super) proxy: Option<String>,
-}
-
 /// The table `[libp2p]` of a file.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
 #[serde(default, deny_unknown_fields, expecting = "a table")]
@@ -65,14 +56,6 @@ pub(super) struct Libp2pKeys {
     pub(super) bootstrap: Vec<String>,
     pub(super) relay: Vec<String>,
     pub(super) upnp: bool,
-}
-
-/// Describes an invalid address, which may be a proxy's under the wrong key.
-fn invalid(what: &str, address: &str, example: &str) -> String {
-    format!(
-        "invalid {what} {:?}: use the form `{example}`",
-        redact(address)
-    )
 }
 
 impl Ways {
@@ -115,7 +98,8 @@ impl Ways {
 
     /// Returns whether nothing says which transports to use.
     pub(super) fn is_unspecified(&self) -> bool {
-        self.names.is_empty() && !self.has_added() && self.mode.is_none()
+        let is_implied = self.has_added() || self.websocket.is_covert();
+        self.names.is_empty() && !is_implied && self.mode.is_none()
     }
 
     fn has_added(&self) -> bool {
@@ -130,11 +114,14 @@ impl Ways {
             _ if self.has_added() => &[],
             Some(Mode::Mesh) => &["ble"],
             Some(Mode::Anonymous) => &["tor"],
+            // A covert peer must not show itself on the LAN unasked.
+            None if self.websocket.is_covert() => &[],
             None => &["lan"],
         };
         let mut names = self.names.clone();
         let defaults = defaults.iter().filter(|name| !self.is_added(name));
-        for name in defaults.chain(&self.listening) {
+        let covert = self.websocket.is_covert().then_some(&"websocket");
+        for name in defaults.chain(&self.listening).chain(covert) {
             if !names.iter().any(|other| other == name) {
                 names.push((*name).to_owned());
             }
@@ -227,7 +214,7 @@ impl Ways {
     /// Returns whether a transport has settings of its own.
     fn is_configured(&self, name: &str) -> bool {
         match name {
-            "websocket" => self.websocket != WebSocketKeys::default(),
+            "websocket" => self.websocket != websocket::Keys::default(),
             "libp2p" => self.libp2p != Libp2pKeys::default(),
             "ble" => self.ble != ble::Keys::default(),
             "tor" => self.tor != tor::Keys::default(),
@@ -246,41 +233,8 @@ impl Ways {
             "ble" => self.ble.open(file).await?,
             "tor" => self.tor.open(file).await?,
             "mix" => self.mix.open(file).await?,
-            _ => Box::new(self.websocket.open(self.max_peers).await?),
+            _ => Box::new(self.websocket.open(file, self.max_peers).await?),
         })
-    }
-}
-
-impl WebSocketKeys {
-    /// Returns these keys, with those of `other` where they are not set.
-    pub(super) fn or(self, other: Self) -> Self {
-        Self {
-            listen: self.listen.or(other.listen),
-            address: self.address.or(other.address),
-            proxy: self.proxy.or(other.proxy),
-        }
-    }
-
-    async fn open(&self, max_peers: Option<usize>) -> Result<WebSocket, String> {
-        let mut web = WebSocket::new();
-        // The listener accepts connections from the moment it is bound.
-        web.limit_connections(max_peers.unwrap_or(usize::MAX));
-        if let Some(proxy) = &self.proxy {
-            web = web.through(proxy).map_err(|why| why.to_string())?;
-        }
-        if let Some(address) = &self.address {
-            if !address.starts_with("ws://") && !address.starts_with("wss://") {
-                return Err(invalid("address", address, "wss://alice.example"));
-            }
-            web = web.announce(address);
-        }
-        if let Some(listen) = &self.listen {
-            let place: SocketAddr = listen
-                .parse()
-                .map_err(|_| invalid("listen address", listen, "0.0.0.0:8008"))?;
-            web = web.listen(place).await.map_err(|why| why.to_string())?;
-        }
-        Ok(web)
     }
 }
 

@@ -7,15 +7,17 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use percent_encoding::percent_decode_str;
 use rustls::crypto::aws_lc_rs;
+use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
 use thiserror::Error;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
-use tokio_tungstenite::{
-    Connector, MaybeTlsStream, WebSocketStream, client_async_tls_with_config, tungstenite,
-};
+use tokio_tungstenite::tungstenite::http::Uri;
+use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, client_async_with_config, tungstenite};
 
+use super::covert::CovertError;
 use super::link::limits;
 use crate::carrier::Address;
 use crate::failure::DialFailure;
@@ -60,6 +62,20 @@ pub(super) enum DialError {
     Limit,
     #[error("the listener responded 503: it is at its `max_peers`, or down behind its proxy")]
     Full,
+    #[error(
+        "the site responded {0}: its listener is down, or the access line is expired, revoked or \
+         used by another peer. If this lasts, ask the operator for a new line"
+    )]
+    Refused(u16),
+    #[error("the listener did not prove the key in the access line, or closed the connection")]
+    Noise,
+    #[error(
+        "this transport has no access line for it: connect with the line, and pass \
+         `Covert::of(file)` to a `WebSocket` that is created in code"
+    )]
+    NoLine,
+    #[error(transparent)]
+    Covert(#[from] CovertError),
 }
 
 impl DialError {
@@ -78,7 +94,8 @@ impl DialError {
             Self::ProxyRefused(..) => "proxy_refused",
             Self::Connect(_) => "connect",
             Self::Tls(_) => "tls",
-            Self::Handshake(_) | Self::Full => "handshake",
+            Self::Handshake(_) | Self::Full | Self::Noise => "handshake",
+            Self::Refused(_) | Self::NoLine | Self::Covert(_) => "access",
             Self::Timeout(_) => "timeout",
             Self::Limit => "max_peers",
         };
@@ -147,7 +164,13 @@ impl Dialler {
         address: &str,
     ) -> Result<WebSocketStream<MaybeTlsStream<TcpStream>>, DialError> {
         let request = address.into_client_request()?;
-        let uri = request.uri();
+        let stream = self.open(request.uri()).await?;
+        let link = client_async_with_config(request, stream, Some(limits()));
+        Ok(link.await?.0)
+    }
+
+    /// Connects to the host of `uri`, with TLS for `wss://`.
+    pub(super) async fn open(&self, uri: &Uri) -> Result<MaybeTlsStream<TcpStream>, DialError> {
         let is_tls = uri.scheme_str() == Some("wss");
         let host = uri.host().unwrap_or_default();
         let port = uri.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
@@ -159,13 +182,15 @@ impl Dialler {
                 .map_err(DialError::Connect)?,
         };
         stream.set_nodelay(true).map_err(DialError::Connect)?;
-        let connector = if is_tls {
-            Connector::Rustls(tls().map_err(|why| DialError::Tls(why.to_string()))?)
-        } else {
-            Connector::Plain
-        };
-        let link = client_async_tls_with_config(request, stream, Some(limits()), Some(connector));
-        Ok(link.await?.0)
+        if !is_tls {
+            return Ok(MaybeTlsStream::Plain(stream));
+        }
+        let config = tls().map_err(|why| DialError::Tls(why.to_string()))?;
+        let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
+        let name = name.map_err(|why| DialError::Tls(why.to_string()))?;
+        let stream = TlsConnector::from(config).connect(name, stream).await;
+        let stream = stream.map_err(tungstenite::Error::Io)?;
+        Ok(MaybeTlsStream::Rustls(stream))
     }
 }
 

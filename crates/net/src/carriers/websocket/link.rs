@@ -1,6 +1,7 @@
 //! One WebSocket connection, dialled or accepted, and its frames.
 
 use std::future::poll_fn;
+use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 use std::task::Poll;
 use std::time::Duration;
@@ -24,17 +25,17 @@ use crate::carriers::room::Room;
 /// The longest frame.
 pub(super) const LONGEST: usize = 64 << 10;
 /// How long a link may take to come up.
-const DIALLING: Duration = Duration::from_secs(15);
+pub(super) const DIALLING: Duration = Duration::from_secs(15);
 /// How soon a broken link is dialled again, how seldom at last, and for how long.
 const AGAIN: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(60)];
-const FOR_SO_LONG: Duration = Duration::from_secs(24 * 3600);
+pub(super) const FOR_SO_LONG: Duration = Duration::from_secs(24 * 3600);
 /// How long a link that was never open is retried. The next frame for it starts over.
-const AT_FIRST: Duration = Duration::from_secs(60);
+pub(super) const AT_FIRST: Duration = Duration::from_secs(60);
 /// How often the other end is asked whether it is still there, and when it counts as dead.
 const PING: Duration = Duration::from_secs(20);
 const DEAD: Duration = Duration::from_secs(55);
 /// The answer of a listener that has no free slot.
-const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n";
+pub(super) const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n";
 
 /// Something that happens to a link.
 #[derive(Debug)]
@@ -67,25 +68,10 @@ pub(super) fn limits() -> WebSocketConfig {
         .max_frame_size(Some(LONGEST))
 }
 
-/// Accepts links until the carrier is gone. The carrier owns the listener, so that dropping it
-/// frees the port at once.
+/// Accepts links until the carrier is gone.
 pub(super) async fn accept(listener: Weak<TcpListener>, shared: Shared) {
-    let (mut number, room) = (0u64, Arc::new(Semaphore::new(LINKS)));
-    loop {
-        let taken = tokio::select! {
-            taken = async {
-                // Nobody closes it.
-                let place = Arc::clone(&room).acquire_owned().await.ok();
-                let accepted = poll_fn(|cx| listener.upgrade().map_or(Poll::Pending, |it| it.poll_accept(cx)));
-                (place, accepted.await)
-            } => taken,
-            () = shared.tell.closed() => return,
-        };
-        let (place, Ok((stream, from))) = taken else {
-            // Out of file descriptors, say: others may be free in a while.
-            tokio::time::sleep(Duration::from_millis(100)).await;
-            continue;
-        };
+    let (mut number, permits) = (0u64, Arc::new(Semaphore::new(LINKS)));
+    while let Some((stream, from, place)) = next_stream(&listener, &permits, &shared).await {
         let Some(slot) = shared.slots.take() else {
             // A client that is refused can say so, which one in the backlog cannot.
             tokio::spawn(refuse(stream, place));
@@ -112,9 +98,35 @@ pub(super) async fn accept(listener: Weak<TcpListener>, shared: Shared) {
     }
 }
 
+/// Waits for a permit and then for a connection. `None`: the transport is gone.
+pub(super) async fn next_stream(
+    listener: &Weak<TcpListener>,
+    permits: &Arc<Semaphore>,
+    shared: &Shared,
+) -> Option<(TcpStream, SocketAddr, OwnedSemaphorePermit)> {
+    let next = async {
+        let permit = Arc::clone(permits).acquire_owned().await.ok()?;
+        loop {
+            let accepted = poll_fn(|cx| {
+                let listener = listener.upgrade();
+                listener.map_or(Poll::Pending, |it| it.poll_accept(cx))
+            });
+            match accepted.await {
+                Ok((stream, from)) => return Some((stream, from, permit)),
+                // Out of file descriptors, say: others may be free in a while.
+                Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
+            }
+        }
+    };
+    tokio::select! {
+        next = next => next,
+        () = shared.tell.closed() => None,
+    }
+}
+
 /// Answers a connection beyond the limit with 503, after its request: closing with unread bytes
 /// would reset the connection and lose the answer.
-async fn refuse(mut stream: TcpStream, _place: Option<OwnedSemaphorePermit>) {
+async fn refuse(mut stream: TcpStream, _place: OwnedSemaphorePermit) {
     let answer = async {
         let _ = stream.read(&mut [0; 2048]).await?;
         stream.write_all(FULL).await

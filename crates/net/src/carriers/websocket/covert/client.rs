@@ -1,0 +1,132 @@
+//! The user's side: dials a covert listener, and dials again whenever the connection breaks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use data_encoding::BASE64;
+use tokio::io::AsyncWriteExt;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_tungstenite::tungstenite::protocol::Role;
+
+use super::super::dial::{DialError, Dialler};
+use super::super::link::{AT_FIRST, DIALLING, FOR_SO_LONG, News, Shared};
+use super::super::slots::Slot;
+use super::connection::{Connection, Link, RESUME, jitter, new_session, read_head};
+use super::cookie::Claim;
+use super::noise::{Handshake, SecretKey};
+use super::store::Site;
+use super::{Covert, random_bytes, upgrade};
+use crate::carrier::Address;
+
+/// Bounds of the pause between two dials.
+const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+
+pub(in super::super) struct Client {
+    pub(in super::super) dialler: Dialler,
+    pub(in super::super) covert: Option<Covert>,
+    /// Whether it never gives up. Otherwise the next frame for the address starts over.
+    pub(in super::super) is_persistent: bool,
+}
+
+impl Client {
+    /// Carries the frames of `out` to the listener at `address`, until the transport is gone.
+    pub(in super::super) async fn run(
+        self,
+        address: Address,
+        out: mpsc::Receiver<Vec<u8>>,
+        shared: Shared,
+    ) -> Option<()> {
+        let mut link = Link {
+            session: new_session(),
+            address,
+            out,
+            shared,
+            grant: None,
+        };
+        let (mut since, mut limit, mut pause) = (Instant::now(), AT_FIRST, SHORTEST_PAUSE);
+        loop {
+            let dialled = timeout(DIALLING, self.connect(&link.address, &link.shared)).await;
+            match dialled.unwrap_or(Err(DialError::Timeout(DIALLING.as_secs()))) {
+                Ok((connection, _slot)) => {
+                    link.report(News::Open).await?;
+                    link.carry(connection).await;
+                    (since, limit, pause) = (Instant::now(), FOR_SO_LONG, SHORTEST_PAUSE);
+                }
+                Err(why) => {
+                    let failed = News::Failed(Arc::clone(&link.address), why);
+                    link.shared.tell.send(failed).await.ok()?;
+                }
+            }
+            if since.elapsed() >= limit && !self.is_persistent {
+                return link.report(News::Ended).await;
+            }
+            if since.elapsed() >= RESUME {
+                link.session = new_session();
+                while link.out.try_recv().is_ok() {}
+            }
+            link.fill();
+            link.report(News::Lost).await?;
+            wait(&mut link, pause).await?;
+            pause = (pause * 2).min(LONGEST_PAUSE);
+        }
+    }
+
+    async fn connect(
+        &self,
+        address: &Address,
+        shared: &Shared,
+    ) -> Result<(Connection, Slot), DialError> {
+        let slot = shared.slots.take().ok_or(DialError::Limit)?;
+        let site = self.load(address).await?;
+        let (key, url) = (BASE64.encode(&random_bytes::<16>()?), &site.line.url);
+        let ephemeral = [SecretKey(random_bytes()?), SecretKey(random_bytes()?)];
+        let (cookie, noise) = credentials(&site, ephemeral).ok_or(DialError::Noise)?;
+
+        let mut stream = self.dialler.open(&url.uri).await?;
+        let request = upgrade::request(url, &key, &cookie);
+        let head = async {
+            stream.write_all(request.as_bytes()).await?;
+            stream.flush().await?;
+            read_head(&mut stream).await
+        };
+        let head = head.await.map_err(DialError::Connect)?;
+        upgrade::check_response(&head, &key).map_err(|status| match status {
+            Some(503) => DialError::Full,
+            Some(status) => DialError::Refused(status),
+            None => DialError::Handshake("the response is malformed".to_owned()),
+        })?;
+        let connection = Connection::open(stream, Role::Client, noise).await;
+        Ok((connection.ok_or(DialError::Noise)?, slot))
+    }
+
+    async fn load(&self, address: &Address) -> Result<Site, DialError> {
+        let (covert, address) = (self.covert.clone(), Arc::clone(address));
+        let store = covert.ok_or(DialError::NoLine)?.store;
+        let site = peerglass_node::blocking(move || store.next_visit(&address));
+        site.await?.ok_or(DialError::NoLine)
+    }
+}
+
+/// Returns the cookie for one connection, and the handshake that follows it.
+fn credentials(site: &Site, [first, second]: [SecretKey; 2]) -> Option<(String, Handshake)> {
+    let (keys, ticket, counter) = (
+        (&site.secret, site.line.key),
+        site.line.ticket,
+        site.counter,
+    );
+    let cookie = Claim { ticket, counter }.encrypt(keys, first)?;
+    let noise = Handshake::initiate(keys, &cookie, second)?;
+    Some((cookie, noise))
+}
+
+/// Waits before the next dial. A new frame shortens the wait. `None`: the transport is gone.
+async fn wait(link: &mut Link, pause: Duration) -> Option<()> {
+    sleep(SHORTEST_PAUSE).await;
+    tokio::select! {
+        () = sleep(jitter(Duration::ZERO, pause)) => {}
+        frame = link.out.recv(), if link.session.has_room() => link.session.push_frame(&frame?),
+    }
+    (!link.shared.tell.is_closed()).then_some(())
+}

@@ -1,0 +1,211 @@
+//! Runs the handshake and a [`Session`] on a socket, for the client and the listener alike.
+
+use std::hash::{BuildHasher, RandomState};
+use std::io;
+use std::path::PathBuf;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::stream::SplitStream;
+use futures::{SinkExt, StreamExt};
+use tokio::io::AsyncReadExt;
+use tokio::net::TcpStream;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep_until, timeout};
+use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::protocol::Role;
+use tokio_tungstenite::{MaybeTlsStream, WebSocketStream};
+
+use super::super::link::{News, Shared, limits};
+use super::noise::{Cipher, Handshake};
+use super::session::Session;
+use crate::carrier::Address;
+
+/// How long a session keeps its frames without a connection. Later they would be stale.
+pub(super) const RESUME: Duration = Duration::from_secs(60);
+/// Bounds of the random interval between keepalives. Web servers close a connection that is idle
+/// for a minute.
+const KEEPALIVE: [Duration; 2] = [Duration::from_secs(10), Duration::from_secs(30)];
+/// The silence after which a connection counts as broken.
+const DEAD: Duration = Duration::from_secs(70);
+/// The time for the last frames of a transport that is dropped.
+const CLOSING: Duration = Duration::from_secs(1);
+/// Maximum size of an HTTP request or response before its body, in bytes.
+const LONGEST_HEAD: usize = 16 << 10;
+
+pub(super) type Stream = MaybeTlsStream<TcpStream>;
+type Socket = WebSocketStream<Stream>;
+
+/// A WebSocket whose other end has proved its key.
+pub(super) struct Connection {
+    socket: Socket,
+    cipher: Cipher,
+}
+
+/// A session, with its queues from and to the transport.
+pub(super) struct Link {
+    pub(super) session: Session,
+    pub(super) address: Address,
+    pub(super) out: mpsc::Receiver<Vec<u8>>,
+    pub(super) shared: Shared,
+    /// At the listener: the file whose deletion revokes access.
+    pub(super) grant: Option<PathBuf>,
+}
+
+/// Reads an HTTP request or response. Nothing follows it until this side has answered.
+pub(super) async fn read_head(stream: &mut Stream) -> io::Result<Vec<u8>> {
+    let mut head = Vec::with_capacity(1_024);
+    let mut searched = 0;
+    while !head[searched..].windows(4).any(|end| end == b"\r\n\r\n") {
+        searched = head.len().saturating_sub(3);
+        if head.len() >= LONGEST_HEAD || stream.read_buf(&mut head).await? == 0 {
+            return Err(io::Error::other("the HTTP header is cut short or too long"));
+        }
+    }
+    Ok(head)
+}
+
+impl Connection {
+    /// Runs the Noise handshake on a stream that was just upgraded.
+    pub(super) async fn open(stream: Stream, role: Role, mut noise: Handshake) -> Option<Self> {
+        let mut socket = WebSocketStream::from_raw_socket(stream, role, Some(limits())).await;
+        while !noise.is_finished() {
+            if noise.is_my_turn() {
+                let message = noise.write(random() as usize)?;
+                socket.send(Message::Binary(message.into())).await.ok()?;
+            } else {
+                noise.read(&next_binary(&mut socket).await?)?;
+            }
+        }
+        let cipher = noise.finish()?;
+        Some(Self { socket, cipher })
+    }
+}
+
+impl Link {
+    /// Reports to the transport. `None`: it is gone.
+    pub(super) async fn report(&self, news: fn(Address) -> News) -> Option<()> {
+        let news = news(Arc::clone(&self.address));
+        self.shared.tell.send(news).await.ok()
+    }
+
+    /// Moves queued frames into the session, while it has room.
+    pub(super) fn fill(&mut self) {
+        while self.session.has_room()
+            && let Ok(frame) = self.out.try_recv()
+        {
+            self.session.push_frame(&frame);
+        }
+        self.shared.room.wake();
+    }
+
+    /// Carries frames until the connection ends. Cancelling this loses no frame.
+    pub(super) async fn carry(&mut self, Connection { socket, mut cipher }: Connection) {
+        self.session.reconnect();
+        let ((mut sink, stream), (records, mut queued)) = (socket.split(), mpsc::channel(2));
+        // Reading must go on while a write is blocked, or both sides could wait for each other.
+        let mut write = pin!(async {
+            while let Some(record) = queued.recv().await {
+                sink.send(Message::Binary(record)).await.ok()?;
+            }
+            sink.close().await.ok()
+        });
+        let ended = tokio::select! {
+            _ = &mut write => None,
+            ended = self.exchange(stream, &records, &mut cipher) => ended,
+        };
+        if ended.is_some() {
+            let flush = self.flush(records, &mut cipher);
+            // The peer is stopping, and could not act on a failure.
+            let _ = timeout(CLOSING, async { tokio::join!(flush, write) }).await;
+        }
+    }
+
+    /// Returns `None` when the connection is unusable, and `Some` when the transport is gone.
+    async fn exchange(
+        &mut self,
+        mut stream: SplitStream<Socket>,
+        records: &mpsc::Sender<Bytes>,
+        cipher: &mut Cipher,
+    ) -> Option<()> {
+        let tell = self.shared.tell.clone();
+        let next_keepalive = || Instant::now() + jitter(KEEPALIVE[0], KEEPALIVE[1]);
+        let (mut keepalive, mut dead) = (next_keepalive(), Instant::now() + DEAD);
+        loop {
+            tokio::select! {
+                Some(frame) = self.out.recv(), if self.session.has_room() => {
+                    self.session.push_frame(&frame);
+                    self.fill();
+                }
+                Ok(permit) = records.reserve(), if self.session.has_record() => {
+                    self.check_access()?;
+                    permit.send(cipher.encrypt(&self.session.pop_record())?.into());
+                    keepalive = next_keepalive();
+                }
+                message = next_binary(&mut stream), if !self.session.has_frame() => {
+                    self.check_access()?;
+                    self.session.push_record(&cipher.decrypt(&message?)?)?;
+                    // A peer that acknowledges nothing must not exert back-pressure for ever.
+                    if self.session.has_room() {
+                        dead = Instant::now() + DEAD;
+                    }
+                }
+                Ok(permit) = tell.reserve(), if self.session.has_frame() => {
+                    permit.send(News::Frame(Arc::clone(&self.address), self.session.pop_frame()?));
+                }
+                () = sleep_until(keepalive.min(dead)) => {
+                    if dead <= keepalive {
+                        return None;
+                    }
+                    self.session.keep_alive();
+                    keepalive = next_keepalive();
+                }
+                () = tell.closed() => return Some(()),
+            }
+        }
+    }
+
+    /// Sends the frames that were queued when the transport was dropped.
+    async fn flush(&mut self, records: mpsc::Sender<Bytes>, cipher: &mut Cipher) -> Option<()> {
+        self.check_access()?;
+        self.fill();
+        while self.session.has_record() {
+            let record = cipher.encrypt(&self.session.pop_record())?;
+            records.send(record.into()).await.ok()?;
+        }
+        Some(())
+    }
+
+    /// Costs one `stat` for each record, and makes a revocation by any process immediate.
+    fn check_access(&self) -> Option<()> {
+        let is_granted = self.grant.as_ref().is_none_or(|file| file.exists());
+        is_granted.then_some(())
+    }
+}
+
+/// Returns the next binary message, or `None` at the end. Proxies may add pings.
+async fn next_binary<E>(
+    stream: &mut (impl futures::Stream<Item = Result<Message, E>> + Unpin),
+) -> Option<Bytes> {
+    loop {
+        if let Message::Binary(message) = stream.next().await?.ok()? {
+            return Some(message);
+        }
+    }
+}
+
+pub(super) fn new_session() -> Session {
+    Session::new(random().max(1))
+}
+
+/// Returns a random duration between the two.
+pub(super) fn jitter(from: Duration, to: Duration) -> Duration {
+    peerglass_core::Rng::new(random()).duration(from, to)
+}
+
+/// Returns an unpredictable number that is not needed as a key.
+fn random() -> u64 {
+    RandomState::new().hash_one(())
+}

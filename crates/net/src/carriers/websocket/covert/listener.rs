@@ -1,0 +1,174 @@
+//! The operator's side: admits the holders of tickets, and answers all others with 404.
+//!
+//! Each ticket has one session, whose address stays the same across connections. A new connection
+//! replaces the old one, which the listener may not yet know to be broken.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+use tokio::io::AsyncWriteExt;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::time::timeout;
+use tokio_tungstenite::tungstenite::protocol::Role;
+
+use super::super::link::{DIALLING, FULL, News, Shared, next_stream};
+use super::super::slots::Slot;
+use super::super::{LINKS, QUEUE};
+use super::connection::{Connection, Link, RESUME, Stream, new_session, read_head};
+use super::cookie::Claim;
+use super::line::{TicketId, Url};
+use super::noise::{Handshake, SecretKey};
+use super::store::Store;
+use super::upgrade::{self, NOT_FOUND};
+use super::{Covert, CovertError, random_bytes};
+use crate::carrier::Address;
+use crate::log::TARGET;
+
+pub(in super::super) struct Listener {
+    url: Url,
+    secret: SecretKey,
+    store: Store,
+    /// Held while a cookie is checked and spent.
+    spending: Mutex<()>,
+    /// One entry for each ticket that was accepted in this run, so the operator bounds it.
+    sessions: Mutex<BTreeMap<TicketId, Entry>>,
+    shared: Shared,
+}
+
+struct Entry {
+    connections: mpsc::Sender<Admitted>,
+    /// The slot of the current connection, which its replacement inherits.
+    slot: Weak<Slot>,
+}
+
+/// A connection, and the permits that count it.
+type Admitted = (Connection, Arc<Slot>, OwnedSemaphorePermit);
+
+impl Listener {
+    /// Loads or creates the listener's key. This blocks.
+    pub(in super::super) fn new(
+        url: &str,
+        covert: Covert,
+        shared: Shared,
+    ) -> Result<Self, CovertError> {
+        let url = Url::parse(url)?;
+        Ok(Self {
+            secret: covert.store.start_listener(&url)?,
+            url,
+            store: covert.store,
+            spending: Mutex::default(),
+            sessions: Mutex::default(),
+            shared,
+        })
+    }
+
+    /// Accepts connections until the transport is gone.
+    pub(in super::super) async fn run(self, socket: Weak<TcpListener>) {
+        let (this, permits) = (Arc::new(self), Arc::new(Semaphore::new(LINKS)));
+        while let Some((stream, _, permit)) = next_stream(&socket, &permits, &this.shared).await {
+            tokio::spawn(timeout(DIALLING, Arc::clone(&this).answer(stream, permit)));
+        }
+    }
+
+    async fn answer(
+        self: Arc<Self>,
+        stream: TcpStream,
+        permit: OwnedSemaphorePermit,
+    ) -> Option<()> {
+        // It is only slower without.
+        let _ = stream.set_nodelay(true);
+        let mut stream = Stream::Plain(stream);
+        let head = read_head(&mut stream).await.unwrap_or_default();
+        let this = Arc::clone(&self);
+        let admitted = peerglass_node::blocking(move || this.admit(&head)).await;
+        let Some((id, response, noise)) = admitted else {
+            return stream.write_all(NOT_FOUND).await.ok();
+        };
+        let Some((connections, slot)) = self.enter(id) else {
+            return stream.write_all(FULL).await.ok();
+        };
+        stream.write_all(&response).await.ok()?;
+        let connection = Connection::open(stream, Role::Server, noise).await?;
+        connections.send((connection, slot, permit)).await.ok()
+    }
+
+    /// Spends the request's cookie, and returns its ticket, the response and the handshake.
+    fn admit(&self, head: &[u8]) -> Option<(TicketId, Vec<u8>, Handshake)> {
+        let upgrade = upgrade::parse_request(head, &self.url)?;
+        let (claim, holder) = Claim::decrypt(&upgrade.cookie, &self.secret)?;
+        let _turn = self.spending.lock().unwrap_or_else(PoisonError::into_inner);
+        let spent = self.store.spend(claim, holder);
+        let warn = |why| tracing::warn!(target: TARGET, %why, "cannot check a covert ticket");
+        spent.map_err(warn).ok().filter(|is_valid| *is_valid)?;
+        let ephemeral = SecretKey(random_bytes().ok()?);
+        let noise = Handshake::respond((&self.secret, holder), &upgrade.cookie, ephemeral)?;
+        Some((claim.ticket.id(), upgrade.response, noise))
+    }
+
+    /// Returns the queue of a ticket's session, and a slot. `None`: `max_peers` is reached.
+    fn enter(&self, id: TicketId) -> Option<(mpsc::Sender<Admitted>, Arc<Slot>)> {
+        let mut sessions = self.sessions.lock().unwrap_or_else(PoisonError::into_inner);
+        let entry = sessions.entry(id).or_insert_with(|| {
+            let (connections, queue) = mpsc::channel(1);
+            tokio::spawn(serve(id, self.store.clone(), queue, self.shared.clone()));
+            let slot = Weak::new();
+            Entry { connections, slot }
+        });
+        let inherited = entry.slot.upgrade();
+        let slot = inherited.or_else(|| self.shared.slots.take().map(Arc::new))?;
+        entry.slot = Arc::downgrade(&slot);
+        Some((entry.connections.clone(), slot))
+    }
+}
+
+/// Runs the sessions of one ticket, one after the other, until the transport is gone.
+async fn serve(
+    id: TicketId,
+    store: Store,
+    mut connections: mpsc::Receiver<Admitted>,
+    shared: Shared,
+) -> Option<()> {
+    let address = Address::from(format!("covert#{id}"));
+    loop {
+        let first = connections.recv().await?;
+        let (frames, out) = mpsc::channel(QUEUE);
+        let taken = News::Taken(Arc::clone(&address), frames);
+        shared.tell.send(taken).await.ok()?;
+        let link = Link {
+            session: new_session(),
+            address: Arc::clone(&address),
+            out,
+            shared: shared.clone(),
+            grant: Some(store.grant_file(id)),
+        };
+        // Boxed, so that the task of an absent user stays small.
+        Box::pin(run_session(link, first, &mut connections)).await?;
+    }
+}
+
+/// Runs a session until it has had no connection for [`RESUME`]. `None`: the transport is gone.
+async fn run_session(
+    mut link: Link,
+    mut admitted: Admitted,
+    connections: &mut mpsc::Receiver<Admitted>,
+) -> Option<()> {
+    loop {
+        let replacement = {
+            let (connection, _slot, _permit) = admitted;
+            tokio::select! {
+                () = link.carry(connection) => None,
+                Some(next) = connections.recv() => Some(next),
+            }
+        };
+        link.report(News::Lost).await?;
+        admitted = match replacement {
+            Some(next) => next,
+            None => match timeout(RESUME, connections.recv()).await {
+                Ok(next) => next?,
+                Err(_) => return link.report(News::Ended).await,
+            },
+        };
+        link.report(News::Open).await?;
+    }
+}

@@ -1,0 +1,228 @@
+//! [`Store`]: the files of the covert transport.
+//!
+//! | file | content, after a version byte | written by |
+//! |---|---|---|
+//! | `listener` | private key, URL | the listener, when it starts |
+//! | `grant-ID` | expiry, name | the operator, who deletes it to revoke |
+//! | `spent-ID` | the holder's key, the last counter | the listener, before it accepts a cookie |
+//! | `site-ID` | private key, the last counter, access line | the client, before it sends a cookie |
+//!
+//! Each file has one writer and is replaced atomically, so an operator's script needs no lock
+//! against the running listener. `ID` is the hash of a ticket: the listener stores no tickets.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use peerglass_store::private;
+
+use super::cookie::Claim;
+use super::line::{AccessLine, TicketId, Url};
+use super::noise::{PublicKey, SecretKey};
+use super::{CovertError, Grant, random_bytes};
+
+const VERSION: u8 = 1;
+const LISTENER: &str = "listener";
+const GRANT: &str = "grant-";
+const SPENT: &str = "spent-";
+const SITE: &str = "site-";
+/// The latest time that all platforms can represent, in microseconds: the year 9999.
+const NEVER: u64 = 253_402_214_400_000_000;
+
+#[derive(Clone, Debug)]
+pub(super) struct Store {
+    directory: Arc<Path>,
+}
+
+/// What a client knows of one listener.
+pub(super) struct Site {
+    pub(super) secret: SecretKey,
+    pub(super) counter: u64,
+    pub(super) line: AccessLine,
+}
+
+impl Store {
+    pub(super) fn new(directory: &Path) -> Self {
+        // The process may change its working directory later.
+        let absolute = std::path::absolute(directory);
+        let directory = absolute.as_deref().unwrap_or(directory).into();
+        Self { directory }
+    }
+
+    /// Saves the listener's URL, and returns its key, which is created the first time.
+    pub(super) fn start_listener(&self, url: &Url) -> Result<SecretKey, CovertError> {
+        let secret = match self.listener() {
+            Err(CovertError::NoListener(_)) => SecretKey(random_bytes()?),
+            saved => saved?.0,
+        };
+        let (path, url) = (self.directory.join(LISTENER), url.uri.to_string());
+        self.write(&path, &[&secret.0, url.as_bytes()], private::replace)?;
+        Ok(secret)
+    }
+
+    pub(super) fn listener(&self) -> Result<(SecretKey, Url), CovertError> {
+        let saved = read(&self.directory.join(LISTENER), |bytes| {
+            let (secret, url) = bytes.split_first_chunk()?;
+            let url = Url::parse(str::from_utf8(url).ok()?).ok()?;
+            Some((SecretKey(*secret), url))
+        });
+        saved?.ok_or_else(|| CovertError::NoListener(self.directory.to_path_buf()))
+    }
+
+    pub(super) fn add_grant(
+        &self,
+        id: TicketId,
+        name: &str,
+        life: Duration,
+    ) -> Result<(), CovertError> {
+        let expiry = now().saturating_add(micros(life)).to_be_bytes();
+        let path = self.grant_file(id);
+        self.write(&path, &[&expiry, name.as_bytes()], private::create)
+    }
+
+    pub(super) fn remove_grant(&self, id: TicketId) -> Result<(), CovertError> {
+        // In the other order, a crash would leave a ticket that can be spent again.
+        for path in [self.grant_file(id), self.file(SPENT, id)] {
+            match fs::remove_file(&path).and_then(|()| sync(&self.directory)) {
+                Err(why) if why.kind() != ErrorKind::NotFound => return Err(failed(&path, why)),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn grants(&self) -> Result<Vec<(TicketId, Grant)>, CovertError> {
+        self.listener()?;
+        let (mut grants, failed) = (Vec::new(), |why| failed(&self.directory, why));
+        for entry in fs::read_dir(&self.directory).map_err(failed)? {
+            let name = entry.map_err(failed)?.file_name();
+            let id = name.to_str().and_then(|name| name.strip_prefix(GRANT));
+            if let Some(id) = id.and_then(TicketId::parse) {
+                grants.extend(self.grant(id)?.map(|grant| (id, grant)));
+            }
+        }
+        Ok(grants)
+    }
+
+    fn grant(&self, id: TicketId) -> Result<Option<Grant>, CovertError> {
+        read(&self.grant_file(id), |bytes| {
+            let (expiry, name) = bytes.split_first_chunk()?;
+            Some(Grant {
+                name: str::from_utf8(name).ok()?.to_owned(),
+                expires: UNIX_EPOCH + Duration::from_micros(u64::from_be_bytes(*expiry).min(NEVER)),
+                is_used: self.file(SPENT, id).exists(),
+            })
+        })
+    }
+
+    /// Returns the file that exists until the grant is revoked.
+    pub(super) fn grant_file(&self, id: TicketId) -> PathBuf {
+        self.file(GRANT, id)
+    }
+
+    /// Returns whether a cookie of `holder` is valid. If so, it is spent on disk. Calls must not
+    /// overlap.
+    pub(super) fn spend(&self, claim: Claim, holder: PublicKey) -> Result<bool, CovertError> {
+        let id = claim.ticket.id();
+        let path = self.file(SPENT, id);
+        // Read before the grant, which a concurrent revocation deletes first.
+        let spent = read(&path, |bytes| {
+            let (key, counter) = bytes.split_first_chunk::<32>()?;
+            Some((*key, u64::from_be_bytes(counter.try_into().ok()?)))
+        });
+        let is_valid = match (spent?, self.grant(id)?) {
+            (_, None) => false,
+            (None, Some(grant)) => UNIX_EPOCH + Duration::from_micros(now()) < grant.expires,
+            (Some((key, counter)), Some(_)) => key == holder && counter < claim.counter,
+        };
+        if is_valid {
+            let counter = claim.counter.to_be_bytes();
+            self.write(&path, &[&holder, &counter], private::replace)?;
+        }
+        Ok(is_valid)
+    }
+
+    /// Saves a line with a new key. A line that is already saved keeps its key.
+    pub(super) fn add_site(&self, line: &AccessLine) -> Result<(), CovertError> {
+        let (path, secret) = (self.file(SITE, line.ticket.id()), random_bytes::<32>()?);
+        let create = |path: &Path, bytes: &[u8]| match private::create(path, bytes) {
+            Err(why) if why.kind() == ErrorKind::AlreadyExists => Ok(()),
+            created => created,
+        };
+        self.write(&path, &[&secret, &[0; 8], line.encode().as_bytes()], create)
+    }
+
+    /// Returns the site at `address`, with a counter that was never returned before.
+    pub(super) fn next_visit(&self, address: &str) -> Result<Option<Site>, CovertError> {
+        let Some(id) = address.rsplit('/').next().and_then(TicketId::parse) else {
+            return Ok(None);
+        };
+        let path = self.file(SITE, id);
+        let site = read(&path, |bytes| {
+            let (secret, rest) = bytes.split_first_chunk()?;
+            let (counter, line) = rest.split_first_chunk()?;
+            Some(Site {
+                secret: SecretKey(*secret),
+                // The clock covers a file from a backup, and the file a clock that was set back.
+                counter: u64::from_be_bytes(*counter).checked_add(1)?.max(now()),
+                line: AccessLine::parse(str::from_utf8(line).ok()?).ok()?,
+            })
+        });
+        let Some(site) = site?.filter(|site| site.line.address() == address) else {
+            return Ok(None);
+        };
+        let (counter, line) = (site.counter.to_be_bytes(), site.line.encode());
+        let fields: [&[u8]; 3] = [&site.secret.0, &counter, line.as_bytes()];
+        self.write(&path, &fields, private::replace)?;
+        Ok(Some(site))
+    }
+
+    fn file(&self, prefix: &str, id: TicketId) -> PathBuf {
+        self.directory.join(format!("{prefix}{id}"))
+    }
+
+    fn write(
+        &self,
+        path: &Path,
+        fields: &[&[u8]],
+        write: fn(&Path, &[u8]) -> io::Result<()>,
+    ) -> Result<(), CovertError> {
+        let bytes = [&[VERSION], &*fields.concat()].concat();
+        let written = private::directory(&self.directory).and_then(|()| write(path, &bytes));
+        written.map_err(|why| failed(path, why))
+    }
+}
+
+/// Returns `None` if the file does not exist.
+fn read<T>(path: &Path, decode: impl FnOnce(&[u8]) -> Option<T>) -> Result<Option<T>, CovertError> {
+    let bytes = match fs::read(path) {
+        Err(why) if why.kind() == ErrorKind::NotFound => return Ok(None),
+        read => read.map_err(|why| failed(path, why))?,
+    };
+    let decoded = bytes.strip_prefix(&[VERSION]).and_then(decode);
+    let damaged = || CovertError::Damaged(path.to_owned());
+    decoded.map(Some).ok_or_else(damaged)
+}
+
+/// Makes a deletion survive a power cut. Only Unix can open a directory.
+fn sync(directory: &Path) -> io::Result<()> {
+    if cfg!(unix) {
+        fs::File::open(directory)?.sync_all()?;
+    }
+    Ok(())
+}
+
+fn failed(path: &Path, why: io::Error) -> CovertError {
+    CovertError::File(path.to_owned(), why)
+}
+
+/// Returns the microseconds since the Unix epoch.
+fn now() -> u64 {
+    micros(UNIX_EPOCH.elapsed().unwrap_or_default())
+}
+
+fn micros(duration: Duration) -> u64 {
+    duration.as_micros().try_into().unwrap_or(u64::MAX)
+}
