@@ -19,8 +19,12 @@ use crate::wire::Plaintext;
 use crate::{Event, MAX_PRIVATE_TEXT, Mesh, PeerId, SendError, stored};
 
 const FIRST_RETRY: Duration = Duration::from_secs(2);
-const LONGEST_RETRY: Duration = Duration::from_secs(16);
+const LONGEST_RETRY: Duration = Duration::from_secs(8);
 const LONGEST_RETRY_IF_ABSENT: Duration = Duration::from_secs(60);
+
+/// The number of attempts in which an absent recipient is treated as present. Announces do not go
+/// as far as messages in a dense mesh, so it may be in range.
+const EAGER_ATTEMPTS: u32 = 60;
 
 /// How long a receipt may take before a message counts as unconfirmed, or is given to couriers.
 pub(crate) const RECEIPT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -203,13 +207,14 @@ impl Mesh {
             return;
         };
         let backoff = FIRST_RETRY * (1 << pending.attempts.min(5));
-        let delay = match (is_sent && !may_repeat, is_present) {
+        let is_eager = is_present || pending.attempts < EAGER_ATTEMPTS;
+        let delay = match (is_sent && !may_repeat, is_eager) {
             (true, _) => RECEIPT_TIMEOUT,
             (false, true) => backoff.min(LONGEST_RETRY),
             (false, false) => backoff.min(LONGEST_RETRY_IF_ABSENT),
         };
         pending.due = cx.now() + delay;
-        pending.attempts += 1;
+        pending.attempts = pending.attempts.saturating_add(1);
         pending.is_in_flight |= is_sent;
         if is_sent && !pending.has_reported_sent {
             pending.has_reported_sent = true;

@@ -48,7 +48,8 @@ fn lossy_mesh(seed: u64) {
         world.run_millis(200);
     }
     let is_done = |world: &World, at| world.public(at).len() >= 49 && world.mesh(at).pending() == 0;
-    for _ in 0..180 {
+    // Some pairs have a single path of 7 links, on which only 4 % of round trips succeed.
+    for _ in 0..1000 {
         if !(0..50).all(|at| is_done(&world, at)) {
             world.run(10);
         }
@@ -62,7 +63,10 @@ fn lossy_mesh(seed: u64) {
         assert_eq!(world.private(at), private[at], "seed {seed}, peer {at}");
         assert_eq!(world.delivered(at), [ids[at]], "seed {seed}, peer {at}");
     }
-    println!("seed {seed}: done at {} s", world.now() / 1000 - 3630);
+    println!(
+        "seed {seed}: all acknowledged after {} s",
+        world.now() / 1000 - 3630
+    );
 }
 
 /// `PEERGLASS_MESH_SEEDS` sets the number of seeds.
