@@ -56,6 +56,7 @@ function explanations({ model, operation, progress }) {
       !model.isCrowd &&
       model.links.rows.some((link) => link.kind !== "transfer") &&
       "grey lines: links",
+    model.isPlane && "grey lines: radio links",
     !operation &&
       model.states.where("kind", "buckets").rows.length > 0 &&
       "click a peer to see its tables",
@@ -63,6 +64,7 @@ function explanations({ model, operation, progress }) {
     strip && !model.isCrowd && `${strip.field}: solid is final, dashed is pending`,
     model.transfers.rows.length > 0 && `arrows: transfers, the widest ${rate(model.topRate)}`,
     model.isCrowd &&
+      !model.isPlane &&
       `grey bars: messages per peer in the last ${model.clock.length(LOAD_SPAN * model.latency)}`,
   ];
   return texts.filter(Boolean).map((text) => element("span", text));

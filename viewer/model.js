@@ -15,8 +15,8 @@ const CROWD = 50;
 /** Above this many peers, a role is told by a shape, because its word has no room. */
 const WORDLESS = 24;
 
-/** The longest that a run with file transfers plays at first, in real seconds. */
-const TRANSFER_RUN = 60;
+/** The longest that a run with file transfers or moving peers plays at first, in real seconds. */
+const LONG_RUN = 60;
 
 export class Model {
   static parse(replay) {
@@ -38,6 +38,7 @@ export class Model {
     this.clock = header.source === "counterexample" ? EVENTS : SECONDS;
     this.peers = new Map(rows.peers.map((peer) => [peer.id, peer]));
     this.isCrowd = this.peers.size > CROWD;
+    this.isPlane = header.layout === "plane";
     this.hasShapes = this.peers.size > WORDLESS;
     for (const name of INTERVALS) this[name] = new Table(rows[name]);
     this.headlines = this.notes.filter((note) => note.kind !== "step");
@@ -48,13 +49,14 @@ export class Model {
     this.latency = medianLatency(rows.messages) ?? ((header.end - header.start) / 100 || 1);
     /** The seconds of the run that one second of playback covers at first. */
     this.pace = this.clock.finest || this.latency;
-    if (this.transfers.rows.length > 0)
-      this.pace = Math.max(this.pace, (header.end - header.start) / TRANSFER_RUN);
+    if (this.transfers.rows.length > 0 || this.isPlane)
+      this.pace = Math.max(this.pace, (header.end - header.start) / LONG_RUN);
     // The fields that are drawn on the peers themselves.
     this.roles = this.#firstFields("role");
     this.captions = this.#firstFields("value");
     this.countdowns = this.#firstFields("countdown");
     this.strips = this.#firstFields("cells");
+    this.positions = this.#firstFields("position");
     this.#assignStyles();
   }
 

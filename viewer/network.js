@@ -4,6 +4,7 @@ import { Watch } from "./dom.js";
 import { ALARM, FAINT, INK, PAPER, SHAPES, sideColour } from "./palette.js";
 import { Crowd, drawPeers, pulledSoFar } from "./peers.js";
 import { Placement } from "./placement.js";
+import { PlanePlacement, drawPlane } from "./plane.js";
 import { SHORTLIST } from "./operation.js";
 import { Surface, between } from "./surface.js";
 import { drawHistory, drawLinks, drawMessages, drawTransfers } from "./traffic.js";
@@ -22,9 +23,10 @@ export class Network {
     surface.clear();
     if (view.model.header.layout === "ring")
       surface.shape(places.centre, places.reach).stroke(FAINT);
+    if (view.model.isPlane) drawPlane(surface, view, places);
     const partitions = view.model.partitions.at(view.cursor);
     for (const fault of partitions) drawSides(surface, fault, places, view.model.isCrowd);
-    if (view.model.isCrowd) drawLoad(surface, view, places);
+    if (view.model.isCrowd && !view.model.isPlane) drawLoad(surface, view, places);
     drawLinks(surface, view, places);
     for (const peer of pulledSoFar(view, places)) {
       surface.path([places.of(peer), places.homes.get(peer)]).stroke(FAINT, 1, [2, 3]);
@@ -40,8 +42,9 @@ export class Network {
   #place(view) {
     const { width, height } = this.surface;
     if (this.#watch.hasChanged([view.model, view.operation, width, height])) {
-      this.#places = new Placement(view, width, height);
+      this.#places = new (view.model.isPlane ? PlanePlacement : Placement)(view, width, height);
     }
+    if (view.model.isPlane) this.#places.move(view);
     return this.#places;
   }
 }

@@ -30,7 +30,7 @@ export function conditionsAt({ model, cursor }) {
   return conditions;
 }
 
-/** The dots of a crowd. They are kept as an image until a role or a fault changes. */
+/** The dots of a crowd. They are kept as an image until a role, a fault or a place changes. */
 export class Crowd {
   #image = new Surface("canvas", "");
   #watch = new Watch();
@@ -38,7 +38,8 @@ export class Crowd {
   draw(surface, view, places) {
     const { model, cursor } = view;
     const roles = model.roles.at(cursor);
-    if (this.#watch.hasChanged([places, ...roles, ...model.faults.at(cursor)])) {
+    const moment = model.isPlane && cursor.time;
+    if (this.#watch.hasChanged([places, moment, ...roles, ...model.faults.at(cursor)])) {
       const [roleOf, conditions] = [valuesByPeer(roles), conditionsAt(view)];
       this.#image.resize(surface.width, surface.height);
       for (const [peer, point] of places.homes) {

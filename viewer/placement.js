@@ -56,7 +56,8 @@ export class Placement {
   }
 
   #pull({ model, participants, progress }, width, height) {
-    if (!model.isCrowd || !participants || participants.length > MOST_PULLED) return new Map();
+    if (!model.isCrowd || model.isPlane) return new Map();
+    if (!participants || participants.length > MOST_PULLED) return new Map();
     const known = participants.filter((peer) => this.homes.has(peer));
     // Inside a ring there is room for the operation's own peer in the middle.
     const inward = (i) => (this.isRound ? (i === 0 ? 1 : 0.2) : 0);

@@ -8,6 +8,7 @@ import { groupBy } from "./table.js";
 
 const SIDE_BY_SIDE = 12;
 const MOST_LISTED = 40;
+const DRAWN_ON_PEERS = ["countdown", "position"];
 
 export class StatePanel extends Panel {
   constructor() {
@@ -24,7 +25,7 @@ export class StatePanel extends Panel {
     const one = isFew || hasStrips ? null : (chosen ?? model.peers.keys().next().value);
     const many = isFew ? model.states : model.strips;
     const table = one === null ? many : model.states.where("peer", one);
-    const rows = table.at(cursor).filter((row) => row.kind !== "countdown");
+    const rows = table.at(cursor).filter((row) => !DRAWN_ON_PEERS.includes(row.kind));
     this.update([model, width, view.peer, one, ...model.faults.at(cursor), ...rows], () => {
       if (model.states.rows.length === 0) return null;
       const look = { view, last: rows.at(-1)?.start, conditions: conditionsAt(view) };

@@ -31,7 +31,8 @@ export class View {
   open() {
     const violation = this.model.notes.where("kind", "violation").rows[0];
     if (violation) this.seek(violation.start);
-    else if (this.model.isCrowd) this.focus(longestOperation(this.model)?.name);
+    else if (this.model.isCrowd && !this.model.isPlane)
+      this.focus(longestOperation(this.model)?.name);
   }
 
   /** Shows a newer model of the same run. A cursor at the end stays at the end. */

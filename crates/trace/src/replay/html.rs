@@ -9,7 +9,7 @@ use std::io::{self, Write};
 use super::Replay;
 
 /// The player's modules. A class or constant comes before the top-level code that uses it.
-const MODULES: [&str; 24] = [
+const MODULES: [&str; 25] = [
     include_str!("../../../../viewer/format.js"),
     include_str!("../../../../viewer/dom.js"),
     include_str!("../../../../viewer/palette.js"),
@@ -23,6 +23,7 @@ const MODULES: [&str; 24] = [
     include_str!("../../../../viewer/traffic.js"),
     include_str!("../../../../viewer/cells.js"),
     include_str!("../../../../viewer/peers.js"),
+    include_str!("../../../../viewer/plane.js"),
     include_str!("../../../../viewer/network.js"),
     include_str!("../../../../viewer/spacetime.js"),
     include_str!("../../../../viewer/runbar.js"),

@@ -73,6 +73,8 @@ pub(crate) enum Layout {
     /// By key, clockwise from the top.
     Ring,
     Grid,
+    /// At the positions that the peers show, which may change.
+    Plane,
 }
 
 /// The rows of a replay that are active at one moment.

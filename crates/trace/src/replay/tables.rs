@@ -142,6 +142,35 @@ pub(crate) enum StateValue {
         set: f64,
         due: f64,
     },
+    Position(Position),
+}
+
+/// A peer that moves in a straight line at a constant speed, and then stands still. Lengths are
+/// fractions of the side of a square.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+pub(crate) struct Position {
+    pub(crate) from: (f64, f64),
+    pub(crate) to: (f64, f64),
+    /// When the peer is at `from`.
+    pub(crate) set: f64,
+    /// When it reaches `to`.
+    pub(crate) due: f64,
+    /// How far its radio reaches.
+    pub(crate) range: f64,
+}
+
+impl Position {
+    pub(crate) fn at(&self, time: f64) -> (f64, f64) {
+        if time >= self.due {
+            return self.to;
+        }
+        let part = ((time - self.set) / (self.due - self.set)).max(0.0);
+        let between = |from: f64, to: f64| from + (to - from) * part;
+        (
+            between(self.from.0, self.to.0),
+            between(self.from.1, self.to.1),
+        )
+    }
 }
 
 impl StateValue {
@@ -153,6 +182,7 @@ impl StateValue {
             Self::Buckets { .. } => "buckets",
             Self::Tree { .. } => "tree",
             Self::Countdown { .. } => "countdown",
+            Self::Position(_) => "position",
         }
     }
 }

@@ -247,8 +247,12 @@ impl Builder {
 
     fn state(&mut self, record: &dyn Look) {
         (self.seen.states, self.seen.contents) = (true, true);
-        let is_role = record.name() == Some("role");
-        if !is_role && !self.selection.details(record.peer(), self.peers.len()) {
+        let position = states::position(record, self.now.time);
+        if let Some(position) = position {
+            self.peers.locate(record.peer(), position, &self.store);
+        }
+        let is_always_kept = position.is_some() || record.name() == Some("role");
+        if !is_always_kept && !self.selection.details(record.peer(), self.peers.len()) {
             return;
         }
         let value = self.states.add(record, self.now, &mut self.store);

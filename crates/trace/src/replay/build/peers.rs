@@ -2,6 +2,7 @@
 //!
 //! | run | layout |
 //! |---|---|
+//! | peers that show their positions | `plane`: where they are when the replay starts |
 //! | a single real node, or a DHT of more than 8 peers (50 if they transfer files) | `ring`: by key, clockwise from the top |
 //! | up to 50 peers | `circle`: by number, clockwise from the top |
 //! | more | `grid`: by number, row by row |
@@ -16,6 +17,7 @@ use super::store::Store;
 use crate::Kind;
 use crate::filter::Look;
 use crate::merge::Identities;
+use crate::replay::tables::Position;
 use crate::replay::{Layout, Replay, Source, tables};
 
 /// Up to this many peers of a DHT are placed evenly, because their keys could coincide.
@@ -36,6 +38,8 @@ pub(super) struct Peers {
     /// The peer of the first record.
     first: Option<Peer>,
     is_dht: bool,
+    /// Each peer's last position before the window, or else its first.
+    positions: BTreeMap<u32, Position>,
 }
 
 impl Peers {
@@ -48,6 +52,7 @@ impl Peers {
             identities: Identities::default(),
             first: None,
             is_dht: false,
+            positions: BTreeMap::new(),
         }
     }
 
@@ -105,13 +110,20 @@ impl Peers {
         }
     }
 
+    /// Notes a position that `peer` shows.
+    pub(super) fn locate(&mut self, peer: Peer, position: Position, store: &Store) {
+        if store.is_before(position.set) || !self.positions.contains_key(&peer.0) {
+            self.positions.insert(peer.0, position);
+        }
+    }
+
     /// Lists and places the peers.
     pub(super) fn finish(mut self, replay: &mut Replay, selection: &Selection) {
         // Until a run is known to be large, the details of all peers are kept.
         let count = self.len();
         let details = |peer: u32| selection.details(Peer(peer), count);
         let states = &mut replay.states;
-        states.retain(|row| details(row.peer) || row.value.kind() == "role");
+        states.retain(|row| details(row.peer) || matches!(row.value.kind(), "role" | "position"));
         replay
             .links
             .retain(|row| row.rate.is_some() || details(row.from) || details(row.to));
@@ -123,6 +135,7 @@ impl Peers {
         let is_swarm = replay.links.iter().any(|row| row.rate.is_some());
         let evenly_placed = if is_swarm { FEW_PEERS } else { SMALL_DHT };
         replay.layout = match self.len() {
+            _ if !self.positions.is_empty() => Layout::Plane,
             _ if replay.source == Source::Node => Layout::Ring,
             count if self.is_dht && count > evenly_placed => Layout::Ring,
             count if count <= FEW_PEERS => Layout::Circle,
@@ -135,6 +148,10 @@ impl Peers {
             .map(|(index, id)| match replay.layout {
                 Layout::Ring => self.on_ring(id),
                 Layout::Circle => self.at(id, on_circle(index as f64 / count as f64)),
+                Layout::Plane => {
+                    let position = self.positions.get(&id);
+                    self.at(id, position.map_or((0.0, 0.0), |it| it.at(replay.start)))
+                }
                 Layout::Grid => {
                     let centre = |cell: usize| (cell as f64 + 0.5) / columns as f64;
                     self.at(id, (centre(index % columns), centre(index / columns)))

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use peerglass_core::Value;
 
 use super::fields::{list, number, peers, plain, text};
+use super::peers::rounded;
 use super::store::{Store, seconds};
 use crate::filter::Look;
 use crate::replay::Cursor;
-use crate::replay::tables::{Row, State, StateValue};
+use crate::replay::tables::{Position, Row, State, StateValue};
 
 #[derive(Debug, Default)]
 pub(super) struct States {
@@ -59,11 +60,35 @@ impl States {
     }
 }
 
+/// The position in a state record, if it has one: the field `position` with the six reals x, y,
+/// the x and y of the destination, the seconds until the peer arrives, and the radio's range.
+pub(super) fn position(record: &dyn Look, now: f64) -> Option<Position> {
+    if record.name()? != "value" || text(record, "field")? != "position" {
+        return None;
+    }
+    let reals = list(record, "value", |item| match item {
+        Value::Real(real) if real.is_finite() && *real >= 0.0 => Some(*real),
+        _ => None,
+    });
+    let [x, y, to_x, to_y, seconds, range] = reals.try_into().ok()?;
+    let length = |real: f64| rounded(real.min(1.0), 1e5);
+    Some(Position {
+        from: (length(x), length(y)),
+        to: (length(to_x), length(to_y)),
+        set: now,
+        due: now + seconds,
+        range: rounded(range.min(2.0), 1e5),
+    })
+}
+
 /// The value of a state record. `None` for a field that is gone, or a kind of a later release.
 fn value(record: &dyn Look, now: f64) -> Option<StateValue> {
     Some(match record.name()? {
         "role" => StateValue::Role(text(record, "value")?),
-        "value" => StateValue::Value(text(record, "value")?),
+        "value" => match position(record, now) {
+            Some(position) => StateValue::Position(position),
+            None => StateValue::Value(text(record, "value")?),
+        },
         "cells" => StateValue::Cells {
             first: number(record, "first")?,
             labels: list(record, "labels", |label| Some(plain(label))),

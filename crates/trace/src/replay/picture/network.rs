@@ -12,6 +12,9 @@ use crate::replay::tables::{LinkKind, Message, Row, StateValue};
 /// The maximum number of links or messages drawn. More would merge into a disc.
 const MAX_LINES: usize = 600;
 
+/// The same for links in a plane, which are short.
+const MAX_SHORT_LINES: usize = 6000;
+
 /// The smallest radius of a disc that holds a role and a value.
 const ROOMY: f64 = 30.0;
 
@@ -21,6 +24,10 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     sides(scene, svg, &mut legend);
     if scene.replay.layout == Layout::Ring {
         svg.circle(CENTRE, REACH, "none", Pen::new(FAINT, 1.5));
+    }
+    if scene.replay.layout == Layout::Plane {
+        let (corner, side) = ((CENTRE.0 - REACH, CENTRE.1 - REACH), 2.0 * REACH);
+        svg.rect(corner, (side, side), "none", Pen::new(FAINT, 1.5));
     }
     if let Some(lookup) = &scene.lookup {
         lookup.draw_requests(scene, svg);
@@ -32,7 +39,7 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     for figure in scene.peers.values() {
         disc(scene, figure, svg);
     }
-    for message in sample(&scene.messages) {
+    for message in sample(&scene.messages, MAX_LINES) {
         flight(scene, message, svg);
     }
     side_numbers(scene, svg);
@@ -56,8 +63,8 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
 /// An entry of the legend: a colour, if it has one, and its meaning.
 type Key = (Option<&'static str>, String);
 
-fn sample<T>(all: &[T]) -> impl Iterator<Item = &T> {
-    all.iter().step_by(all.len().div_ceil(MAX_LINES).max(1))
+fn sample<T>(all: &[T], max: usize) -> impl Iterator<Item = &T> {
+    all.iter().step_by(all.len().div_ceil(max).max(1))
 }
 
 /// The sides of the partitions in effect, each with its index.
@@ -134,7 +141,7 @@ fn links(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
         .filter_map(|link| link.rate)
         .reduce(f64::max)
     {
-        for link in sample(&transfers) {
+        for link in sample(&transfers, MAX_LINES) {
             let width = 0.6 + 7.0 * link.rate.unwrap_or(0.0) / fastest.max(1.0);
             if let Some((from, to)) = route(scene, link.from, link.to) {
                 svg.arrow(from, to, Pen::new(DATA, width).faded(0.55));
@@ -156,15 +163,25 @@ fn links(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
                 .map(|to| (*id, to)),
         );
     }
+    let (mut max, mut pen) = (MAX_LINES, Pen::new(FAINT, 0.6).faded(0.6));
+    if scene.replay.layout == Layout::Plane {
+        // Both ends list a radio link.
+        for (one, other) in &mut pairs {
+            if one > other {
+                std::mem::swap(one, other);
+            }
+        }
+        (max, pen) = (MAX_SHORT_LINES, Pen::new(MUTED, 0.6).faded(0.5));
+    }
     pairs.sort_unstable();
     pairs.dedup();
-    for (from, to) in sample(&pairs) {
+    for (from, to) in sample(&pairs, max) {
         if let Some((from, to)) = scene.place(*from).zip(scene.place(*to)) {
-            svg.line(&[from, to], Pen::new(FAINT, 0.6).faded(0.6));
+            svg.line(&[from, to], pen);
         }
     }
     if !pairs.is_empty() {
-        let (drawn, all) = (sample(&pairs).count(), counted(pairs.len(), "link"));
+        let (drawn, all) = (sample(&pairs, max).count(), counted(pairs.len(), "link"));
         let text = if drawn < pairs.len() {
             format!("{drawn} of {all}")
         } else {

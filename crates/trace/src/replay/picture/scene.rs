@@ -157,16 +157,15 @@ fn just_lost(replay: &Replay, cursor: Cursor) -> impl Iterator<Item = &Row<Messa
 fn figures<'a>(replay: &'a Replay, frame: &Frame<'a>) -> BTreeMap<u32, Figure<'a>> {
     let offset = |peer: &Peer| match replay.layout {
         Layout::Grid => (peer.x - 0.5).abs().max((peer.y - 0.5).abs()),
+        Layout::Plane => 0.5,
         _ => distance((peer.x, peer.y), (0.5, 0.5)),
     };
     let extent = replay.peers.iter().map(offset).fold(0.0, f64::max);
     let scale = REACH / extent.max(0.1);
+    let place = |(x, y): Point| (CENTRE.0 + (x - 0.5) * scale, CENTRE.1 + (y - 0.5) * scale);
     let figure = |peer: &'a Peer| Figure {
         label: &peer.label,
-        at: (
-            CENTRE.0 + (peer.x - 0.5) * scale,
-            CENTRE.1 + (peer.y - 0.5) * scale,
-        ),
+        at: place((peer.x, peer.y)),
         states: Vec::new(),
         faults: Vec::new(),
     };
@@ -184,6 +183,9 @@ fn figures<'a>(replay: &'a Replay, frame: &Frame<'a>) -> BTreeMap<u32, Figure<'a
     states.sort_by_cached_key(|state| (state.field != "class", order.get(state.field.as_str())));
     for state in states {
         if let Some(figure) = figures.get_mut(&state.peer) {
+            if let StateValue::Position(position) = &state.value {
+                figure.at = place(position.at(frame.cursor.time));
+            }
             figure.states.push(&state.data);
         }
     }
@@ -211,6 +213,10 @@ fn spread(peers: &mut BTreeMap<u32, Figure<'_>>) {
 
 /// The largest radius at which few peers do not overlap; many become dots.
 fn radius(layout: Layout, peers: &BTreeMap<u32, Figure<'_>>) -> f64 {
+    if layout == Layout::Plane {
+        // Moving peers come arbitrarily close, and the radius must not change between frames.
+        return (50.0 / (peers.len() as f64).sqrt()).clamp(1.5, 8.0);
+    }
     if peers.len() > FEW {
         let spread = if layout == Layout::Grid { 120.0 } else { 50.0 };
         return (spread / (peers.len() as f64).sqrt()).clamp(1.5, 8.0);

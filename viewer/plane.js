@@ -1,0 +1,57 @@
+// The layout `plane`: peers at their own, moving positions in a square, with their radio links.
+
+import { clamp } from "./format.js";
+import { ACCENT, FAINT, MUTED } from "./palette.js";
+import { conditionsAt } from "./peers.js";
+import { Placement } from "./placement.js";
+import { between } from "./surface.js";
+
+export class PlanePlacement extends Placement {
+  constructor(view, width, height) {
+    super(view, width, height);
+    const room = Math.min(width, height);
+    // Moving peers come arbitrarily close, so the radius depends on their number alone.
+    this.radius = clamp(room / 10 / Math.sqrt(view.model.peers.size), 1.6, 13);
+    /** The side of the square, in pixels. */
+    this.side = room - 2 * (this.radius + 12);
+  }
+
+  /** Puts each peer where it is at the cursor. */
+  move({ model, cursor }) {
+    for (const { id, x, y } of model.peers.values()) this.homes.set(id, this.point([x, y]));
+    for (const { peer, value } of model.positions.at(cursor)) {
+      const { from, to, set, due } = value;
+      const share = cursor.time < due ? (cursor.time - set) / (due - set) : 1;
+      this.homes.set(peer, between(this.point(from), this.point(to), share));
+    }
+  }
+
+  /** Returns the pixel of a position whose coordinates run from 0 to 1. */
+  point([x, y]) {
+    return { x: this.centre.x + (x - 0.5) * this.side, y: this.centre.y + (y - 0.5) * this.side };
+  }
+}
+
+/** Draws the square, the links of all peers that are up, and the range of the selected one. */
+export function drawPlane(surface, view, places) {
+  const { model, cursor } = view;
+  const corner = places.point([0, 0]);
+  surface.path([]).pen.rect(corner.x, corner.y, places.side, places.side);
+  surface.stroke(FAINT);
+  for (const { value } of model.positions.where("peer", view.peer).at(cursor)) {
+    const range = () => surface.shape(places.of(view.peer), value.range * places.side);
+    surface.faded(0.12, () => range().fill(ACCENT));
+  }
+  const conditions = conditionsAt(view);
+  const isUp = (peer) => !conditions.get(peer)?.includes("down");
+  // One path for all links: a stroke for each costs several times as much.
+  surface.path([]);
+  for (const { peer, value } of model.states.where("field", "links").at(cursor)) {
+    for (const other of isUp(peer) ? (value.peers ?? []) : []) {
+      const [from, to] = [places.of(peer), places.of(other)];
+      surface.pen.moveTo(from.x, from.y);
+      surface.pen.lineTo(to.x, to.y);
+    }
+  }
+  surface.faded(0.45, () => surface.stroke(MUTED, 0.75));
+}
