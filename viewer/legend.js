@@ -57,6 +57,7 @@ function explanations({ model, operation, progress }) {
       model.links.rows.some((link) => link.kind !== "transfer") &&
       "grey lines: links",
     model.isPlane && "grey lines: radio links",
+    model.isPlane && "red halo: airtime",
     !operation &&
       model.states.where("kind", "buckets").rows.length > 0 &&
       "click a peer to see its tables",

@@ -1,10 +1,13 @@
 // The layout `plane`: peers at their own, moving positions in a square, with their radio links.
 
 import { clamp } from "./format.js";
-import { ACCENT, FAINT, MUTED } from "./palette.js";
+import { ACCENT, ALARM, FAINT, MUTED } from "./palette.js";
 import { conditionsAt } from "./peers.js";
 import { Placement } from "./placement.js";
 import { between } from "./surface.js";
+
+/** The width of the halo of a peer that transmits all the time, in pixels. */
+const HALO = 22;
 
 export class PlanePlacement extends Placement {
   constructor(view, width, height) {
@@ -32,7 +35,7 @@ export class PlanePlacement extends Placement {
   }
 }
 
-/** Draws the square, the links of all peers that are up, and the range of the selected one. */
+/** Draws the square, the selected peer's range, and the airtime and links of all that are up. */
 export function drawPlane(surface, view, places) {
   const { model, cursor } = view;
   const corner = places.point([0, 0]);
@@ -44,6 +47,11 @@ export function drawPlane(surface, view, places) {
   }
   const conditions = conditionsAt(view);
   const isUp = (peer) => !conditions.get(peer)?.includes("down");
+  for (const { peer, value } of model.states.where("field", "airtime").at(cursor)) {
+    const halo = places.radius + HALO * Math.sqrt(Math.min(parseFloat(value) / 100, 1));
+    if (isUp(peer) && halo > places.radius)
+      surface.faded(0.12, () => surface.shape(places.of(peer), halo).fill(ALARM));
+  }
   // One path for all links: a stroke for each costs several times as much.
   surface.path([]);
   for (const { peer, value } of model.states.where("field", "links").at(cursor)) {

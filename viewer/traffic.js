@@ -44,7 +44,9 @@ export function drawMessages(surface, view, places) {
   const all = flights(view);
   // Among file transfers, the arrows tell the story and the single messages would hide it.
   const isSharing = !view.operation && view.model.transfers.at(view.cursor).length > 0;
-  if (all.length > (isSharing ? MOST_LABELS : MOST_TRAILS)) {
+  // In a crowd that moves, large marks would hide the peers.
+  const isTight = view.model.isPlane && view.model.isCrowd;
+  if (isTight || all.length > (isSharing ? MOST_LABELS : MOST_TRAILS)) {
     return surface.faded(isSharing ? 0.4 : 1, () => drawSwarm(surface, view, places, all));
   }
   const hasLabels = all.length <= MOST_LABELS;

@@ -13,8 +13,13 @@
 //! # Ok::<(), peerglass_lab::scenario::ScenarioError>(())
 //! ```
 //!
-//! To use a protocol of your own beside these, append its [`row`](peerglass_lab::subject::row) to
+//! To use a protocol of your own beside these, append its [`row`] to
 //! a copy of [`protocols`] and pass that list to the lab.
+
+mod delivery;
+mod mesh;
+mod mix;
+pub mod radio;
 
 use std::sync::LazyLock;
 
@@ -22,10 +27,12 @@ use peerglass_core::layout::Format;
 use peerglass_lab::laws::{Laws, ParseLawsError};
 use peerglass_lab::registry;
 use peerglass_lab::runner::AnyProtocol;
+use peerglass_lab::subject::row;
+use peerglass_lab::summary::{Amount, Measure};
 
 /// The protocols that are not compiled into the lab. Add a new one here, as `row::<ItsSubject>()`
 /// or `discovery_row::<ItsProtocol>()`.
-const ROWS: &[&dyn AnyProtocol] = &[];
+const ROWS: &[&dyn AnyProtocol] = &[row::<mesh::Crowd>(), row::<mix::Mixnet>()];
 
 /// Returns every protocol. The first, file sharing, is the default of a scenario that names none.
 #[must_use]
@@ -47,6 +54,17 @@ pub fn formats() -> Vec<(&'static str, &'static Format)> {
 /// The first unknown name.
 pub fn laws(text: &str) -> Result<Laws, ParseLawsError> {
     Laws::parse_about(text, protocols())
+}
+
+/// Returns measures from their names, amounts and descriptions.
+fn measures<const N: usize>(rows: [(&'static str, Amount, &'static str); N]) -> Vec<Measure> {
+    let measure = |(name, amount, says)| Measure { name, amount, says };
+    rows.map(measure).into()
+}
+
+fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
+    let (sum, count) = values.fold((0.0, 0.0), |(sum, count), it| (sum + it, count + 1.0));
+    (count > 0.0).then(|| sum / count)
 }
 
 #[cfg(test)]

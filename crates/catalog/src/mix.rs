@@ -1,0 +1,225 @@
+//! The mixnet in scenario files: `protocol = "mix"`.
+//!
+//! The first peers are the mixes, the next are the providers, and the rest are clients. They run
+//! the protocol of `peerglass mix`, with real Sphinx packets. Corrupt mixes are passive: they
+//! follow the protocol and tell the adversary which output belongs to which input. They therefore
+//! exist only in the measures.
+
+mod entropy;
+mod paths;
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use peerglass_core::{Peer, Time};
+use peerglass_lab::Scenario;
+use peerglass_lab::subject::{Ask, Ended, Feature, Heard, Operation, Seen, Subject};
+use peerglass_lab::summary::{Amount, Measure, Quantiles};
+use peerglass_lab::units::Span;
+use peerglass_mix::{Command, Config, Event, Loopix, Message, Testnet, Traffic, Wire};
+use peerglass_sim::{Frames, Law};
+use serde::Deserialize;
+
+use self::entropy::Observer;
+use self::paths::Path;
+use crate::delivery::{self, ADDRESSEE, Label, ONCE};
+use crate::mean;
+
+/// Nearly every packet passes three mixes within this many mean delays. Of the packets that were
+/// sent closer to the end of a run, only the fast ones arrive, which would bias the mean.
+const LONGEST_TRANSIT: u32 = 12;
+
+/// The keys of `[mix]`. `docs/scenarios.md` lists them.
+#[derive(Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Mixnet {
+    mixes: u32,
+    providers: u32,
+    corrupt: u32,
+    delay: Span,
+    send_interval: Span,
+    loop_interval: Span,
+    cover: bool,
+    epoch: Span,
+    /// Deriving the keys is slow, and every peer and operation needs them.
+    #[serde(skip)]
+    testnet: OnceLock<Result<Testnet, String>>,
+}
+
+impl Default for Mixnet {
+    fn default() -> Self {
+        Self {
+            mixes: 6,
+            providers: 2,
+            corrupt: 0,
+            delay: Span(Traffic::CHAT.delay),
+            send_interval: Span(Traffic::CHAT.send_interval),
+            loop_interval: Span(Traffic::CHAT.loop_interval),
+            cover: true,
+            epoch: Span(Duration::from_secs(3600)),
+            testnet: OnceLock::new(),
+        }
+    }
+}
+
+impl Mixnet {
+    fn try_testnet(&self) -> &Result<Testnet, String> {
+        self.testnet.get_or_init(|| {
+            let traffic = Traffic::new(self.delay.0, self.send_interval.0, self.loop_interval.0);
+            Testnet::new(1, self.providers, self.mixes, traffic, self.epoch.0)
+                .map_err(|error| error.to_string())
+        })
+    }
+
+    fn testnet(&self) -> &Testnet {
+        let testnet = self.try_testnet().as_ref();
+        testnet.expect("`mistake` rejects a scenario whose directory is invalid")
+    }
+
+    fn first_client(&self) -> u32 {
+        self.mixes.saturating_add(self.providers)
+    }
+
+    /// Returns the corrupt mixes. They are spread evenly over the layers of the first epoch, which
+    /// is the adversary's best case.
+    fn corrupt_mixes(&self) -> Vec<Peer> {
+        let directory = self.testnet().config().directory;
+        let layers = directory.layers(directory.epoch_at(Time::ZERO));
+        let rows = (0..self.mixes as usize).flat_map(|row| {
+            let layers = layers.iter();
+            layers.filter_map(move |layer| layer.get(row).copied())
+        });
+        rows.take(self.corrupt as usize).collect()
+    }
+}
+
+impl Subject for Mixnet {
+    type Protocol = Loopix;
+
+    const NAME: &'static str = "mix";
+
+    const OPERATIONS: &'static [Operation<Command>] = &[Operation {
+        kind: "send",
+        ask: |_| unreachable!("`command` makes the command, because it needs the addresses"),
+    }];
+
+    const LAWS: &'static [&'static str] = &[ONCE, ADDRESSEE];
+
+    fn mistake(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
+        let (first, peers) = (self.first_client(), scenario.peers);
+        if peers < first.saturating_add(2) {
+            let why = format!(
+                "{peers} peers are too few for {} mixes, {} providers and 2 clients: raise `peers`",
+                self.mixes, self.providers
+            );
+            return Some(("mixes", why));
+        }
+        if self.corrupt > self.mixes {
+            let why = format!("`corrupt` must be at most the {} mixes", self.mixes);
+            return Some(("corrupt", why));
+        }
+        if scenario.workload.iter().any(|it| it.who.is_all()) {
+            let why = format!(
+                "only clients send: give each workload `who = {{ range = \"{first}..{peers}\" }}`"
+            );
+            return Some(("", why));
+        }
+        Some(("", self.try_testnet().as_ref().err()?.clone()))
+    }
+
+    fn config(&self, _: &Scenario) -> Config {
+        let mut config = self.testnet().config();
+        (config.loop_cover, config.drop_cover) = (self.cover, self.cover);
+        config
+    }
+
+    fn frames(&self) -> Frames<Message> {
+        Frames::of(Wire)
+    }
+
+    fn peer(&self, _: &Config, me: Peer) -> Loopix {
+        self.testnet().peer(me)
+    }
+
+    fn ignores(&self, feature: Feature) -> bool {
+        feature == Feature::Contacts
+    }
+
+    /// Sends to another client, chosen at random.
+    fn command(&self, _: &Operation<Command>, ask: Ask<'_>) -> Command {
+        let first = self.first_client();
+        let other = first + ask.rng.below(u64::from(ask.peers - first - 1)) as u32;
+        let to = Peer(other + u32::from(other >= ask.peer.0));
+        let label = Label {
+            number: ask.number,
+            to: Some(to),
+        };
+        Command::Send {
+            to: self.testnet().address(to),
+            body: label.to_string().into(),
+            hide_sender: false,
+        }
+    }
+
+    fn ended(event: &Event) -> Option<Ended> {
+        Label::parse(text(event)?).map(Label::ended)
+    }
+
+    fn measure(&self, seen: &Seen<'_, Self>) -> Vec<Measure> {
+        let (paths, corrupt) = (paths::of(seen, self.mixes), self.corrupt_mixes());
+        let observer = Observer::new(&paths, seen.from, seen.end);
+        let measured = || paths.iter().filter(|path| path.sent >= seen.from);
+        let is_compromised = |path: &Path| path.route.iter().all(|mix| corrupt.contains(mix));
+        let has_time = |path: &&Path| path.sent + self.delay.0 * LONGEST_TRANSIT <= seen.end;
+        let transit = measured()
+            .filter(has_time)
+            .filter_map(|path| Some(path.received?.since(path.sent)));
+        let hops = paths.iter().flat_map(|path| &path.hops);
+        let hops = hops.filter(|hop| hop.arrived >= seen.from);
+        let payloads = mean(measured().map(|path| f64::from(path.is_payload)));
+        let measures = [
+            (
+                "entropy",
+                Amount::Mean(observer.mean_entropy(&corrupt)),
+                "bits that hide a message from an observer of all links and the corrupt mixes",
+            ),
+            (
+                "link_entropy",
+                Amount::Mean(observer.mean_entropy(&[])),
+                "the same without the corrupt mixes",
+            ),
+            (
+                "compromised",
+                Amount::Mean(mean(measured().map(|path| f64::from(is_compromised(path))))),
+                "fraction of paths whose three mixes are all corrupt",
+            ),
+            (
+                "occupancy",
+                Amount::Mean(mean(hops.map(|hop| hop.pool as f64))),
+                "packets that a mix holds when another arrives",
+            ),
+            (
+                "transit",
+                Amount::Seconds(Quantiles::of(transit.map(|it| it.as_secs_f64()).collect())),
+                "from leaving the sender's queue until delivery",
+            ),
+            (
+                "overhead",
+                Amount::Mean(payloads.filter(|share| *share > 0.0).map(f64::recip)),
+                "packets that clients send for each message, cover included",
+            ),
+        ];
+        crate::measures(measures)
+    }
+
+    fn law(&self, name: &str) -> Option<Box<dyn Law<Loopix, Heard<Loopix>>>> {
+        delivery::law(name, text)
+    }
+}
+
+fn text(event: &Event) -> Option<&[u8]> {
+    match event {
+        Event::Received { body, .. } => Some(body),
+        _ => None,
+    }
+}

@@ -1,0 +1,82 @@
+//! Runs scenarios, and compares their figures with theory.
+
+use std::path::{Path, PathBuf};
+
+use peerglass_lab::Scenario;
+use peerglass_lab::formula::Numbers;
+use peerglass_lab::laws::Laws;
+use peerglass_sim::statistics::{Comparison, Tolerance, t_interval};
+use peerglass_trace::Off;
+
+#[allow(
+    clippy::disallowed_methods,
+    reason = "it selects tests, and no run reads it"
+)]
+pub(crate) fn is_long() -> bool {
+    std::env::var_os("PEERGLASS_LONG").is_some()
+}
+
+pub(crate) fn lab(name: &str) -> PathBuf {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../labs");
+    folder.join(name).with_extension("toml")
+}
+
+/// Parses a scenario that lacks only its title.
+pub(crate) fn parse(text: &str) -> Result<Scenario, String> {
+    let (text, protocols) = (
+        format!("title = 't'\n{text}"),
+        peerglass_catalog::protocols(),
+    );
+    Scenario::parse_about(&text, "t.toml".as_ref(), protocols).map_err(|error| error.to_string())
+}
+
+/// The figures of a run.
+#[derive(Debug)]
+pub(crate) struct Figures(Numbers);
+
+impl Figures {
+    /// Runs `scenario` under all its laws, and checks what it expects.
+    pub(crate) fn of(scenario: &Scenario, seed: u64) -> Self {
+        let laws: Laws = peerglass_catalog::laws("all").expect("all laws");
+        let run = scenario.clone().start(seed, Box::new(Off), Some(&laws));
+        let mut run = run.expect("a valid scenario");
+        assert_eq!(run.run(1, &mut |_| true), None, "seed {seed}");
+        let findings = run.findings();
+        let numbers = Numbers::of(&serde_json::to_value(&findings).expect("JSON"));
+        for expectation in &scenario.expect {
+            let unmet = expectation.judge(&numbers).expect("a known figure");
+            assert_eq!(unmet.map(|it| it.to_string()), None, "{findings}");
+        }
+        Self(numbers)
+    }
+
+    #[track_caller]
+    pub(crate) fn get(&self, path: &str) -> f64 {
+        let found = self.0.iter().find(|(name, _)| *name == path);
+        found.unwrap_or_else(|| panic!("no {path} in {self:?}")).1
+    }
+}
+
+/// A quantity, its value in theory, the formula and its source.
+pub(crate) type Theory = (&'static str, f64, &'static str, &'static str);
+
+/// Prints how the figure `path` of independent runs compares with theory, and fails unless the two
+/// agree. `docs/theory.md` explains the tolerances.
+#[track_caller]
+pub(crate) fn claim(runs: &[Figures], path: &str, theory: Theory, tolerance: Tolerance) {
+    let values: Vec<f64> = runs.iter().map(|run| run.get(path)).collect();
+    let confidence = match tolerance {
+        Tolerance::Inside { .. } => 0.999,
+        Tolerance::Within(_) => 0.99,
+    };
+    let (quantity, theory, formula, source) = theory;
+    let comparison = Comparison {
+        quantity: quantity.to_owned(),
+        simulated: t_interval(&values, confidence).expect("several runs"),
+        theory,
+        formula,
+        source,
+    };
+    println!("{comparison}");
+    assert!(comparison.holds(tolerance), "{comparison}: {tolerance:?}");
+}
