@@ -5,16 +5,17 @@ mod nginx;
 mod relay;
 mod sessions;
 
+use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use peerglass_net::carriers::WebSocket;
 use peerglass_net::carriers::covert::Covert;
-use peerglass_net::{Item, Net, Public, Settings, Strangers};
+use peerglass_net::{Carrier, Item, Net, Public, Settings, Signal, Strangers};
 use tempfile::TempDir;
 
-use self::relay::Relay;
+use self::relay::{Relay, Tap};
 
 const SECRET: &str = "4f9c1d7e0b6a48239e5d7c3b1a0f8e62";
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -68,6 +69,22 @@ impl Site {
         let settings = self.settings("carol").carrier(self.listener().await);
         let settings = settings.strangers(Strangers::Welcome);
         settings.start().await.unwrap()
+    }
+
+    /// Returns a request of the peer `name`. The relay must not be forwarding.
+    async fn withhold_request(&self, name: &str, line: &str) -> Tap {
+        let tap = self.relay.next_tap();
+        // The signal follows the failure, so no request is still on its way.
+        self.first_signal(name, line).await;
+        tap.await
+    }
+
+    /// Dials once with a bare transport of the peer `name`.
+    async fn first_signal(&self, name: &str, line: &str) -> Signal {
+        let covert = self.covert(name);
+        let (mut client, address) = (WebSocket::new().covert(&covert), covert.join(line));
+        client.send(&address.unwrap(), Vec::new()).unwrap();
+        in_time("a dial", poll_fn(|cx| client.poll(cx))).await
     }
 
     async fn user(&self, name: &str) -> Net {

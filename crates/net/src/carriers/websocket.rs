@@ -177,7 +177,8 @@ impl WebSocket {
         let (url, state, shared) = (url.to_owned(), covert.clone(), self.shared.clone());
         let listener = peerglass_node::blocking(move || Listener::new(&url, state, shared));
         tokio::spawn(listener.await?.run(socket));
-        self.is_hidden = true;
+        // The empty list replaces the addresses of an earlier, plain run on the card.
+        (self.is_hidden, self.hints) = (true, Some(Vec::new()));
         Ok(self.covert(covert))
     }
 
@@ -326,7 +327,8 @@ impl Carrier for WebSocket {
     }
 
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Signal> {
-        if let Some(hints) = self.hints.take().filter(|_| !self.is_hidden) {
+        if let Some(mut hints) = self.hints.take() {
+            hints.retain(|_| !self.is_hidden);
             return Poll::Ready(Signal::Hints(hints));
         }
         loop {

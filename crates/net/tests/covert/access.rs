@@ -95,12 +95,9 @@ async fn a_withheld_cookie_admits_no_observer_and_leaves_the_ticket_to_its_owner
     let address = listener.listens();
     let carol = site.settings("carol").carrier(listener);
     let carol = carol.strangers(Strangers::Welcome).start().await.unwrap();
-    let (bob, line) = (site.user("bob").await, site.issue("bob"));
+    let line = site.issue("bob");
     site.relay.forward_to(None);
-    let withheld = site.relay.next_tap();
-    refusal(&bob, &line, "cannot connect:").await;
-    let request = withheld.await.request;
-    bob.close().await;
+    let request = site.withhold_request("bob", &line).await.request;
 
     site.relay.forward_to(address);
     assert!(site.relay.replay(&request).await.contains(" 101 "));
@@ -116,11 +113,27 @@ async fn only_a_valid_ticket_learns_that_the_listener_is_full() {
     let carol = carol.strangers(Strangers::Welcome).max_peers(1);
     let carol = carol.start().await.unwrap();
     let (alice, bob) = (site.user("alice").await, site.user("bob").await);
-    connect(&bob, &site.issue("bob")).await;
+    let line = site.issue("bob");
+    connect(&bob, &line).await;
     refusal(&alice, &site.issue("alice"), "responded 503").await;
     let used = &site.relay.taps()[0].request;
     assert!(site.relay.replay(used).await.contains(" 404 "));
     deliver(&bob, &carol, "hello").await;
+    // A user's new connection takes the place of the old one, which may be half open.
+    let signal = site.first_signal("bob", &line).await;
+    assert!(matches!(signal, Signal::Places(_)), "{signal:?}");
+}
+
+#[tokio::test]
+async fn a_listener_that_becomes_covert_withdraws_its_addresses() {
+    let site = Site::new().await;
+    let plain = site.settings("carol").carriers(["websocket"]).unwrap();
+    let plain = plain.listen("127.0.0.1:0").unwrap().start().await.unwrap();
+    assert_eq!(plain.card().hints.len(), 1);
+    plain.close().await;
+    let listener = site.listener().await.announce("wss://example.org");
+    let carol = site.settings("carol").carrier(listener).start().await;
+    assert_eq!(carol.unwrap().card().hints, []);
 }
 
 #[tokio::test]

@@ -13,16 +13,16 @@ use std::path::Path;
 use std::process::Output;
 
 use data_encoding::BASE64URL_NOPAD;
-use peerglass_net::Carrier;
 use serde_json::json;
 use tokio::process::Command;
 
-use super::relay::Tap;
 use super::sessions::{conform, survive_cuts};
 use super::*;
 use crate::support::{bed, skip};
 
 const TEST: &str = "covert::nginx::a_listener_hides_behind_nginx";
+/// The exit status of a shell that lacks a program.
+const NOT_INSTALLED: i32 = 127;
 const BEDS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../beds");
 
 #[tokio::test]
@@ -39,7 +39,7 @@ async fn a_listener_hides_behind_nginx() {
     command.arg(std::env::current_exe().unwrap());
     let ran = command.args(["--exact", TEST]).output().await.unwrap();
     let (passed, text) = outcome(&ran);
-    if text.contains("unshare") || text.contains("command not found") {
+    if text.starts_with("unshare:") || ran.status.code() == Some(NOT_INSTALLED) {
         return skip(TEST, &text);
     }
     assert!(passed && text.contains("1 passed"), "{text}");
@@ -130,11 +130,15 @@ async fn invalid_tickets_get_the_sites_answer(site: &Site) {
     let expired = carol.issue("erin", Duration::ZERO).unwrap();
     carol.revoke("dave").unwrap();
     site.relay.forward_to(None);
-    let first = withhold_cookie(site, "alice", &used).await;
-    let valid = withhold_cookie(site, "frank", &site.issue("frank")).await;
+    let withhold = async |name: &str, line: &str| {
+        let tap = site.withhold_request(name, line).await;
+        tap.cookie().unwrap().to_owned()
+    };
+    let first = withhold("alice", &used).await;
+    let valid = withhold("frank", &site.issue("frank")).await;
     let mut invalid = vec![first.clone()];
     for line in [used, revoked, expired] {
-        invalid.push(withhold_cookie(site, "eve", &line).await);
+        invalid.push(withhold("eve", &line).await);
     }
     for at in [0, 60, 120, 150] {
         let other = if valid[at..].starts_with('A') {
@@ -152,16 +156,6 @@ async fn invalid_tickets_get_the_sites_answer(site: &Site) {
     assert!(passed && text.contains("62 answers"), "{text}");
     let (_, text) = probe(&[valid]).await;
     assert!(text.contains("gets (101"), "{text}");
-}
-
-/// Returns a cookie of the peer `name` that the listener has not seen.
-async fn withhold_cookie(site: &Site, name: &str, line: &str) -> String {
-    let (covert, tap) = (site.covert(name), site.relay.next_tap());
-    let (mut client, address) = (WebSocket::new().covert(&covert), covert.join(line).unwrap());
-    client.send(&address, Vec::new()).unwrap();
-    // Its first signal follows the site's answer, so no request of it is still on its way.
-    in_time("a failed dial", std::future::poll_fn(|cx| client.poll(cx))).await;
-    tap.await.cookie().unwrap().to_owned()
 }
 
 /// Compares the answers of the secret path with those of a missing page.

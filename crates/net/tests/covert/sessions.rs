@@ -6,12 +6,11 @@
 //! PEERGLASS_OUTAGE_SECS=200 cargo test -p peerglass-net --test net covert::sessions::an_outage
 //! ```
 
-use std::future::poll_fn;
 use std::task::Poll;
 
+use peerglass_net::Address;
 use peerglass_net::carriers::Hub;
 use peerglass_net::testing::Conformance;
-use peerglass_net::{Address, Carrier, Signal};
 use serde_json::json;
 
 use super::*;

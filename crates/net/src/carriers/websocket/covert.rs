@@ -23,14 +23,14 @@
 //!
 //! ```text
 //!   client ══ TLS ══▶ web server ──▶ listener
-//!      │ ── GET /secret, cookie ───────▶ │   `upgrade`, `cookie`: 101, or 404 for the site to replace
+//!      │ ── GET /secret, cookie ───────▶ │   `upgrade`, `cookie`: 101, or else 404
 //!      │ ◀──────── Noise XK ───────────▶ │   `noise`: TLS may end at a third party
 //!      │ ◀───── padded records ────────▶ │   `record`, `session`: resumed on the next connection
 //! ```
 //!
 //! Those modules and `line` are sans-IO. `client`, `listener` and `connection` have the sockets,
-//! and `store` has the files. The design follows HTTPT (Frolov and Wustrow, 2020) and Turbo Tunnel
-//! (Fifield, 2020).
+//! and `store` has the files. The hidden path follows Tor's WebTunnel, and the session follows
+//! Snowflake's turbo tunnel.
 
 pub(super) mod client;
 mod connection;

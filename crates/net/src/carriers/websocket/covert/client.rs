@@ -47,7 +47,10 @@ impl Client {
         };
         let (mut since, mut limit, mut pause) = (Instant::now(), AT_FIRST, SHORTEST_PAUSE);
         loop {
-            let dialled = timeout(DIALLING, self.connect(&link.address, &link.shared)).await;
+            let dialled = tokio::select! {
+                dialled = timeout(DIALLING, self.connect(&link.address, &link.shared)) => dialled,
+                () = link.shared.tell.closed() => return None,
+            };
             match dialled.unwrap_or(Err(DialError::Timeout(DIALLING.as_secs()))) {
                 Ok((connection, _slot)) => {
                     link.report(News::Open).await?;

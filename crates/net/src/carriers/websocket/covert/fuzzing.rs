@@ -27,8 +27,7 @@ pub fn upgrade(bytes: &[u8]) {
     if let Ok(Some(upgrade)) = request {
         assert!(upgrade.response.starts_with(b"HTTP/1.1 101 "));
         let _ = Claim::decrypt(&upgrade.cookie, &secret);
-    } else if check_response(bytes, "dGhlIHNhbXBsZSBub25jZQ==") == Err(None)
-        && !bytes.is_ascii()
+    } else if check_response(bytes, "dGhlIHNhbXBsZSBub25jZQ==").is_err()
         && let Some(mut noise) = Handshake::respond((&secret, [0; 32]), "", secret)
     {
         let _ = noise.read(bytes);
