@@ -37,6 +37,8 @@ pub(crate) struct Client {
     topology: Topology,
     /// What waits, and since when.
     queue: VecDeque<(Outgoing, Time)>,
+    /// The replay tags of the latest packets, which a link or the provider may deliver twice.
+    received: VecDeque<[u8; 16]>,
     reply_keys: ReplyKeys,
     hidden_senders: HiddenSenders,
 }
@@ -63,6 +65,7 @@ impl Client {
             rng,
             topology: Topology::default(),
             queue: VecDeque::new(),
+            received: VecDeque::new(),
             reply_keys: ReplyKeys::default(),
             hidden_senders: HiddenSenders::default(),
         }

@@ -32,6 +32,8 @@ pub struct Config {
     pub mailboxes: usize,
     /// The maximum number of packets in the mailbox of a client that is offline.
     pub mailbox: usize,
+    /// The number of its latest packets whose copies a client recognises.
+    pub duplicates: usize,
     /// The maximum number of hidden senders whose reply blocks a client keeps.
     pub hidden_senders: usize,
     /// The maximum number of reply blocks that it keeps of each.
@@ -55,6 +57,7 @@ impl Config {
             replay_cache: 1 << 20,
             mailboxes: 1_024,
             mailbox: 32,
+            duplicates: 4_096,
             hidden_senders: 256,
             reply_blocks: 32,
             reply_keys: 4_096,

@@ -56,7 +56,7 @@ pub enum Event {
         /// The number of other packets that the node holds.
         pool: usize,
     },
-    /// A client has received a message. Its provider can deliver one twice.
+    /// A client has received a message.
     #[non_exhaustive]
     Received {
         /// The packet.
@@ -106,7 +106,7 @@ pub enum Reason {
     Cover,
     /// It does not decrypt, or asks for something that the protocol does not allow.
     Invalid,
-    /// The node has seen it before.
+    /// The peer has seen it before.
     Replay,
     /// The pool, mailbox or queue is full.
     Full,

@@ -9,7 +9,15 @@ use crate::sphinx::{Next, Packet};
 
 impl Client {
     pub(super) fn receive(&mut self, packet: &Packet, cx: &mut Context<'_>) -> Result<(), Reason> {
-        let (content, replier) = self.decrypt(packet).ok_or(Reason::Invalid)?;
+        let unwrapped = packet.process(&self.key).map_err(|_| Reason::Invalid)?;
+        if self.received.contains(&unwrapped.replay_tag) {
+            return Err(Reason::Replay);
+        }
+        let (content, replier) = self.decrypt(unwrapped.next).ok_or(Reason::Invalid)?;
+        self.received.push_back(unwrapped.replay_tag);
+        if self.received.len() > cx.config().duplicates {
+            self.received.pop_front();
+        }
         let packet = packet.id();
         let (from, body) = match (content, replier) {
             (Content::Loop, None) => {
@@ -45,11 +53,11 @@ impl Client {
     }
 
     /// Returns a packet's content and, if it came by a reply block, the client who was given that.
-    fn decrypt(&mut self, packet: &Packet) -> Option<(Content, Option<Mailbox>)> {
+    fn decrypt(&mut self, next: Next) -> Option<(Content, Option<Mailbox>)> {
         let Next::Final {
             identifier,
             payload,
-        } = packet.process(&self.key).ok()?.next
+        } = next
         else {
             return None;
         };
