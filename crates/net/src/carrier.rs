@@ -76,6 +76,12 @@ pub trait Carrier: Send {
         false
     }
 
+    /// Returns the number of peers among which this one hides, if the transport can tell. It is
+    /// shown by [`Net::transports`](crate::Net::transports) and in the metric `anonymity_set`.
+    fn anonymity_set(&self) -> Option<usize> {
+        None
+    }
+
     /// Limits the number of open connections. Called before the first `poll` if `max_peers` is set.
     /// A transport without connections ignores it.
     fn limit_connections(&mut self, max: usize) {

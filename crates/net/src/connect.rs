@@ -27,6 +27,7 @@ use thiserror::Error;
 use self::target::Kind;
 pub use self::target::Target;
 use crate::carriers::covert::line::is_line;
+use crate::desk::Call;
 use crate::net::{Net, Stopped};
 pub use crate::settings::Mode;
 
@@ -88,6 +89,8 @@ pub struct TransportStatus {
     pub about: Option<About>,
     /// Why it cannot be used now. `None`: it is up.
     pub problem: Option<String>,
+    /// The number of peers among which this one hides, if the transport can tell.
+    pub anonymity_set: Option<usize>,
 }
 
 impl Net {
@@ -163,15 +166,19 @@ impl Net {
         else {
             return Err(self.stopped());
         };
+        let sets = self.dispatch(|reply| Call::AnonymitySets { reply });
+        let mut sets = sets.await?.into_iter();
         let started = started.into_iter().map(|(about, problem)| TransportStatus {
             name: about.name.clone(),
             about: Some(about),
             problem,
+            anonymity_set: sets.next().flatten(),
         });
         let unavailable = unavailable.into_iter().map(|(name, why)| TransportStatus {
             name,
             about: None,
             problem: Some(why),
+            anonymity_set: None,
         });
         Ok(started.chain(unavailable).collect())
     }

@@ -60,6 +60,10 @@ pub(crate) enum Call {
     Metrics {
         reply: oneshot::Sender<String>,
     },
+    /// Returns the anonymity set of each carrier.
+    AnonymitySets {
+        reply: oneshot::Sender<Vec<Option<usize>>>,
+    },
     /// Tells why a contact could not be dialled.
     Failures {
         who: Public,
@@ -109,6 +113,7 @@ pub(crate) enum Wanted {
     Wake(Duration, oneshot::Sender<()>),
     Now(oneshot::Sender<Duration>),
     Metrics(oneshot::Sender<String>),
+    AnonymitySets(oneshot::Sender<Vec<Option<usize>>>),
     Failures(Public, oneshot::Sender<Vec<DialFailure>>),
     Stop,
 }
@@ -202,6 +207,7 @@ impl Desk {
             Call::Wake { after, reply } => return Wanted::Wake(after, reply),
             Call::Now { reply } => return Wanted::Now(reply),
             Call::Metrics { reply } => return Wanted::Metrics(reply),
+            Call::AnonymitySets { reply } => return Wanted::AnonymitySets(reply),
             Call::Failures { who, reply } => return Wanted::Failures(who, reply),
             Call::Stop => return Wanted::Stop,
         };

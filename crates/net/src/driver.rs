@@ -250,10 +250,15 @@ impl Driver {
                     let announce = self.parts.config.announce;
                     let now = self.clock.now();
                     let people = self.mail().contacts(now, announce);
-                    let samples = self.parts.runtime.protocol().samples();
+                    let mut samples = self.parts.runtime.protocol().samples();
+                    samples.extend(self.parts.carriers.iter().filter_map(|it| sample(&**it)));
                     let text = self.metrics.text(self.mail().waiting(), &people, &samples);
                     // Whoever asked may have gone.
                     let _ = reply.send(text);
+                }
+                Wanted::AnonymitySets(reply) => {
+                    let sets = self.parts.carriers.iter().map(|it| it.anonymity_set());
+                    drop(reply.send(sets.collect()));
                 }
                 Wanted::Failures(who, reply) => {
                     let announce = self.parts.config.announce;
@@ -507,6 +512,13 @@ impl Driver {
         });
         self.waiting.push_back(Input::Unreachable(to));
     }
+}
+
+/// Returns a carrier's anonymity set as a metric.
+fn sample(carrier: &dyn Carrier) -> Option<endpoint::Sample> {
+    let (help, size) = ("Peers among which this one hides", carrier.anonymity_set()?);
+    let sample = endpoint::Sample::gauge("anonymity_set", help, size as f64);
+    Some(sample.with("carrier", &carrier.about().name))
 }
 
 /// Appends the signals that a carrier has ready, up to [`AT_ONCE`].

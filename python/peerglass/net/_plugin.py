@@ -24,6 +24,8 @@ class Status:
     """`down` may pass. `unavailable` means that it failed to start."""
     reason: str | None = None
     """Why it is down or unavailable."""
+    anonymity_set: int | None = None
+    """The number of peers among which this one hides, if the transport can tell."""
 
 
 class _Plugin:

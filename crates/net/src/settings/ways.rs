@@ -113,6 +113,7 @@ impl Ways {
             Some(Mode::Hybrid | Mode::Direct) => &PLAIN,
             _ if self.has_added() => &[],
             Some(Mode::Mesh) => &["ble"],
+            Some(Mode::Anonymous) if self.is_configured("mix") => &["mix"],
             Some(Mode::Anonymous) => &["tor"],
             // A covert peer must not show itself on the LAN unasked.
             None if self.websocket.is_covert() => &[],
@@ -144,6 +145,9 @@ impl Ways {
     pub(super) async fn open(mut self, file: &Path) -> Result<Started, OpenError> {
         let names = self.selected();
         self.check(&names)?;
+        if self.mode == Some(Mode::Anonymous) {
+            self.mix.require_private();
+        }
         let (mut carriers, mut unavailable) = (Vec::new(), Vec::new());
         let is_hybrid = self.mode == Some(Mode::Hybrid);
         for name in names {

@@ -164,6 +164,7 @@ impl World {
                         });
                         drop(reply.send(text.unwrap_or_default()));
                     }
+                    Wanted::AnonymitySets(reply) => drop(reply.send(Vec::new())),
                     // Simulated dials have no reasons to report.
                     Wanted::Failures(_, reply) => drop(reply.send(Vec::new())),
                     Wanted::Stop => stopped.push(peer),

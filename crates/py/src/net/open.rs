@@ -99,7 +99,7 @@ impl NetDialler {
         })
     }
 
-    /// Returns the name, state and problem of each transport.
+    /// Returns the name, state, problem and anonymity set of each transport.
     fn transports(&self, done: Done) -> PyResult<Call> {
         let net = self.0.clone();
         self.1.spawn(done, async move {
@@ -111,7 +111,7 @@ impl NetDialler {
                     (_, Some(_)) => "down",
                     (_, None) => "up",
                 };
-                (status.name, state, status.problem)
+                (status.name, state, status.problem, status.anonymity_set)
             });
             Ok(rows.collect::<Vec<_>>())
         })

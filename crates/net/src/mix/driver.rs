@@ -1,0 +1,122 @@
+//! [`Driver`]: runs a node or a client on real links and the system's clock.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng};
+use peerglass_mix::{Command, Config, Event, Identity, Loopix, Role, SecretRng};
+use peerglass_record::Cause;
+use peerglass_wired::runtime::{Batch, Environment, Output, Runtime};
+use tokio::net::TcpListener;
+
+use super::MixError;
+use super::files::random;
+use super::link::Input;
+use super::links::{Links, Listener};
+use crate::clock::Clock;
+
+/// A client's own handle, which no node has.
+const CLIENT: Peer = Peer(u32::MAX);
+
+pub(crate) struct Driver {
+    runtime: Runtime<Loopix>,
+    config: Config,
+    me: Peer,
+    clock: Clock,
+    links: Links,
+    events: Vec<Event>,
+}
+
+impl Driver {
+    /// Starts the node at position `me` of the directory.
+    pub(super) fn node(
+        identity: Identity,
+        me: Peer,
+        config: Config,
+        socket: TcpListener,
+    ) -> Result<Self, MixError> {
+        let nodes = config.directory.entries();
+        let listener = Listener::new(socket, nodes[me.index()].role() == Role::Provider);
+        let links = Links::new(nodes, identity.exchange_secret(), Some(listener));
+        let node = Loopix::node(identity, SecretRng::new(random()?));
+        Ok(Self::start(node, me, config, links))
+    }
+
+    pub(crate) fn client(client: Loopix, config: Config) -> Result<Self, MixError> {
+        let links = Links::new(config.directory.entries(), random()?, None);
+        Ok(Self::start(client, CLIENT, config, links))
+    }
+
+    /// Waits for a message or a timer, and handles it. It is cancel safe.
+    pub(crate) async fn step(&mut self) {
+        let now = self.clock.now();
+        if let Some((timer, _)) = self.runtime.due_timer(now) {
+            return self.call(|peer, cx| peer.on_timer(timer, cx));
+        }
+        let wait = self
+            .runtime
+            .next_timer()
+            .map_or(Duration::MAX, |due| due.since(now));
+        match tokio::time::timeout(wait, self.links.next()).await {
+            Ok((from, Input::Message(message))) => {
+                self.call(|peer, cx| peer.on_message(from, message, cx));
+            }
+            Ok((lost, Input::Closed(_))) => self.call(|peer, cx| peer.on_unreachable(lost, cx)),
+            Ok((_, Input::Opened)) | Err(_) => {}
+        }
+    }
+
+    pub(crate) fn command(&mut self, command: Command) {
+        self.call(|peer, cx| peer.on_command(command, cx));
+    }
+
+    /// Removes and returns the events so far. They reveal routes, and must not be logged.
+    pub(crate) fn take_events(&mut self) -> Vec<Event> {
+        std::mem::take(&mut self.events)
+    }
+
+    pub(crate) fn protocol(&self) -> &Loopix {
+        self.runtime.protocol()
+    }
+
+    /// Returns why each unreachable node is so, by address.
+    pub(crate) fn failures(&self) -> &BTreeMap<String, String> {
+        &self.links.failures
+    }
+
+    fn start(protocol: Loopix, me: Peer, config: Config, links: Links) -> Self {
+        let (runtime, clock, events) = (Runtime::new(protocol), Clock::new(), Vec::new());
+        let mut driver = Self {
+            runtime,
+            config,
+            me,
+            clock,
+            links,
+            events,
+        };
+        driver.call(Loopix::start);
+        driver
+    }
+
+    fn call(&mut self, handler: impl FnOnce(&mut Loopix, &mut Cx<'_, Loopix>)) {
+        let env = Environment {
+            now: self.clock.now(),
+            me: self.me,
+            config: &self.config,
+            acquaintances: Acquaintances::derived(0),
+            // Every secret choice is made by the protocol's own generator.
+            rng: &mut Rng::new(0),
+            cause: Cause::NONE,
+            watches_steps: false,
+        };
+        let mut batch = Batch::default();
+        self.runtime.call(&mut batch, env, handler);
+        while let Some((output, _)) = self.runtime.next_output(&mut batch) {
+            match output {
+                Output::Send(to, message) => self.links.send(to, message),
+                Output::Event(_, event) => self.events.push(*event),
+                Output::Step(..) => {}
+            }
+        }
+    }
+}
