@@ -123,7 +123,23 @@ pub(crate) struct ChatArgs {
     /// only once
     #[arg(long, value_name = "TOKEN", conflicts_with = "discover")]
     pub(crate) meet: Vec<Invitation>,
-    /// Transports to friends outside this LAN, separated by commas. Default: libp2p,websocket
+    /// Talk to BitChat users nearby over Bluetooth LE, instead of to users on this LAN
+    #[arg(
+        long,
+        conflicts_with_all = [
+            "posts", "invite", "meet", "anonymous", "carriers", "settings", "relay", "upnp"
+        ]
+    )]
+    pub(crate) mesh: bool,
+    /// Bluetooth adapter for --mesh, such as hci1. Default: the system's default adapter
+    #[arg(long, value_name = "NAME", requires = "mesh")]
+    pub(crate) adapter: Option<String>,
+    /// Use a separate identity, stay off the LAN, and allow only private transports (tor unless
+    /// --carriers says otherwise). The default name is "anonymous"
+    #[arg(long, conflicts_with_all = ["discover", "relay", "upnp"])]
+    pub(crate) anonymous: bool,
+    /// Transports to friends outside this LAN, separated by commas: libp2p, websocket, ble, tor,
+    /// mix. Default: libp2p,websocket
     #[arg(
         long,
         value_name = "NAMES",

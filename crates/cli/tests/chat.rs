@@ -82,3 +82,18 @@ fn over_websockets_only_the_invitation_admits_a_friend() {
 fn a_friend_on_the_lan_and_outside_it_gets_each_message_once() {
     support::in_a_namespace("chat/remote.py", &["both"]);
 }
+
+#[test]
+fn a_transport_that_cannot_start_ends_the_chat_with_the_reason() {
+    support::in_a_namespace("chat/transports.py", &["unavailable"]);
+}
+
+#[test]
+fn anonymous_users_have_other_keys_and_no_socket_but_to_the_mixnet() {
+    support::in_a_namespace("chat/transports.py", &["anonymous"]);
+}
+
+#[test]
+fn the_operator_of_a_covert_listener_manages_access_lines() {
+    support::in_a_namespace("chat/transports.py", &["covert"]);
+}

@@ -21,6 +21,7 @@ use tokio::task::JoinSet;
 use super::courier::{Courier, Job, Report};
 use super::envelope::{self, Pass, TOPIC};
 use super::invitation::Friend;
+use crate::carriers::covert::Covert;
 use crate::{Item, Net, Received, Stopped};
 
 /// How long a datagram is retransmitted.
@@ -66,6 +67,10 @@ impl Remote {
     pub(super) fn me(&self) -> Friend {
         let (card, pass) = (self.net.card(), self.pass);
         Friend { card, pass }
+    }
+
+    pub(super) fn covert(&self) -> Option<&Covert> {
+        self.net.covert.as_ref()
     }
 
     /// Waits for the next input. Nothing is lost if the future is dropped.

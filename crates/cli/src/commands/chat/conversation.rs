@@ -1,5 +1,7 @@
 //! A conversation: what a person types is done, and what happens is shown.
 
+mod remote;
+
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::fs;
@@ -10,26 +12,27 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_chat::{Command, Config, Event, Picture, What};
-use peerglass_net::chat::{Invitation, Lan, NetError, Notice};
+use peerglass_net::chat::{Lan, Notice};
 use tokio::time::{Instant, sleep_until};
 
 use super::deliveries::{self, Deliveries};
+use super::messenger::{Messenger, Report};
 use super::question::Question;
 use super::screen::{Keyboard, Screen};
 use super::transports::Transports;
 use super::typed::{self, Typed, With};
-use super::{LOOK, paste, show};
-use crate::failure::{Code, Failure, While};
+use super::{LOOK, MESH_LOOK, paste, show};
+use crate::failure::{Code, Failure};
 use crate::output::count;
-use crate::routers;
 
 /// So long what was said last may take to arrive when the input has ended.
 const LAST_WORDS: Duration = Duration::from_secs(10);
 
 pub(super) struct Conversation {
-    lan: Lan,
+    messenger: Messenger,
     screen: Screen,
-    transports: Transports,
+    /// `None`: the messenger is the mesh.
+    transports: Option<Transports>,
     /// Whether the user waits for the invitation.
     invites: bool,
     /// Whom plain words are for.
@@ -48,9 +51,13 @@ pub(super) struct Conversation {
 }
 
 impl Conversation {
-    pub(super) fn new(lan: Lan, screen: Screen, transports: Transports) -> Self {
+    pub(super) fn new(
+        messenger: Messenger,
+        screen: Screen,
+        transports: Option<Transports>,
+    ) -> Self {
         Self {
-            lan,
+            messenger,
             screen,
             transports,
             invites: false,
@@ -69,67 +76,24 @@ impl Conversation {
         self.learn_names();
         let ended = self.go_on(&mut keyboard).await;
         keyboard.close();
-        let goodbye = self.ask(Command::Leave);
-        self.lan.close().await;
-        ended.and(goodbye)
-    }
-
-    /// Starts the transports to remote friends unless they run, and reports on the relays and the
-    /// router.
-    async fn start_transports(&mut self) -> Result<(), Failure> {
-        let is_new = !self.lan.is_beyond();
-        self.transports.start(&mut self.lan).await?;
-        if let Some(node) = self.lan.node().filter(|_| is_new).cloned() {
-            let output = self.screen.output;
-            tokio::spawn(async move { routers::report(&node, output).await });
-        }
-        if is_new && let Some(warning) = self.transports.note_settings() {
-            self.show(&Notice::Event(Event::Warning(warning)))?;
-        }
-        Ok(())
-    }
-
-    /// Starts the transports if the command line selects any, or an earlier run used them. In the
-    /// second case a failure is only a warning, because the LAN still works.
-    pub(super) async fn resume_transports(&mut self) -> Result<(), Failure> {
-        if self.transports.are_selected() {
-            return self.start_transports().await;
-        }
-        if self.transports.were_used()
-            && let Err(why) = self.start_transports().await
-        {
-            self.show(&Notice::Event(Event::Warning(why.to_string())))?;
-        }
-        Ok(())
-    }
-
-    /// Shows the invitation as soon as there is one.
-    pub(super) async fn invite(&mut self) -> Result<(), Failure> {
-        self.invites = true;
-        self.start_transports().await
-    }
-
-    /// Adds a friend outside the LAN.
-    pub(super) async fn meet(&mut self, friend: &Invitation) -> Result<(), Failure> {
-        self.start_transports().await?;
-        if !went_on(self.lan.meet(friend))? {
-            return self.refuse("this is your own invitation: your friend types it");
-        }
-        self.say("connecting to your friend, now and at every later start")
+        ended.and(self.messenger.close().await)
     }
 
     async fn go_on(&mut self, keyboard: &mut Keyboard) -> Result<(), Failure> {
         // A script may name people in its first line, who have to be found before.
-        let start = if stdin().is_terminal() {
-            Duration::ZERO
-        } else {
-            LOOK
+        let start = match self.messenger {
+            _ if stdin().is_terminal() => Duration::ZERO,
+            Messenger::Lan(_) => LOOK,
+            Messenger::Mesh(_) => MESH_LOOK,
         };
-        let start = Instant::now() + start;
+        let mut start = Instant::now() + start;
         let mut end = None;
         let interrupted = tokio::signal::ctrl_c();
         tokio::pin!(interrupted);
         loop {
+            if !self.here.is_empty() {
+                start = start.min(Instant::now() + LOOK);
+            }
             let prompt = self.prompt();
             let line = async {
                 match end {
@@ -151,9 +115,10 @@ impl Conversation {
                 }
             };
             tokio::select! {
-                notice = self.lan.next() => {
-                    self.tell(&went_on(notice)?)?;
-                }
+                report = self.messenger.next() => match report? {
+                    Report::Notice(notice) => self.tell(&notice)?,
+                    Report::Read { entry, by } => show::show_read(entry, &by, &mut self.screen)?,
+                },
                 line = line => match line {
                     Some(line) => if !self.obey(&line).await? {
                         return Ok(());
@@ -168,7 +133,7 @@ impl Conversation {
                 }
                 _ = &mut interrupted => return Ok(()),
             }
-            if end.is_some() && !self.lan.is_busy() && !self.is_serving() {
+            if end.is_some() && !self.messenger.is_busy() && !self.is_serving() {
                 return self.judge();
             }
         }
@@ -184,7 +149,7 @@ impl Conversation {
         if self.question.is_some() {
             flaws.push("the input ended before the text of a message".to_owned());
         }
-        if self.lan.is_reading() {
+        if self.messenger.lan().is_some_and(Lan::is_reading) {
             flaws.push("a file is not offered, because it was still read".to_owned());
         }
         if self.is_serving() {
@@ -207,7 +172,7 @@ impl Conversation {
     }
 
     fn is_serving(&self) -> bool {
-        self.has_shared && self.lan.is_serving()
+        self.has_shared && self.messenger.lan().is_some_and(Lan::is_serving)
     }
 
     fn prompt(&self) -> String {
@@ -258,7 +223,7 @@ impl Conversation {
                 delivery,
             }) => {
                 let text = self.deliveries.go_on(*number, to, *delivery);
-                let holder = self.lan.chat().holder(*number, to);
+                let holder = self.messenger.holder(*number, to);
                 if let Some(text) = holder.map(|by| deliveries::held(to, &by)).or(text) {
                     self.screen.text(text)?;
                 }
@@ -271,8 +236,8 @@ impl Conversation {
     /// Tells the line editor which names Tab completes.
     fn learn_names(&self) {
         if let Some(completion) = &self.screen.completion {
-            let chat = self.lan.chat();
-            completion.set_names(chat.labels(), chat.group_ids().map(str::to_owned));
+            let (people, groups) = self.messenger.names();
+            completion.set_names(people.into_iter(), groups.into_iter());
         }
     }
 
@@ -294,8 +259,10 @@ impl Conversation {
     }
 
     async fn carry_out(&mut self, typed: Typed) -> Result<bool, Failure> {
+        let is_mesh = self.messenger.lan().is_none();
         match typed {
             Typed::Ask(command) => self.ask(command)?,
+            Typed::Open(With::Group(_)) if is_mesh => self.ask(Command::Groups)?,
             Typed::Open(with) => {
                 self.with = Some(with);
                 let prompt = self.prompt();
@@ -309,8 +276,8 @@ impl Conversation {
                 self.say("the conversation is closed")?;
             }
             Typed::Incomplete(question) => self.pose(question)?,
-            Typed::Block(whom) => went_on(self.lan.block(&whom))?,
-            Typed::Unblock(whom) => went_on(self.lan.unblock(&whom))?,
+            Typed::Block(whom) => self.messenger.set_blocked(&whom, true)?,
+            Typed::Unblock(whom) => self.messenger.set_blocked(&whom, false)?,
             Typed::SendFile { path, to } => self.send_file(&path, to)?,
             Typed::Picture(path) => self.show_picture(&path)?,
             Typed::Me => self.ask(Command::Me)?,
@@ -319,16 +286,10 @@ impl Conversation {
                 Ok(friend) => self.meet(&friend).await?,
                 Err(why) => self.refuse(&why.to_string())?,
             },
+            Typed::Access(access) => self.access(&access)?,
             Typed::Words(text) => self.talk(&text)?,
-            Typed::Verbose => {
-                self.lan.is_verbose = !self.lan.is_verbose;
-                let now = if self.lan.is_verbose {
-                    "shown"
-                } else {
-                    "no longer shown"
-                };
-                self.say(format_args!("datagrams are {now}"))?;
-            }
+            Typed::Verbose => self.toggle_verbose()?,
+            Typed::Help if is_mesh => self.say(typed::MESH_HELP)?,
             Typed::Help => self.say(typed::HELP)?,
             Typed::Usage(how) => self.refuse(how)?,
             Typed::Quit => return Ok(false),
@@ -337,10 +298,21 @@ impl Conversation {
         Ok(true)
     }
 
+    fn toggle_verbose(&mut self) -> Result<(), Failure> {
+        let Messenger::Lan(lan) = &mut self.messenger else {
+            return self.refuse("the mesh chat has no datagrams to show: HELP lists what it has");
+        };
+        lan.is_verbose = !lan.is_verbose;
+        match lan.is_verbose {
+            true => self.say("datagrams are shown"),
+            false => self.say("datagrams are no longer shown"),
+        }
+    }
+
     /// Asks for a missing part of a command.
     fn pose(&mut self, question: Question) -> Result<(), Failure> {
         if let Question::Message { to } = &question
-            && self.lan.chat().find(to).is_none()
+            && !self.messenger.knows(to)
         {
             // The messenger says what is wrong with the name, before any text is typed in vain.
             return self.ask(With::Person(to.clone()).say(String::new()));
@@ -373,11 +345,14 @@ impl Conversation {
     }
 
     fn send_file(&mut self, path: &Path, to: String) -> Result<(), Failure> {
-        let is_person = |name: &str| self.lan.chat().find(name).is_some();
+        let Messenger::Lan(lan) = &mut self.messenger else {
+            return self.refuse("the mesh chat has no files: HELP lists what it has");
+        };
+        let is_person = |name: &str| lan.chat().find(name).is_some();
         if let Some(line) = typed::reordered(path, &to, is_person) {
             return self.refuse(&format!("the path comes before the name: {line}"));
         }
-        if self.lan.share(path, &to) {
+        if lan.share(path, &to) {
             self.has_shared = true;
             return Ok(());
         }
@@ -406,11 +381,11 @@ impl Conversation {
     }
 
     fn ask(&mut self, command: Command) -> Result<(), Failure> {
-        went_on(self.lan.command(command))
+        self.messenger.command(command)
     }
 
     fn show(&mut self, notice: &Notice) -> Result<(), Failure> {
-        show::show(notice, self.lan.chat(), &mut self.screen)
+        show::show(notice, &self.messenger, &mut self.screen)
     }
 
     /// Says something to the person; scripts do not hear it.
@@ -423,10 +398,6 @@ impl Conversation {
         let why = why.to_owned();
         self.show(&Notice::Event(Event::Refused { why }))
     }
-}
-
-fn went_on<T>(result: Result<T, NetError>) -> Result<T, Failure> {
-    result.while_doing(|| "go on with the chat".to_owned())
 }
 
 fn may_change_names(notice: &Notice) -> bool {

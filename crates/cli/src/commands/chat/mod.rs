@@ -1,9 +1,12 @@
-//! `peerglass chat`: talk with people on the same LAN, and with friends elsewhere, without a server.
+//! `peerglass chat`: talk with people on the same LAN, with friends elsewhere, or with BitChat
+//! users nearby, without a server.
 
+mod access;
 mod completion;
 mod conversation;
 mod deliveries;
 mod lines;
+mod messenger;
 mod paste;
 mod question;
 mod screen;
@@ -11,15 +14,16 @@ mod show;
 mod transports;
 mod typed;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use peerglass_chat::user::flaw_of_name;
 use peerglass_chat::{Command, Config, Event, Posts};
-use peerglass_net::chat::{Lan, Notice, Options};
+use peerglass_net::chat::{Lan, MeshChat, Notice, Options};
 use tokio::time::{Instant, timeout_at};
 
 use self::conversation::Conversation;
+use self::messenger::{Messenger, Report};
 use self::screen::Screen;
 use self::transports::Transports;
 use crate::args::{self, ChatArgs};
@@ -28,42 +32,50 @@ use crate::output::Output;
 
 /// So long others have to answer before it is said who is there.
 const LOOK: Duration = Duration::from_millis(1_500);
+/// The same on the mesh, where scanning and connecting take seconds.
+const MESH_LOOK: Duration = Duration::from_secs(10);
 const OPEN_TO_ALL: &str = "What you say to other programs of this kind (LSNP) can be read by all on \
                            this LAN. Between two peerglass chats everything is signed and \
                            encrypted; only your profile is for all.";
+const ANONYMOUS: &str = "This chat is anonymous: it has its own key, stays off the LAN and uses only \
+                         private transports. Your friends see the name above and what you write.";
+const ON_THE_MESH: &str = "Everyone on the mesh can see your nickname and key, and read your posts. \
+                           Direct messages are encrypted.";
 
 /// Runs the command.
 pub(crate) async fn run(args: &ChatArgs, output: Output) -> Result<(), Failure> {
+    let is_anonymous = transports::is_anonymous(args)?;
+    if is_anonymous && (args.mesh || args.discover) {
+        let why =
+            "--mesh and --discover announce this machine: unset PEERGLASS_NET_MODE to use them";
+        return Err(Failure::new(Code::Usage, "chat anonymously", why));
+    }
     if args.discover {
-        return discover(output).await;
+        return discover(args, output).await;
     }
     let name = match &args.name {
         Some(name) => name.clone(),
+        None if is_anonymous => "anonymous".to_owned(),
         None => login(),
     };
     if let Some(flaw) = flaw_of_name(&name) {
         let doing = format!("call you {name:?}");
         return Err(Failure::new(Code::Usage, doing, flaw));
     }
-    let folder = folder(args, &name)?;
-    let lan = Lan::start(Options {
-        file: Some(folder.join("state.redb")),
-        received: folder.join("received"),
-        user: Some(name.clone()),
-        config: Config::default(),
-    });
-    let doing = || format!("start the chat of {name}");
-    let mut lan = lan.while_doing(doing)?;
-    let posts = match args.posts {
-        args::Posts::Everyone => Posts::Everyone,
-        args::Posts::Followers => Posts::Followers,
+    let folder = folder(args, &name, is_anonymous)?;
+    let (messenger, transports, exposure) = if args.mesh {
+        let mesh = start_mesh(args, Some(&folder.join("mesh.redb")), &name).await?;
+        (mesh, None, ON_THE_MESH)
+    } else {
+        let lan = start_lan(args, &folder, &name, is_anonymous)?;
+        let transports = Transports::new(folder.join("beyond"), args);
+        let exposure = if is_anonymous { ANONYMOUS } else { OPEN_TO_ALL };
+        (lan, Some(transports), exposure)
     };
-    lan.set_posts(posts).while_doing(doing)?;
     let (screen, keyboard) = screen::open(output);
-    let transports = Transports::new(folder.join("beyond"), args);
-    let mut conversation = Conversation::new(lan, screen, transports);
+    let mut conversation = Conversation::new(messenger, screen, transports);
     conversation.say(format_args!(
-        "You are {name}. HELP shows what you can do.\n{OPEN_TO_ALL}"
+        "You are {name}. HELP shows what you can do.\n{exposure}"
     ))?;
     conversation.resume_transports().await?;
     if args.invite {
@@ -73,6 +85,42 @@ pub(crate) async fn run(args: &ChatArgs, output: Output) -> Result<(), Failure> 
         conversation.meet(friend).await?;
     }
     conversation.run(keyboard).await
+}
+
+fn start_lan(
+    args: &ChatArgs,
+    folder: &Path,
+    name: &str,
+    is_anonymous: bool,
+) -> Result<Messenger, Failure> {
+    let options = Options {
+        file: Some(folder.join("state.redb")),
+        received: folder.join("received"),
+        user: Some(name.to_owned()),
+        config: Config::default(),
+    };
+    let lan = match is_anonymous {
+        true => Lan::start_anonymous(options),
+        false => Lan::start(options),
+    };
+    let doing = || format!("start the chat of {name}");
+    let mut lan = lan.while_doing(doing)?;
+    let posts = match args.posts {
+        args::Posts::Everyone => Posts::Everyone,
+        args::Posts::Followers => Posts::Followers,
+    };
+    lan.set_posts(posts).while_doing(doing)?;
+    Ok(Messenger::Lan(Box::new(lan)))
+}
+
+async fn start_mesh(
+    args: &ChatArgs,
+    file: Option<&Path>,
+    name: &str,
+) -> Result<Messenger, Failure> {
+    let mesh = MeshChat::open(args.adapter.as_deref(), file, name).await;
+    let mesh = mesh.while_doing(|| "join the Bluetooth mesh".to_owned())?;
+    Ok(Messenger::Mesh(Box::new(mesh)))
 }
 
 /// The name somebody is logged in with.
@@ -87,12 +135,15 @@ fn login() -> String {
 }
 
 /// Where one name's key and history are. Nobody else may read them.
-fn folder(args: &ChatArgs, name: &str) -> Result<PathBuf, Failure> {
-    let folder = Output { json: false }
+fn folder(args: &ChatArgs, name: &str, is_anonymous: bool) -> Result<PathBuf, Failure> {
+    let mut folder = Output { json: false }
         .data_dir(args.data_dir.as_deref())?
         .path()
         .join("chat")
         .join(file_name(name));
+    if is_anonymous {
+        folder.push("anonymous");
+    }
     let doing = || format!("keep a history in {}", folder.display());
     peerglass_store::private::directory(&folder).while_doing(doing)?;
     Ok(folder)
@@ -118,28 +169,35 @@ fn file_name(name: &str) -> String {
 }
 
 /// Lists who is there.
-async fn discover(output: Output) -> Result<(), Failure> {
-    let doing = || "look who is there".to_owned();
-    let config = Config {
-        is_looking: true,
-        ..Config::default()
+async fn discover(args: &ChatArgs, output: Output) -> Result<(), Failure> {
+    let name = "looking";
+    let (mut messenger, look) = if args.mesh {
+        (start_mesh(args, None, name).await?, MESH_LOOK)
+    } else {
+        let config = Config {
+            is_looking: true,
+            ..Config::default()
+        };
+        let lan = Lan::start(Options {
+            user: Some(name.to_owned()),
+            file: None,
+            received: PathBuf::new(),
+            config,
+        });
+        let lan = lan.while_doing(|| "look who is there".to_owned())?;
+        (Messenger::Lan(Box::new(lan)), LOOK)
     };
-    let options = Options {
-        user: Some("looking".to_owned()),
-        file: None,
-        received: PathBuf::new(),
-        config,
-    };
-    let mut lan = Lan::start(options).while_doing(doing)?;
-    let until = Instant::now() + LOOK;
-    while let Ok(notice) = timeout_at(until, lan.next()).await {
-        notice.while_doing(doing)?;
+    let until = Instant::now() + look;
+    while let Ok(report) = timeout_at(until, messenger.next()).await {
+        report?;
     }
-    lan.command(Command::People).while_doing(doing)?;
+    messenger.command(Command::People)?;
     loop {
-        let notice = lan.next().await.while_doing(doing)?;
-        if matches!(notice, Notice::Event(Event::People(_))) {
-            return show::show(&notice, lan.chat(), &mut Screen::plain(output));
+        if let Report::Notice(notice) = messenger.next().await?
+            && matches!(*notice, Notice::Event(Event::People(_)))
+        {
+            show::show(&notice, &messenger, &mut Screen::plain(output))?;
+            return messenger.close().await;
         }
     }
 }

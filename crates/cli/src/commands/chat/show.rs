@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use chrono::Local;
 use peerglass_chat::board::Standing;
-use peerglass_chat::{Chat, Contact, Details, Entry, Event, File, Progress, View, What};
+use peerglass_chat::{Contact, Details, Entry, Event, File, Progress, View, What};
 use peerglass_core::plain::one_line;
 use peerglass_net::chat::{Invitation, Notice};
 use peerglass_node::Reach;
@@ -13,6 +13,7 @@ use serde::Serialize;
 use crate::failure::Failure;
 
 use super::lines::{dated, past};
+use super::messenger::Messenger;
 use super::question::Question;
 use super::screen::Screen;
 
@@ -29,6 +30,10 @@ enum Shown<'a> {
         /// The friend who stores the message for its receiver.
         #[serde(skip_serializing_if = "Option::is_none")]
         held_by: Option<String>,
+    },
+    Read {
+        entry: u64,
+        by: &'a str,
     },
     People {
         people: Vec<Person<'a>>,
@@ -127,7 +132,7 @@ struct Said<'a> {
 }
 
 impl<'a> Person<'a> {
-    fn of(contact: &'a Contact, chat: &Chat) -> Self {
+    fn of(contact: &'a Contact, chat: &Messenger) -> Self {
         let Details {
             fingerprint,
             is_blocked,
@@ -168,7 +173,7 @@ impl<'a> Said<'a> {
 }
 
 /// Shows what happened.
-pub(super) fn show(notice: &Notice, chat: &Chat, screen: &mut Screen) -> Result<(), Failure> {
+pub(super) fn show(notice: &Notice, chat: &Messenger, screen: &mut Screen) -> Result<(), Failure> {
     match notice {
         Notice::Event(event) => show_event(event, chat, screen),
         Notice::Picture { of, path } => show_picture(of, &path.display().to_string(), screen),
@@ -211,16 +216,29 @@ fn datagram(
 /// Shows the invitation, and from where it can be used.
 fn show_invitation(invitation: &Invitation, screen: &mut Screen) -> Result<(), Failure> {
     let word = invitation.to_string();
+    let hints = invitation.card().map_or(&[][..], |card| &card.hints);
+    let is_mesh = !hints.is_empty() && hints.iter().all(|hint| hint.carrier == "ble");
     let scope = match invitation.reach() {
+        _ if is_mesh => "\nIt works within reach of your Bluetooth mesh.",
         Reach::Everybody => "",
         Reach::Network => {
             "\nIt works from all networks that can reach this one. From the Internet it needs NAT \
              traversal: start with --upnp or --relay."
         }
-        Reach::Machine | Reach::Nobody => "\nIt has no address that other machines can reach.",
+        Reach::Nobody => {
+            "\nIt has no address that other machines can reach. Behind a covert listener, your \
+             friend also needs a line from ACCESS."
+        }
+        Reach::Machine => "\nIt has no address that other machines can reach.",
     };
     let text = format!("A friend who is not on this LAN types there:\nMEET {word}{scope}");
     screen.item(&Shown::Invitation { word }, text)
+}
+
+/// Shows a read receipt.
+pub(super) fn show_read(entry: u64, by: &str, screen: &mut Screen) -> Result<(), Failure> {
+    let text = format!("  read by {}", one_line(by));
+    screen.item(&Shown::Read { entry, by }, text)
 }
 
 /// Asks for a missing part of a command.
@@ -253,7 +271,7 @@ fn show_said(entry: &Entry, is_again: bool, screen: &mut Screen) -> Result<(), F
     }
 }
 
-fn show_me(contact: &Contact, chat: &Chat, screen: &mut Screen) -> Result<(), Failure> {
+fn show_me(contact: &Contact, chat: &Messenger, screen: &mut Screen) -> Result<(), Failure> {
     let (user, key) = (one_line(&contact.user), chat.fingerprint());
     let text = format!("you are {user}{}, key {key}", about(contact));
     let me = Person {
@@ -264,7 +282,7 @@ fn show_me(contact: &Contact, chat: &Chat, screen: &mut Screen) -> Result<(), Fa
     screen.item(&Shown::Me(me), text)
 }
 
-fn show_event(event: &Event, chat: &Chat, screen: &mut Screen) -> Result<(), Failure> {
+fn show_event(event: &Event, chat: &Messenger, screen: &mut Screen) -> Result<(), Failure> {
     match event {
         Event::Here(contact) => {
             let line = format!("* {} is here{}", one_line(&contact.label), about(contact));

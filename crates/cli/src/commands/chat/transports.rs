@@ -1,7 +1,7 @@
 //! [`Transports`]: how friends outside the LAN are reached, according to the command line.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use peerglass_net::chat::Lan;
 use peerglass_net::{Settings, SettingsError};
@@ -43,7 +43,7 @@ impl Transports {
     /// Starts the transports of `lan`, unless they run.
     pub(super) async fn start(&self, lan: &mut Lan) -> Result<(), Failure> {
         let doing = || "reach friends outside this LAN".to_owned();
-        let settings = self.settings().blaming_input(doing)?;
+        let settings = read(self.settings.as_deref(), &self.carriers).blaming_input(doing)?;
         let options = || Options {
             relays: self.relays.clone(),
             forwarding: self.upnp,
@@ -69,16 +69,24 @@ impl Transports {
              addresses in that file"
         ))
     }
+}
 
-    /// The flag overrides the environment, which overrides the file.
-    fn settings(&self) -> Result<Settings, SettingsError> {
-        let settings = match &self.settings {
-            Some(file) => Settings::read(file)?,
-            None => Settings::new(&self.folder),
-        };
-        match self.carriers.is_empty() {
-            true => settings.environment(),
-            false => settings.environment()?.carriers(self.carriers.clone()),
-        }
+/// Returns whether the flag, the settings file or the environment asks for an anonymous chat.
+/// Settings that cannot be read are an error, because they may have asked for one.
+pub(super) fn is_anonymous(args: &ChatArgs) -> Result<bool, Failure> {
+    let settings = read(args.settings.as_deref(), &args.carriers);
+    let settings = settings.blaming_input(|| "reach friends outside this LAN".to_owned())?;
+    Ok(args.anonymous || settings.is_anonymous())
+}
+
+/// Reads the settings. `carriers` override the environment, which overrides the file.
+fn read(file: Option<&Path>, carriers: &[String]) -> Result<Settings, SettingsError> {
+    let settings = match file {
+        Some(file) => Settings::read(file)?,
+        None => Settings::new(""),
+    };
+    match carriers {
+        [] => settings.environment(),
+        names => settings.environment()?.carriers(names),
     }
 }

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use peerglass_chat::Command;
 
+use super::access::Access;
 use super::question::Question;
 
 /// Entries that HISTORY and SEARCH show, if no number is typed behind them.
@@ -53,6 +54,8 @@ pub(super) enum Typed {
     Invite,
     /// Use a friend's invitation.
     Meet(String),
+    /// Manage the access lines of a covert listener.
+    Access(Access),
     /// Plain words.
     Words(String),
     /// Show or hide every datagram.
@@ -79,6 +82,7 @@ SEND FILE PATH NAME    offer a file or folder; ACCEPT or DECLINE one, also by nu
 PLAY NAME [PLACE]      tic-tac-toe: invite, show the board, or play at 0 to 8; PLAY NAME STOP resigns
 PROFILE                show your profile; PROFILE NAME …, PROFILE STATUS …, PROFILE PICTURE PATH
 TRUST NAME#KEY         accept a friend's new key and deliver the messages queued for them
+ACCESS [NAME]          behind a covert listener: print an access line, or list them; REVOKE NAME
 BLOCK NAME             block messages from and to NAME; UNBLOCK NAME
 HISTORY [NAME] [100]   show the latest messages: 20, or the given number
 SEARCH WORD [100]      show the latest messages that contain WORD
@@ -88,9 +92,22 @@ QUIT                   exit
 POST and DM alone prompt for their arguments. Tab completes commands, names and paths.
 Commands also work as /dm, /list and so on. In a conversation they need capitals or the slash.";
 
+pub(super) const MESH_HELP: &str = "\
+POST TEXT              send a public message, which everyone on the mesh can read
+DM NAME TEXT           send a private message; DM NAME opens a conversation, DM closes it
+LIST                   list who is in range, with their keys
+PROFILE                show your nickname and key; PROFILE NAME … sets the nickname
+BLOCK NAME             hide messages from NAME; UNBLOCK NAME
+HISTORY [NAME] [100]   show the latest messages: 20, or the given number
+SEARCH WORD [100]      show the latest messages that contain WORD
+HELP                   show this list
+QUIT                   exit
+POST and DM alone prompt for their arguments. Tab completes commands and names.
+Commands also work as /dm, /list and so on. In a conversation they need capitals or the slash.";
+
 /// The first word of every command.
-pub(super) const COMMANDS: &str = "ACCEPT BLOCK DECLINE DM FOLLOW GROUP HELP HISTORY INVITE LIKE \
-    LIST MEET PLAY POST PROFILE QUIT SEARCH SEND TRUST UNBLOCK UNFOLLOW UNLIKE VERBOSE";
+pub(super) const COMMANDS: &str = "ACCEPT ACCESS BLOCK DECLINE DM FOLLOW GROUP HELP HISTORY INVITE \
+    LIKE LIST MEET PLAY POST PROFILE QUIT REVOKE SEARCH SEND TRUST UNBLOCK UNFOLLOW UNLIKE VERBOSE";
 
 /// Understands a line. Within a conversation, a line that only begins like a command (`post it to
 /// me`) is something to say: there, commands with more words need capitals or a slash.
@@ -148,6 +165,10 @@ fn command(word: &str, rest: &str) -> Option<Typed> {
             Typed::Usage("MEET and the token that INVITE shows your friend")
         }
         "MEET" => Typed::Meet(all),
+        "ACCESS" if rest.is_empty() => Typed::Access(Access::List),
+        "ACCESS" => Typed::Access(Access::Issue(all)),
+        "REVOKE" if rest.is_empty() => Typed::Usage("REVOKE NAME; ACCESS lists the names"),
+        "REVOKE" => Typed::Access(Access::Revoke(all)),
         "FOLLOW" | "UNFOLLOW" if rest.is_empty() => Typed::Usage("FOLLOW NAME, UNFOLLOW NAME"),
         "FOLLOW" => follow(all, true),
         "UNFOLLOW" => follow(all, false),

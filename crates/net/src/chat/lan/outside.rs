@@ -17,6 +17,7 @@ use super::{Lan, NetError, Notice};
 use crate::Settings;
 use crate::carrier::Signal;
 use crate::carriers::Libp2pError;
+use crate::carriers::covert::Covert;
 use crate::carriers::libp2p::ports;
 use crate::chat::addresses::Place;
 use crate::chat::envelope::pass_of;
@@ -146,6 +147,12 @@ impl Lan {
     #[must_use]
     pub fn node(&self) -> Option<&Node> {
         Some(&self.outside.as_ref()?.legacy.as_ref()?.node)
+    }
+
+    /// Returns the access lines of this chat's covert listener, after [`Lan::go_beyond_with`].
+    #[must_use]
+    pub fn covert(&self) -> Option<&Covert> {
+        self.outside.as_ref()?.remote.covert()
     }
 
     /// Adds a friend outside the LAN, after [`Lan::go_beyond`]. The friend is remembered. Returns

@@ -1,0 +1,129 @@
+//! [`Messenger`]: the chat behind a conversation, on the LAN or on the Bluetooth mesh.
+
+use peerglass_chat::{Command, Contact, Details};
+use peerglass_net::chat::{Lan, MeshChat, MeshNotice, Notice};
+
+use crate::failure::{Failure, While};
+
+pub(super) enum Messenger {
+    Lan(Box<Lan>),
+    Mesh(Box<MeshChat>),
+}
+
+/// Something that a messenger reports.
+pub(super) enum Report {
+    Notice(Box<Notice>),
+    /// The receiver of an entry has read it.
+    Read {
+        entry: u64,
+        by: String,
+    },
+}
+
+impl Messenger {
+    /// Returns the LAN chat. `None`: this is the mesh.
+    pub(super) fn lan(&self) -> Option<&Lan> {
+        match self {
+            Self::Lan(lan) => Some(lan),
+            Self::Mesh(_) => None,
+        }
+    }
+
+    /// Waits for the next report. Nothing is lost if the future is dropped.
+    pub(super) async fn next(&mut self) -> Result<Report, Failure> {
+        let notice = match self {
+            Self::Lan(lan) => went_on(lan.next().await)?,
+            Self::Mesh(mesh) => loop {
+                match went_on(mesh.next().await)? {
+                    MeshNotice::Event(event) => break Notice::Event(event),
+                    MeshNotice::Read { entry, by, .. } => return Ok(Report::Read { entry, by }),
+                    _ => {}
+                }
+            },
+        };
+        Ok(Report::Notice(Box::new(notice)))
+    }
+
+    pub(super) fn command(&mut self, command: Command) -> Result<(), Failure> {
+        match self {
+            Self::Lan(lan) => went_on(lan.command(command))?,
+            Self::Mesh(mesh) => mesh.command(command),
+        }
+        Ok(())
+    }
+
+    pub(super) fn set_blocked(&mut self, name: &str, is_blocked: bool) -> Result<(), Failure> {
+        match self {
+            Self::Lan(lan) if is_blocked => went_on(lan.block(name))?,
+            Self::Lan(lan) => went_on(lan.unblock(name))?,
+            Self::Mesh(mesh) => mesh.set_blocked(name, is_blocked),
+        }
+        Ok(())
+    }
+
+    /// Says goodbye, and stops.
+    pub(super) async fn close(self) -> Result<(), Failure> {
+        match self {
+            Self::Lan(mut lan) => {
+                let goodbye = lan.command(Command::Leave);
+                lan.close().await;
+                went_on(goodbye)
+            }
+            Self::Mesh(mesh) => went_on(mesh.close().await),
+        }
+    }
+
+    /// Returns whether a message may still be acknowledged.
+    pub(super) fn is_busy(&self) -> bool {
+        match self {
+            Self::Lan(lan) => lan.is_busy(),
+            Self::Mesh(mesh) => mesh.is_busy(),
+        }
+    }
+
+    /// Returns whether `name` means exactly one user.
+    pub(super) fn knows(&self, name: &str) -> bool {
+        match self {
+            Self::Lan(lan) => lan.chat().find(name).is_some(),
+            Self::Mesh(mesh) => mesh.knows(name),
+        }
+    }
+
+    /// Returns the labels of all users, and the ids of all groups.
+    pub(super) fn names(&self) -> (Vec<String>, Vec<String>) {
+        match self {
+            Self::Lan(lan) => {
+                let groups = lan.chat().group_ids().map(str::to_owned);
+                (lan.chat().labels().collect(), groups.collect())
+            }
+            Self::Mesh(mesh) => (mesh.contacts().map(|it| it.label).collect(), Vec::new()),
+        }
+    }
+
+    pub(super) fn details(&self, contact: &Contact) -> Details {
+        match self {
+            Self::Lan(lan) => lan.chat().details(contact),
+            Self::Mesh(mesh) => mesh.details(contact),
+        }
+    }
+
+    /// Returns the fingerprint of this user's key.
+    pub(super) fn fingerprint(&self) -> String {
+        match self {
+            Self::Lan(lan) => lan.chat().fingerprint(),
+            Self::Mesh(mesh) => mesh.fingerprint(),
+        }
+    }
+
+    /// Returns the contact who stores an entry for its receiver `to`.
+    pub(super) fn holder(&self, entry: u64, to: &str) -> Option<String> {
+        self.lan()?.chat().holder(entry, to)
+    }
+}
+
+/// Converts an error that ends the chat.
+pub(super) fn went_on<T>(
+    result: Result<T, impl std::error::Error + Send + Sync + 'static>,
+) -> Result<T, Failure> {
+    result.while_doing(|| "go on with the chat".to_owned())
+}
