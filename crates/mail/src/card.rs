@@ -2,7 +2,8 @@
 //!
 //! ```text
 //!   pgc1 ‖ base64url( protobuf { 1: what is signed, 2: signature } )
-//!   what is signed = { 1: identity key, 2: sealing key, 3: number, 4: name, 5: hint, repeated }
+//!   what is signed = { 1: identity key, 2: sealing key, 3: number, 4: name, 5: hint, repeated,
+//!                      6: whether it is the card for private carriers }
 //! ```
 //!
 //! A card is exchanged through another messenger, as a QR code, or over a transport. Its signature
@@ -59,6 +60,8 @@ pub struct Card {
     pub(crate) sealing: [u8; 32],
     /// Of two cards, the one with the higher number counts.
     pub(crate) number: u64,
+    /// Whether it is its owner's card for private carriers.
+    pub(crate) is_private: bool,
     /// As it was signed, with the signature.
     raw: Bytes,
 }
@@ -84,8 +87,19 @@ impl From<WireError> for CardError {
 }
 
 impl Card {
-    /// Writes and signs a card. What is too long for one is left out.
+    /// Signs a card for plain carriers.
     pub(crate) fn sign(
+        secret: &Secret,
+        edition: (u64, [u8; 32]),
+        name: &str,
+        hints: &[Hint],
+    ) -> Self {
+        Self::sign_as(false, secret, edition, name, hints)
+    }
+
+    /// Writes and signs a card. What is too long for one is left out.
+    pub(crate) fn sign_as(
+        is_private: bool,
         secret: &Secret,
         (number, sealing): (u64, [u8; 32]),
         name: &str,
@@ -101,6 +115,9 @@ impl Card {
         put_bytes_field(&mut body, 2, &sealing);
         put_varint_field(&mut body, 3, number);
         put_bytes_field(&mut body, 4, name.as_bytes());
+        if is_private {
+            put_varint_field(&mut body, 6, 1);
+        }
         let mut kept = Vec::new();
         for hint in hints {
             let mut field = Vec::new();
@@ -122,8 +139,15 @@ impl Card {
             hints: kept,
             sealing,
             number,
+            is_private,
             raw: raw.into(),
         }
+    }
+
+    /// Orders a peer's cards. The greatest stands for the peer: the newest, and of one edition the
+    /// plain card, unless only the private one has an address.
+    pub(crate) fn precedence(&self) -> (u64, bool, bool) {
+        (self.number, !self.hints.is_empty(), !self.is_private)
     }
 
     /// Returns whether a contact who has this card rejects `other`, a different card of its owner.
@@ -154,7 +178,7 @@ impl Card {
                 _ => {}
             }
         }
-        let (mut key, mut sealing, mut number) = (None, None, 0);
+        let (mut key, mut sealing, mut number, mut is_private) = (None, None, 0, false);
         let (mut name, mut hints, mut fields) = ("", Vec::new(), FieldReader::new(body));
         while let Some((field, value)) = fields.next()? {
             match field {
@@ -163,6 +187,7 @@ impl Card {
                 3 => number = value.varint()?,
                 4 => name = text(value.bytes()?)?,
                 5 if hints.len() < MOST_HINTS => hints.push(read_hint(value.bytes()?)?),
+                6 => is_private = value.varint()? != 0,
                 _ => {}
             }
         }
@@ -179,6 +204,7 @@ impl Card {
             hints,
             sealing: sealing.ok_or(CardError::Content("nothing can be sealed for it"))?,
             number,
+            is_private,
             raw: Bytes::copy_from_slice(raw),
         })
     }

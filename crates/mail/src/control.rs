@@ -11,7 +11,7 @@ use crate::keys::Public;
 use crate::mail::Mail;
 use crate::pacing::Share;
 use crate::parcel::Item;
-use crate::paths::Path;
+use crate::paths::{Path, Wish};
 
 /// The layer that a control item is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,17 +40,27 @@ pub(crate) struct Control {
 }
 
 impl Mail {
-    /// Sends a control item to a contact by the best path, with normal priority. False if there is
-    /// no path, or no room in the queue of a slow carrier.
+    /// Sends a control item to a contact with normal priority, by the best path or the best private
+    /// one. False if there is no path, or no room in the queue of a slow carrier.
     pub(crate) fn send_control(
         &mut self,
         to: Public,
         channel: Channel,
         body: Bytes,
+        is_private: bool,
         cx: &mut Cx<'_, Self>,
     ) -> bool {
         let item = Item::Control { channel, body };
-        let Some(path) = self.path_for(to, &item, cx) else {
+        if let Some(person) = self.people.get_mut(to).filter(|_| is_private) {
+            person.private_search.hurry();
+            self.seek_private_path(to, cx);
+        }
+        let wish = Wish {
+            is_private,
+            barred: self.barred(to, &item),
+            ..Wish::default()
+        };
+        let Some(path) = self.path_to(to, wish, cx) else {
             return false;
         };
         self.post_as(to, vec![item], path, Some(Priority::Normal.into()), cx)

@@ -60,7 +60,7 @@ impl Mail {
                 Some(pass) => items.iter().any(|item| shows_pass(item, pass)),
                 None => !items.iter().all(is_forwarding),
             };
-            self.meet_stranger(card.clone(), has_written, cx);
+            self.meet_stranger(card.clone(), path, has_written, cx);
         }
         let (Some(path), Some((id, body))) = (path, items.iter().find_map(Item::forwarded)) else {
             return;
@@ -103,7 +103,7 @@ impl Mail {
             .collect();
         let mut reply = vec![Item::Ack { id, refused: None }];
         if !acks.is_empty()
-            && let Some(sealed) = self.seal(origin.who, acks, cx)
+            && let Some(sealed) = self.seal(origin.who, acks, None, cx)
         {
             reply.push(Item::Letter {
                 id: hold_id(courier, origin.who, id),

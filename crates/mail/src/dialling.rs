@@ -33,9 +33,7 @@ use crate::keys::Public;
 use crate::mail::Mail;
 use crate::parcel::{Id, Item, Parcel};
 use crate::paths::Path;
-use crate::presence::here;
 use crate::seal::Sealer;
-use crate::sending::send;
 use crate::talk::Config;
 
 /// Minimum interval between the attempts of a dial.
@@ -125,9 +123,24 @@ impl Endpoint {
             Request::Found(hints) => self.with_mail(cx, |mail, cx| mail.discover(&hints, cx)),
             Request::Lost(hints) => self.mail.presence.forget(&hints, cx.config()),
             Request::Carriers => reply(tag, self.dialling.carriers(cx.config()), cx),
+            Request::Card { is_private } => {
+                let has_it = !is_private || cx.config().has_private();
+                let card = has_it.then(|| self.mail.own_card(is_private).clone());
+                reply(tag, Reply::Card(card), cx);
+            }
             Request::Unavailable(name, why) => self.dialling.unavailable.push((name, why)),
             Request::CarrierStatus(at, Some(why)) => drop(self.dialling.down.insert(at, why)),
-            Request::CarrierStatus(at, None) => drop(self.dialling.down.remove(&at)),
+            Request::CarrierStatus(at, None) => {
+                self.dialling.down.remove(&at);
+                // Private work has had no other carrier, and must not wait out its backoff.
+                if cx.config().carrier(at).is_some_and(|it| it.is_private) {
+                    self.with_mail(cx, |mail, cx| {
+                        for who in mail.people.known.keys() {
+                            mail.call_on_by(*who, true, true, cx);
+                        }
+                    });
+                }
+            }
             Request::DialFailed(path, why) => self.dialling.note_failure(path, &why),
         }
     }
@@ -205,7 +218,7 @@ impl Endpoint {
         let (card, id) = (dial.card.clone(), dial.challenge);
         self.with_mail(cx, |mail, cx| {
             for path in paths {
-                send(path, here(&mail.card, true), cx);
+                mail.say_here(path, true, cx);
                 if let Some(card) = &card {
                     mail.challenge(card, id, path, cx);
                 }
@@ -318,7 +331,7 @@ impl Mail {
     /// Sends a request that only the owner of `card` can read, without making it a contact.
     fn challenge(&mut self, card: &Card, id: Id, path: Path, cx: &mut Cx<'_, Self>) {
         let parcel = Parcel {
-            card: Some(self.card.clone()),
+            card: Some(self.own_card(cx.config().is_private(path)).clone()),
             items: vec![Item::Ask {
                 id,
                 topic: String::new(),

@@ -26,6 +26,7 @@ use crate::headers::headers_of;
 pub use crate::headers::{Headers, Priority};
 use crate::mail::Mail;
 use crate::parcel::Parcel;
+use crate::paths::Path;
 use crate::services::Services;
 use crate::talk::Config;
 
@@ -176,9 +177,10 @@ impl Protocol for Endpoint {
                 Frame::Here { card, asks, .. } => Some((card.key, *asks)),
                 _ => None,
             };
+            let (carrier, peer) = (message.carrier, from);
             self.with_mail(cx, |mail, cx| mail.on_message(from, message, cx));
             if let Some((who, asks)) = announced {
-                self.heard_for_gateways(who, asks, cx);
+                self.heard_for_gateways(who, Path { carrier, peer }, asks, cx);
             }
         }
     }

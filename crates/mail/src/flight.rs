@@ -59,6 +59,8 @@ impl Limits {
 pub(crate) struct Flight {
     pub(crate) what: What,
     pub(crate) priority: Priority,
+    /// Whether it takes private paths only.
+    pub(crate) is_private: bool,
     sealed: Bytes,
     /// Its number on the wire.
     pub(crate) parcel: u64,
@@ -94,6 +96,7 @@ impl Flight {
         Self {
             what,
             priority: Priority::Normal,
+            is_private: false,
             sealed: sealed.into(),
             parcel,
             missing: (0..units).collect(),

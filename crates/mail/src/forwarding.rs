@@ -94,9 +94,10 @@ impl Mail {
     /// Sends the card of `owner` to a contact who encrypts for another key. Two peers that meet
     /// only through a friend never hear each other's announcements.
     pub(crate) fn pass_card(&mut self, owner: Public, to: Public, cx: &mut Cx<'_, Self>) {
-        if let Some(card) = self.people.get(owner).map(|person| person.card.clone())
-            && let Some(path) = self.path_to(to, Wish::default(), cx)
+        if let Some(path) = self.path_to(to, Wish::default(), cx)
+            && let Some(owner) = self.people.get(owner)
         {
+            let card = owner.card_to_pass(cx.config().is_private(path)).clone();
             self.post(to, vec![Item::Card(card)], path, cx);
         }
     }

@@ -246,6 +246,7 @@ static SIGNED: Format = Format(&[
     Known(3, "number", Holds::Number),
     Known(4, "name", Holds::Bytes(Kind::Plain)),
     Known(5, "hint", Holds::Bytes(Kind::Plain)),
+    Known(6, "private", Holds::Flag),
 ]);
 
 const CARRIER: u32 = 15;

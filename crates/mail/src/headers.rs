@@ -29,6 +29,8 @@ pub struct Headers {
     pub priority: Priority,
     /// The id of the message, request or broadcast. Set in events, and ignored in commands.
     pub id: Option<Id>,
+    /// Whether a request and its answer take private carriers only.
+    pub is_private: bool,
 }
 
 impl Headers {
@@ -42,6 +44,7 @@ impl Headers {
             content_type,
             priority,
             id: None,
+            is_private: false,
         }
     }
 
@@ -64,6 +67,9 @@ impl Headers {
             Priority::Normal => {}
             Priority::Urgent => put_varint_field(&mut fields, 2, 1),
             Priority::Bulk => put_varint_field(&mut fields, 2, 2),
+        }
+        if self.is_private {
+            put_varint_field(&mut fields, 4, 1);
         }
         if !fields.is_empty() {
             put_bytes_field(out, field, &fields);
@@ -93,6 +99,7 @@ impl Headers {
                     let common = number.and_then(|number| COMMON_TYPES.get(number));
                     headers.content_type = common.map(|it| (*it).to_owned());
                 }
+                4 => headers.is_private = value.varint()? != 0,
                 _ => {}
             }
         }

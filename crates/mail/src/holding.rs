@@ -184,7 +184,7 @@ impl Mail {
         }
         // The friend learns the priority, which it needs, but not the content type.
         let priority = items.iter().find_map(Item::headers).map(|it| it.priority);
-        let Some(sealed) = self.seal(about.0, items, cx) else {
+        let Some(sealed) = self.seal(about.0, items, None, cx) else {
             return;
         };
         let draft = Draft {

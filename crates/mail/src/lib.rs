@@ -49,6 +49,7 @@
 //! | `sending`, `flight` | send scheduling and retransmission |
 //! | `receiving`, `arriving` | the receive path; reassembly of fragments |
 //! | `presence` | announcements, and discovery of contacts |
+//! | `privacy` | the separation of plain and private transports |
 //! | `holding`, `forwarding` | store-and-forward through contacts |
 //! | `calendar` | timestamps that survive clock corrections |
 //! | `requests` | requests and responses |
@@ -88,6 +89,7 @@ mod parcel;
 mod paths;
 mod people;
 mod presence;
+mod privacy;
 mod receiving;
 mod requests;
 mod seal;

@@ -23,6 +23,7 @@ use crate::parcel::{Failure, Id, Item, Kind};
 use crate::paths::{Path, Wish};
 use crate::people::{Pace, People};
 use crate::presence::Presence;
+use crate::privacy::ANONYMOUS_SECRET;
 use crate::requests::Requests;
 use crate::seal::Opener;
 use crate::talk::{self, Command, Config, Event, State, Strangers, Timer, Unsent};
@@ -43,7 +44,11 @@ pub struct Mail {
     calendar: Calendar,
     name: String,
     hints: Vec<Hint>,
+    /// The card for plain carriers, and the one for private carriers if there are any.
     pub(crate) card: Card,
+    pub(crate) private_card: Option<Card>,
+    /// See [`Mail::anonymous`].
+    pub(crate) is_anonymous: bool,
     /// The hash of the pass that strangers have to show, if any: see [`Mail::with_pass`].
     pub(crate) pass: Option<Key>,
     pub(crate) people: People,
@@ -131,6 +136,8 @@ impl Mail {
             name,
             hints: Vec::new(),
             card,
+            private_card: None,
+            is_anonymous: false,
             pass: None,
             people: People::default(),
             outbox: Outbox::default(),
@@ -156,10 +163,18 @@ impl Mail {
         }
     }
 
-    /// Who this is, for others.
+    /// Returns this peer's card. It has the addresses of plain carriers, or if there are none,
+    /// those of private carriers, but never both.
     #[must_use]
     pub fn card(&self) -> &Card {
-        &self.card
+        self.own_card(self.own_card(true).precedence() > self.card.precedence())
+    }
+
+    /// Returns the addresses of all carriers, as [`Command::Hints`] has set them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn hints(&self) -> &[Hint] {
+        &self.hints
     }
 
     /// Whether a message of somebody came here, and is on disk or was accepted.
@@ -205,8 +220,17 @@ impl Mail {
         let edition = (self.card.number + 1).max(cx.now().as_secs());
         cx.save("edition", edition.to_be_bytes());
         let sealing = self.ring.newest().public;
-        self.card = Card::sign(&self.secret, (edition, sealing), &self.name, &self.hints);
-        cx.emit(Event::Card(self.card.clone()));
+        let config = cx.config();
+        let is_private = |hint: &Hint| {
+            let mut carriers = config.carriers.iter();
+            carriers.any(|it| it.is_private && it.name == hint.carrier)
+        };
+        let (private, plain): (Vec<_>, Vec<_>) = self.hints.iter().cloned().partition(is_private);
+        let (secret, edition, name) = (&self.secret, (edition, sealing), &self.name);
+        self.card = Card::sign(secret, edition, name, &plain);
+        let sign = || Card::sign_as(true, secret, edition, name, &private);
+        self.private_card = config.has_private().then(sign);
+        cx.emit(Event::Card(self.card().clone()));
     }
 
     /// Adds a key for others to seal for.
@@ -347,7 +371,7 @@ impl Mail {
             cx,
         );
         cx.emit(Event::Queued { tag, to, id, state });
-        self.hurry(to, cx);
+        self.hurry_for(to, draft.is_private, cx);
         self.pump(to, cx);
     }
 
@@ -366,7 +390,7 @@ impl Mail {
         if self.outbox.open() >= config.all || is_full {
             return full(self.outbox.open(), "for all people together");
         }
-        if draft.is_private && !config.carriers.iter().any(|carrier| carrier.is_private) {
+        if draft.is_private && !config.has_private() {
             return Err(Unsent::NoPrivateCarrier);
         }
         Ok(())
@@ -474,7 +498,8 @@ impl Mail {
         cx: &mut Cx<'_, Self>,
     ) -> Option<Self> {
         let key = |name: &'static str| <[u8; 32]>::try_from(saved.get(name)?).ok();
-        let (secret, mut pool) = (Secret::new(&key("secret")?), Pool::new(key("pool")?));
+        let secret = Secret::new(&key("secret").or(key(ANONYMOUS_SECRET))?);
+        let mut pool = Pool::new(key("pool")?);
         pool.draw(cx.rng());
         cx.save("pool", pool.bytes());
         let ring = Ring::restore(saved.row(Ring::ROW))?;
@@ -526,7 +551,10 @@ impl Protocol for Mail {
     type Event = Event;
 
     fn start(&mut self, cx: &mut Cx<'_, Self>) {
-        cx.save("secret", self.secret.seed());
+        match self.is_anonymous {
+            true => cx.save(ANONYMOUS_SECRET, self.secret.seed()),
+            false => cx.save("secret", self.secret.seed()),
+        }
         if let Some(pass) = self.pass {
             cx.save("pass", pass.to_bytes());
         }

@@ -216,13 +216,20 @@ impl Paths {
         self.known.iter_mut().for_each(|known| known.is_gone = true);
     }
 
+    /// Notes that a silent contact is back on a private path. Its plain paths have had no answer,
+    /// and must not carry what its return sets off.
+    pub(crate) fn close_plain(&mut self, config: &Config) {
+        let plain = self
+            .known
+            .iter_mut()
+            .filter(|it| !config.is_private(it.path));
+        plain.for_each(|known| known.is_gone = true);
+    }
+
     /// Whether what is private can go now.
     pub(crate) fn has_private(&self, now: Time, config: &Config) -> bool {
         self.known.iter().any(|known| {
-            let carrier = config.carrier(known.path.carrier);
-            carrier.is_some_and(|carrier| carrier.is_private)
-                && known.heard.is_some()
-                && known.rests_until <= now
+            config.is_private(known.path) && known.heard.is_some() && known.rests_until <= now
         })
     }
 

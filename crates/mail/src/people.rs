@@ -8,6 +8,7 @@ use peerglass_core::{Cx, Saved, Time};
 
 use crate::card::Card;
 use crate::flight::Flight;
+use crate::gateways::is_route;
 use crate::headers::Priority;
 use crate::holding::Backoff;
 use crate::keys::Public;
@@ -15,6 +16,7 @@ use crate::mail::Mail;
 use crate::outbox::Outbox;
 use crate::parcel::{Id, Kind, Refusal};
 use crate::paths::{Path, Paths};
+use crate::privacy::PrivateSearch;
 use crate::seal::Sealer;
 use crate::talk::{Contact, Event};
 
@@ -42,7 +44,12 @@ pub(crate) type Turn = (Lane, u64);
 #[derive(Clone, Debug)]
 pub(crate) struct Person {
     row: u64,
+    /// The card of the highest precedence, and the latest of the other kind, plain or private.
     pub(crate) card: Card,
+    pub(crate) other_card: Option<Card>,
+    /// Whether the contact was met on a private carrier, and never on a plain one.
+    pub(crate) is_private: bool,
+    pub(crate) private_search: PrivateSearch,
     pub(crate) is_friend: bool,
     /// Whether the contact was added automatically, and not by the application.
     pub(crate) is_welcomed: bool,
@@ -85,6 +92,9 @@ impl Person {
         Self {
             row,
             card,
+            other_card: None,
+            is_private: false,
+            private_search: PrivateSearch::default(),
             is_friend,
             is_welcomed: false,
             is_introduced: false,
@@ -118,22 +128,33 @@ impl Person {
         put_varint_field(&mut out, 2, self.is_friend.into());
         put_varint_field(&mut out, 3, self.is_welcomed.into());
         put_varint_field(&mut out, 4, self.is_introduced.into());
+        if let Some(card) = &self.other_card {
+            put_bytes_field(&mut out, 5, card.bytes());
+        }
+        if self.is_private {
+            put_varint_field(&mut out, 6, 1);
+        }
         out
     }
 
     fn restore(row: u64, bytes: &[u8]) -> Option<Self> {
         let (mut card, mut is_friend, mut fields) = (None, false, FieldReader::new(bytes));
         let (mut is_welcomed, mut is_introduced) = (false, false);
+        let (mut other_card, mut is_private) = (None, false);
         while let Some((field, value)) = fields.next().ok()? {
             match field {
                 1 => card = Card::read(value.bytes().ok()?).ok(),
                 2 => is_friend = value.varint().ok()? != 0,
                 3 => is_welcomed = value.varint().ok()? != 0,
                 4 => is_introduced = value.varint().ok()? != 0,
+                5 => other_card = Card::read(value.bytes().ok()?).ok(),
+                6 => is_private = value.varint().ok()? != 0,
                 _ => {}
             }
         }
         Some(Self {
+            other_card,
+            is_private,
             is_welcomed,
             is_introduced,
             ..Self::new(row, card?, is_friend)
@@ -158,13 +179,23 @@ impl Person {
     }
 }
 
+/// What is remembered of a stranger.
+#[derive(Clone, Copy, Debug)]
+struct Stranger {
+    has_written: bool,
+    /// Whether it was only heard on private carriers.
+    is_private: bool,
+    /// Whether it has shown a plain card there, whose addresses may be a bait.
+    is_suspect: bool,
+}
+
 /// All contacts, and who was heard of.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct People {
     pub(crate) known: BTreeMap<Public, Person>,
     next: u64,
-    /// Strangers that were told of, and whether they had written.
-    strangers: BTreeMap<Public, bool>,
+    /// Strangers that were told of.
+    strangers: BTreeMap<Public, Stranger>,
     /// The same, the first to be forgotten first.
     order: VecDeque<Public>,
 }
@@ -192,10 +223,14 @@ impl People {
     }
 
     /// Notes that a stranger was heard of. False if that is no news.
-    fn meet(&mut self, who: Public, has_written: bool) -> bool {
+    fn meet(&mut self, who: Public, now: Stranger) -> bool {
         let before = self.strangers.get(&who).copied();
-        self.strangers
-            .insert(who, has_written || before == Some(true));
+        let merged = before.map_or(now, |before| Stranger {
+            has_written: before.has_written || now.has_written,
+            is_private: before.is_private && now.is_private,
+            is_suspect: before.is_suspect || now.is_suspect,
+        });
+        self.strangers.insert(who, merged);
         if before.is_none() {
             self.order.push_back(who);
         }
@@ -204,7 +239,7 @@ impl People {
         {
             self.strangers.remove(&oldest);
         }
-        before.is_none_or(|before| has_written && !before)
+        before.is_none_or(|before| now.has_written && !before.has_written)
     }
 }
 
@@ -217,58 +252,115 @@ impl Mail {
         is_friend: Option<bool>,
         cx: &mut Cx<'_, Self>,
     ) {
+        self.add_person_by(None, card, is_friend, cx);
+    }
+
+    /// Like [`Self::add_person`], for a card that may have come by a path.
+    pub(crate) fn add_person_by(
+        &mut self,
+        path: Option<Path>,
+        card: Card,
+        is_friend: Option<bool>,
+        cx: &mut Cx<'_, Self>,
+    ) {
         let who = card.key;
         if who == self.secret.public() {
             return;
         }
-        let is_new = !self.people.known.contains_key(&who);
-        let mut has_new_key = false;
-        match self.people.known.get_mut(&who) {
-            Some(person) => {
-                let is_adopted = is_friend.is_some() && person.is_welcomed;
-                let is_friend = is_friend.unwrap_or(person.is_friend);
-                let is_newer = card.number > person.card.number;
-                if !is_newer && !is_adopted && is_friend == person.is_friend {
-                    return;
-                }
-                person.is_welcomed &= !is_adopted;
-                person.is_introduced &= !is_adopted;
-                if is_adopted && self.controls.is_some() {
-                    self.reachable.insert(who);
-                }
-                person.is_friend = is_friend;
-                if is_newer {
-                    has_new_key = card.sealing != person.card.sealing;
-                    person.card = card;
-                }
-                cx.save((People::ROW, person.row), person.save());
-            }
-            None => {
-                let row = self.people.next;
-                self.people.next += 1;
-                let mut person = Person::new(row, card, is_friend.unwrap_or_default());
-                person.is_welcomed = is_friend.is_none();
-                cx.save((People::ROW, row), person.save());
-                self.people.known.insert(who, person);
-                if self.people.strangers.remove(&who) == Some(true) {
-                    // Their retransmissions have backed off, and resume when they hear this.
-                    self.announce_at_places(false, cx);
-                }
-                self.people.order.retain(|other| *other != who);
-            }
+        if self.people.get(who).is_none() {
+            self.insert_person(path, card, is_friend, cx);
+        } else if !self.update_person(path, card, is_friend, cx) {
+            return;
+        }
+        self.pump(who, cx);
+        if is_friend == Some(true) {
+            self.entrust_all(cx);
+        }
+    }
+
+    fn insert_person(
+        &mut self,
+        path: Option<Path>,
+        card: Card,
+        is_friend: Option<bool>,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let (who, row) = (card.key, self.people.next);
+        self.people.next += 1;
+        let stranger = self.people.strangers.remove(&who);
+        self.people.order.retain(|other| *other != who);
+        let is_private = match path {
+            Some(path) => cx.config().is_private(path),
+            None if stranger.is_some_and(|it| it.is_suspect) => true,
+            None => card.is_private && is_friend.is_some(),
+        };
+        let person = Person {
+            is_private,
+            is_welcomed: is_friend.is_none(),
+            ..Person::new(row, card, is_friend.unwrap_or_default())
+        };
+        cx.save((People::ROW, row), person.save());
+        self.people.known.insert(who, person);
+        if let Some(stranger) = stranger.filter(|it| it.has_written) {
+            // Their retransmissions have backed off, and resume when they hear this.
+            self.announce_on(stranger.is_private, false, cx);
         }
         self.look_up(who, cx);
-        if is_new {
-            self.call_on(who, true, cx);
+        self.call_on(who, true, cx);
+    }
+
+    /// Returns whether anything has changed.
+    fn update_person(
+        &mut self,
+        path: Option<Path>,
+        card: Card,
+        is_friend: Option<bool>,
+        cx: &mut Cx<'_, Self>,
+    ) -> bool {
+        let who = card.key;
+        let Some(person) = self.people.get_mut(who) else {
+            return false;
+        };
+        let (is_chosen, sealing) = (is_friend.is_some(), person.card.sealing);
+        let is_adopted = is_chosen && person.is_welcomed;
+        let is_friend = is_friend.unwrap_or(person.is_friend);
+        let is_first_private = card.is_private && person.card_of_kind(true).is_none();
+        let is_plain = !card.is_private && path.is_none();
+        let is_newer = person.learn_card(card);
+        if !is_newer && !is_adopted && is_friend == person.is_friend {
+            return false;
+        }
+        // A card that the application brings from elsewhere is no bait.
+        person.is_private &= !(is_chosen && is_plain && is_newer);
+        person.is_welcomed &= !is_adopted;
+        person.is_introduced &= !is_adopted;
+        if is_adopted && self.controls.is_some() {
+            self.reachable.insert(who);
+        }
+        person.is_friend = is_friend;
+        cx.save((People::ROW, person.row), person.save());
+        let has_new_key = person.card.sealing != sealing;
+        self.look_up(who, cx);
+        if is_first_private && !path.is_some_and(|path| cx.config().is_private(path)) {
+            self.call_on_by(who, true, true, cx);
         }
         if has_new_key {
             // The old key may have expired.
             self.seal_anew(who);
             self.forget_requests(who, cx);
         }
-        self.pump(who, cx);
-        if is_friend == Some(true) {
-            self.entrust_all(cx);
+        true
+    }
+
+    /// Notes that a contact has authenticated itself on `path`. On a plain one, it knows this
+    /// peer's plain address already.
+    pub(crate) fn met_on(&mut self, who: Public, path: Path, cx: &mut Cx<'_, Self>) {
+        if let Some(person) = self.people.get_mut(who)
+            && (person.is_private && !cx.config().is_private(path) && !is_route(path.carrier))
+        {
+            person.is_private = false;
+            cx.save((People::ROW, person.row), person.save());
+            self.look_up(who, cx);
         }
     }
 
@@ -289,9 +381,7 @@ impl Mail {
     /// Learns the paths that stand on somebody's card.
     pub(crate) fn look_up(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         if let Some(person) = self.people.known.get_mut(&who) {
-            let places = &cx.config().places;
-            let hints = person.card.hints.iter();
-            let found: Vec<Path> = hints.filter_map(|hint| places.find(hint)).collect();
+            let found = person.listed_paths(cx.config());
             found.into_iter().for_each(|path| person.paths.learn(path));
         }
     }
@@ -344,8 +434,20 @@ impl Mail {
     }
 
     /// Tells of a stranger, once; and again if they write.
-    pub(crate) fn meet_stranger(&mut self, card: Card, has_written: bool, cx: &mut Cx<'_, Self>) {
-        if self.people.meet(card.key, has_written) {
+    pub(crate) fn meet_stranger(
+        &mut self,
+        card: Card,
+        path: Option<Path>,
+        has_written: bool,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let is_private = path.is_some_and(|path| cx.config().is_private(path));
+        let stranger = Stranger {
+            has_written,
+            is_private,
+            is_suspect: is_private && !card.is_private,
+        };
+        if self.people.meet(card.key, stranger) {
             let mut known = self.people.known.values().map(|person| &person.card);
             let namesake = known.find(|known| known.name == card.name && !card.name.is_empty());
             let namesake = namesake.map(|known| known.key);

@@ -7,6 +7,8 @@
 //! | the addresses of contacts that no place covers, which dials them | each announcement |
 //! | all addresses of a silent contact for whom something waits | after 1 s, 2 s … 5 min |
 //!
+//! A search for private work leaves the plain carriers out.
+//!
 //! Contacts are dialled even if nothing waits for them here. A peer that cannot accept connections
 //! has no other way to receive what waits for it there.
 
@@ -82,21 +84,36 @@ impl Mail {
     }
 
     pub(crate) fn announce_at_places(&self, asks: bool, cx: &mut Cx<'_, Self>) {
-        for (&carrier, places) in &self.places {
-            for &peer in places {
-                send(Path { carrier, peer }, here(&self.card, asks), cx);
+        self.announce_on(false, asks, cx);
+    }
+
+    /// Announces this peer at the places of all carriers, or only of the private ones.
+    pub(crate) fn announce_on(&self, is_private: bool, asks: bool, cx: &mut Cx<'_, Self>) {
+        let places = self.places.iter().flat_map(|(&carrier, places)| {
+            places
+                .iter()
+                .map(move |&peer| (Path { carrier, peer }, asks))
+        });
+        // A discovered peer does not know this one, so it announces itself only when asked.
+        let discovered = self.presence.discovered.iter().map(|path| (*path, true));
+        for (path, asks) in places.chain(discovered) {
+            if !is_private || cx.config().is_private(path) {
+                self.say_here(path, asks, cx);
             }
         }
-        // A discovered peer does not know this one, so it announces itself only when asked.
-        for &path in &self.presence.discovered {
-            send(path, here(&self.card, true), cx);
-        }
+    }
+
+    /// Shows the card that belongs on `path`.
+    pub(crate) fn say_here(&self, path: Path, asks: bool, cx: &mut Cx<'_, Self>) {
+        let card = self.own_card(cx.config().is_private(path));
+        send(path, here(card, asks), cx);
     }
 
     /// Announces this peer at discovered addresses, now and with every later announcement.
     pub(crate) fn discover(&mut self, hints: &[Hint], cx: &mut Cx<'_, Self>) {
-        let (places, discovered) = (&cx.config().places, &mut self.presence.discovered);
+        let places = &cx.config().places;
         for path in hints.iter().filter_map(|hint| places.find(hint)) {
+            let discovered = &mut self.presence.discovered;
             if discovered.contains(&path) {
                 continue;
             }
@@ -104,7 +121,7 @@ impl Mail {
                 discovered.pop_front();
             }
             discovered.push_back(path);
-            send(path, here(&self.card, true), cx);
+            self.say_here(path, true, cx);
         }
     }
 
@@ -114,18 +131,29 @@ impl Mail {
         let who = card.key;
         let is_friend = self.people.get(who).is_some_and(|person| person.is_friend);
         self.presence.connected_by = path.map(|path| path.carrier);
-        self.add_person(card, Some(is_friend), cx);
+        self.add_person_by(path, card, Some(is_friend), cx);
         self.presence.connected_by = None;
         self.alive(who, path, cx);
     }
 
     /// Announces this peer at those addresses of a contact that no place covers.
     pub(crate) fn call_on(&self, who: Public, asks: bool, cx: &mut Cx<'_, Self>) {
+        self.call_on_by(who, false, asks, cx);
+    }
+
+    /// Does so on all carriers, or only on the private ones.
+    pub(crate) fn call_on_by(
+        &self,
+        who: Public,
+        is_private: bool,
+        asks: bool,
+        cx: &mut Cx<'_, Self>,
+    ) {
         let Some(person) = self.people.get(who) else {
             return;
         };
         let lately = cx.now() - cx.config().announce * 2;
-        for path in person.addresses(cx.config()) {
+        for path in person.addresses(is_private, cx.config()) {
             // A gateway advertises its clients, which is cheaper than their announcements.
             if is_route(path.carrier) {
                 continue;
@@ -137,7 +165,7 @@ impl Mail {
             let is_heard = person.is_heard_since(path.carrier, lately)
                 || self.presence.connected_by == Some(path.carrier);
             if places.is_empty() || !is_heard && !places.contains(&path.peer) {
-                send(path, here(&self.card, asks || !is_heard), cx);
+                self.say_here(path, asks || !is_heard, cx);
             }
         }
     }
@@ -146,7 +174,7 @@ impl Mail {
     pub(crate) fn set_places(&mut self, carrier: u8, at: Vec<Peer>, cx: &mut Cx<'_, Self>) {
         let before = self.places.insert(carrier, at.clone()).unwrap_or_default();
         for peer in at.into_iter().filter(|peer| !before.contains(peer)) {
-            send(Path { carrier, peer }, here(&self.card, true), cx);
+            self.say_here(Path { carrier, peer }, true, cx);
         }
     }
 
@@ -171,14 +199,32 @@ impl Mail {
             delay,
             next: now + delay * 4 / 5 + jitter,
         };
-        let addresses = person.addresses(cx.config());
+        self.search_for(who, !self.has_plain_work(who), cx);
+    }
+
+    /// Asks a contact for a sign of life, on all carriers or only on the private ones.
+    pub(crate) fn search_for(&mut self, who: Public, is_private: bool, cx: &mut Cx<'_, Self>) {
+        let (now, Some(person)) = (cx.now(), self.people.get(who)) else {
+            return;
+        };
+        let addresses = person.addresses(is_private, cx.config());
         // A contact on the LAN has no address until it is heard. One broadcast serves all searches.
         if addresses.is_empty() && now >= self.next_broadcast {
             self.next_broadcast = now + SHORTEST_SILENCE;
-            self.announce_at_places(true, cx);
+            self.announce_on(is_private, true, cx);
         }
         for path in addresses {
-            send(path, here(&self.card, true), cx);
+            self.say_here(path, true, cx);
+        }
+    }
+
+    /// Like [`Self::hurry`], but private work brings no search on plain carriers forward.
+    pub(crate) fn hurry_for(&mut self, who: Public, is_private: bool, cx: &mut Cx<'_, Self>) {
+        if let Some(person) = self.people.get_mut(who).filter(|_| is_private) {
+            person.private_search.hurry();
+        }
+        if !is_private || !self.has_plain_work(who) {
+            self.hurry(who, cx);
         }
     }
 
@@ -204,13 +250,16 @@ pub(crate) fn here(card: &Card, asks: bool) -> Frame {
 }
 
 impl Person {
-    /// Returns the known paths and those on the card, which the bounded table may have evicted.
-    fn addresses(&self, config: &Config) -> Vec<Path> {
+    /// Returns the known paths and those on the cards, which the bounded table may have evicted:
+    /// all, or only the private ones.
+    fn addresses(&self, is_private: bool, config: &Config) -> Vec<Path> {
         let mut paths: Vec<Path> = self.paths.iter().map(|known| known.path).collect();
-        for hint in &self.card.hints {
-            let path = config.places.find(hint);
-            paths.extend(path.filter(|path| !paths.contains(path)));
+        for path in self.listed_paths(config) {
+            if !paths.contains(&path) {
+                paths.push(path);
+            }
         }
+        paths.retain(|path| !is_private || config.is_private(*path));
         paths
     }
 

@@ -109,18 +109,23 @@ impl Mail {
         match strangers {
             _ if is_contact => {}
             Strangers::Welcome => {}
-            Strangers::Ask => return self.meet_stranger(card, false, cx),
+            Strangers::Ask => return self.meet_stranger(card, Some(path), false, cx),
             Strangers::Ignore => return,
         }
-        if let Some(known) = self.people.get(who).map(|person| &person.card)
-            && (asks || unknown.is_some())
+        let is_private = cx.config().is_private(path);
+        if let Some(known) = self
+            .people
+            .get(who)
+            .and_then(|it| it.card_of_kind(is_private))
+            && (card.is_private == is_private && (asks || unknown.is_some()))
             && known.supersedes(&card)
         {
             // Its owner may have been restored from a backup: see `meet_own_card`.
             send(path, here(known, false), cx);
         }
-        self.add_person(card, None, cx);
+        self.add_person_by(Some(path), card, None, cx);
         self.maybe_alive(who, path, cx);
+        self.share_private_card(who, path, cx);
         self.pump(who, cx);
     }
 
@@ -128,7 +133,7 @@ impl Mail {
     /// from a backup may have signed later cards than it remembers, and contacts reject its current
     /// one as older. They return the card that they have, and the peer issues a higher number.
     fn meet_own_card(&mut self, card: &Card, path: Path, cx: &mut Cx<'_, Self>) {
-        if card.supersedes(&self.card) {
+        if card.supersedes(self.own_card(card.is_private)) {
             self.card.number = card.number;
             self.renew_card(cx);
             self.show_card(path, None, cx);
@@ -145,7 +150,7 @@ impl Mail {
         if is_new && self.shown.len() < PLACES {
             self.shown.push_back((path, now));
             let here = Frame::Here {
-                card: Box::new(self.card.clone()),
+                card: Box::new(self.own_card(cx.config().is_private(path)).clone()),
                 asks: false,
                 unknown,
             };
@@ -200,7 +205,7 @@ impl Mail {
         let is_contact = self.people.get(who).is_some();
         match card {
             Some(card) if is_contact || self.strangers(cx.config()) == Strangers::Welcome => {
-                self.add_person(card, None, cx);
+                self.add_person_by(path, card, None, cx);
             }
             None if is_contact => {}
             card => {
@@ -224,6 +229,9 @@ impl Mail {
             }
         }
         self.acknowledge(who, &acks, (is_again, delay), path, cx);
+        if let Some(path) = path {
+            self.share_private_card(who, path, cx);
+        }
         self.pump(who, cx);
         is_taken.then_some(acks)
     }
@@ -273,7 +281,7 @@ impl Mail {
                 Taken::Nothing
             }
             Item::Ask { id, .. } => {
-                self.asked(who, item, cx);
+                self.asked(origin, item, cx);
                 Taken::Ack(id, None)
             }
             Item::Answer {
@@ -354,12 +362,18 @@ impl Mail {
         path: Option<Path>,
         cx: &mut Cx<'_, Self>,
     ) {
-        let Some(person) = self.people.get_mut(who) else {
-            return;
-        };
         if acks.is_empty() {
             return;
         }
+        // Acknowledgements for a private path share no parcel with others.
+        let is_private = |path: Option<Path>| path.is_some_and(|it| cx.config().is_private(it));
+        let pending = self.people.get(who).map(|person| person.ack_by);
+        if pending.is_some_and(|pending| is_private(pending) != is_private(path)) {
+            self.send_acks(who, cx);
+        }
+        let Some(person) = self.people.get_mut(who) else {
+            return;
+        };
         if person.ack_delay.is_none_or(|set| delay < set) {
             person.ack_delay = Some(delay);
             cx.wake_in(delay, Timer::Acks(who));
@@ -394,7 +408,8 @@ impl Mail {
     }
 
     /// Acknowledges what has come, by the path that it came by. If that was in vain before, or a
-    /// friend has brought it, by the best path too.
+    /// friend has brought it, by the best path too. What came by a private path may have been
+    /// private, so the second path is then private as well.
     pub(crate) fn send_acks(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         let Some(person) = self.people.get_mut(who) else {
             return;
@@ -411,7 +426,11 @@ impl Mail {
             };
             let items: Vec<Item> = acks.iter().map(item).collect();
             let best = if is_again && path.is_some() || path.is_none() && is_here {
-                self.path_to(who, Wish::default(), cx)
+                let wish = Wish {
+                    is_private: path.is_some_and(|path| cx.config().is_private(path)),
+                    ..Wish::default()
+                };
+                self.path_to(who, wish, cx)
             } else {
                 None
             };
@@ -447,7 +466,7 @@ impl Mail {
             return false;
         }
         let label = self.routed.label(path, &items);
-        let Some(sealed) = self.seal(who, items, cx) else {
+        let Some(sealed) = self.seal(who, items, Some(path), cx) else {
             return false;
         };
         let parcel = self.transmit(sealed, path, cx);

@@ -16,6 +16,7 @@ use crate::headers::Headers;
 use crate::keys::Public;
 use crate::mail::Mail;
 use crate::parcel::{Failure, Id, Item};
+use crate::receiving::Origin;
 use crate::talk::{Command, Event, Timer, Unanswered};
 
 /// How long an answer is remembered.
@@ -46,7 +47,7 @@ struct Served {
     id: Id,
     /// The answer, and its own id.
     answer: Option<(Id, Result<Bytes, Failure>)>,
-    /// The priority of the request, and the content type of the answer.
+    /// The priority and privacy of the request, and the content type of the answer.
     headers: Headers,
     until: Time,
 }
@@ -91,6 +92,13 @@ impl Requests {
     pub(crate) fn is_open(&self, id: Id, now: Time) -> bool {
         let served = self.answers.get(&id).and_then(|it| self.served.get(it));
         self.asked.contains_key(&id) || served.is_some_and(|served| served.until > now)
+    }
+
+    /// Returns whether there is a request or answer with this id that may take a plain path.
+    pub(crate) fn is_plain(&self, id: Id) -> bool {
+        let served = || Some(&self.served.get(self.answers.get(&id)?)?.headers);
+        let headers = self.asked.get(&id).map(|it| &it.headers).or_else(served);
+        headers.is_some_and(|headers| !headers.is_private)
     }
 
     /// Something has left: it may run from now on.
@@ -138,7 +146,9 @@ impl Mail {
         };
         let id = Id::draw(cx.rng());
         let is_short = body.len() <= cx.config().longest && headers.oversize().is_none();
-        let Some(person) = self.people.get_mut(to).filter(|_| is_short) else {
+        let is_private = headers.is_private;
+        let can_leave = is_short && (!is_private || cx.config().has_private());
+        let Some(person) = self.people.get_mut(to).filter(|_| can_leave) else {
             let answer = Err(Unanswered::NotSent);
             return self.emit_with(
                 Event::Answered { tag, answer },
@@ -160,7 +170,7 @@ impl Mail {
         };
         self.requests.asked.insert(id, asked);
         cx.wake_in(patience, Timer::Request(id));
-        self.hurry(to, cx);
+        self.hurry_for(to, is_private, cx);
         self.pump(to, cx);
     }
 
@@ -183,7 +193,8 @@ impl Mail {
     }
 
     /// Somebody asks: an [`Item::Ask`].
-    pub(crate) fn asked(&mut self, from: Public, item: Item, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn asked(&mut self, origin: Origin, item: Item, cx: &mut Cx<'_, Self>) {
+        let from = origin.who;
         let Item::Ask {
             id,
             topic,
@@ -208,11 +219,16 @@ impl Mail {
         }
         let number = self.requests.next;
         self.requests.next += 1;
+        // The two ends may disagree on whether a carrier is private.
+        let came_privately = origin.path.is_some_and(|it| cx.config().is_private(it));
         let served = Served {
             from,
             id,
             answer: None,
-            headers: headers.priority.into(),
+            headers: Headers {
+                is_private: headers.is_private && came_privately,
+                ..headers.priority.into()
+            },
             until: now + left.max(REMEMBERED),
         };
         self.requests.served.insert(number, served);

@@ -47,7 +47,7 @@ impl Mail {
         while let Some(id) = self.next_resting(who, cx)
             && self.try_again(who, id, cx)
         {}
-        let mut stuck = Vec::new();
+        let (mut stuck, mut needs_private) = (Vec::new(), false);
         while let Some((id, what, item, mut wish)) = self.next_for(who, cx) {
             let priority = item.headers().map(|headers| headers.priority);
             wish.barred = self.barred(who, &item);
@@ -56,10 +56,11 @@ impl Mail {
             // alone.
             let Some((path, sealed)) = path.and_then(|path| {
                 let items = self.with_acks(who, item, path);
-                let sealed = self.seal(who, items, cx);
+                let sealed = self.seal(who, items, Some(path), cx);
                 sealed.map(|sealed| (path, sealed))
             }) else {
                 stuck.push((id, what));
+                needs_private |= wish.is_private;
                 if wish.is_private || wish.barred != 0 {
                     continue;
                 }
@@ -67,6 +68,7 @@ impl Mail {
             };
             let mut flight = Flight::new(what, sealed, cx.rng().bits());
             flight.priority = priority.unwrap_or_default();
+            flight.is_private = wish.is_private;
             if let Some(person) = self.people.get_mut(who) {
                 person.flights.insert(id, flight);
             }
@@ -74,6 +76,13 @@ impl Mail {
         }
         for (id, what) in stuck {
             self.put_back(who, id, what);
+        }
+        if let Some(person) = self.people.get_mut(who) {
+            needs_private |= person.flights.values().any(|flight| flight.is_private);
+            person.private_search.is_needed = needs_private;
+        }
+        if needs_private {
+            self.seek_private_path(who, cx);
         }
         self.seek(who, cx);
         self.set_alarm(who, cx);
@@ -85,7 +94,7 @@ impl Mail {
     fn next_resting(&self, who: Public, cx: &Cx<'_, Self>) -> Option<Id> {
         let person = self.people.get(who)?;
         let has_private = person.paths.has_private(cx.now(), cx.config());
-        let can_go = |flight: &Flight| has_private || !self.is_private(flight.what);
+        let can_go = |flight: &Flight| has_private || !flight.is_private;
         let most = person.at_once();
         let mut under_way = [0; Priority::ALL.len()];
         for flight in person.flights.values().filter(|flight| !flight.rests()) {
@@ -108,7 +117,11 @@ impl Mail {
         }
         while let Some(id) = person.live.pop_front() {
             if let Some(item) = self.requests.item(id, cx.now()) {
-                return Some((id, What::Live, item, Wish::default()));
+                let wish = Wish {
+                    is_private: !self.requests.is_plain(id),
+                    ..Wish::default()
+                };
+                return Some((id, What::Live, item, wish));
             }
         }
         let first = Priority::ALL.into_iter().find_map(|it| person.next_due(it));
@@ -177,11 +190,13 @@ impl Mail {
         Some(path)
     }
 
-    /// Seals things for somebody, with one's card if they may not have it.
+    /// Encrypts items for a contact, with this peer's card if the contact may not have it. `path`
+    /// is `None` if a friend takes the parcel there.
     pub(crate) fn seal(
         &mut self,
         who: Public,
         items: Vec<Item>,
+        path: Option<Path>,
         cx: &mut Cx<'_, Self>,
     ) -> Option<Vec<u8>> {
         let person = self.people.get_mut(who)?;
@@ -192,9 +207,16 @@ impl Mail {
         }
         // A receiver that has removed this peer needs the card to acknowledge what is forwarded.
         let forwards = items.iter().any(|item| item.forwarded().is_some());
-        let card = (!person.has_card || forwards).then(|| self.card.clone());
+        let is_private = person.is_private
+            || !cx.config().has_plain()
+            || path.is_some_and(|path| cx.config().is_private(path));
+        let card = (!person.has_card || forwards).then(|| self.own_card(is_private).clone());
         let parcel = Parcel { card, items };
-        person.sealer.as_mut()?.seal(&parcel.encode())
+        self.people
+            .get_mut(who)?
+            .sealer
+            .as_mut()?
+            .seal(&parcel.encode())
     }
 
     /// Sends the next round of a flight by this path.
@@ -243,10 +265,14 @@ impl Mail {
 
     /// Somebody tells which units of a parcel have come.
     pub(crate) fn got(&mut self, from: Path, parcel: u64, there: &[u8], cx: &mut Cx<'_, Self>) {
-        let now = cx.now();
+        let (now, is_private) = (cx.now(), cx.config().is_private(from));
         let found = self.people.known.iter_mut().find_map(|(who, person)| {
             let mut flights = person.flights.iter_mut();
             let (id, flight) = flights.find(|(_, flight)| flight.parcel == parcel)?;
+            // The next round would follow this unauthenticated frame onto a plain path.
+            if flight.is_private && !is_private {
+                return None;
+            }
             let (bytes, took) = flight.got(there, now)?;
             if flight.rests() {
                 // It has no path to go on by, until its turn comes again.
@@ -276,6 +302,9 @@ impl Mail {
             person.unanswered = None;
             person.pause = Duration::ZERO;
             let was_silent = person.is_silent();
+            if was_silent && cx.config().is_private(path) {
+                person.paths.close_plain(cx.config());
+            }
             (person.pace, person.is_away) = (Pace::Live, false);
             if was_silent && self.controls.is_some() {
                 self.reachable.insert(who);
@@ -283,6 +312,7 @@ impl Mail {
             if was_silent && person.is_friend {
                 self.entrust_all(cx);
             }
+            self.met_on(who, path, cx);
         }
     }
 
@@ -292,7 +322,14 @@ impl Mail {
             return;
         };
         person.paths.seen(path, cx.now());
+        if cx.config().is_private(path) && !person.paths.has_private(cx.now(), cx.config()) {
+            // Private work has no other path to take while this one rests.
+            person.paths.heard(path, cx.now());
+        }
         if person.is_silent() {
+            if cx.config().is_private(path) {
+                person.paths.close_plain(cx.config());
+            }
             person.paths.heard(path, cx.now());
             person.pace = Pace::Probing;
             person.unanswered = None;

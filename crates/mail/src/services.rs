@@ -117,7 +117,7 @@ impl Endpoint {
 
     /// Exchanges records with a contact that was silent until now, or has just become trusted.
     pub(crate) fn on_reachable_for_services(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        self.publish_to(who, None, cx);
+        self.publish_to(who, None, false, cx);
         self.search_at(who, cx);
     }
 

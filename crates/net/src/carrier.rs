@@ -16,6 +16,9 @@
 //!
 //! A transport that is unavailable must report it. A frame that it accepts has been sent or is
 //! about to be.
+//!
+//! Frames may hold a card in clear, so a transport that declares `is_private` must encrypt them
+//! from end to end.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};

@@ -180,7 +180,8 @@ impl Desk {
             }
             Call::Ask { to, request, reply } => {
                 self.asks.insert(tag, reply);
-                let (body, headers) = request.payload.into_parts(request.priority);
+                let (body, mut headers) = request.payload.into_parts(request.priority);
+                headers.is_private = request.is_private;
                 let command = Command::Ask {
                     tag,
                     to,

@@ -3,6 +3,9 @@
 //! Discovery only says where to look, and is not trusted. This peer announces itself at each
 //! address, as it does on a LAN. A contact that answers gains a path, and any other peer is subject
 //! to the policy for [strangers](crate::Strangers). Nothing is pinned.
+//!
+//! A private discovery serves the private transports, and any other the plain ones. Each gets only
+//! that kind of card, and its addresses of the other kind are ignored.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -12,7 +15,7 @@ use futures::future::{Either, select};
 use peerglass_mail::Card;
 use peerglass_mail::dialling::Request;
 
-use crate::connect::{ConnectError, ErrorKind, Target, TransportStatus};
+use crate::connect::{ConnectError, ErrorKind, Target};
 use crate::net::Net;
 
 /// A change in what a [`Discovery`] knows.
@@ -49,12 +52,20 @@ impl Net {
     ///
     /// When the peer stops, or if all of its transports are private and `discovery` is not.
     pub async fn discover(&self, mut discovery: impl Discovery) -> Result<(), ConnectError> {
-        let is_plain = |status: &TransportStatus| status.about.iter().any(|it| !it.is_private);
-        if !discovery.is_private() && !self.transports().await?.iter().any(is_plain) {
+        if !discovery.is_private() && self.is_hidden().await? {
             let why = "the discovery is not private, and would reveal this anonymous peer: use \
                        one that is private";
             return Err(ConnectError::new(ErrorKind::NoTransport, why));
         }
+        let transports = self.transports().await?.into_iter();
+        let private = transports.filter_map(|it| it.about.filter(|about| about.is_private));
+        let private: Vec<String> = private.map(|about| about.name).collect();
+        let is_private = discovery.is_private() && !private.is_empty();
+        let hints = |target: Target| {
+            let mut hints = target.hints();
+            hints.retain(|hint| private.contains(&hint.carrier) == is_private);
+            hints
+        };
         let mut cards = self.card.clone();
         cards.mark_changed();
         loop {
@@ -65,10 +76,12 @@ impl Net {
                 Either::Right((change, _)) => change,
             };
             let request = match change {
-                Some(Change::Found(target)) => Request::Found(target.hints()),
-                Some(Change::Lost(target)) => Request::Lost(target.hints()),
+                Some(Change::Found(target)) => Request::Found(hints(target)),
+                Some(Change::Lost(target)) => Request::Lost(hints(target)),
                 None => {
-                    discovery.announce(&self.card());
+                    if let Some(card) = self.card_of_kind(is_private).await? {
+                        discovery.announce(&card);
+                    }
                     continue;
                 }
             };

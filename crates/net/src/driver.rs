@@ -389,7 +389,7 @@ impl Driver {
             return;
         };
         let name = name.name.clone();
-        let mut all = self.mail().card().hints.clone();
+        let mut all = self.mail().hints().to_vec();
         all.retain(|hint| hint.carrier != name);
         let hint = |address| Hint {
             carrier: name.clone(),

@@ -162,7 +162,7 @@ impl Endpoint {
     fn send_redemption(&mut self, to: Public, item: &Redemption, cx: &mut Cx<'_, Self>) {
         let body = item.encode().into();
         self.with_mail(cx, |mail, cx| {
-            mail.send_control(to, Channel::Credits, body, cx)
+            mail.send_control(to, Channel::Credits, body, false, cx)
         });
     }
 }

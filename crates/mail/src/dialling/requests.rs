@@ -35,6 +35,11 @@ pub enum Request {
     Lost(Vec<Hint>),
     /// Asks for [`Reply::Carriers`].
     Carriers,
+    /// Asks for [`Reply::Card`].
+    Card {
+        /// Whether the card for private carriers is wanted, or the one for plain carriers.
+        is_private: bool,
+    },
     /// From the driver: the carrier of this name could not be started, for this reason.
     Unavailable(String, String),
     /// From the driver: a carrier is down for this reason, or up again.
@@ -51,6 +56,8 @@ pub enum Reply {
     Dialled(Result<Public, Failure>),
     /// Whether there was a pin.
     Forgotten(bool),
+    /// One of this peer's cards. `None`: there is no private carrier.
+    Card(Option<Card>),
     /// The status of the carriers.
     Carriers {
         /// Those that were started, each with the reason if it is down.
@@ -99,6 +106,7 @@ impl Describe for Request {
             Self::Found(_) => "found",
             Self::Lost(_) => "lost",
             Self::Carriers => "carriers",
+            Self::Card { .. } => "own_card",
             Self::Unavailable(..) => "unavailable",
             Self::CarrierStatus(..) => "carrier_status",
             Self::DialFailed(..) => "dial_failed",
@@ -125,6 +133,7 @@ impl Describe for Reply {
             Self::Dialled(Err(Failure::KeyChanged { .. })) => "key_changed",
             Self::Dialled(Err(_)) => "not_connected",
             Self::Forgotten(_) => "forgotten",
+            Self::Card(_) => "own_card",
             Self::Carriers { .. } => "carriers",
         }
     }

@@ -48,6 +48,7 @@ pub(super) struct Client {
     /// The path of its last hello, and the name of that path's carrier.
     pub(super) path: Path,
     carrier: String,
+    is_private: bool,
     pub(super) link: Advert,
     /// The stamp of its last hello.
     stamp: u64,
@@ -131,6 +132,7 @@ impl Endpoint {
         let client = Client {
             path,
             carrier,
+            is_private: cx.config().is_private(path),
             link,
             stamp: hello.stamp,
             expires: cx.now() + hello.life,
@@ -247,14 +249,23 @@ impl Endpoint {
         if ready.is_empty() {
             return ready;
         }
-        let records = self.forwardable_services(now);
+        // The records hold cards, of which clients on plain and private paths get different ones.
+        let records = [false, true].map(|is_private| {
+            let mut clients = ready.iter().filter_map(|key| gateway.clients.get(key));
+            let is_needed = clients.any(|client| client.is_private == is_private);
+            let records = is_needed.then(|| self.forwardable_services(is_private, now));
+            records.unwrap_or_default()
+        });
         let uplinks = &self.gateways.uplinks;
         let candidates = Candidates::new(gateway, uplinks);
         if let Some(gateway) = &mut self.gateways.gateway {
             ready.retain(|key| {
                 let table = candidates.table(gateway, *key, uplinks.contains_key(key));
                 let client = gateway.clients.get_mut(key);
-                client.is_some_and(|client| client.feed.next_page(&table, &records, now))
+                client.is_some_and(|client| {
+                    let records = &records[usize::from(client.is_private)];
+                    client.feed.next_page(&table, records, now)
+                })
             });
         }
         ready

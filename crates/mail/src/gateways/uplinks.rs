@@ -134,9 +134,18 @@ impl Endpoint {
     }
 
     /// Handles an announcement. One that asks for an answer may mean that its sender has restarted.
-    pub(crate) fn heard_for_gateways(&mut self, who: Public, asks: bool, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn heard_for_gateways(
+        &mut self,
+        who: Public,
+        path: Path,
+        asks: bool,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let is_private = |path| cx.config().is_private(path);
+        // A search on a private path must have no echo on a plain one.
+        let is_apart = |it: &Uplink| is_private(path) && it.tried.is_some_and(|it| !is_private(it));
         let uplink = self.gateways.uplinks.get(&who);
-        if uplink.is_some_and(|uplink| asks || !uplink.is_up()) {
+        if uplink.is_some_and(|uplink| asks && !is_apart(uplink) || !uplink.is_up()) {
             self.send_hello(who, cx);
         }
     }

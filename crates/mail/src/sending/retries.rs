@@ -70,31 +70,21 @@ impl Mail {
                 late.push((
                     *id,
                     flight.paths.first().copied(),
-                    flight.what,
+                    flight.is_private,
                     flight.len(),
                 ));
             }
         }
-        for (id, except, what, bytes) in late {
+        for (id, except, is_private, bytes) in late {
             let wish = Wish {
                 bytes,
-                is_private: self.is_private(what),
+                is_private,
                 except,
                 barred: self.barred_flight(who, id),
             };
             if let Some(path) = self.path_to(who, wish, cx) {
                 self.launch(who, id, path, cx);
             }
-        }
-    }
-
-    pub(super) fn is_private(&self, what: What) -> bool {
-        match what {
-            What::Draft(number) => self
-                .outbox
-                .get(number)
-                .is_some_and(|draft| draft.is_private),
-            What::Live => false,
         }
     }
 
@@ -123,7 +113,8 @@ impl Mail {
     pub(super) fn try_again(&mut self, who: Public, id: Id, cx: &mut Cx<'_, Self>) -> bool {
         let person = self.people.get(who);
         let flight = person.and_then(|person| person.flights.get(&id));
-        let Some((what, bytes)) = flight.map(|flight| (flight.what, flight.len())) else {
+        let Some((what, bytes, is_private)) = flight.map(|it| (it.what, it.len(), it.is_private))
+        else {
             return false;
         };
         // To start again would waste what has arrived, and a large body might never get through.
@@ -138,7 +129,7 @@ impl Mail {
         }
         let wish = Wish {
             bytes,
-            is_private: self.is_private(what),
+            is_private,
             except: None,
             barred: self.barred_flight(who, id),
         };
@@ -219,7 +210,10 @@ impl Mail {
         };
         let next = match person.pace {
             Pace::Silent { next, .. } => person.is_wanted().then_some(next),
-            _ => person.flights.values().map(Flight::next).min(),
+            _ => {
+                let flights = person.flights.values().map(Flight::next);
+                flights.chain(person.private_search.next()).min()
+            }
         };
         if let Some(next) = next.filter(|next| *next < Time::MAX)
             && person.alarm.is_none_or(|alarm| next < alarm)

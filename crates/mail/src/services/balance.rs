@@ -82,7 +82,11 @@ impl Endpoint {
             }
             let person = self.mail.people.get(provider);
             let is_near = person.is_some_and(|it| it.is_near(now, cx.config().announce));
-            if let Some(until) = round.limited.get(&provider) {
+            let has_path = person.is_some_and(|it| it.paths.has_private(now, cx.config()));
+            if query.is_private && !has_path {
+                // The search looks for a private path. A probe would count against the provider.
+                may_recover |= person.is_some();
+            } else if let Some(until) = round.limited.get(&provider) {
                 let wait = (*until < Time::MAX).then(|| until.since(now));
                 rejections.push((Kind::RateLimited, wait));
             } else if let Some(wait) = self.services.circuits.wait(&instance.target, now) {
@@ -119,7 +123,13 @@ impl Endpoint {
 
     /// Probes an instance if it has shown no sign of life for a while. `sent` is the time of an
     /// attempt at it, which gets that long to be answered first.
-    pub(super) fn probe_if_due(&mut self, to: Instance, sent: Option<Time>, cx: &mut Cx<'_, Self>) {
+    pub(super) fn probe_if_due(
+        &mut self,
+        to: Instance,
+        sent: Option<Time>,
+        is_private: bool,
+        cx: &mut Cx<'_, Self>,
+    ) {
         let (now, is_up) = (cx.now(), self.is_up(&to, cx.now()));
         let patience = self.patience_with(to.target.0, is_up, cx);
         let Some(entry) = to.entry_mut(&mut self.services.directory) else {
@@ -134,7 +144,7 @@ impl Endpoint {
         }
         observed.is_probed = true;
         // Twice the patience leaves time for one retransmission.
-        self.send_attempt(None, to, patience * 2, cx);
+        self.send_attempt(None, to, patience * 2, is_private, cx);
     }
 
     /// Returns how long an answer may take on the slowest live path.

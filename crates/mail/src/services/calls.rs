@@ -18,6 +18,7 @@ use peerglass_core::plain::one_line;
 use peerglass_core::{Cx, Time};
 
 use super::balance::{Choice, Instance};
+use super::query::Search;
 use super::record::millis;
 use super::wire::{Decline, Prefix};
 use super::{Alarm, Query, Reply, ServiceError, ServiceErrorKind as Kind, TOPIC, Timer, reply};
@@ -94,9 +95,9 @@ impl Calls {
         attempts.any(|attempt| attempt.call.is_some() && attempt.to.target.0 == provider)
     }
 
-    pub(super) fn lacks_provider(&self, name: &str) -> bool {
+    pub(super) fn lacks_provider(&self, search: &Search) -> bool {
         let mut calls = self.calls.values();
-        calls.any(|call| call.round.is_waiting && call.query.name == name)
+        calls.any(|call| call.round.is_waiting && call.query.search() == *search)
     }
 }
 
@@ -125,6 +126,14 @@ impl Endpoint {
             let error = ServiceError::invalid(format!(
                 "the call to {:?} has {length} bytes, and may have {limit}: share the data as a \
                  file and send the ticket",
+                query.name
+            ));
+            return self.end_call(tag, Err(error), cx);
+        }
+        if query.is_private && !cx.config().has_private() {
+            let error = ServiceError::invalid(format!(
+                "the call to {:?} is private, and there is no private transport: add `tor` to \
+                 `carriers`",
                 query.name
             ));
             return self.end_call(tag, Err(error), cx);
@@ -184,6 +193,7 @@ impl Endpoint {
         }
         let is_stalled = !call.round.open.iter().any(|(to, _)| self.is_up(to, now));
         let (open, mut probes) = (call.round.open.clone(), Vec::new());
+        let is_private = call.query.is_private;
         if is_stalled && call.may_repeat() && !is_late {
             let choice = self.choose(call, &mut probes, cx);
             let is_waiting = !matches!(choice, Choice::Send(_));
@@ -194,10 +204,10 @@ impl Endpoint {
             }
         }
         for (to, sent) in open {
-            self.probe_if_due(to, Some(sent), cx);
+            self.probe_if_due(to, Some(sent), is_private, cx);
         }
         for to in probes {
-            self.probe_if_due(to, None, cx);
+            self.probe_if_due(to, None, is_private, cx);
         }
     }
 
@@ -212,8 +222,9 @@ impl Endpoint {
                     self.services.counters.count_failover();
                 }
                 call.round.open.push((to.clone(), cx.now()));
-                let timeout = call.deadline().since(cx.now());
-                self.send_attempt(Some(tag), to, timeout, cx);
+                let (timeout, is_private) =
+                    (call.deadline().since(cx.now()), call.query.is_private);
+                self.send_attempt(Some(tag), to, timeout, is_private, cx);
             }
             Choice::Fail(error) if call.round.open.is_empty() => {
                 if error.kind() == Kind::CircuitOpen {
@@ -222,8 +233,8 @@ impl Endpoint {
                 self.fail_round(tag, error, cx);
             }
             Choice::Fail(_) | Choice::Wait => {
-                let name = call.query.name.clone();
-                self.search(&name, cx);
+                let search = call.query.search();
+                self.search(&search, cx);
             }
         }
     }
@@ -234,12 +245,13 @@ impl Endpoint {
         call: Option<Tag>,
         to: Instance,
         timeout: Duration,
+        is_private: bool,
         cx: &mut Cx<'_, Self>,
     ) {
         let services = &mut self.services;
         services.calls.next += 1;
         let (tag, start) = (services.calls.next | OWN_TAG, cx.now());
-        let (token, body, headers, is_repeatable) =
+        let (token, body, mut headers, is_repeatable) =
             match call.and_then(|call| services.calls.calls.get(&call)) {
                 Some(call) => {
                     services.circuits.begin(&to.target, tag, start, timeout);
@@ -251,6 +263,7 @@ impl Endpoint {
                 }
                 None => (Prefix::PROBE, &[][..], Headers::default(), true),
             };
+        headers.is_private = is_private;
         let prefix = Prefix {
             instance: to.number,
             token,

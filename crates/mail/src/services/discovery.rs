@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use peerglass_core::{Cx, Time};
 
-use super::query::is_contact;
+use super::query::{Search, is_contact};
 use super::record::Rejection;
 use super::wire::{Advert, Notice};
 use super::{Alarm, Change, Provider, Query, Reply, Timer, reply};
@@ -27,8 +27,8 @@ const BROADCAST_INTERVAL: Duration = Duration::from_secs(1);
 /// The searches and watches of this peer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Discovery {
-    /// By name: when the search is next sent, and the interval that ends then.
-    searches: BTreeMap<String, (Time, Duration)>,
+    /// When each search is next sent, and the interval that ends then.
+    searches: BTreeMap<Search, (Time, Duration)>,
     watches: BTreeMap<Tag, Watch>,
     next_broadcast: Time,
     alarm: Alarm,
@@ -68,7 +68,10 @@ impl Watch {
 impl Endpoint {
     pub(crate) fn on_services_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {
         match Notice::decode(&control.body) {
-            Ok(Some(Notice::Search(name))) => self.publish_to(control.from, Some(&name), cx),
+            Ok(Some(Notice::Search(name))) => {
+                let is_private = control.path.is_some_and(|it| cx.config().is_private(it));
+                self.publish_to(control.from, Some(&name), is_private, cx);
+            }
             Ok(Some(Notice::Advert(advert))) if advert.record.provider == control.from => {
                 self.learn(control.from, *advert, cx);
             }
@@ -88,17 +91,22 @@ impl Endpoint {
     }
 
     /// Returns the signed records that a gateway may pass on, each with its provider, name and
-    /// counter.
-    pub(crate) fn forwardable_services(&self, now: Time) -> Vec<(Public, String, u64, Bytes)> {
+    /// counter. `is_private`: they go over private paths.
+    pub(crate) fn forwardable_services(
+        &self,
+        is_private: bool,
+        now: Time,
+    ) -> Vec<(Public, String, u64, Bytes)> {
         let own = self.services.serving.adverts(now).map(|advert| Advert {
-            card: Some(self.mail.card.clone()),
+            card: Some(self.mail.own_card(is_private).clone()),
             ..advert
         });
         let learned = self.services.directory.iter().filter(|it| now < it.expires);
         let learned = learned.map(|entry| {
             let (record, left) = (entry.record.clone(), entry.expires.since(now));
             let contact = self.mail.people.get(record.provider);
-            let card = contact.map(|it| &it.card).or(entry.card.as_ref()).cloned();
+            let card = contact.map(|it| it.card_to_pass(is_private));
+            let card = card.or(entry.card.as_ref()).cloned();
             let age = record.service.life.saturating_sub(left);
             Advert { record, age, card }
         });
@@ -137,14 +145,14 @@ impl Endpoint {
     }
 
     pub(super) fn watch(&mut self, tag: Tag, query: Query, cx: &mut Cx<'_, Self>) {
-        let name = query.name.clone();
+        let search = query.search();
         let watch = Watch {
             query,
             reported: BTreeMap::new(),
             is_awaited: false,
         };
         self.services.discovery.watches.insert(tag, watch);
-        self.search(&name, cx);
+        self.search(&search, cx);
     }
 
     pub(super) fn await_change(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
@@ -179,18 +187,18 @@ impl Endpoint {
     }
 
     /// Starts a search, unless one for this name was sent a moment ago.
-    pub(super) fn search(&mut self, name: &str, cx: &mut Cx<'_, Self>) {
-        let running = self.services.discovery.searches.get(name);
+    pub(super) fn search(&mut self, search: &Search, cx: &mut Cx<'_, Self>) {
+        let running = self.services.discovery.searches.get(search);
         if running.is_none_or(|(_, interval)| *interval > URGENT_INTERVAL) {
-            self.send_search(name, FIRST_INTERVAL, cx);
+            self.send_search(search, FIRST_INTERVAL, cx);
         }
     }
 
     /// Sends all running searches to one contact.
     pub(super) fn search_at(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let names: Vec<String> = self.services.discovery.searches.keys().cloned().collect();
-        for name in names {
-            self.send_notice(who, &Notice::Search(name.clone()), cx);
+        let searches: Vec<Search> = self.services.discovery.searches.keys().cloned().collect();
+        for Search { name, is_private } in searches {
+            self.send_notice(who, &Notice::Search(name.clone()), is_private, cx);
             // A gateway may have brought its record before it was a contact.
             self.providers_changed(&name, cx);
         }
@@ -200,36 +208,40 @@ impl Endpoint {
         if !self.services.discovery.alarm.fire(cx.now()) {
             return;
         }
-        for (name, (due, interval)) in self.services.discovery.searches.clone() {
+        for (search, (due, interval)) in self.services.discovery.searches.clone() {
             let discovery = &mut self.services.discovery;
             if due > cx.now() {
                 discovery.alarm.set(due, Timer::Search, cx);
-            } else if self.services.calls.lacks_provider(&name) {
-                self.send_search(&name, (interval * 2).min(URGENT_INTERVAL), cx);
-            } else if discovery.watches.values().any(|it| it.query.name == name) {
-                self.send_search(&name, (interval * 2).min(LONGEST_INTERVAL), cx);
+            } else if self.services.calls.lacks_provider(&search) {
+                self.send_search(&search, (interval * 2).min(URGENT_INTERVAL), cx);
+            } else if discovery
+                .watches
+                .values()
+                .any(|it| it.query.search() == search)
+            {
+                self.send_search(&search, (interval * 2).min(LONGEST_INTERVAL), cx);
             } else {
-                discovery.searches.remove(&name);
+                discovery.searches.remove(&search);
             }
         }
         self.report_changes(None, cx);
     }
 
-    fn send_search(&mut self, name: &str, interval: Duration, cx: &mut Cx<'_, Self>) {
+    fn send_search(&mut self, search: &Search, interval: Duration, cx: &mut Cx<'_, Self>) {
         let (due, discovery) = (cx.now() + interval, &mut self.services.discovery);
-        discovery.searches.insert(name.to_owned(), (due, interval));
+        discovery.searches.insert(search.clone(), (due, interval));
         discovery.alarm.set(due, Timer::Search, cx);
-        let notice = Notice::Search(name.to_owned());
+        let notice = Notice::Search(search.name.clone());
         for who in self.reachable_contacts() {
-            self.send_notice(who, &notice, cx);
+            self.send_notice(who, &notice, search.is_private, cx);
         }
         if interval <= URGENT_INTERVAL {
-            self.look_for_silent_contacts(cx);
+            self.look_for_silent_contacts(search.is_private, cx);
         }
     }
 
     /// Asks silent contacts for a sign of life. Records are exchanged when it comes.
-    pub(super) fn look_for_silent_contacts(&mut self, cx: &mut Cx<'_, Self>) {
+    pub(super) fn look_for_silent_contacts(&mut self, is_private: bool, cx: &mut Cx<'_, Self>) {
         let next = &mut self.services.discovery.next_broadcast;
         let people = self.mail.people.known.iter();
         let silent = people.filter(|(who, it)| it.is_silent() && is_contact(**who, &self.mail));
@@ -239,9 +251,9 @@ impl Endpoint {
         }
         *next = cx.now() + BROADCAST_INTERVAL;
         self.with_mail(cx, |mail, cx| {
-            mail.announce_at_places(true, cx);
+            mail.announce_on(is_private, true, cx);
             for who in silent {
-                mail.call_on(who, true, cx);
+                mail.call_on_by(who, is_private, true, cx);
             }
         });
     }
@@ -252,10 +264,16 @@ impl Endpoint {
         reachable.map(|(who, _)| *who).collect()
     }
 
-    pub(super) fn send_notice(&mut self, to: Public, notice: &Notice, cx: &mut Cx<'_, Self>) {
+    pub(super) fn send_notice(
+        &mut self,
+        to: Public,
+        notice: &Notice,
+        is_private: bool,
+        cx: &mut Cx<'_, Self>,
+    ) {
         let body = notice.encode();
         self.with_mail(cx, |mail, cx| {
-            mail.send_control(to, Channel::Services, body, cx)
+            mail.send_control(to, Channel::Services, body, is_private, cx)
         });
     }
 }

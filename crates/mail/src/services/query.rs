@@ -25,7 +25,15 @@ pub struct Query {
     trust: Trust,
     pub(super) timeout: Duration,
     pub(super) is_repeatable: bool,
+    pub(super) is_private: bool,
     pub(super) priority: Priority,
+}
+
+/// What queries with one name share: a search on all paths, or on private ones.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Search {
+    pub(super) name: String,
+    pub(super) is_private: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,6 +66,7 @@ impl Query {
             trust: Trust::Contacts,
             timeout: DEFAULT_TIMEOUT,
             is_repeatable: false,
+            is_private: false,
             priority: Priority::Normal,
         })
     }
@@ -97,6 +106,14 @@ impl Query {
         self
     }
 
+    /// Restricts searches, calls and their answers to transports that hide who talks to whom.
+    /// Providers that only a gateway reaches are not called.
+    #[must_use]
+    pub fn private(mut self) -> Self {
+        self.is_private = true;
+        self
+    }
+
     /// Sets the priority of calls and their answers.
     #[must_use]
     pub fn priority(mut self, priority: Priority) -> Self {
@@ -108,6 +125,13 @@ impl Query {
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
+    }
+
+    pub(super) fn search(&self) -> Search {
+        Search {
+            name: self.name.clone(),
+            is_private: self.is_private,
+        }
     }
 
     pub(super) fn matches(&self, service: &Service) -> bool {

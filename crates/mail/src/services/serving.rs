@@ -154,7 +154,7 @@ impl Endpoint {
         serving.offers.insert(service.name.clone(), offer);
         self.publish(&service.name, cx);
         self.services_changed(cx);
-        self.look_for_silent_contacts(cx);
+        self.look_for_silent_contacts(false, cx);
         Ok(())
     }
 
@@ -243,12 +243,18 @@ impl Endpoint {
         offer.sent += 1;
         serving.alarm.set(offer.due, Timer::Publish, cx);
         for who in self.reachable_contacts() {
-            self.publish_to(who, Some(name), cx);
+            self.publish_to(who, Some(name), false, cx);
         }
     }
 
     /// Sends a contact the record of one name, or all records.
-    pub(super) fn publish_to(&mut self, who: Public, name: Option<&str>, cx: &mut Cx<'_, Self>) {
+    pub(super) fn publish_to(
+        &mut self,
+        who: Public,
+        name: Option<&str>,
+        is_private: bool,
+        cx: &mut Cx<'_, Self>,
+    ) {
         let is_contact = is_contact(who, &self.mail);
         let offers = self.services.serving.offers.iter();
         let offers = offers.filter(|(other, offer)| {
@@ -256,7 +262,7 @@ impl Endpoint {
         });
         let adverts: Vec<Advert> = offers.map(|(_, offer)| offer.advert(cx.now())).collect();
         for advert in adverts {
-            self.send_notice(who, &Notice::Advert(advert.into()), cx);
+            self.send_notice(who, &Notice::Advert(advert.into()), is_private, cx);
         }
     }
 

@@ -28,6 +28,7 @@ pub struct Request {
     pub(crate) payload: Payload,
     pub(crate) timeout: Duration,
     pub(crate) is_repeatable: bool,
+    pub(crate) is_private: bool,
     pub(crate) priority: Priority,
 }
 
@@ -40,6 +41,7 @@ impl Request {
             payload: payload.into(),
             timeout: DEFAULT_TIMEOUT,
             is_repeatable: false,
+            is_private: false,
             priority: Priority::Normal,
         }
     }
@@ -55,6 +57,13 @@ impl Request {
     #[must_use]
     pub fn repeatable(mut self) -> Self {
         self.is_repeatable = true;
+        self
+    }
+
+    /// Restricts the request and its answer to transports that hide who talks to whom.
+    #[must_use]
+    pub fn private(mut self) -> Self {
+        self.is_private = true;
         self
     }
 
@@ -118,12 +127,17 @@ impl Net {
     /// When the request is too large, is refused, or is not answered in time.
     pub async fn request_with(&self, to: Public, request: Request) -> Result<Answer, RequestError> {
         let fits = request.payload.check_len(self.max_request);
+        let is_private = request.is_private;
         let (id, kind) = match self.exchange(to, request).await {
             Ok(answer) => return Ok(answer),
             Err(failure) => failure,
         };
         let reason = match (fits, &kind) {
             (Err(why), AskError::Unanswered(Unanswered::NotSent)) => why.to_string(),
+            _ if is_private && matches!(self.private_card().await, Ok(None)) => {
+                "the request is private, and there is no private transport: add `tor` to `carriers`"
+                    .to_owned()
+            }
             _ => {
                 let failures = self.dial_failures(to).await;
                 let failures: String = failures.iter().map(|why| format!("; {why}")).collect();

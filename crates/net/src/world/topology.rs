@@ -89,7 +89,8 @@ impl World {
     /// Updates the addresses on a peer's card at once, so that the test can hand the card on.
     pub(super) fn publish_addresses(&mut self, peer: Peer) {
         let hints = self.topology.hints(peer);
-        if hints != self.card(peer).hints {
+        let station = self.sim.peer(peer).expect("names lead to simulated peers");
+        if hints != station.endpoint.mail().hints() {
             self.command(peer, Command::Hints(hints));
             self.sim.run_until(self.sim.now());
             self.hear();

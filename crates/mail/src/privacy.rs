@@ -1,0 +1,194 @@
+//! Keeps plain and private carriers apart.
+//!
+//! A *private* carrier hides who talks to whom, and every other is *plain*. A peer may have both:
+//!
+//! | rule | prevents |
+//! |---|---|
+//! | it has two cards, and a carrier shows the one with its own kind of address | an onion address beside an IP address |
+//! | private work searches, retransmits and is acknowledged on private paths only | plain frames that mirror private ones |
+//! | a contact that was met privately is not dialled at plain addresses | a bait card that reveals the IP address |
+//! | a welcomed stranger that was met plainly is not dialled at private addresses | one that reveals the onion address |
+//!
+//! Both cards have the same key, so whoever meets the peer on both kinds of carrier can link them.
+//! Only a peer without plain carriers is anonymous.
+
+use core::time::Duration;
+
+use peerglass_core::{Cx, Saved, Time};
+
+use crate::card::Card;
+use crate::gateways::is_route;
+use crate::keys::Public;
+use crate::mail::Mail;
+use crate::parcel::Item;
+use crate::paths::Path;
+use crate::people::Person;
+use crate::talk::Config;
+
+/// The name under which an anonymous identity saves its secret key. Versions that do not know this
+/// kind of identity find no key, and so cannot announce it.
+pub(crate) const ANONYMOUS_SECRET: &str = "anonymous secret";
+/// Bounds of the interval between searches for a private path to a contact that is present.
+const SHORTEST_SEARCH: Duration = Duration::from_secs(2);
+const LONGEST_SEARCH: Duration = Duration::from_secs(300);
+/// Bounds of the interval at which a contact is sent the private card.
+const SHORTEST_SHARING: Duration = Duration::from_secs(1);
+const LONGEST_SHARING: Duration = Duration::from_secs(3600);
+
+/// When a private path to a contact is next looked for.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct PrivateSearch {
+    /// The time of the last search, and the interval after it.
+    last: Option<(Time, Duration)>,
+    /// Whether private work waits for the path.
+    pub(crate) is_needed: bool,
+    next_sharing: Time,
+    sharing_interval: Duration,
+}
+
+impl PrivateSearch {
+    /// Returns when the next search is due, if one is needed.
+    pub(crate) fn next(&self) -> Option<Time> {
+        let (last, interval) = self.last.filter(|_| self.is_needed)?;
+        Some(last + interval)
+    }
+
+    /// Ends the backoff, because there is new work.
+    pub(crate) fn hurry(&mut self) {
+        self.last = self.last.map(|(last, _)| (last, SHORTEST_SEARCH));
+    }
+}
+
+impl Config {
+    pub(crate) fn is_private(&self, path: Path) -> bool {
+        self.carrier(path.carrier).is_some_and(|it| it.is_private)
+    }
+
+    pub(crate) fn has_private(&self) -> bool {
+        self.carriers.iter().any(|carrier| carrier.is_private)
+    }
+
+    pub(crate) fn has_plain(&self) -> bool {
+        self.carriers.iter().any(|carrier| !carrier.is_private)
+    }
+}
+
+impl Mail {
+    /// Marks the identity of a peer that has not started yet as anonymous. The mark is saved with
+    /// the key, so that the driver can refuse to run it on plain carriers.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn anonymous(mut self) -> Self {
+        self.is_anonymous = true;
+        self
+    }
+
+    /// Returns whether a saved identity is anonymous. `None`: there is no identity.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_anonymous(saved: &Saved) -> Option<bool> {
+        let plain = saved.get("secret").map(|_| false);
+        saved.get(ANONYMOUS_SECRET).map(|_| true).or(plain)
+    }
+
+    /// Returns this peer's card for private or for plain carriers.
+    pub(crate) fn own_card(&self, is_private: bool) -> &Card {
+        let private = self.private_card.as_ref().filter(|_| is_private);
+        private.unwrap_or(&self.card)
+    }
+
+    /// Returns whether anything that may take a plain carrier waits for a contact.
+    pub(crate) fn has_plain_work(&self, who: Public) -> bool {
+        let is_plain = |number| self.outbox.get(number).is_some_and(|it| !it.is_private);
+        self.people.get(who).is_some_and(|person| {
+            person.flights.values().any(|flight| !flight.is_private)
+                || person.live.iter().any(|id| self.requests.is_plain(*id))
+                || person.due.iter().any(|(_, number)| is_plain(*number))
+        })
+    }
+
+    /// Looks for a private path to a contact that is present, unless one works.
+    pub(crate) fn seek_private_path(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        let now = cx.now();
+        let Some(person) = self.people.get_mut(who).filter(|it| !it.is_silent()) else {
+            return;
+        };
+        let search = &mut person.private_search;
+        if person.paths.has_private(now, cx.config()) {
+            search.last = None;
+        } else if search
+            .last
+            .is_none_or(|(last, interval)| last + interval <= now)
+        {
+            let interval = search.last.map_or(SHORTEST_SEARCH, |(_, it)| it * 2);
+            search.last = Some((now, interval.min(LONGEST_SEARCH)));
+            self.search_for(who, true, cx);
+        }
+    }
+
+    /// Sends the private card, encrypted, to a contact that the application has chosen, for as long
+    /// as there is no sign that either of the two knows the other's private address.
+    pub(crate) fn share_private_card(&mut self, who: Public, path: Path, cx: &mut Cx<'_, Self>) {
+        let (now, config) = (cx.now(), cx.config());
+        if let Some(card) = self.private_card.as_ref().filter(|it| !it.hints.is_empty())
+            && (!config.is_private(path) && !is_route(path.carrier))
+            && let Some(person) = self.people.get_mut(who)
+            && (!person.is_welcomed && person.private_search.next_sharing <= now)
+            && !person.paths.iter().any(|it| config.is_private(it.path))
+        {
+            let search = &mut person.private_search;
+            let interval = (search.sharing_interval * 2).clamp(SHORTEST_SHARING, LONGEST_SHARING);
+            (search.next_sharing, search.sharing_interval) = (now + interval, interval);
+            let items = vec![Item::Card(card.clone())];
+            self.post(who, items, path, cx);
+        }
+    }
+}
+
+impl Person {
+    /// Returns the contact's latest card of each kind.
+    fn cards(&self) -> impl Iterator<Item = &Card> {
+        [&self.card].into_iter().chain(&self.other_card)
+    }
+
+    pub(crate) fn card_of_kind(&self, is_private: bool) -> Option<&Card> {
+        self.cards().find(|card| card.is_private == is_private)
+    }
+
+    /// Returns the card to pass on over a private or a plain path. It has the current sealing key.
+    pub(crate) fn card_to_pass(&self, is_private: bool) -> &Card {
+        let card = self.card_of_kind(is_private);
+        let current = card.filter(|card| card.sealing == self.card.sealing);
+        current.unwrap_or(&self.card)
+    }
+
+    /// Keeps a card if it is the newest of its kind, and returns whether it is.
+    pub(crate) fn learn_card(&mut self, card: Card) -> bool {
+        let known = self.card_of_kind(card.is_private);
+        if known.is_some_and(|known| known.number >= card.number) {
+            return false;
+        }
+        if card.is_private == self.card.is_private {
+            self.card = card;
+        } else {
+            self.other_card = Some(card);
+        }
+        if let Some(other) = &mut self.other_card
+            && other.precedence() > self.card.precedence()
+        {
+            core::mem::swap(other, &mut self.card);
+        }
+        true
+    }
+
+    /// Returns the addresses on the contact's cards that may be dialled.
+    pub(crate) fn listed_paths(&self, config: &Config) -> Vec<Path> {
+        let may_dial = |path: &Path| match config.is_private(*path) {
+            true => self.is_private || !self.is_welcomed || !config.has_plain(),
+            false => !self.is_private,
+        };
+        let hints = self.cards().flat_map(|card| &card.hints);
+        let paths = hints.filter_map(|hint| config.places.find(hint));
+        paths.filter(may_dial).collect()
+    }
+}
