@@ -1,1 +1,5 @@
-//! SKELETON
+//! What the transport `tor` reads: replies of the control port and of SOCKS5, and frames.
+
+pub(crate) fn replies(bytes: &[u8]) {
+    peerglass_net::carriers::Tor::decode(bytes);
+}

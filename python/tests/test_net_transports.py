@@ -192,7 +192,7 @@ async def test_only_hybrid_goes_on_without_a_transport_that_cannot_start(tmp_pat
 async def test_mesh_and_anonymous_need_the_capability(tmp_path: Path) -> None:
     for mode, can in [("mesh", {"mesh": True}), ("anonymous", {"private": True})]:
         wire = Wire({}, "a")
-        for carriers in [(), ("websocket",), (wire,)]:
+        for carriers in [("websocket",), (wire,)]:
             with pytest.raises(PeerglassError, match=mode):
                 await peer(tmp_path, mode, *carriers, mode=mode).__aenter__()
         wire.capabilities = net.Capabilities(**can)

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use peerglass_core::plain::one_line;
 use peerglass_mail::dialling::{Failure, Reply, Request};
-use peerglass_mail::{Carrier as About, Hint, Public, endpoint};
+use peerglass_mail::{Card, Carrier as About, Hint, Public, endpoint};
 use thiserror::Error;
 
 use self::target::Kind;
@@ -33,6 +33,8 @@ pub use crate::settings::Mode;
 
 /// The default timeout of a dial.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// The transports that may need longer to find a peer, and the default timeout for them.
+const SLOW: ([&str; 3], Duration) = (["ble", "mix", "tor"], Duration::from_secs(120));
 
 /// The reason why a peer could not be connected to.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -94,7 +96,8 @@ pub struct TransportStatus {
 }
 
 impl Net {
-    /// Connects to a peer within ten seconds, adds it as a contact, and returns its key.
+    /// Connects to a peer, adds it as a contact, and returns its key. The timeout is ten seconds,
+    /// or two minutes for an address of `ble`, `mix` or `tor`.
     ///
     /// `to` is an address, a card or a contact's key: see [`Target`]. The first key that is proved
     /// at an address is pinned on disk.
@@ -103,7 +106,11 @@ impl Net {
     ///
     /// See [`ErrorKind`].
     pub async fn dial(&self, to: &str) -> Result<Public, ConnectError> {
-        self.dial_within(to, TIMEOUT).await
+        let hints = to.parse::<Target>().map(|target| target.hints());
+        let is_slow = |hint: &Hint| SLOW.0.contains(&&*hint.carrier);
+        let is_slow = hints.is_ok_and(|hints| hints.iter().any(is_slow));
+        let timeout = if is_slow { SLOW.1 } else { TIMEOUT };
+        self.dial_within(to, timeout).await
     }
 
     /// Connects like [`Net::dial`], and keeps trying until `timeout` has passed, also after a
@@ -131,6 +138,14 @@ impl Net {
                     timeout,
                 };
                 match self.ask_dialling(request).await? {
+                    Reply::Dialled(Err(Failure::NoCarrier)) if self.is_hidden().await? => {
+                        let why = format!(
+                            "cannot connect to {}: this peer has only private transports, and none \
+                             for this address: ask for the peer's private address",
+                            one_line(&text)
+                        );
+                        Err(ConnectError::new(ErrorKind::NoTransport, why))
+                    }
                     Reply::Dialled(result) => result.map_err(|why| explain(why, &text, &hints)),
                     _ => Err(self.stopped().into()),
                 }
@@ -181,6 +196,33 @@ impl Net {
             anonymity_set: None,
         });
         Ok(started.chain(unavailable).collect())
+    }
+
+    /// Returns the card with the addresses of the private transports, or `None` if there are no
+    /// such transports. No card has both plain and private addresses, and [`Net::card`] prefers the
+    /// plain ones.
+    ///
+    /// # Errors
+    ///
+    /// When the peer has stopped.
+    pub async fn private_card(&self) -> Result<Option<Card>, Stopped> {
+        self.card_of_kind(true).await
+    }
+
+    pub(crate) async fn card_of_kind(&self, is_private: bool) -> Result<Option<Card>, Stopped> {
+        match self.ask_dialling(Request::Card { is_private }).await? {
+            Reply::Card(card) => Ok(card),
+            _ => Err(self.stopped()),
+        }
+    }
+
+    /// Returns whether all transports are private.
+    pub(crate) async fn is_hidden(&self) -> Result<bool, Stopped> {
+        let transports = self.transports().await?;
+        Ok(transports
+            .iter()
+            .flat_map(|it| &it.about)
+            .all(|it| it.is_private))
     }
 
     /// Adds strangers automatically only while there are fewer than `max` contacts.

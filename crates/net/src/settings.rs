@@ -1,5 +1,6 @@
 //! [`Settings`]: a peer's configuration, from code, a file and the environment.
 
+mod identity;
 mod keys;
 mod mode;
 mod syntax;
@@ -8,9 +9,8 @@ mod tests;
 mod ways;
 
 use std::collections::BTreeSet;
-use std::fs::OpenOptions;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use peerglass_mail::endpoint::{Endpoint, Request};
 use peerglass_mail::{Card, Config, Mail, Strangers, dialling};
 use peerglass_node::{Node, Options};
 use peerglass_record::{Off, Tee};
-use peerglass_store::{SavedError, SavedFile};
+use peerglass_store::SavedError;
 use peerglass_wired::runtime::Runtime;
 use thiserror::Error;
 
@@ -27,6 +27,7 @@ use self::keys::Tables;
 pub use self::mode::Mode;
 use self::ways::{Started, Ways};
 use crate::carrier::Carrier;
+use crate::carriers::TorOptions;
 use crate::carriers::covert::Covert;
 use crate::desk::Desk;
 use crate::driver::{BoxedRecorder, Disk, Driver, Parts};
@@ -203,6 +204,14 @@ impl Settings {
         self
     }
 
+    /// Sets how the transport `tor` reaches the tor daemon. [`Mode::Anonymous`] or
+    /// [`Settings::carriers`] enables that transport.
+    #[must_use]
+    pub fn tor(mut self, options: TorOptions) -> Self {
+        self.ways.tor = options.or(self.ways.tor);
+        self
+    }
+
     /// Limits the open connections of each transport, and adds strangers automatically only while
     /// there are fewer than `max` contacts.
     #[must_use]
@@ -265,6 +274,7 @@ impl Settings {
     ///
     /// When its file or one of its carriers cannot be used.
     pub async fn start(self) -> Result<Net, OpenError> {
+        let is_anonymous = self.is_anonymous();
         let Self {
             file,
             name,
@@ -282,6 +292,11 @@ impl Settings {
         let (max_peers, mut listening) = (ways.max_peers, ways.listening.clone());
         // A covert listener never has an address to wait for.
         listening.retain(|name| *name != "websocket" || ways.websocket.covert.is_none());
+        // An identity of the wrong kind is refused before any transport can reveal it.
+        let existing = match file.exists() {
+            true => Some(identity::open(&file, is_anonymous).await?),
+            false => None,
+        };
         let Started {
             carriers,
             unavailable,
@@ -294,8 +309,10 @@ impl Settings {
         let table = Table::new(names);
         config.places = Arc::new(table.clone());
 
-        let path = file.clone();
-        let (disk, saved) = peerglass_node::blocking(move || open(&path)).await?;
+        let (disk, saved) = match existing {
+            Some(existing) => existing,
+            None => identity::open(&file, is_anonymous).await?,
+        };
         let mut seeds = [[0; 32], [0; 32]];
         for seed in &mut seeds {
             getrandom::fill(seed)?;
@@ -304,6 +321,9 @@ impl Settings {
         let mut mail = Mail::new(&secret, name.as_deref().unwrap_or_default());
         if let Some((secret, pass)) = identity {
             mail = mail.with_identity(&secret).with_pass(&pass);
+        }
+        if is_anonymous {
+            mail = mail.anonymous();
         }
         let (desk, called, ends) = Desk::new(mail.card().clone(), config.longest);
         let mut driver = Driver::new(Parts {
@@ -388,19 +408,6 @@ async fn await_addresses(net: &Net, listening: &BTreeSet<&str>) {
     let mut card = net.card.clone();
     let listens = card.wait_for(|card| listening.iter().all(|name| has(card, name)));
     let _ = tokio::time::timeout(LISTENING, listens).await;
-}
-
-/// Opens the file of a peer, which nobody else may read.
-fn open(path: &Path) -> Result<(SavedFile, peerglass_core::Saved), OpenError> {
-    let mut options = OpenOptions::new();
-    // An existing file is narrowed once it has turned out to be a peer's.
-    let existing = options.write(true).open(path);
-    let made = existing.or_else(|_| peerglass_store::private::open(path, options.create(true)));
-    made.map_err(|source| OpenError::File {
-        path: path.to_owned(),
-        source,
-    })?;
-    Ok(SavedFile::open(path)?)
 }
 
 impl Net {

@@ -157,16 +157,19 @@ impl NetPeer {
         &self,
         to: &str,
         payload: Encoded,
-        options: (String, f64, bool, String),
+        options: (String, f64, bool, String, bool),
         done: Done,
     ) -> PyResult<Call> {
         let (net, to) = (self.0.clone(), read_key(to)?);
-        let (topic, timeout, is_repeatable, priority) = options;
+        let (topic, timeout, is_repeatable, priority, is_private) = options;
         let mut request = Request::new(topic, read_payload(&payload.0, payload.1.as_deref())?)
             .timeout(seconds(timeout, "set the timeout")?)
             .priority(read_priority(&priority)?);
         if is_repeatable {
             request = request.repeatable();
+        }
+        if is_private {
+            request = request.private();
         }
         self.1.spawn_in_order(done, async move {
             Ok(match net.request_with(to, request).await {

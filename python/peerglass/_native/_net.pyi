@@ -23,7 +23,7 @@ class NetPeer:
         self,
         to: str,
         payload: tuple[bytes, str | None],
-        options: tuple[str, float, bool, str],
+        options: tuple[str, float, bool, str, bool],
         done: Callable[..., object],
     ) -> Call: ...
     def broadcast(

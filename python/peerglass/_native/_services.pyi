@@ -24,7 +24,7 @@ class NetQuery:
         peer: NetPeer,
         body: bytes,
         content_type: str | None,
-        options: tuple[float, bool, str],
+        options: tuple[float, bool, str, bool],
         done: Callable[..., object],
     ) -> Call: ...
 

@@ -36,14 +36,16 @@ class _Connect(_Base):
     def _dialler(self) -> _native.NetDialler:
         return _native.NetDialler(self._peer)
 
-    async def connect(self, to: str, *, timeout: float = 10) -> str:
+    async def connect(self, to: str, *, timeout: float | None = None) -> str:
         """Connects to a peer, adds it as a contact, and returns its key.
 
-        `to` is `ws://host:port`, `host:port`, a multiaddr, `TRANSPORT://ADDRESS`, a card or the key
-        of a contact. The first key that is proved at an address is pinned. Raises `ConnectError`,
-        or for a key its base class `Unanswered`.
+        `to` is `ws://host:port`, `host:port`, a multiaddr, `NAME.onion`, `TRANSPORT://ADDRESS`, a
+        card or the key of a contact. The first key that is proved at an address is pinned. The
+        default `timeout` is 10 seconds, or 120 for an address of `ble`, `mix` or `tor`. Raises
+        `ConnectError`, or for a key its base class `Unanswered`.
         """
         if _KEY.fullmatch(to):
+            timeout = 10 if timeout is None else timeout
             # An empty topic is answered by the peer itself.
             await cast("Net", self).request(to, "", timeout=timeout, repeatable=True)
             return to
@@ -62,6 +64,14 @@ class _Connect(_Base):
     async def transports(self) -> list[Status]:
         """Returns the status of each transport, including those that could not be started."""
         return [Status(*row) for row in await _result(self._dialler.transports)]
+
+    async def private_card(self) -> str | None:
+        """Returns the card with the addresses of the private transports, if there are any.
+
+        No card has both plain and private addresses, and `card` prefers the plain ones.
+        """
+        card: str | None = await _result(self._dialler.private_card)
+        return card
 
     def limit_contacts(self, max_peers: int) -> None:
         """Adds strangers automatically only while there are fewer contacts than `max_peers`."""

@@ -134,14 +134,16 @@ class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
         repeatable: bool = False,
         format: Format | None = None,
         priority: Priority = "normal",
+        private: bool = False,
     ) -> Answer:
         """Sends a request to an online peer, and returns the response: bytes that have a `value`.
 
         `body` is encoded as by `send`. The request runs at most once, unless it is `repeatable`
-        (idempotent). Raises `Unanswered` if there is no response in time, with the reason for each
+        (idempotent). A `private` request and its response take only transports that hide who talks
+        to whom. Raises `Unanswered` if there is no response in time, with the reason for each
         failed dial.
         """
-        payload, options = encode(body, format), (topic, timeout, repeatable, priority)
+        payload, options = encode(body, format), (topic, timeout, repeatable, priority, private)
         id, answer, failure = await _result(self._peer.request, to, payload, options)
         if failure:
             became, why = failure

@@ -313,16 +313,17 @@ class _Services(_Base):
         trust: Trust = "contacts",
         priority: Priority = "normal",
         format: Format | None = None,
+        private: bool = False,
     ) -> Answer:
         """Calls one of the providers that `find` would list, and returns its answer.
 
         The call waits `timeout` seconds for a provider and its answer. It runs at most once, unless
-        it is `repeatable` (idempotent): then it moves on when its provider fails. Raises
-        `CallError` if there is no answer.
+        it is `repeatable` (idempotent): then it moves on when its provider fails. A `private` call
+        takes only transports that hide who talks to whom. Raises `CallError` if there is no answer.
         """
         call = _query(name, versions, metadata, trust).call
         body, content_type = encode(argument, format)
-        options = (timeout, repeatable, priority)
+        options = (timeout, repeatable, priority, private)
         id, answer, failure = await _result(call, self._peer, body, content_type, options)
         if failure:
             why, kind, may_have_run, retry_after = failure

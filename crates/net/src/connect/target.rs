@@ -9,6 +9,7 @@ use peerglass_node::Multiaddr;
 
 use super::{ConnectError, ErrorKind};
 use crate::carriers::covert::line;
+use crate::carriers::tor::is_onion;
 use crate::redact::redact;
 
 /// Maximum length of an address, in bytes.
@@ -111,6 +112,10 @@ fn address(text: &str) -> Parsed {
         return multiaddr(text);
     }
     if let Some(onion) = onion(text) {
+        // Under the name `tor`, a simulated transport may have any address.
+        if !is_onion(&onion) && !text.contains("://") {
+            return Err("an onion address has 56 letters and digits before `.onion`");
+        }
         return Ok((format!("tor://{onion}"), vec![hint("tor", onion)]));
     }
     let Some((scheme, rest)) = text.split_once("://") else {
@@ -263,8 +268,10 @@ mod tests {
 
     #[test]
     fn an_onion_address_goes_to_tor_alone() {
-        for text in ["abc.onion", "ABC.onion.:80", "tor://abc.onion/"] {
-            let expected = ("tor://abc.onion".to_owned(), vec![hint("tor", "abc.onion")]);
+        let onion = format!("{}.onion", "a".repeat(56));
+        let (upper, url) = (onion.to_uppercase(), format!("tor://{onion}"));
+        for text in [&onion, &format!("{upper}.:80"), &format!("{url}/")] {
+            let expected = (url.clone(), vec![hint("tor", &onion)]);
             assert_eq!(address(text), Ok(expected), "{text}");
         }
     }
@@ -279,6 +286,7 @@ mod tests {
             ("::1:80", "in brackets"),
             ("ws://a:1/\u{1b}[2J", "control characters"),
             ("/ip4/300.0.0.1/tcp/1", "not a valid multiaddr"),
+            ("short.onion:80", "56 letters"),
             ("radio://", "an address after it"),
             ("ws://mia:SECRET@a:1", "a password"),
             ("radio://mia:SECRET@a", "a password"),

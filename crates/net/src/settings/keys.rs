@@ -134,7 +134,8 @@ impl Settings {
 
     /// Applies the environment: `PEERGLASS_NET_NAME`, `_CARRIERS` (separated by commas), `_MODE`,
     /// `_MAX_PEERS`, `_PREFER`, `_STRANGERS`, `_LOG`, and for WebSockets `_LISTEN`, `_ADDRESS`,
-    /// `_PROXY`, `_COVERT` and `_ACCESS`. It overrides a file, and later calls override it.
+    /// `_PROXY`, `_COVERT` and `_ACCESS`. For Tor there are `_TOR_CONTROL`, `_TOR_SOCKS`,
+    /// `_TOR_COOKIE` and `_TOR_PASSWORD`. It overrides a file, and later calls override it.
     ///
     /// # Errors
     ///
@@ -160,6 +161,7 @@ impl Settings {
                 covert: variable("COVERT"),
                 access: variable("ACCESS"),
             }),
+            tor: Some(tor::Keys::from_variables(&variable)),
             name: variable("NAME"),
             log: variable("LOG").map(PathBuf::from),
             carriers: variable("CARRIERS").map(list),
@@ -208,7 +210,7 @@ impl Settings {
         ways.websocket = websocket.or(ways.websocket.clone());
         ways.libp2p = keys.libp2p.unwrap_or_else(|| ways.libp2p.clone());
         ways.ble = keys.ble.unwrap_or_else(|| ways.ble.clone());
-        ways.tor = keys.tor.unwrap_or_else(|| ways.tor.clone());
+        ways.tor = keys.tor.unwrap_or_default().or(ways.tor.clone());
         ways.mix = keys.mix.unwrap_or_else(|| ways.mix.clone());
         tables.gateway = keys.gateway.or(tables.gateway.take());
         tables.credits = keys.credits.or(tables.credits.take());

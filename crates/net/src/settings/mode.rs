@@ -21,7 +21,8 @@ pub enum Mode {
     Direct,
     /// Only mesh transports ([`Carrier::is_mesh`]); by default `ble`.
     Mesh,
-    /// Only transports that hide who talks to whom (`is_private`); by default `tor`.
+    /// Only transports that hide who talks to whom (`is_private`); by default `tor`. The
+    /// peer has an identity of its own: its file opens in no other mode, nor another's in this.
     Anonymous,
 }
 

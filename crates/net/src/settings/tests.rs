@@ -1,5 +1,7 @@
 //! Tests of settings files and the environment.
 
+use std::path::Path;
+
 use super::*;
 
 fn read(text: &str) -> Result<Settings, SettingsError> {
@@ -50,6 +52,30 @@ fn the_environment_counts_more_than_a_file() {
     let crate::carriers::websocket::Keys { listen, proxy, .. } = settings.ways.websocket;
     assert_eq!(listen.as_deref(), Some("0.0.0.0:80"));
     assert_eq!(proxy.as_deref(), Some("http://b:2"));
+}
+
+#[test]
+fn each_mode_has_default_transports_and_none_opens_a_radio_unasked() {
+    for (text, expected) in [
+        ("", &["lan"][..]),
+        ("mode = 'hybrid'", &["lan", "libp2p", "websocket"]),
+        ("mode = 'mesh'", &["ble"]),
+        ("mode = 'anonymous'", &["tor"]),
+        ("mode = 'anonymous'\ncarriers = ['mix']", &["mix"]),
+    ] {
+        assert_eq!(read(text).unwrap().ways.selected(), expected, "{text}");
+    }
+}
+
+#[test]
+fn the_table_of_tor_is_merged_with_the_environment_and_hides_its_password() {
+    let variable = |name: &str| (name == "TOR_PASSWORD").then(|| "SECRET".to_owned());
+    let settings = read("[tor]\ncontrol = 'unix:control'").unwrap();
+    let control = settings.file.with_file_name("control");
+    let tor = settings.variables(variable).unwrap().ways.tor;
+    let expected = TorOptions::new().control(format!("unix:{}", control.display()));
+    assert_eq!(tor, expected.password("SECRET"));
+    assert!(!format!("{tor:?}").contains("SECRET"));
 }
 
 #[test]

@@ -81,10 +81,15 @@ impl NetDialler {
     }
 
     /// Returns `None` and the key, or the kind of the error and its message.
-    fn dial(&self, to: String, timeout: f64, done: Done) -> PyResult<Call> {
-        let (net, timeout) = (self.0.clone(), seconds(timeout, "set the timeout")?);
+    fn dial(&self, to: String, timeout: Option<f64>, done: Done) -> PyResult<Call> {
+        let timeout = timeout.map(|timeout| seconds(timeout, "set the timeout"));
+        let (net, timeout) = (self.0.clone(), timeout.transpose()?);
         self.1.spawn(done, async move {
-            Ok(match net.dial_within(&to, timeout).await {
+            let dialled = match timeout {
+                Some(timeout) => net.dial_within(&to, timeout).await,
+                None => net.dial(&to).await,
+            };
+            Ok(match dialled {
                 Ok(key) => (None, key.to_string()),
                 Err(why) => (Some(kind(&why)), why.to_string()),
             })
@@ -114,6 +119,15 @@ impl NetDialler {
                 (status.name, state, status.problem, status.anonymity_set)
             });
             Ok(rows.collect::<Vec<_>>())
+        })
+    }
+
+    fn private_card(&self, done: Done) -> PyResult<Call> {
+        let net = self.0.clone();
+        self.1.spawn(done, async move {
+            let card = net.private_card().await;
+            let card = card.map_err(|why| raise("read the private card", &why))?;
+            Ok(card.map(|card| card.to_string()))
         })
     }
 

@@ -113,17 +113,18 @@ impl NetQuery {
     }
 
     /// Returns the id, and the answer's body and content type or the fields of a `CallError`.
-    /// `options` has the timeout, whether the call is repeatable, and the priority.
+    /// `options` has the timeout, whether the call is repeatable, the priority, and whether it is
+    /// private.
     fn call(
         &self,
         peer: &NetPeer,
         body: &[u8],
         content_type: Option<&str>,
-        options: (f64, bool, String),
+        options: (f64, bool, String, bool),
         done: Done,
     ) -> PyResult<Call> {
         let (net, argument) = (peer.0.clone(), read_payload(body, content_type)?);
-        let (timeout, is_repeatable, priority) = options;
+        let (timeout, is_repeatable, priority, is_private) = options;
         let query = self.0.clone().priority(read_priority(&priority)?);
         let query = query.timeout(seconds(timeout, "set the timeout")?);
         let query = if is_repeatable {
@@ -131,6 +132,7 @@ impl NetQuery {
         } else {
             query
         };
+        let query = if is_private { query.private() } else { query };
         peer.1.spawn(done, async move {
             let (id, result) = net.call_with_id(&query, argument).await;
             let id = id.map(|id| id.to_string());

@@ -1,0 +1,50 @@
+//! Opens a peer's file, and keeps anonymous identities apart from all others.
+//!
+//! A key identifies its peer on every transport. One announcement on a plain transport would tie
+//! an anonymous identity to an IP address for good.
+
+use std::fs::OpenOptions;
+use std::path::Path;
+
+use peerglass_core::Saved;
+use peerglass_mail::Mail;
+use peerglass_store::{SavedFile, private};
+
+use super::{OpenError, SettingsError};
+
+/// Opens or creates the file of a peer, unless it holds an identity of the other kind.
+pub(super) async fn open(file: &Path, is_anonymous: bool) -> Result<(SavedFile, Saved), OpenError> {
+    let path = file.to_owned();
+    let (disk, saved) = peerglass_node::blocking(move || open_privately(&path)).await?;
+    let expected = match Mail::is_anonymous(&saved) {
+        Some(true) if !is_anonymous => {
+            "opened in the mode `anonymous`, because it holds an anonymous identity: set that mode, \
+             or choose another file"
+        }
+        Some(false) if is_anonymous => {
+            "a new file or one that was made in the mode `anonymous`, because others may know where \
+             this identity lives: choose another file"
+        }
+        _ => return Ok((disk, saved)),
+    };
+    let (name, value) = ("file".to_owned(), file.display().to_string());
+    Err(SettingsError::Value {
+        name,
+        value,
+        expected,
+    }
+    .into())
+}
+
+/// Opens the file, which no other user may read.
+fn open_privately(path: &Path) -> Result<(SavedFile, Saved), OpenError> {
+    let mut options = OpenOptions::new();
+    // An existing file is narrowed once it has turned out to be a peer's.
+    let existing = options.write(true).open(path);
+    let made = existing.or_else(|_| private::open(path, options.create(true)));
+    made.map_err(|source| OpenError::File {
+        path: path.to_owned(),
+        source,
+    })?;
+    Ok(SavedFile::open(path)?)
+}
