@@ -2,12 +2,11 @@
 //!
 //! A *private* carrier hides who talks to whom, and every other is *plain*. A peer may have both:
 //!
-//! | rule | prevents |
-//! |---|---|
-//! | it has two cards, and a carrier shows the one with its own kind of address | an onion address beside an IP address |
-//! | private work searches, retransmits and is acknowledged on private paths only | plain frames that mirror private ones |
-//! | a contact that was met privately is not dialled at plain addresses | a bait card that reveals the IP address |
-//! | a welcomed stranger that was met plainly is not dialled at private addresses | one that reveals the onion address |
+//! * It has two cards, and a carrier shows the one with its own kind of address.
+//! * Private work searches, is retransmitted and is acknowledged on private paths only, so no plain
+//!   frame mirrors a private one.
+//! * A contact that was met privately is not dialled at plain addresses, nor a welcomed stranger
+//!   that was met plainly at private ones. Their cards may be a bait for the other address.
 //!
 //! Both cards have the same key, so whoever meets the peer on both kinds of carrier can link them.
 //! Only a peer without plain carriers is anonymous.

@@ -18,12 +18,12 @@ pub(super) async fn open(file: &Path, is_anonymous: bool) -> Result<(SavedFile, 
     let (disk, saved) = peerglass_node::blocking(move || open_privately(&path)).await?;
     let expected = match Mail::is_anonymous(&saved) {
         Some(true) if !is_anonymous => {
-            "opened in the mode `anonymous`, because it holds an anonymous identity: set that mode, \
-             or choose another file"
+            "opened in the mode `anonymous`, because it holds an anonymous identity: set that \
+             mode, or choose another file"
         }
         Some(false) if is_anonymous => {
-            "a new file or one that was made in the mode `anonymous`, because others may know where \
-             this identity lives: choose another file"
+            "a new file or one that was made in the mode `anonymous`, because others may know \
+             where this identity lives: choose another file"
         }
         _ => return Ok((disk, saved)),
     };

@@ -79,7 +79,7 @@ fn explain(status: u8) -> Failure {
     let (cause, why) = match status {
         0x04 | 0xF0 => (
             "unreachable",
-            "tor finds no such onion service: the peer is offline, or started less than a minute ago",
+            "tor finds no such onion service: the peer is offline, or has only just started",
         ),
         0x05 => ("refused", "the onion service is no Peerglass peer"),
         0x06 | 0xF7 => ("timeout", "the onion service did not answer: try again"),
