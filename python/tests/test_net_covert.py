@@ -10,10 +10,9 @@ import time
 from pathlib import Path
 
 import pytest
+from peerglass import PeerglassError, net
 from prerequisites import require
 from test_net_manual import ISOLATED
-
-from peerglass import PeerglassError, net
 
 MANUAL = (Path(__file__).parents[2] / "docs/covert.md").read_text(encoding="utf-8")
 
