@@ -5,6 +5,10 @@
 //! | [`Lan`] | every peer on the local network, discovered automatically | nothing |
 //! | [`Libp2p`] | peers of a node, over TCP and QUIC, with NAT traversal where possible | a node |
 //! | [`WebSocket`] | a peer that listens at an address, also through an HTTP proxy | an address |
+//! | [`WebSocket`], [`covert`] | a peer that listens behind a web site | an access line |
+//! | [`Ble`] | peers of a BitChat mesh, up to seven hops away | Bluetooth LE, or another radio |
+//! | [`Tor`] | peers at onion addresses | the system's tor |
+//! | [`Mix`] | peers of the same mixnet, through three layers of mixes | a signed directory |
 //! | [`Hub`] | peers in the same process, for tests | nothing |
 
 pub(crate) mod ble;
@@ -16,9 +20,10 @@ mod room;
 pub(crate) mod tor;
 pub(crate) mod websocket;
 
-// SKELETON: owners name their exports to the lead.
+pub use ble::Ble;
 pub use lan::Lan;
 pub use libp2p::{Libp2p, Libp2pError};
 pub use memory::{Hub, Plug};
+pub use mix::{Mix, MixOptions};
+pub use tor::{Tor, TorError, TorOptions};
 pub use websocket::{ListenError, ProxyError, WebSocket, covert};
-pub use {ble::*, mix::*, tor::*};

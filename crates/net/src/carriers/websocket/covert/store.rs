@@ -5,7 +5,7 @@
 //! | `listener` | private key, URL | the listener, when it starts |
 //! | `grant-ID` | expiry, name | the operator, who deletes it to revoke |
 //! | `spent-ID` | the holder's key, the last counter | the listener, before it accepts a cookie |
-//! | `site-ID` | private key, the last counter, access line | the client, before it sends a cookie |
+//! | `site-ID` | private key, the last counter, line | the client, before it sends a cookie |
 //!
 //! Each file has one writer and is replaced atomically, so an operator's script needs no lock
 //! against the running listener. `ID` is the hash of a ticket: the listener stores no tickets.
