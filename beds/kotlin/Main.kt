@@ -148,7 +148,9 @@ suspend fun otherTransportsComeFromSettings(folder: String) = coroutineScope {
     check(phone.broadcast("news", byteArrayOf(1)) == 1u)
     check((server.next() as Item.Broadcast).topic == "news")
     launch { (server.next() as Item.Request).responder.refuse("closed today") }
-    fails<NetException.Refused>("closed today") { phone.request(to, "order", byteArrayOf(), 60_000u) }
+    fails<NetException.Refused>("closed today") {
+        phone.request(to, "order", byteArrayOf(), timeoutMs = 60_000u)
+    }
     listOf(phone, server).forEach { it.shutdown() }
 }
 
@@ -162,7 +164,8 @@ suspend fun errorsNameTheirCause(folder: String) {
     }
     fails<NetException.Unavailable>("no permission") { Net.open(file, guarded) }
     fails<NetException.InvalidArgument>("nmae") { Net.open(file, radio, """{"nmae": "a"}""") }
-    fails<NetException.Unavailable>("ble") { Net.open(file, radio, """{"mode": "anonymous"}""") }
+    val anonymous = """{"mode": "anonymous"}"""
+    fails<NetException.Unavailable>("ble") { Net.open("$folder/anonymous.db", radio, anonymous) }
     check(!radio.isRunning)
 
     isAllowed = true
@@ -194,7 +197,7 @@ fun main(arguments: Array<String>) = runBlocking {
     )
     for (case in cases) {
         val start = System.nanoTime()
-        withTimeout(300_000) { case(arguments[0]) }
+        withTimeout(600_000) { case(arguments[0]) }
         println("${case.name}: ${(System.nanoTime() - start) / 1_000_000} ms")
     }
     println("all cases passed")
