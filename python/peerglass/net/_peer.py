@@ -52,7 +52,8 @@ class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
     async def close(self) -> None:
         """Stops the peer, and returns when its file is free. Leaving `async with` calls this.
 
-        Contacts that are online first get up to two seconds to receive what was sent to them.
+        Contacts that are online first get up to two seconds to receive what was sent to them, or
+        two round trips of the slowest transport, at most 30 seconds.
         """
         self._warn_if_never_run()
         await _result(self._peer.close)

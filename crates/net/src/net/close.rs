@@ -18,20 +18,23 @@ use peerglass_mail::{Contact, Public};
 use super::{Net, Stopped};
 use crate::desk::Call;
 
-/// The longest that `close` waits for contacts.
-const LINGER: Duration = Duration::from_secs(2);
+/// Bounds of the time for which `close` waits for contacts.
+const MIN_LINGER: Duration = Duration::from_secs(2);
+const MAX_LINGER: Duration = Duration::from_secs(30);
 /// The interval at which it checks which contacts are still online.
 const POLL: Duration = Duration::from_millis(20);
 
 impl Net {
     /// Stops the peer, for all handles to it, and waits until its file is free.
     ///
-    /// Contacts that are online first get up to two seconds to receive what was sent to them.
-    /// Cancelling the call, or dropping the last handle instead, stops the peer at once.
+    /// Contacts that are online first get up to two seconds to receive what was sent to them, or
+    /// two round trips of the slowest transport, at most 30 seconds. Cancelling the call, or
+    /// dropping the last handle instead, stops the peer at once.
     pub async fn close(self) {
         let stop = StopOnDrop(&self);
+        let linger = self.linger().await;
         // Messages that are still undelivered stay on disk.
-        let _ = self.timeout(LINGER, self.flush()).await;
+        let _ = self.timeout(linger, self.flush(linger)).await;
         drop(stop);
         self.closed().await;
     }
@@ -43,13 +46,26 @@ impl Net {
         while card.changed().await.is_ok() {}
     }
 
+    async fn linger(&self) -> Duration {
+        let transports = self.transports().await.unwrap_or_default();
+        let usable = transports.iter().filter(|it| it.problem.is_none());
+        let slowest = usable
+            .filter_map(|it| Some(it.about.as_ref()?.typical))
+            .max();
+        slowest
+            .unwrap_or_default()
+            .saturating_mul(2)
+            .clamp(MIN_LINGER, MAX_LINGER)
+    }
+
     /// Waits until each online contact has answered a ping and acknowledged its messages and
     /// answers.
-    async fn flush(&self) -> Result<(), Stopped> {
+    async fn flush(&self, linger: Duration) -> Result<(), Stopped> {
         let mut people = self.people().await?;
         people.retain(|contact| contact.is_here);
         let mut pinged: BTreeSet<Public> = people.iter().map(|it| it.card.key).collect();
-        let mut pings: FuturesUnordered<_> = pinged.iter().map(|key| self.ping(*key)).collect();
+        let mut pings: FuturesUnordered<_> =
+            pinged.iter().map(|key| self.ping(*key, linger)).collect();
         loop {
             let answering = self.answering().await?;
             let is_open = |it: &Contact| {
@@ -83,9 +99,9 @@ impl Net {
     }
 
     /// Returns `key` when that contact has answered or the request has failed.
-    async fn ping(&self, key: Public) -> Public {
+    async fn ping(&self, key: Public, timeout: Duration) -> Public {
         // An empty topic is answered by the peer itself.
-        let _ = self.ask(key, "", Bytes::new(), LINGER, true).await;
+        let _ = self.ask(key, "", Bytes::new(), timeout, true).await;
         key
     }
 }
