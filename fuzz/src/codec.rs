@@ -56,7 +56,7 @@ pub(crate) fn derived(bytes: &[u8]) {
 }
 
 /// What was understood means the same when it was written and read again.
-fn message<M: Debug + PartialEq>(codec: &impl Codec<Message = M>, bytes: &[u8]) {
+pub(crate) fn message<M: Debug + PartialEq>(codec: &impl Codec<Message = M>, bytes: &[u8]) {
     for (_, format) in codec.formats() {
         crate::core::laid_out(bytes, format);
     }
