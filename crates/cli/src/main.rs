@@ -167,6 +167,7 @@ fn run_nodes(cli: &Cli, output: Output) -> Result<(), Failure> {
             Command::Follow(args) => commands::follow::follow(args, output).await,
             Command::Search(args) => commands::search::run(args, output).await,
             Command::Chat(args) => commands::chat::run(args, output).await,
+            Command::Mix(args) => commands::mix::run(args, output).await,
             // These run no nodes.
             _ => Ok(()),
         }

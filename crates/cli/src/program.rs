@@ -11,6 +11,7 @@ use crate::commands::check::CheckArgs;
 use crate::commands::content::{RetrieveArgs, StoreArgs};
 use crate::commands::follow::{FollowArgs, UnfollowArgs};
 use crate::commands::install::{CompletionsArgs, ManArgs};
+use crate::commands::mix::MixArgs;
 use crate::commands::repair::RepairArgs;
 use crate::commands::search::SearchArgs;
 use crate::commands::verify::VerifyArgs;
@@ -112,6 +113,16 @@ pub(crate) enum Command {
                       echo 'DM bob lunch?' | peerglass chat --json"
     )]
     Chat(ChatArgs),
+    /// Run a node of a mixnet, or create its keys and its signed directory
+    #[command(
+        after_help = "A mixnet needs three mixes and one provider, through which clients connect. \
+                      Peers use it as the transport `mix`; see docs/mixnet.md.\n\n\
+                      Examples: peerglass mix init m1 --address mix1.example:7000\n          \
+                      peerglass mix init p --address p.example:7000 --provider\n          \
+                      peerglass mix sign p m1 m2 m3\n          \
+                      peerglass mix m1"
+    )]
+    Mix(MixArgs),
     /// Run a scenario in the simulator
     #[command(
         after_help = "The same scenario, seed and version give byte-identical results. Scenarios \
@@ -204,10 +215,14 @@ mod tests {
 
     use super::Cli;
 
-    /// Formats the name of `command` and the flags that its help shows.
-    fn line(command: &clap::Command) -> String {
+    /// Formats the name of `command` and the flags that its help, or that of `nested`, shows.
+    fn line(command: &clap::Command, nested: &[&clap::Command]) -> String {
         let mut flags = BTreeSet::new();
-        for argument in command.get_arguments().filter(|arg| !arg.is_hide_set()) {
+        let all = nested
+            .iter()
+            .chain([&command])
+            .flat_map(|it| it.get_arguments());
+        for argument in all.filter(|arg| !arg.is_hide_set()) {
             let longs = argument.get_long_and_visible_aliases().unwrap_or_default();
             let shorts = argument.get_short_and_visible_aliases().unwrap_or_default();
             flags.extend(longs.iter().map(|long| format!(" --{long}")));
@@ -221,8 +236,10 @@ mod tests {
     fn the_listing_names_every_command_and_flag() {
         let mut program = Cli::command();
         program.build();
-        let commands = std::iter::once(&program).chain(program.get_subcommands());
-        let listing: String = commands.map(line).collect();
+        let mut listing = line(&program, &[]);
+        for command in program.get_subcommands() {
+            listing += &line(command, &Vec::from_iter(command.get_subcommands()));
+        }
         assert!(
             listing == include_str!("../commands.txt"),
             "crates/cli/commands.txt is out of date; replace its contents with:\n{listing}"

@@ -16,6 +16,7 @@ mod inspect;
 mod lan;
 mod laws;
 mod live;
+mod mix;
 mod outputs;
 #[path = "../../trace/tests/exports/outside.rs"]
 #[allow(dead_code, reason = "these tests need only a part of it")]

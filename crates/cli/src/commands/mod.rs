@@ -14,6 +14,7 @@ pub(crate) mod hunt;
 pub(crate) mod inspect;
 pub(crate) mod install;
 pub(crate) mod merge;
+pub(crate) mod mix;
 pub(crate) mod nearby;
 pub(crate) mod node;
 pub(crate) mod parity;

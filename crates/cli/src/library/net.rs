@@ -25,5 +25,5 @@ pub use peerglass_net::{
     Question, ReachError, Received, ReceivedBroadcast, Request, RequestError, SendError, Sent,
     Settings, SettingsError, Signal, State, Stopped, Stranger, Strangers, Stuck, Tier,
     TimeoutError, Trouble, Unanswered, Undelivered, Unsent, World, bundles, carrier, carriers,
-    connect, credits, detached, discovery, gateways, payload, services, testing, topics,
+    connect, credits, detached, discovery, gateways, mesh, mix, payload, services, testing, topics,
 };

@@ -26,11 +26,12 @@ fn the_fields_of_every_built_in_protocol_have_names() {
     let home = Home::new();
     for protocol in peerglass_catalog::protocols().iter().map(|it| it.name()) {
         let workload = match protocol {
-            "files" | "swim" | "raft" | "mail" => "",
+            "files" | "swim" | "raft" | "mail" | "mesh" => "",
+            "mix" => "mix = { mixes = 3, providers = 1 }",
             _ => r#"workload = [{ kind = "announce", count = 9, from = "2 s" }]"#,
         };
         let scenario = format!(
-            "title = \"t\"\nprotocol = \"{protocol}\"\npeers = 3\nduration = \"4 s\"\n\
+            "title = \"t\"\nprotocol = \"{protocol}\"\npeers = 6\nduration = \"4 s\"\n\
              join.within = \"1 s\"\n{workload}"
         );
         std::fs::write(home.path("t.toml"), scenario).unwrap();

@@ -63,6 +63,10 @@ impl KeyFile {
         for (name, key) in [("authority", self.authority), ("provider", self.provider)] {
             text.extend(key.map(|key| format!("{name} {key}\n")));
         }
+        // A key may be on a read-only volume.
+        if read(&self.path, "").is_ok_and(|old| old == text) {
+            return Ok(());
+        }
         let folder = self.path.parent().unwrap_or(Path::new(""));
         let saved = private::create_directory(folder);
         let saved = saved.and_then(|()| private::replace(&self.path, text.as_bytes()));
