@@ -29,5 +29,5 @@ pub use fragment::{MAX_FRAGMENTS, Reassembler};
 pub use identity::{Entropy, Identity, InvalidPeerId, PeerId};
 pub use noise::{Handshake, MAX_PLAINTEXT, Session};
 pub use packet::{MAX_PAYLOAD, MAX_TTL, Packet, PacketId, kind};
-pub use payload::{Announce, MAX_TEXT, Plaintext, message_id};
+pub use payload::{Announce, MAX_TEXT, Plaintext};
 pub use stream::Stream;

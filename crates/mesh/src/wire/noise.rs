@@ -65,12 +65,6 @@ impl Handshake {
         message.len() == FIRST_LEN
     }
 
-    /// Returns whether this peer sent the first message.
-    #[must_use]
-    pub fn is_initiator(&self) -> bool {
-        self.received.is_none()
-    }
-
     /// Reads the other peer's last message, and returns the session. The initiator also gets the
     /// third message, to send.
     ///
@@ -90,7 +84,7 @@ impl Handshake {
         if PeerId::of(&remote_key) != peer {
             return None;
         }
-        let third = if self.is_initiator() {
+        let third = if self.received.is_none() {
             Some(write(&mut noise, &[])?)
         } else {
             None
@@ -150,12 +144,6 @@ impl Session {
         self.remote_key
     }
 
-    /// Returns the number of messages encrypted so far.
-    #[must_use]
-    pub fn sent(&self) -> u64 {
-        self.sent.into()
-    }
-
     /// Encrypts a message. Returns `None` if it exceeds [`MAX_PLAINTEXT`] or the counter is
     /// exhausted.
     pub fn encrypt(&mut self, plaintext: &[u8]) -> Option<Vec<u8>> {
@@ -163,7 +151,9 @@ impl Session {
         let mut message = self.sent.to_be_bytes().to_vec();
         message.resize(COUNTER_LEN + plaintext.len() + TAG_LEN, 0);
         let out = &mut message[COUNTER_LEN..];
-        self.keys.write_message(self.sent(), plaintext, out).ok()?;
+        self.keys
+            .write_message(self.sent.into(), plaintext, out)
+            .ok()?;
         self.sent = next;
         Some(message)
     }

@@ -1,9 +1,7 @@
-//! The payloads of announces, public messages and Noise sessions.
+//! The payloads of announces and Noise sessions.
 
 use bytes::Bytes;
-use data_encoding::HEXLOWER;
 
-use super::identity::sha256;
 use super::tlv::{Width, decode_bits, encode_bits};
 use super::{Identity, Packet, PeerId, kind};
 
@@ -106,14 +104,6 @@ impl Announce {
             extension: fields.get(Self::EXTENSION).map(<[u8]>::to_vec),
         })
     }
-}
-
-/// Returns the id that the apps give the public message in `packet`: 32 hexadecimal digits.
-#[must_use]
-pub fn message_id(packet: &Packet) -> String {
-    let text = String::from_utf8_lossy(packet.payload());
-    let name = format!("{}|{}|{}", packet.sender, packet.timestamp, text.trim());
-    HEXLOWER.encode(&sha256(&[name.as_bytes()])[..16])
 }
 
 /// What a Noise session or a courier envelope carries.

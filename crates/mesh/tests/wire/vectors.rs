@@ -8,7 +8,7 @@ use ed25519_dalek::{Signer, SigningKey};
 use peerglass_core::Time;
 use peerglass_mesh::wire::{
     Announce, Envelope, Filter, Identity, Packet, PacketId, PeerId, Plaintext, Reassembler,
-    RequestSync, kind, message_id,
+    RequestSync, kind,
 };
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -188,11 +188,4 @@ fn a_fragment() {
         reassembler.push(Time::ZERO, &fragment)
     });
     assert_eq!(results, [None, None, Some(packet())]);
-}
-
-#[test]
-fn the_id_of_a_public_message_ignores_surrounding_space() {
-    let packet = Packet::new(kind::MESSAGE, SENDER, 42, " hi\n");
-    let hash = Sha256::digest("1011121314151617|42|hi");
-    assert_eq!(message_id(&packet), hex(&hash[..16]));
 }
