@@ -95,10 +95,10 @@ fn a_packet_that_its_provider_delivers_twice_is_read_once() {
     // A reply block works once, also after the client has forgotten the packet.
     world.command(bob, world.received(bob)[0].0, b"answer", false);
     world.run(4);
-    let reply = world.packets().pop().unwrap();
+    let reply = world.packets().into_iter().find(|it| it.to == alice);
     world.send(bob, alice, b"other");
     world.run(4);
-    replay_to_client(&mut world, reply, Reason::Invalid);
+    replay_to_client(&mut world, reply.unwrap(), Reason::Invalid);
 }
 
 fn replay_to_client(world: &mut World, packet: Seen, reason: Reason) {
