@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 import functools
 import json
+import math
 import random
 import re
 from collections.abc import Iterator
@@ -446,3 +447,29 @@ def test_it_works_in_a_notebooks_sandboxed_frame(page: Page, raft: pg.Replay) ->
     assert page.run("time") == raft.end
     # The still image is part of the notebook's output, not a load.
     page.browser.requests = [url for url in page.browser.requests if not url.startswith("data:")]
+
+
+@pytest.mark.parametrize("peers", [4, 51])
+def test_peers_on_a_radio_are_drawn_and_clicked_where_they_have_moved(
+    page: Page, peers: int
+) -> None:
+    keys = {"join": {"within": "1 s"}, "mesh": {"radio": {"side": "900 m", "speed": "30 m/s"}}}
+    replay = pg.Scenario(protocol="mesh", peers=peers, duration="9 s", **keys).simulate().replay()
+    page.open(replay)
+    assert "radio links" in page.text(".legend")
+    places = []
+    for time in (2, 8):
+        page.press("Escape")
+        page.run(f"player.seek({time})")
+        states = expected(replay, time)["states"]
+        [leg] = [row["value"] for row in states if (row["peer"], row["kind"]) == (2, "position")]
+        part = min(1, (time - leg["set"]) / (leg["due"] - leg["set"]))
+        x, y = (a + (b - a) * part for a, b in zip(leg["from"], leg["to"], strict=True))
+        box = page.run("$('.network').getBoundingClientRect().toJSON()")
+        room = min(box["width"], box["height"])
+        side = room - 2 * (min(room / 10 / peers**0.5, 13) + 12)
+        across, down = (x - 0.5) * side / box["width"], (y - 0.5) * side / box["height"]
+        page.click(".network", 0.5 + across, 0.5 + down)
+        assert "Peer p2" in page.text(".side")
+        places.append((x, y))
+    assert math.dist(*places) > 0.05

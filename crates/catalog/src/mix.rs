@@ -148,7 +148,9 @@ impl Subject for Mixnet {
     /// Sends to another client, chosen at random.
     fn command(&self, _: &Operation<Command>, ask: Ask<'_>) -> Command {
         let first = self.first_client();
-        let other = first + ask.rng.below(u64::from(ask.peers - first - 1)) as u32;
+        // `--peers` can leave fewer clients than `mistake` allows.
+        let others = ask.peers.saturating_sub(first + 1);
+        let other = first + ask.rng.below(others.into()) as u32;
         let to = Peer(other + u32::from(other >= ask.peer.0));
         let label = Label {
             number: ask.number,

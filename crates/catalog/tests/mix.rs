@@ -99,6 +99,12 @@ fn duplicated_packets_are_delivered_once() {
 }
 
 #[test]
+fn without_clients_nothing_is_sent() {
+    let run = Figures::of(&small("").with_peers(4), 1);
+    assert_eq!(run.get("operations.send.succeeded"), 0.0);
+}
+
+#[test]
 fn the_lab_shows_what_it_says() {
     let experiment = Experiment::load_about(&lab("mixnet"), peerglass_catalog::protocols());
     for variant in experiment.unwrap().variants {
