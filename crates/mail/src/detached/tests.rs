@@ -80,7 +80,8 @@ fn only_the_recipient_decrypts_and_only_what_is_intact_and_from_a_contact() {
 fn a_ciphertext_is_no_parcel_and_a_parcel_no_ciphertext() {
     let (mut alice, mut bob) = Machine::pair();
     let to = bob.key();
-    let parcel = alice.call(|it, cx| it.with_mail(cx, |mail, cx| mail.seal(to, Vec::new(), cx)));
+    let parcel =
+        alice.call(|it, cx| it.with_mail(cx, |mail, cx| mail.seal(to, Vec::new(), None, cx)));
     let parcel = parcel.flatten().unwrap();
     assert!(bob.endpoint.mail.unseal_held(&parcel).is_ok());
     let disguised = [MAGIC, &[VERSION], &parcel].concat();

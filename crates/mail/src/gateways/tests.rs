@@ -108,7 +108,7 @@ impl Star {
     fn frame(&mut self, from: usize, to: usize, item: Item) -> Frame {
         let (to, mut sealed) = (self.key(to), None);
         self.call(from, |peer, cx| {
-            sealed = peer.with_mail(cx, |mail, cx| mail.seal(to, vec![item], cx));
+            sealed = peer.with_mail(cx, |mail, cx| mail.seal(to, vec![item], None, cx));
         });
         let bytes = sealed.unwrap();
         Frame::Part {
@@ -250,7 +250,15 @@ fn a_page_from_before_a_restart_does_not_leave_a_client_with_a_wrong_table() {
         ..Hello::default()
     };
     star.send(ALICE, GATEWAY, &Packet::Hello(hello));
-    star.call(ALICE, |peer, cx| peer.heard_for_gateways(gateway, true, cx));
+    let path = star.peers[ALICE].mail.people.known[&gateway]
+        .paths
+        .iter()
+        .next()
+        .unwrap()
+        .path;
+    star.call(ALICE, |peer, cx| {
+        peer.heard_for_gateways(gateway, path, true, cx)
+    });
     assert!(star.peers[ALICE].gateways.uplinks[&gateway].is_up());
     assert_eq!(star.peers[ALICE].gateways.routes(), []);
 }

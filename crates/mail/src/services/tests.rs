@@ -121,14 +121,18 @@ fn a_replayed_record_neither_extends_a_life_nor_revives_a_service() {
 fn a_forwarded_record_expires_when_the_original_does() {
     let (mut gateway, mut caller) = (Caller::new(), Caller::new());
     gateway.hear(&healthy(&secret(1), "weather", 1));
-    let passed = gateway.endpoint.forwardable_services(Time::from_secs(80));
+    let passed = gateway
+        .endpoint
+        .forwardable_services(false, Time::from_secs(80));
     caller.hear_via(GATEWAY, passed[0].3.clone());
     caller.now = Time::from_secs(9);
     assert_eq!(caller.live("weather").len(), 1);
     caller.now = Time::from_secs(10);
     assert_eq!(caller.live("weather"), []);
     assert_eq!(
-        gateway.endpoint.forwardable_services(Time::from_secs(90)),
+        gateway
+            .endpoint
+            .forwardable_services(false, Time::from_secs(90)),
         []
     );
 }
