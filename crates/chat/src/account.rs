@@ -25,7 +25,6 @@ const PRESENT: Peer = Peer(0);
 
 /// See the [module documentation](self).
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Account {
     config: Config,
     people: People,

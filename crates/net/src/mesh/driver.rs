@@ -13,7 +13,7 @@
 use std::collections::VecDeque;
 use std::path::Path;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
@@ -54,7 +54,7 @@ pub(crate) struct Driver {
     config: Config,
     batch: Batch<Mesh>,
     /// `None`: nothing is kept.
-    file: Option<Arc<SavedFile>>,
+    file: Option<Arc<File>>,
     write: Option<BoxFuture<'static, Result<(), SavedError>>>,
     links: Links,
     /// Why the radio cannot be used. `None`: it can.
@@ -67,6 +67,9 @@ pub(crate) struct Driver {
     reports: VecDeque<Report>,
 }
 
+/// The peer's file, which a write in progress shares. `None`: the driver has closed it.
+struct File(Mutex<Option<SavedFile>>);
+
 impl Driver {
     /// Starts the peer in `path`, or a new one with this nickname. Also returns all that is saved
     /// there.
@@ -78,7 +81,7 @@ impl Driver {
         let (file, saved) = match path.map(Path::to_owned) {
             Some(path) => {
                 let (file, saved) = blocking(move || SavedFile::open(&path)).await?;
-                (Some(Arc::new(file)), saved)
+                (Some(Arc::new(File(Mutex::new(Some(file))))), saved)
             }
             None => (None, Saved::new()),
         };
@@ -282,6 +285,27 @@ impl Driver {
             }
             result
         })
+    }
+}
+
+/// Closes the file, after a write in progress, so that the peer can be started again at once.
+impl Drop for Driver {
+    fn drop(&mut self) {
+        if let Some(file) = &self.file {
+            file.lock().take();
+        }
+    }
+}
+
+impl File {
+    fn write(&self, saves: Vec<Save>) -> Result<(), SavedError> {
+        self.lock()
+            .as_ref()
+            .map_or(Ok(()), |file| file.write(saves))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<SavedFile>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
