@@ -2,13 +2,18 @@
 //!
 //! A frame travels in a Noise session between two mesh peers, so the peers in between relay it
 //! unread, whether or not they run Peerglass. An address is a mesh peer id.
+//!
+//! One lost fragment loses a frame, so on a narrow, lossy link most exchanges fail, and the backoff
+//! above would grow to minutes although the peer is present. A frame that is sent again without an
+//! answer in between therefore goes out in several copies.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::path::Path;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
+use bytes::Bytes;
 use peerglass_core::plain::one_line;
 use peerglass_mail::{Carrier as About, Tier};
 use peerglass_mesh::radio::{MAX_LIMIT, MIN_LIMIT, Radio};
@@ -27,6 +32,8 @@ const WRITES: usize = 40;
 const HEADERS: usize = 43;
 /// Maximum number of peers that this one announces itself to. Each costs a session and airtime.
 const PLACES: usize = 32;
+/// Maximum number of copies of a retransmitted frame.
+const COPIES: usize = 4;
 
 /// Peers within seven hops of a BitChat mesh.
 ///
@@ -44,6 +51,8 @@ pub struct Ble {
     /// `Err`: the state could not be saved, and why.
     driver: Result<Driver, String>,
     places: Vec<Address>,
+    /// For places that have not answered: the last frame, and how many copies of it were sent.
+    unanswered: BTreeMap<Address, (Bytes, usize)>,
     signals: VecDeque<Signal>,
     /// The task that waits for room.
     sender: Option<Waker>,
@@ -88,6 +97,7 @@ impl Ble {
             address,
             driver: Ok(driver),
             places: Vec::new(),
+            unanswered: BTreeMap::new(),
             sender: None,
         })
     }
@@ -116,6 +126,7 @@ impl Ble {
         match report {
             Report::Event(Event::Frame { from, frame, .. }) => {
                 let from = address_of(from);
+                self.unanswered.remove(&from);
                 self.signals.push_back(Signal::Frame { from, frame });
             }
             Report::Event(Event::PeerUp(_)) => self.update_places(false),
@@ -131,6 +142,15 @@ impl Ble {
             Report::Available => self.update_places(true),
             Report::Warning(why) => tracing::warn!(transport = "ble", "{}", one_line(why)),
         }
+    }
+
+    /// Returns how many copies of `frame` to send: one more each time that it was not answered.
+    fn copies(&mut self, to: &Address, frame: &Bytes) -> usize {
+        self.unanswered.retain(|to, _| self.places.contains(to));
+        let repeated = self.unanswered.get(to).filter(|(last, _)| last == frame);
+        let copies = repeated.map_or(1, |(_, copies)| COPIES.min(copies + 1));
+        self.unanswered.insert(to.clone(), (frame.clone(), copies));
+        copies
     }
 
     /// Reports the Peerglass peers of the mesh, neighbours first, if they have changed or
@@ -172,14 +192,17 @@ impl Carrier for Ble {
 
     fn send(&mut self, to: &Address, frame: Vec<u8>) -> Result<(), String> {
         let invalid = |_| format!("{} is not a mesh peer id of 16 hex digits", one_line(to));
+        let frame = frame.into();
+        let copies = self.copies(to, &frame);
         let to = to.parse().map_err(invalid)?;
         let driver = self.driver.as_mut().map_err(|why| why.clone())?;
         if driver.smallest_limit().is_none() {
             let why = driver.outage().unwrap_or("no mesh peer is in range");
             return Err(why.to_owned());
         }
-        let frame = frame.into();
-        driver.command(Command::Frame { to, frame });
+        for frame in std::iter::repeat_n(frame, copies) {
+            driver.command(Command::Frame { to, frame });
+        }
         Ok(())
     }
 
