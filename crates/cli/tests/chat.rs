@@ -89,7 +89,7 @@ fn a_transport_that_cannot_start_ends_the_chat_with_the_reason() {
 }
 
 #[test]
-fn anonymous_users_have_other_keys_and_no_socket_but_to_the_mixnet() {
+fn anonymous_users_have_other_keys_and_no_socket_but_to_tor() {
     support::in_a_namespace("chat/transports.py", &["anonymous"]);
 }
 

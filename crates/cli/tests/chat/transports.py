@@ -3,7 +3,6 @@
 Runs as root of a network namespace without a way out, so its ports are its own.
 """
 
-import json
 import os
 import subprocess
 import sys
@@ -12,6 +11,7 @@ from pathlib import Path
 
 from people import LIMIT, PROGRAM, Person, everybody, meet
 from remote import history
+from tor import Tor
 
 
 def unavailable(home: Path) -> None:
@@ -36,48 +36,33 @@ def unavailable(home: Path) -> None:
 
 
 def anonymous(home: Path) -> None:
-    """Anonymous users talk through a mixnet, under other keys than on the LAN."""
+    """Anonymous users talk through tor alone, under other keys than on the LAN."""
     plain = Person("alice", home)
     plain.type("PROFILE")
     plain_key = plain.wait("me")["fingerprint"]
     plain.quit()
 
-    def mix(*words: str) -> str:
-        return subprocess.check_output([PROGRAM, "mix", *words], cwd=home, text=True)
+    tor = Tor(home)
+    os.environ["PEERGLASS_NET_TOR_CONTROL"] = f"unix:{tor.control}"
+    (home / "mode.toml").write_text('mode = "anonymous"\n')
+    alice = Person("alice", home, None, "--anonymous", "--invite")
+    token = alice.wait("invitation")["word"]
+    bob = Person("bob", home, None, "--settings", "mode.toml", "--meet", token)
+    meet(alice, bob)
+    bob.type("DM alice hello")
+    assert alice.wait("said", text="hello")["sealed"]
+    bob.wait("delivery", state="delivered")
+    alice.type("PROFILE")
+    assert alice.wait("me")["fingerprint"] != plain_key
 
-    nodes = {"p": 7000, "m1": 7001, "m2": 7002, "m3": 7003}
-    for name, port in nodes.items():
-        mix("init", name, "--address", f"127.0.0.1:{port}", *["--provider"] * (name == "p"))
-    authority = json.loads(mix("sign", *nodes, "--json"))["authority"]
-    table = f'[mix]\ndirectory = "mixnet.txt"\nauthority = "{authority}"\nmin_anonymity_set = 2\n'
-    (home / "flag.toml").write_text(f'carriers = ["mix"]\n{table}')
-    (home / "mode.toml").write_text(f'mode = "anonymous"\ncarriers = ["mix"]\n{table}')
-    running = [
-        subprocess.Popen(
-            [PROGRAM, "mix", name, "--listen", f"127.0.0.1:{port}", "--json"],
-            cwd=home,
-            stdout=subprocess.PIPE,
-        )
-        for name, port in nodes.items()
-    ]
-    try:
-        assert all(node.stdout and node.stdout.readline() for node in running)
-        alice = Person("alice", home, None, "--anonymous", "--settings", "flag.toml", "--invite")
-        token = alice.wait("invitation")["word"]
-        bob = Person("bob", home, None, "--settings", "mode.toml", "--meet", token)
-        bob.type("DM alice hello")
-        assert alice.wait("said", text="hello")["sealed"]
-        bob.wait("delivery", state="delivered")
-        alice.type("PROFILE")
-        assert alice.wait("me")["fingerprint"] != plain_key
+    assert sockets("udp") == []
+    assert sockets("tcp") and all({*ends} & {*tor.ports.values()} for ends in sockets("tcp"))
 
-        assert sockets("udp") == []
-        for local, remote in sockets("tcp"):
-            assert {local, remote} & set(nodes.values()), (local, remote)
-    finally:
-        for node in running:
-            node.kill()
-            node.wait()
+    os.environ["USER"] = "revealing"
+    command = [PROGRAM, "chat", "--anonymous", "--meet", token, "--data-dir", str(home / "third")]
+    subprocess.run(command, input="DM alice who am I\n", text=True, check=False, timeout=LIMIT)
+    assert alice.wait("said", text="who am I")["from"] == "anonymous"
+    assert "revealing" not in str(alice.heard)
 
 
 def sockets(protocol: str) -> list[tuple[int, int]]:
