@@ -41,7 +41,7 @@ impl EpochKeys {
 
     /// Deletes the keys that have expired, and creates their successors.
     pub(crate) fn rotate(&mut self, now: Time, directory: &Directory, rng: &mut SecretRng) {
-        let first = directory.epoch_at(now - directory.epoch() / 2);
+        let first = oldest(now, directory);
         for _ in 0..first.saturating_sub(self.first).min(2) {
             self.keys[0] = Key::new(rng);
             self.keys.swap(0, 1);
@@ -49,13 +49,10 @@ impl EpochKeys {
         self.first = self.first.max(first);
     }
 
-    /// Replaces each key whose cache holds `capacity` packets. Returns whether there was one.
+    /// Replaces a key whose cache holds `capacity` packets. Returns whether there was one.
     pub(crate) fn replace_full(&mut self, capacity: usize, rng: &mut SecretRng) -> bool {
-        let full = self
-            .keys
-            .iter_mut()
-            .filter(|key| key.seen.len() >= capacity);
-        full.map(|key| *key = Key::new(rng)).count() > 0
+        let full = self.keys.iter_mut().find(|key| key.seen.len() >= capacity);
+        full.map(|key| *key = Key::new(rng)).is_some()
     }
 
     /// Returns the first epoch and both public keys.
@@ -92,7 +89,7 @@ impl Key {
     }
 }
 
-/// Returns whether the nodes have deleted their keys of `epoch`.
-pub(crate) fn is_over(epoch: u64, now: Time, directory: &Directory) -> bool {
-    epoch < directory.epoch_at(now - directory.epoch() / 2)
+/// Returns the oldest epoch whose keys the nodes still have.
+pub(crate) fn oldest(now: Time, directory: &Directory) -> u64 {
+    directory.epoch_at(now - directory.epoch() / 2)
 }

@@ -68,7 +68,7 @@ fn the_same_seed_gives_the_same_bytes() {
     assert!(run() == run());
 }
 
-/// Returns whether samples fit an exponential distribution, by the Kolmogorov-Smirnov test at 0.1 %.
+/// Returns whether samples pass the Kolmogorov-Smirnov test for an exponential, at 0.1 %.
 fn is_exponential(mut samples: Vec<Duration>, mean: Duration) -> bool {
     samples.sort();
     let count = samples.len() as f64;

@@ -213,8 +213,13 @@ fn show(status: &NodeStatus, output: Output) -> Result<(), Failure> {
             "packets": packets, "refused": refused,
         }),
         format_args!(
-            "{}; mixes up: {mixes}, anonymity set: {clients}, packets: {packets}, refused: {refused}",
-            if problem.is_some() { "too few mixes" } else { "ready" }
+            "{}; mixes up: {mixes}, anonymity set: {clients}, packets: {packets}, \
+             refused: {refused}",
+            if problem.is_some() {
+                "too few mixes"
+            } else {
+                "ready"
+            }
         ),
     )
 }

@@ -106,7 +106,7 @@ impl HiddenSenders {
     /// Deletes the blocks that no mix can decrypt any more.
     pub(super) fn expire(&mut self, now: Time, config: &Config) {
         self.0.retain(|_, Sender { blocks, .. }| {
-            blocks.retain(|(epoch, _)| !epochs::is_over(*epoch, now, &config.directory));
+            blocks.retain(|(epoch, _)| *epoch >= epochs::oldest(now, &config.directory));
             !blocks.is_empty()
         });
     }

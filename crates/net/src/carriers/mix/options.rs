@@ -61,8 +61,8 @@ impl MixOptions {
         self
     }
 
-    /// Connects to a provider. `key_file` keeps the address and the pinned authority, and is created
-    /// if it does not exist. It must be called in a Tokio runtime.
+    /// Connects to a provider. `key_file` keeps the address and the pinned authority, and is
+    /// created if it does not exist. It must be called in a Tokio runtime.
     ///
     /// # Errors
     ///
@@ -120,7 +120,7 @@ impl MixOptions {
         };
         key.provider = Some(provider);
         key.save()?;
-        // A plain transport's address stands beside IP addresses on cards, so a private one differs.
+        // A plain transport's address is on cards with IP addresses, so a private one differs.
         let is_private = [u8::from(self.min_anonymity_set.is_some())];
         let secret = Sha256::new_with_prefix(key.secret)
             .chain_update(is_private)

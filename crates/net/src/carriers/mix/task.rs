@@ -54,7 +54,7 @@ pub(super) async fn run(
             () = driver.step() => {}
             Some(command) = commands.next(), if has_room => driver.command(command),
         }
-        // If the channel is full, the transport will be polled anyway, and frames are retransmitted.
+        // If the channel is full, the transport is polled anyway, and frames are retransmitted.
         let new = Report::of(&driver);
         if *report.borrow() != new {
             report.send_replace(new);
