@@ -1,4 +1,4 @@
-//! Requests, services, friends and discovery keep private traffic off the LAN too.
+//! Requests, services, gateways, friends and discovery keep private traffic off the LAN too.
 
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
@@ -92,6 +92,32 @@ fn friends_hold_no_private_message_and_are_not_asked() {
             .iter()
             .all(|it| it.carrier == "tor" && it.to == "bob")
     );
+}
+
+#[test]
+fn a_private_message_does_not_change_the_lan_traffic_of_a_gateway() {
+    let lan_traffic = |has_message: bool| {
+        let (mut world, [alice, bob]) = pair(8);
+        alice.become_gateway();
+        bob.use_gateway(alice.key());
+        world.run_for(secs(31));
+        let wire = world.capture();
+        world.trouble("tor", Trouble::Cut, secs(100));
+        if has_message {
+            let sent = alice.send(bob.key(), Message::from("secret").private());
+            let mut sent = world.run(sent).unwrap().unwrap();
+            world
+                .run_within(secs(400), sent.delivered())
+                .unwrap()
+                .unwrap();
+        }
+        world.run_for(secs(600) - world.now());
+        let frames = wire.take().into_iter().filter(|it| it.carrier == "lan");
+        Vec::from_iter(frames.map(|it| (it.time, it.from, it.kind)))
+    };
+    let keepalives = lan_traffic(false);
+    assert!(!keepalives.is_empty());
+    assert_eq!(lan_traffic(true), keepalives);
 }
 
 #[test]
