@@ -107,8 +107,9 @@ async def phone(air: Air) -> None:
     await device.power_on()
     # The flags, and one 128-bit service.
     advertisement = bytes([2, 1, 6, 17, 7]) + bytes(UUID(SERVICE))
+    mtu = 0
     while True:
-        mtu = 0
+        previous, mtu = mtu, 0
         with contextlib.suppress(FileNotFoundError, ValueError):
             mtu = int(Path("phone").read_text())
         if mtu:
@@ -118,6 +119,8 @@ async def phone(air: Air) -> None:
             await device.start_advertising(advertising_data=advertisement)
         elif not mtu:
             radio.le_legacy_advertiser.stop()
+            if previous:
+                print("phone off", flush=True)
         await asyncio.sleep(0.3)
 
 

@@ -2,13 +2,14 @@
 # Administers the guest of ble-vm.sh, from inside it and in its folder STATE. Each command returns
 # when it has taken effect.
 #
-#   boot [snoop]         starts the system bus, the adapters and bluetoothd
+#   boot                 starts the system bus, the adapters and bluetoothd
 #   kill | start         kills bluetoothd without warning, or starts it
 #   power ADAPTER BOOL   switches an adapter on (true) or off (false)
 #   block ADAPTER 1|0    sets or clears an adapter's rfkill switch
+#   unplug               removes all adapters
 #   policy allow|deny    sets whether programs may call bluetoothd
 set -euo pipefail
-grep -q cryptomgr.notests /proc/cmdline || { echo "$0 runs only inside ble-vm.sh" >&2; exit 1; }
+grep -q peerglass_bed /proc/cmdline || { echo "$0 runs only inside ble-vm.sh" >&2; exit 1; }
 
 property() {
   dbus-send --system --print-reply --dest=org.bluez "/org/bluez/$2" \
@@ -53,9 +54,9 @@ boot() {
   mkdir -p /run/dbus /run/bluetooth
   write_policy allow
   dbus-daemon --config-file=/run/bus.conf --fork
-  if [ "${1:-}" = snoop ]; then btmon -w hci.snoop >/dev/null & fi
   for n in 0 1 2; do
     btattach -B /dev/hvc$n -P h4 >/dev/null &
+    echo $! >> /run/btattach.pids
     until [ -e /sys/class/bluetooth/hci$n ]; do sleep 0.1; done
   done
   start
@@ -65,12 +66,18 @@ boot() {
 case $1 in
   boot | start | power) "$@" ;;
   kill)
-    kill -9 "$(cat /run/bluetoothd.pid)"
+    kill -9 "$(cat /run/bluetoothd.pid)" || true
     while [[ $(bus NameHasOwner string:org.bluez) == *true ]]; do sleep 0.1; done
     ;;
   block)
     echo "$3" | tee /sys/class/bluetooth/"$2"/rfkill*/soft >/dev/null
     if [ "$3" = 1 ]; then power "$2" false; else power "$2" true; fi
+    ;;
+  unplug)
+    xargs kill < /run/btattach.pids
+    for n in 0 1 2; do
+      while property Get hci$n &>/dev/null; do sleep 0.1; done
+    done
     ;;
   policy)
     write_policy "$2"

@@ -10,7 +10,7 @@
 # folder STATE is writable. It is the command's working directory, and keeps the logs.
 #
 # The exit code is the command's, or 77 if this machine cannot run the bed. LIMIT is the number of
-# seconds after which the guest is ended. With SNOOP=1, STATE/hci.snoop records all HCI traffic.
+# seconds after which the guest is ended.
 set -euo pipefail
 if [ -z "${IN_BED:-}" ]; then
   [ "$(uname -m)" = x86_64 ] || { echo "the bed needs an x86-64 machine" >&2; exit 77; }
@@ -45,6 +45,7 @@ mount -t proc proc /host/proc
 mount -t sysfs sys /host/sys
 mount -t devtmpfs dev /host/dev
 mount -t tmpfs run /host/run
+ln -s /proc/self/fd /host/dev/fd
 chroot /host /bin/bash "$state/guest.sh"
 echo \$? > "/host$state/code"
 poweroff -f
@@ -56,7 +57,7 @@ cat > guest.sh <<GUEST
 export PATH="$debs/usr/bin:/usr/bin:/bin:/usr/sbin" LD_LIBRARY_PATH="$libraries"
 export HOME=/run TMPDIR=/run BEDS="$beds"
 cd "$state"
-"$here/ble-guest.sh" boot ${SNOOP:+snoop} && ${*@Q}
+"$here/ble-guest.sh" boot && ${*@Q}
 GUEST
 
 "$beds/python/bin/python" "$here/ble-air.py" > air.log 2>&1 &
@@ -72,13 +73,15 @@ for n in 0 1 2; do
   ports+=(-device "virtconsole,chardev=hci$n")
 done
 
+# Emulation is faster without AVX, and translated code is reused if addresses are not randomised.
+fast=(norandmaps nokaslr mitigations=off tsc=reliable init_on_alloc=0 audit=0 cryptomgr.notests)
 share=security_model=none,multidevs=remap
 LD_LIBRARY_PATH=$libraries QEMU_MODULE_DIR=$debs/usr/lib/x86_64-linux-gnu/qemu \
   timeout --foreground "${LIMIT:-1500}" "$debs/usr/bin/qemu-system-x86_64" \
   -L "$debs/usr/share/qemu" -L "$debs/usr/share/seabios" \
-  -accel tcg -cpu max -m 1024 -nodefaults -nic none -display none -serial stdio -no-reboot \
+  -accel tcg -cpu Nehalem -m 1024 -nodefaults -nic none -display none -serial stdio -no-reboot \
   -kernel "$debs"/boot/vmlinuz-* -initrd initrd.cpio \
-  -append "console=ttyS0 quiet panic=-1 mitigations=off no_timer_check cryptomgr.notests" \
+  -append "console=ttyS0 loglevel=2 panic=-1 no_timer_check peerglass_bed ${fast[*]}" \
   -virtfs "local,path=/,mount_tag=host,readonly=on,$share" \
   -virtfs "local,path=$state,mount_tag=state,$share" \
   "${ports[@]}" </dev/null

@@ -1,8 +1,8 @@
 //! [`Backend`]: what the radio needs from a system's Bluetooth stack.
 //!
 //! A backend only translates. Link bookkeeping, the connection policy, flow control and recovery
-//! are shared, so that little code depends on the system. A *device* is the system's name for a
-//! neighbour: its address, or on macOS a UUID.
+//! are shared, so that little code depends on the system. A *device* is the backend's name for a
+//! neighbour, the same in both roles.
 
 use std::time::Duration;
 
@@ -21,6 +21,9 @@ pub(crate) const CHARACTERISTIC: Uuid = Uuid::from_u128(0xA1B2C3D4_E5F6_4A5B_8C9
 /// The largest write or notification. ATT allows 512 bytes, but a peripheral on BlueZ 5.66 refuses
 /// writes of that length, silently unless they ask for a response.
 pub(crate) const MAX_PAYLOAD: usize = 510;
+
+/// The limit of a link whose MTU is not reported. It fits the smallest MTU of iPhones, 185.
+pub(crate) const ASSUMED_LIMIT: usize = 182;
 
 /// Interval between checks that the adapter still works. A daemon that is killed sends no signal.
 pub(crate) const HEALTH_INTERVAL: Duration = Duration::from_secs(2);
@@ -44,6 +47,9 @@ pub(crate) trait Backend: Sized + 'static {
 
     /// Connects to a device.
     async fn connect(&self, device: &str) -> Option<()>;
+
+    /// Returns whether there is a connection to a device, whichever end has made it.
+    async fn is_connected(&self, device: &str) -> Option<bool>;
 
     /// Finds the characteristic on a connected device, and subscribes to it.
     async fn subscribe(&self, device: &str) -> Option<Subscription<Self::Remote>>;
@@ -70,12 +76,13 @@ pub(crate) struct Sighting {
 /// A subscription to another device's characteristic.
 pub(crate) struct Subscription<R> {
     pub(crate) remote: R,
-    pub(crate) att_mtu: usize,
+    /// The largest write, in bytes.
+    pub(crate) limit: usize,
     /// Ends when the connection does.
     pub(crate) notifications: LocalBoxStream<'static, Vec<u8>>,
 }
 
 /// Returns the largest write or notification under an ATT MTU, whose header takes three bytes.
-pub(crate) fn payload_limit(att_mtu: usize) -> usize {
-    att_mtu.saturating_sub(3).min(MAX_PAYLOAD)
+pub(crate) fn payload_limit(att_mtu: u16) -> usize {
+    usize::from(att_mtu.saturating_sub(3)).min(MAX_PAYLOAD)
 }

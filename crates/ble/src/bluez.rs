@@ -7,12 +7,16 @@ use std::time::Duration;
 
 use bluer::gatt::WriteOp;
 use bluer::gatt::remote::{Characteristic, CharacteristicWriteRequest};
-use bluer::{Address, Device, DiscoveryFilter, DiscoveryTransport};
-use futures::{StreamExt, stream};
+use bluer::{
+    Adapter, Address, Device, DeviceEvent, DeviceProperty, DiscoveryFilter, DiscoveryTransport,
+};
+use futures::StreamExt;
 
 use self::adapter::{Watched, explain};
 use self::server::Server;
-use crate::backend::{Backend, CHARACTERISTIC, SERVICE, Sighting, Subscription};
+use crate::backend::{
+    ASSUMED_LIMIT, Backend, CHARACTERISTIC, MAX_PAYLOAD, SERVICE, Sighting, Subscription,
+};
 use crate::error::Cause;
 use crate::links::Links;
 
@@ -65,19 +69,21 @@ impl Backend for BlueZ {
         self.device(device)?.connect().await.ok()
     }
 
+    async fn is_connected(&self, device: &str) -> Option<bool> {
+        self.device(device)?.is_connected().await.ok()
+    }
+
     async fn subscribe(&self, device: &str) -> Option<Subscription<Characteristic>> {
-        let remote = characteristic(&self.device(device)?).await?;
-        let socket = remote.notify_io().await.ok()?;
-        let att_mtu = socket.mtu();
-        // BlueZ closes the socket when the connection or the remote service ends.
-        let notifications = stream::unfold(socket, |socket| async {
-            let packet = socket.recv().await.ok()?;
-            (!packet.is_empty()).then_some((packet, socket))
-        });
+        let device = self.device(device)?;
+        let remote = characteristic(&device).await?;
+        // `bluer` subtracts the header. BlueZ reports the MTU from version 5.62.
+        let limit = remote.mtu().await.unwrap_or(ASSUMED_LIMIT).min(MAX_PAYLOAD);
+        // Not `notify_io`: BlueZ 5.66 can crash if that socket closes while notifications arrive.
+        let notifications = remote.notify().await.ok()?;
         Some(Subscription {
             remote,
-            att_mtu,
-            notifications: notifications.boxed_local(),
+            limit,
+            notifications: notifications.take_until(disconnected(device)).boxed_local(),
         })
     }
 
@@ -95,7 +101,7 @@ impl Backend for BlueZ {
 
     async fn disconnect(&self, device: &str) {
         if let Some(device) = self.device(device) {
-            let _ = device.disconnect().await;
+            forget(&self.watched.adapter, &device).await;
         }
     }
 }
@@ -131,4 +137,26 @@ async fn characteristic(device: &Device) -> Option<Characteristic> {
         }
     }
     None
+}
+
+/// Waits until a device is not connected.
+async fn disconnected(device: Device) -> Option<()> {
+    let mut events = device.events().await.ok()?.boxed_local();
+    let mut is_connected = device.is_connected().await.ok()?;
+    while is_connected {
+        let DeviceEvent::PropertyChanged(property) = events.next().await?;
+        is_connected = !matches!(property, DeviceProperty::Connected(false));
+    }
+    Some(())
+}
+
+/// Disconnects a device, and removes it from BlueZ unless the user has paired or trusted it.
+///
+/// BlueZ would keep an entry for every neighbour. It also prefers the services that it has once
+/// resolved to those advertised, which would hide a device that has started the mesh since.
+async fn forget(adapter: &Adapter, device: &Device) {
+    let _ = match tokio::join!(device.is_paired(), device.is_trusted()) {
+        (Ok(false), Ok(false)) => adapter.remove_device(device.address()).await,
+        _ => device.disconnect().await,
+    };
 }

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::channel::mpsc::{self, Receiver, UnboundedSender};
-use peerglass_mesh::radio::{MIN_LIMIT, Role};
+use peerglass_mesh::radio::MIN_LIMIT;
 use tokio::time::{sleep, timeout};
 
-use crate::backend::{Backend, Sighting, Subscription, payload_limit};
+use crate::backend::{Backend, Sighting, Subscription};
 use crate::error::Cause;
 use crate::links::Links;
 use crate::policy::{CONNECT_TIMEOUT, DIAL_INTERVAL, MAX_DIALLED, Outcome, Policy, duty_cycle};
@@ -21,6 +21,10 @@ const SUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(30);
 /// One write in this many asks for a response. BlueZ queues writes without response without a
 /// limit; a response shows that those before it have left, which gives back-pressure.
 const CONFIRM_EVERY: usize = 8;
+
+/// Failed scans in a row that are tolerated. After a daemon has crashed, its scan blocks new ones
+/// for some seconds.
+const MAX_FAILED_SCANS: usize = 6;
 
 /// Runs the central role. Returns only if the adapter cannot scan and has no links to lose.
 pub(crate) async fn run<B: Backend>(backend: &B, links: &Links) -> Cause {
@@ -51,23 +55,31 @@ impl<B: Backend> Central<'_, B> {
         &self,
         dialled: &UnboundedSender<(Sighting, Subscription<B::Remote>)>,
     ) -> Cause {
+        let mut failures = 0;
         loop {
             let window = duty_cycle(self.neighbours()).0 + jitter();
             let sightings = match self.backend.scan(window).await {
                 Ok(sightings) => sightings,
-                Err(cause) if self.neighbours() == 0 => return cause,
-                Err(_) => Vec::new(),
+                Err(cause) if failures >= MAX_FAILED_SCANS && self.neighbours() == 0 => {
+                    return cause;
+                }
+                Err(_) => {
+                    failures += 1;
+                    sleep(window).await;
+                    continue;
+                }
             };
+            failures = 0;
             let (now, neighbours) = (Instant::now(), self.neighbours());
             let ranked = self.policy.borrow_mut().rank(now, sightings, neighbours);
             for sighting in ranked {
-                let is_dialled = self.has_link(&sighting, Some(Role::Central));
+                let is_dialled = (self.links.lock().dialled_devices()).contains(&sighting.device);
                 if is_dialled || self.is_full() {
                     continue;
                 }
-                match self.dial(&sighting).await {
+                match self.dial(&sighting.device).await {
                     Ok(subscription) => drop(dialled.unbounded_send((sighting, subscription))),
-                    Err(outcome) => self.give_up(sighting, outcome).await,
+                    Err(outcome) => self.record(sighting, outcome),
                 }
                 sleep(DIAL_INTERVAL).await;
             }
@@ -86,32 +98,49 @@ impl<B: Backend> Central<'_, B> {
         }
     }
 
-    async fn dial(&self, sighting: &Sighting) -> Result<Subscription<B::Remote>, Outcome> {
-        let device = &sighting.device;
-        if !sighting.is_connected {
-            let connected = timeout(CONNECT_TIMEOUT, self.backend.connect(device)).await;
-            connected
-                .or(Err(Outcome::Unresponsive))?
-                .ok_or(Outcome::Dropped)?;
-        }
+    async fn dial(&self, device: &str) -> Result<Subscription<B::Remote>, Outcome> {
+        let is_ours = self.connect(device).await?;
         let subscribed = timeout(SUBSCRIBE_TIMEOUT, self.backend.subscribe(device)).await;
-        subscribed.ok().flatten().ok_or(Outcome::Unresponsive)
+        let subscription = subscribed.ok().flatten();
+        if subscription.is_none() && is_ours {
+            self.release(device).await;
+        }
+        subscription.ok_or(Outcome::Unresponsive)
     }
 
-    async fn give_up(&self, sighting: Sighting, outcome: Outcome) {
-        // A connection that the other device made is not ours to end.
-        if !sighting.is_connected && !self.has_link(&sighting, None) {
-            self.disconnect(&sighting).await;
+    /// Makes sure that there is a connection, and returns whether this device has made it.
+    async fn connect(&self, device: &str) -> Result<bool, Outcome> {
+        if self.backend.is_connected(device).await == Some(true) {
+            return Ok(false);
         }
-        self.record(sighting, outcome);
+        let outcome = match timeout(CONNECT_TIMEOUT, self.backend.connect(device)).await {
+            Ok(Some(())) => return Ok(true),
+            Ok(None) => Outcome::Dropped,
+            Err(_) => Outcome::Unresponsive,
+        };
+        // The other device may have dialled at the same time, and won.
+        if self.backend.is_connected(device).await == Some(true) {
+            return Ok(false);
+        }
+        self.disconnect(device).await;
+        Err(outcome)
+    }
+
+    /// Disconnects a device, unless it has started a link of its own.
+    async fn release(&self, device: &str) {
+        let has_link = self.links.lock().find(device).is_some();
+        if !has_link {
+            self.disconnect(device).await;
+        }
     }
 
     /// Moves packets in both directions until the link ends.
     async fn carry(&self, sighting: Sighting, subscription: Subscription<B::Remote>) {
-        let limit = payload_limit(subscription.att_mtu);
+        let limit = subscription.limit;
         let opened = self.links.lock().dialled(&sighting.device, limit);
         let Some((link, packets)) = opened else {
-            return self.give_up(sighting, Outcome::Dropped).await;
+            self.release(&sighting.device).await;
+            return self.record(sighting, Outcome::Dropped);
         };
         let receiving = subscription.notifications.for_each(|packet| async move {
             self.links.lock().receive(link, packet.into());
@@ -123,7 +152,7 @@ impl<B: Backend> Central<'_, B> {
         let has_failed = self.links.lock().close(link).is_some();
         if has_failed {
             // The connection outlives a program that has crashed at the other end.
-            self.disconnect(&sighting).await;
+            self.disconnect(&sighting.device).await;
         }
         let outcome = match limit {
             ..MIN_LIMIT => Outcome::Unusable,
@@ -143,8 +172,8 @@ impl<B: Backend> Central<'_, B> {
         }
     }
 
-    async fn disconnect(&self, sighting: &Sighting) {
-        let _ = timeout(CONNECT_TIMEOUT, self.backend.disconnect(&sighting.device)).await;
+    async fn disconnect(&self, device: &str) {
+        let _ = timeout(CONNECT_TIMEOUT, self.backend.disconnect(device)).await;
     }
 
     fn record(&self, sighting: Sighting, outcome: Outcome) {
@@ -152,16 +181,12 @@ impl<B: Backend> Central<'_, B> {
         policy.record(Instant::now(), sighting, outcome);
     }
 
-    fn has_link(&self, sighting: &Sighting, role: Option<Role>) -> bool {
-        self.links.lock().has_link(&sighting.device, role)
-    }
-
     fn neighbours(&self) -> usize {
-        self.links.lock().devices(None).len()
+        self.links.lock().devices().len()
     }
 
     fn is_full(&self) -> bool {
-        self.links.lock().devices(Some(Role::Central)).len() >= MAX_DIALLED
+        self.links.lock().dialled_devices().len() >= MAX_DIALLED
     }
 }
 

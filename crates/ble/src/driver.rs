@@ -26,7 +26,7 @@ const REOPEN_INTERVAL: Duration = Duration::from_secs(2);
 const NOTIFY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Time for the requests to disconnect to reach the system, which then completes them by itself.
-const CLOSE_TIMEOUT: Duration = Duration::from_millis(200);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The running thread. Dropping this stops it.
 pub(crate) struct Driver {
@@ -110,7 +110,7 @@ impl Worker {
                 () = execute(&backend, requests) => Ok(()),
                 () = self.running.closed() => Ok(()),
             };
-            let devices = links.lock().devices(None);
+            let devices = links.lock().devices();
             let disconnects = join_all(devices.iter().map(|device| backend.disconnect(device)));
             let closing = async { tokio::join!(disconnects, backend.close()) };
             let _ = timeout(CLOSE_TIMEOUT, closing).await;

@@ -11,7 +11,8 @@
 //!
 //! A notification reaches every subscribed central, so a write on a link with the role
 //! [`Peripheral`](peerglass_mesh::radio::Role::Peripheral) is a broadcast. The same packet on
-//! several such links is sent once. Two devices that dial each other have a link for each role.
+//! several such links is sent once. To keep broadcasts rare, this device also dials those that have
+//! dialled it, and from then on writes to them directly, on the same link.
 #![cfg_attr(
     not(any(target_os = "linux", target_os = "macos", target_os = "windows")),
     allow(unused, reason = "this system has no backend")

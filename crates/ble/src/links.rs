@@ -2,6 +2,9 @@
 //!
 //! Each link that this device dialled has its own queue of writes. Links that others dialled share
 //! one queue of notifications, because no backend can notify a single central on every system.
+//!
+//! A device has one link, even if each end has dialled the other. Two would carry every packet
+//! twice, once as a notification that all other centrals receive and relay as well.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -59,7 +62,7 @@ struct Adapter {
 /// What the radio's user asks of the adapter as a whole.
 pub(crate) struct Requests {
     pub(crate) notifications: Receiver<Bytes>,
-    /// Devices whose last link the user has ended.
+    /// Devices whose link the user has ended.
     pub(crate) disconnects: UnboundedReceiver<String>,
 }
 
@@ -97,9 +100,7 @@ impl Table {
     }
 
     pub(crate) fn disconnect(&mut self, link: LinkId) {
-        // The links of both roles to one device share a connection.
         if let Some(device) = self.close(link)
-            && !self.has_link(&device, None)
             && let Some(adapter) = &self.adapter
         {
             let _ = adapter.disconnects.unbounded_send(device);
@@ -164,14 +165,26 @@ impl Table {
     }
 
     /// Adds a link that this device dialled, and returns the packets to write on it. They end when
-    /// the link is closed.
+    /// the link is closed. If the device has dialled first, its link stays and changes from
+    /// notifications to writes, unless a new one allows longer packets.
     pub(crate) fn dialled(
         &mut self,
         device: &str,
         limit: usize,
     ) -> Option<(LinkId, Receiver<Bytes>)> {
         let (writes, packets) = mpsc::channel(QUEUE);
-        Some((self.open(device, limit, Some(writes))?, packets))
+        let known = self.find(device);
+        if let Some(id) = known
+            && let Some(link) = self.links.get_mut(&id).filter(|link| link.limit >= limit)
+        {
+            link.writes = Some(writes);
+            return Some((id, packets));
+        }
+        let id = self.open(device, limit, Some(writes))?;
+        if let Some(replaced) = known {
+            self.close(replaced);
+        }
+        Some((id, packets))
     }
 
     /// Delivers a central's write, and returns its link if that is new.
@@ -179,7 +192,7 @@ impl Table {
     /// A link starts at the first write and not at the subscription, which BlueZ reports without a
     /// device or an MTU. Every BitChat peer announces itself as soon as it has subscribed.
     pub(crate) fn written(&mut self, device: &str, limit: usize, packet: Bytes) -> Option<LinkId> {
-        let known = self.find(device, Some(Role::Peripheral));
+        let known = self.find(device);
         let link = known.or_else(|| self.open(device, limit, None))?;
         self.receive(link, packet);
         known.is_none().then_some(link)
@@ -198,24 +211,23 @@ impl Table {
         Some(closed.device)
     }
 
-    /// Returns a link to `device` on which this device has `role`, or any role.
-    pub(crate) fn find(&self, device: &str, role: Option<Role>) -> Option<LinkId> {
-        let mut links = self.links.iter();
-        let found = links.find(|(_, link)| link.device == device && link.has_role(role));
+    pub(crate) fn find(&self, device: &str) -> Option<LinkId> {
+        let found = self.links.iter().find(|(_, link)| link.device == device);
         found.map(|(id, _)| *id)
     }
 
-    pub(crate) fn has_link(&self, device: &str, role: Option<Role>) -> bool {
-        self.find(device, role).is_some()
+    /// Returns the devices that have a link.
+    pub(crate) fn devices(&self) -> Vec<String> {
+        self.links
+            .values()
+            .map(|link| link.device.clone())
+            .collect()
     }
 
-    /// Returns the devices of the links on which this device has `role`, or any role.
-    pub(crate) fn devices(&self, role: Option<Role>) -> Vec<String> {
-        let links = self.links.values().filter(|link| link.has_role(role));
-        let mut devices: Vec<_> = links.map(|link| link.device.clone()).collect();
-        devices.sort();
-        devices.dedup();
-        devices
+    /// Returns the devices that this one has dialled.
+    pub(crate) fn dialled_devices(&self) -> Vec<String> {
+        let dialled = self.links.values().filter(|link| link.writes.is_some());
+        dialled.map(|link| link.device.clone()).collect()
     }
 
     fn open(
@@ -229,6 +241,10 @@ impl Table {
             return None;
         }
         self.next += 1;
+        let role = match writes {
+            Some(_) => Role::Central,
+            None => Role::Peripheral,
+        };
         let link = Link {
             device: device.to_owned(),
             limit,
@@ -236,7 +252,7 @@ impl Table {
         };
         self.emit(RadioEvent::LinkUp {
             link: self.next,
-            role: link.role(),
+            role,
             limit,
         });
         self.links.insert(self.next, link);
@@ -248,19 +264,6 @@ impl Table {
         if let Some(reader) = self.reader.take() {
             reader.wake();
         }
-    }
-}
-
-impl Link {
-    fn role(&self) -> Role {
-        match self.writes {
-            Some(_) => Role::Central,
-            None => Role::Peripheral,
-        }
-    }
-
-    fn has_role(&self, role: Option<Role>) -> bool {
-        role.is_none_or(|role| role == self.role())
     }
 }
 

@@ -16,7 +16,7 @@ use btleplug::platform::{Adapter, Manager, Peripheral, PeripheralId};
 use futures::StreamExt;
 
 use self::server::Server;
-use crate::backend::{Backend, CHARACTERISTIC, SERVICE, Sighting, Subscription};
+use crate::backend::{Backend, CHARACTERISTIC, SERVICE, Sighting, Subscription, payload_limit};
 use crate::error::Cause;
 use crate::links::Links;
 
@@ -79,6 +79,10 @@ impl Backend for Portable {
         self.peripheral(device).await?.connect().await.ok()
     }
 
+    async fn is_connected(&self, device: &str) -> Option<bool> {
+        self.peripheral(device).await?.is_connected().await.ok()
+    }
+
     async fn subscribe(&self, device: &str) -> Option<Subscription<Self::Remote>> {
         let peripheral = self.peripheral(device).await?;
         let id = peripheral.id();
@@ -86,6 +90,10 @@ impl Backend for Portable {
         let disconnected = self.adapter.events().await.ok()?.any(move |event| {
             ready(matches!(event, CentralEvent::DeviceDisconnected(other) if other == id))
         });
+        if cfg!(target_os = "linux") {
+            // There, only this call waits for the services of a device that has dialled us.
+            peripheral.connect().await.ok()?;
+        }
         peripheral.discover_services().await.ok()?;
         let mut characteristics = peripheral.characteristics().into_iter();
         let characteristic = characteristics
@@ -95,7 +103,7 @@ impl Backend for Portable {
         let packets = notifications
             .filter_map(|one| ready((one.uuid == CHARACTERISTIC).then_some(one.value)));
         Some(Subscription {
-            att_mtu: peripheral.mtu().into(),
+            limit: payload_limit(peripheral.mtu()),
             remote: (peripheral, characteristic),
             notifications: packets.take_until(disconnected).boxed_local(),
         })
@@ -127,7 +135,7 @@ impl Backend for Portable {
 impl Portable {
     async fn peripheral(&self, device: &str) -> Option<Peripheral> {
         let mut known = self.adapter.peripherals().await.ok()?.into_iter();
-        known.find(|peripheral| peripheral.id().to_string() == device)
+        known.find(|peripheral| device_name(&peripheral.id().to_string()) == device)
     }
 
     /// Describes a device, if it has the service.
@@ -138,11 +146,19 @@ impl Portable {
             return None;
         }
         Some(Sighting {
-            device: id.to_string(),
+            device: device_name(&id.to_string()),
             rssi: properties.rssi,
             is_connected: peripheral.is_connected().await.ok()?,
         })
     }
+}
+
+/// Returns the last twelve hexadecimal digits of an id. The two libraries spell a device's id
+/// differently, but both end with its address, or on macOS with its UUID.
+fn device_name(id: &str) -> String {
+    let mut digits = id.to_ascii_lowercase();
+    digits.retain(|c| c.is_ascii_hexdigit());
+    digits.split_off(digits.len().saturating_sub(12))
 }
 
 /// Returns the device whose advertisement has caused `event`.

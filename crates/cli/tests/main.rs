@@ -3,6 +3,7 @@
 mod arriving;
 mod background;
 mod bad_input;
+mod bluetooth;
 mod chat;
 mod chunks;
 mod codes;

@@ -14,13 +14,14 @@ use bluer::gatt::local::{
     CharacteristicNotifyMethod, CharacteristicRead, CharacteristicWrite, CharacteristicWriteMethod,
     ReqError, Service,
 };
-use bluer::{Adapter, Address, DeviceEvent, DeviceProperty};
+use bluer::{Adapter, Address};
 use futures::channel::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use futures::{FutureExt, StreamExt};
 use peerglass_mesh::radio::LinkId;
 use tokio::sync::Mutex;
 
 use super::adapter::explain;
+use super::{disconnected, forget};
 use crate::backend::{CHARACTERISTIC, SERVICE, payload_limit};
 use crate::error::Cause;
 use crate::links::Links;
@@ -33,7 +34,7 @@ pub(super) struct Server {
     notifier: Notifier,
     /// Links that centrals have started.
     arrivals: Mutex<UnboundedReceiver<(LinkId, Address)>>,
-    advertisement: Mutex<Option<AdvertisementHandle>>,
+    _advertisement: AdvertisementHandle,
     _application: ApplicationHandle,
 }
 
@@ -64,7 +65,7 @@ impl Server {
             notifier,
             arrivals: Mutex::new(arrivals),
             _application: application.map_err(|error| explain("publish a service", error))?,
-            advertisement: Mutex::new(Some(advertise(adapter).await?)),
+            _advertisement: advertise(adapter).await?,
         })
     }
 
@@ -78,35 +79,18 @@ impl Server {
     pub(super) async fn track_centrals(&self, links: &Links) {
         let mut arrivals = self.arrivals.lock().await;
         let track = |(link, address)| async move {
-            let closing = async {
-                self.disconnected(address).await;
-                links.lock().close(link);
-            };
-            tokio::join!(closing, self.advertise_again());
+            let device = self.adapter.device(address);
+            if let Ok(device) = &device {
+                disconnected(device.clone()).await;
+            }
+            links.lock().close(link);
+            if let Ok(device) = device
+                && device.is_connected().await == Ok(false)
+            {
+                forget(&self.adapter, &device).await;
+            }
         };
         arrivals.by_ref().for_each_concurrent(None, track).await;
-    }
-
-    /// Waits until a device is not connected.
-    async fn disconnected(&self, address: Address) -> Option<()> {
-        let device = self.adapter.device(address).ok()?;
-        let mut events = device.events().await.ok()?.boxed_local();
-        let mut is_connected = device.is_connected().await.ok()?;
-        while is_connected {
-            let DeviceEvent::PropertyChanged(property) = events.next().await?;
-            is_connected = !matches!(property, DeviceProperty::Connected(false));
-        }
-        Some(())
-    }
-
-    /// A controller stops advertising when a central connects, and Linux may not resume until that
-    /// central leaves. A new advertisement lets others connect meanwhile.
-    async fn advertise_again(&self) {
-        let mut advertisement = self.advertisement.lock().await;
-        // The old one is kept if the adapter refuses, so that it still resumes.
-        if let Ok(new) = advertise(&self.adapter).await {
-            *advertisement = Some(new);
-        }
     }
 }
 
@@ -138,7 +122,7 @@ fn on_write(links: Links, arrived: UnboundedSender<(LinkId, Address)>) -> Charac
             if request.offset != 0 {
                 return ready(Err(ReqError::InvalidOffset)).boxed();
             }
-            let (address, limit) = (request.device_address, payload_limit(request.mtu.into()));
+            let (address, limit) = (request.device_address, payload_limit(request.mtu));
             let new = (links.lock()).written(&address.to_string(), limit, packet.into());
             if let Some(link) = new {
                 let _ = arrived.unbounded_send((link, address));

@@ -74,14 +74,36 @@ fn a_full_link_has_room_when_it_drains_or_ends() {
 }
 
 #[test]
-fn a_device_is_disconnected_with_its_last_link() {
+fn a_device_that_is_dialled_back_keeps_its_link_and_gets_no_notifications() {
     let (mut table, mut requests) = available();
-    let (dialled, _packets) = table.dialled("a", 512).unwrap();
     let accepted = table.written("a", 512, HELLO).unwrap();
-    table.disconnect(dialled);
-    assert!(queued(&mut requests.disconnects).is_empty());
-    table.disconnect(accepted);
+    events(&mut table);
+    let (link, mut packets) = table.dialled("a", 512).unwrap();
+    assert_eq!(link, accepted);
+    table.write(link, HELLO);
+    assert_eq!(queued(&mut packets), [HELLO]);
+    assert!(queued(&mut requests.notifications).is_empty());
+
+    table.written("a", 512, HELLO);
+    table.disconnect(link);
+    let expected = [
+        RadioEvent::Received(link, HELLO),
+        RadioEvent::LinkDown(link),
+    ];
+    assert_eq!(events(&mut table), expected);
     assert_eq!(queued(&mut requests.disconnects), ["a"]);
+}
+
+#[test]
+fn a_link_with_a_higher_limit_replaces_the_first() {
+    let (mut table, mut requests) = available();
+    let accepted = table.written("a", 182, HELLO).unwrap();
+    events(&mut table);
+    let (link, _packets) = table.dialled("a", 510).unwrap();
+    let (role, limit) = (Role::Central, 510);
+    let up = RadioEvent::LinkUp { link, role, limit };
+    assert_eq!(events(&mut table), [up, RadioEvent::LinkDown(accepted)]);
+    assert!(queued(&mut requests.disconnects).is_empty());
 }
 
 #[test]

@@ -12,16 +12,13 @@ use ble_peripheral_rust::gatt::peripheral_event::{
 use ble_peripheral_rust::gatt::properties::CharacteristicProperty;
 use ble_peripheral_rust::gatt::service::Service;
 use ble_peripheral_rust::{Peripheral, PeripheralImpl};
-use peerglass_mesh::radio::Role;
 use tokio::sync::{Mutex, mpsc};
 use tokio::time::sleep;
 
-use crate::backend::{CHARACTERISTIC, HEALTH_INTERVAL, MAX_PAYLOAD, SERVICE};
+use super::device_name;
+use crate::backend::{ASSUMED_LIMIT, CHARACTERISTIC, HEALTH_INTERVAL, MAX_PAYLOAD, SERVICE};
 use crate::error::Cause;
 use crate::links::Links;
-
-/// The library does not report a central's MTU. This limit fits the smallest one of iPhones, 185.
-const ASSUMED_LIMIT: usize = 182;
 
 /// On macOS the library works only for the first `Peripheral` of a process, and spins if that one
 /// is dropped. It is therefore kept.
@@ -157,9 +154,9 @@ fn handle(event: PeripheralEvent, links: &Links) {
             responder,
         } => {
             let response = if offset == 0 {
-                // A longer write shows that the MTU is larger.
+                // The library does not report the MTU, but a long write proves a large one.
                 let limit = value.len().clamp(ASSUMED_LIMIT, MAX_PAYLOAD);
-                links.written(&request.client, limit, value.into());
+                links.written(&device_name(&request.client), limit, value.into());
                 RequestResponse::Success
             } else {
                 RequestResponse::InvalidOffset
@@ -176,7 +173,7 @@ fn handle(event: PeripheralEvent, links: &Links) {
             request,
             subscribed,
         } => {
-            if !subscribed && let Some(link) = links.find(&request.client, Some(Role::Peripheral)) {
+            if !subscribed && let Some(link) = links.find(&device_name(&request.client)) {
                 links.close(link);
             }
         }
