@@ -64,6 +64,11 @@ inline fun <reified E : Exception> fails(text: String, call: () -> Unit) {
     check(error is E && text in error.message!!) { "expected \"$text\", got $error" }
 }
 
+suspend fun Net.next(): Item? {
+    while (readable()) return tryNext() ?: continue
+    return null
+}
+
 suspend fun Net.nextMessage(): Item.Message {
     while (true) return next()!! as? Item.Message ?: continue
 }
@@ -120,7 +125,9 @@ suspend fun aMessageComesAgainUntilItIsAccepted(folder: String) {
     var bob = Net.open("$folder/again-b.db", air.radios[1])
     val to = alice.add(bob.card())
     val sent = alice.send(to, ByteArray(3000) { it.toByte() }, topic = "bytes")
-    val stranger = bob.next() as Item.Stranger
+    // A wait whose result is discarded, as by a cancellation, takes nothing.
+    repeat(2) { check(bob.readable()) }
+    val stranger = bob.tryNext() as Item.Stranger
     check(bob.add(stranger.card) == alice.key() && stranger.name == "alice")
     sent.delivered()
     check(!bob.nextMessage().isRedelivered)

@@ -1,7 +1,7 @@
 //! Peerglass messaging for Kotlin and Swift, over a radio that the application supplies.
 //!
 //! ```text
-//!   application ── open, send, next ──▶ Net ──▶ peerglass_net, on a thread of its own
+//!   application ── open, send, … ─────▶ Net ──▶ peerglass_net, on a thread of its own
 //!                                                  │ the transport `ble`: BitChat's mesh
 //!   its Bluetooth ◀── Radio ───────────────────────┤
 //!   code          ─── RadioEvents ─────────────────┘

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt;
 use peerglass_net::carriers::Ble;
 use peerglass_net::{Card, Message, OpenError, Public, Settings};
 
@@ -135,10 +136,19 @@ impl Net {
         Ok(count.try_into().unwrap_or(u32::MAX))
     }
 
-    /// Waits for the next item. Returns none once the peer has stopped.
-    pub async fn next(&self) -> Option<Item> {
+    /// Waits until there is an item, without taking it. Returns false once the peer has stopped.
+    ///
+    /// Waiting and taking are separate calls because a cancelled coroutine discards the result of
+    /// the call that it was suspended in.
+    pub async fn readable(&self) -> bool {
+        self.net.readable().await
+    }
+
+    /// Takes the next item, if there is one. It does not wait.
+    #[must_use]
+    pub fn try_next(&self) -> Option<Item> {
         loop {
-            if let Some(item) = Item::new(self.net.next().await?) {
+            if let Some(item) = Item::new(self.net.next().now_or_never()??) {
                 return Some(item);
             }
         }
