@@ -83,17 +83,17 @@ impl Account {
 
 /// Contacts.
 impl Account {
-    /// Notes the nickname and the address of a key. Returns false if there is no room for it.
-    pub fn learn(&mut self, key: Public, nickname: &str, host: &str, now: Time) -> bool {
+    /// Notes the nickname and the address of a key. It stays unknown if there is no room.
+    pub fn learn(&mut self, key: Public, nickname: &str, host: &str, now: Time) {
         let (who, user) = (Who::Key(key), user_id(nickname, host));
         let Some(forgotten) = self.people.admit(&who, &user, self.config.people) else {
-            return false;
+            return;
         };
         if let Some(forgotten) = forgotten {
             self.save(row_of(&forgotten), None);
         }
         let Some(person) = self.people.get_mut(&who) else {
-            return false;
+            return;
         };
         let name: String = nickname.chars().take(LONGEST_NAME).collect();
         person.heard = now;
@@ -107,7 +107,6 @@ impl Account {
                 self.report(&who, Event::Here);
             }
         }
-        true
     }
 
     /// Notes that a [known](Self::learn) key has come or gone. A blocked one is never present.
@@ -209,8 +208,8 @@ impl Account {
         })
     }
 
-    /// Notes a message of a [known](Self::learn) key, unless that is blocked. A direct message has
-    /// an id, and a post has none.
+    /// Notes a message, also of an unknown key, unless that is blocked. A direct message has an id,
+    /// and a post has none.
     pub fn received(&mut self, from: Public, id: Option<String>, text: String, at: Time) {
         if self.blocks(from) {
             return;

@@ -28,7 +28,8 @@ pub enum Event {
         /// The text.
         text: String,
     },
-    /// A private text has arrived, for the first time.
+    /// A private text has arrived, for the first time. It does not come again, so store it in the
+    /// same disk write as this handler's saves.
     #[non_exhaustive]
     Private {
         /// The author, authenticated by Noise.

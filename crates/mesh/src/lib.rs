@@ -57,8 +57,11 @@
 //! ```
 //!
 //! Retransmission gives *at least once*, and the saved ids give *at most once*. Both survive a
-//! restart. Messages may arrive out of order. Because the id is saved first, a crash between that
-//! write and the application's handling of the event loses the text.
+//! restart. Messages may arrive out of order.
+//!
+//! The mesh saves a message's id, not its text. A driver must therefore store the text of an
+//! [`Event::Private`] in the same disk write as the saves of the handler that emitted it, as
+//! `MeshChat` in `peerglass-net` does. With two writes, a crash between them would lose the text.
 //!
 //! Private text needs a path of at most 7 links. Loss compounds along it: with 20 % on each of 7
 //! links and no second path, 4 % of round trips succeed, and a receipt takes minutes.

@@ -4,7 +4,8 @@
 //! expires. A new session, or the recipient's return, restarts the backoff.
 //!
 //! Some clients send no receipts and would show every copy. A client that states no capabilities
-//! and has never sent a receipt therefore gets each message only once in each session.
+//! and has never sent a receipt therefore gets a message again only after a new session or its
+//! return.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

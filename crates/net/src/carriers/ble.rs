@@ -70,7 +70,7 @@ impl Ble {
     }
 
     /// Starts the transport on any radio. `file` is the peer's database; the mesh keys are kept
-    /// beside it, for `alice.db` in `alice.mesh`.
+    /// beside it, for `alice.db` in `alice.db.mesh`.
     ///
     /// # Errors
     ///
@@ -89,7 +89,7 @@ impl Ble {
     }
 
     async fn start(radio: Box<dyn Radio>, file: &Path) -> Result<Self, MeshError> {
-        let file = file.with_extension("mesh");
+        let file = file.with_added_extension("mesh");
         let (driver, _) = Driver::start(radio, Some(&file), NICKNAME).await?;
         let address = address_of(driver.mesh().id());
         Ok(Self {

@@ -16,7 +16,9 @@ use crate::mesh::{self, Driver, MeshError, Report, system_time};
 
 /// The prefix of the account's names in the file, with the version of their format.
 const ACCOUNT: &str = "chat1";
-/// How long the goodbye may take to leave.
+/// How long closing waits for the radio to take the queued packets.
+const DRAIN: Duration = Duration::from_secs(5);
+/// How long the radio then gets to transmit them.
 const GOODBYE: Duration = Duration::from_millis(300);
 /// The length from which a post is compressed, in bytes.
 const COMPRESSED_FROM: usize = 100;
@@ -143,14 +145,16 @@ impl MeshChat {
         poll_fn(|cx| self.poll_next(cx)).await
     }
 
-    /// Saves the state and says goodbye. Undelivered messages are sent after the next start.
+    /// Saves the state, sends the queued packets and says goodbye. Undelivered messages are sent
+    /// after the next start.
     ///
     /// # Errors
     ///
     /// When the state cannot be saved.
     pub async fn close(mut self) -> Result<(), MeshError> {
         self.driver.command(protocol::Command::Leave);
-        self.handle_reports();
+        let drained = tokio::time::timeout(DRAIN, poll_fn(|cx| self.poll_drained(cx))).await;
+        drained.unwrap_or(Ok(()))?;
         poll_fn(|cx| self.driver.poll_commit(cx)).await?;
         tokio::time::sleep(GOODBYE).await;
         Ok(())
@@ -159,8 +163,7 @@ impl MeshChat {
     /// Returns whether notices wait, or direct messages are not acknowledged yet.
     #[must_use]
     pub fn is_busy(&self) -> bool {
-        let mesh = self.driver.mesh();
-        self.account.has_events() || mesh.pending() > 0 || mesh.backlog() > 0
+        self.account.has_events() || self.driver.mesh().pending() > 0
     }
 
     /// Returns all known peers.
@@ -184,6 +187,18 @@ impl MeshChat {
     #[must_use]
     pub fn fingerprint(&self) -> String {
         self.driver.mesh().fingerprint()[..32].to_owned()
+    }
+
+    /// Runs the mesh until the radio has taken every packet.
+    fn poll_drained(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), MeshError>> {
+        loop {
+            self.handle_reports();
+            ready!(self.driver.poll_commit(cx))?;
+            if !self.driver.has_backlog() {
+                return Poll::Ready(Ok(()));
+            }
+            ready!(self.driver.poll_input(cx));
+        }
     }
 
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<MeshNotice, MeshError>> {
@@ -304,10 +319,9 @@ impl MeshChat {
         use protocol::Event as On;
         match event {
             On::PeerUp(profile) => {
-                if let Some(key) = self.learn(&profile) {
-                    self.present.insert(profile.id, key);
-                    self.account.set_present(key, true);
-                }
+                let key = self.learn(&profile);
+                self.present.insert(profile.id, key);
+                self.account.set_present(key, true);
             }
             On::PeerDown(id) => {
                 if let Some(key) = self.present.remove(&id) {
@@ -320,18 +334,16 @@ impl MeshChat {
                 text,
                 ..
             } => {
-                let author = self.driver.mesh().profile(from);
-                if let Some(key) = author.and_then(|author| self.learn(&author)) {
-                    let at = timestamp.min(system_time());
+                if let Some(author) = self.driver.mesh().profile(from) {
+                    let (key, at) = (self.learn(&author), timestamp.min(system_time()));
                     self.account.received(key, None, text, at);
                 }
             }
             On::Private {
                 author, id, text, ..
             } => {
-                if let Some(key) = self.learn(&author) {
-                    self.account.received(key, Some(id), text, system_time());
-                }
+                let key = self.learn(&author);
+                self.account.received(key, Some(id), text, system_time());
             }
             On::Sent { id, to, .. } => self.advance(id, to, Delivery::Sent),
             On::Delivered { id, to, .. } => self.advance(id, to, Delivery::Delivered),
@@ -363,12 +375,12 @@ impl MeshChat {
         receiver.filter(|key| id_of(*key) == peer)
     }
 
-    /// Adds a peer to the account, and returns its key. `None`: there is no room.
-    fn learn(&mut self, peer: &Profile) -> Option<Public> {
+    /// Adds a peer to the account if there is room, and returns its key.
+    fn learn(&mut self, peer: &Profile) -> Public {
         let (key, host) = (Public::from_bytes(peer.noise_key), peer.id.to_string());
         let now = system_time();
-        let is_known = self.account.learn(key, &peer.nickname, &host, now);
-        is_known.then_some(key)
+        self.account.learn(key, &peer.nickname, &host, now);
+        key
     }
 
     fn warn(&mut self, why: String) {

@@ -133,6 +133,11 @@ impl Driver {
         self.links.has_room()
     }
 
+    /// Returns whether packets wait for the pace or for room on a link.
+    pub(crate) fn has_backlog(&self) -> bool {
+        self.mesh().backlog() > 0 || self.links.has_backlog()
+    }
+
     pub(crate) fn command(&mut self, command: Command) {
         self.call(|mesh, cx| mesh.on_command(command, cx));
     }

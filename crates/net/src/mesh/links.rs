@@ -90,6 +90,10 @@ impl Links {
         self.open.is_empty() || self.open.iter().any(|link| !link.is_busy)
     }
 
+    pub(super) fn has_backlog(&self) -> bool {
+        self.open.iter().any(|link| !link.waiting.is_empty())
+    }
+
     /// Writes a packet, at once if there is room. The radio then sees the copies of a broadcast
     /// back to back, and can merge them into one notification.
     pub(super) fn write(&mut self, to: Peer, packet: Bytes, cx: &mut Context<'_>) {

@@ -1,9 +1,13 @@
 //! The mesh chat.
 
 use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Poll;
 
 use futures::future::select_all;
 use peerglass_chat::{Command, Contact, Delivery, Entry, Event, What};
+use peerglass_core::Rng;
 use peerglass_core::plain::is_obeyed;
 use peerglass_net::chat::{MeshChat, MeshNotice};
 use tempfile::TempDir;
@@ -201,6 +205,49 @@ async fn the_history_and_the_outbox_survive_crashes() {
     }
     assert_eq!(room.delivered("alice").await, 2);
     assert_eq!(room.history("bob").await, ["first", "second"]);
+}
+
+#[tokio::test]
+async fn a_crash_while_receiving_neither_loses_nor_repeats_a_message() {
+    let mut room = Room::of(&["alice", "bob"]).await;
+    room.dm("alice", "bob", "starts a session");
+    room.delivered("alice").await;
+    for polls in 0..3 {
+        room.dm("alice", "bob", &polls.to_string());
+        let is_sent = |notice| match notice {
+            MeshNotice::Event(Event::Delivery { delivery, .. }) => delivery == Delivery::Sent,
+            _ => false,
+        };
+        while !is_sent(within("sending", room.chat("alice").next()).await.unwrap()) {}
+
+        // The first poll starts the disk write, and the second sends the receipt.
+        let (mut bob, mut left) = (room.chats.remove("bob").unwrap(), polls);
+        let run_and_crash = poll_fn(move |cx| {
+            if left == 0 {
+                return Poll::Ready(());
+            }
+            left -= 1;
+            while pin!(bob.next()).poll(cx).is_ready() {}
+            Poll::Pending
+        });
+        within("the crash", run_and_crash).await;
+        room.start("bob", "bob").await;
+        room.air.line(&["alice", "bob"], 180);
+        room.delivered("alice").await;
+    }
+    let history = room.history("bob").await;
+    assert_eq!(history, ["starts a session", "0", "1", "2"]);
+}
+
+#[tokio::test]
+async fn a_long_post_leaves_before_the_chat_closes() {
+    let mut room = Room::of(&["alice", "bob"]).await;
+    let mut rng = Rng::new(1);
+    let letter = |_| char::from(b'!' + rng.below(90) as u8);
+    let text: String = (0..4096).map(letter).collect();
+    room.post("alice", &text);
+    room.chats.remove("alice").unwrap().close().await.unwrap();
+    assert_eq!(room.said("bob").await.0.text, text);
 }
 
 #[tokio::test]

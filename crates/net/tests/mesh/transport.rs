@@ -269,16 +269,19 @@ async fn mesh_keys_are_private_survive_a_restart_and_are_never_replaced() {
     let address = site.ble("alice").await.address();
     assert_eq!(site.ble("alice").await.address(), address);
     assert_ne!(site.ble("bob").await.address(), address);
+    let same_stem = site.file("alice").with_extension("work");
+    let other = Ble::on(site.air.radio("work"), same_stem).await.unwrap();
+    assert_ne!(other.address(), address);
     let card = site.start("alice").await.card();
     assert_eq!(card.hints[0].address, *address);
     #[cfg(unix)]
     {
         use std::os::unix::fs::PermissionsExt;
-        let file = site.file("alice").with_extension("mesh").metadata();
+        let file = site.file("alice").with_added_extension("mesh").metadata();
         assert_eq!(file.unwrap().permissions().mode() & 0o077, 0);
     }
 
-    let (file, _) = SavedFile::open(&site.file("carol").with_extension("mesh")).unwrap();
+    let (file, _) = SavedFile::open(&site.file("carol").with_added_extension("mesh")).unwrap();
     let (name, value) = ("something else".into(), Some(vec![1]));
     file.write([Save { name, value }]).unwrap();
     drop(file);
