@@ -79,6 +79,13 @@ def covert(home: Path) -> None:
     # The two would otherwise also meet on the loopback's LAN.
     subprocess.run("ip route del table local broadcast 127.255.255.255".split(), check=True)
     subprocess.run("ip route add table local prohibit 127.255.255.255".split(), check=True)
+    # This card has no address, so its invitation comes late, after the end of a script.
+    command = [PROGRAM, "chat", "--settings", "carol.toml", "--data-dir", "script"]
+    script = subprocess.run(
+        command, cwd=home, input="INVITE\n", capture_output=True, text=True, timeout=LIMIT
+    )
+    assert script.returncode == 0 and "MEET pgi1" in script.stdout, script
+
     carol = Person("carol", home, None, "--settings", "carol.toml", "--invite")
     token = carol.wait("invitation")["word"]
     carol.type("ACCESS bob")

@@ -133,7 +133,7 @@ impl Conversation {
                 }
                 _ = &mut interrupted => return Ok(()),
             }
-            if end.is_some() && !self.messenger.is_busy() && !self.is_serving() {
+            if end.is_some() && !self.messenger.is_busy() && !self.is_serving() && !self.invites {
                 return self.judge();
             }
         }
@@ -154,6 +154,9 @@ impl Conversation {
         }
         if self.is_serving() {
             flaws.push("a file is not fetched yet: it can be while this chat runs".to_owned());
+        }
+        if self.invites {
+            flaws.push("the invitation is not ready: keep the input open for longer".to_owned());
         }
         if late > 0 {
             flaws.push(format!(
