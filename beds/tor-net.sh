@@ -15,6 +15,9 @@ if [ -z "${IN_BED:-}" ]; then IN_BED=1 exec unshare --map-root-user --net bash "
 [ "$(ip -o link | grep -c 'state UP')" = 0 ] || { echo "not in an empty namespace" >&2; exit 2; }
 ip link set lo up
 bin=$(realpath "$1")
+# Libraries that the machine lacks are unpacked beside tor.
+LD_LIBRARY_PATH=$(printf '%s:' "$bin"/../{,../}lib/*-linux-gnu*)${LD_LIBRARY_PATH:-}
+export LD_LIBRARY_PATH=${LD_LIBRARY_PATH%:}
 mkdir -m 700 "$2"
 state=$(realpath "$2")
 shift 2

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Runs a command beside an HTTPS site in nginx that hides a covert listener, in a network namespace
-# with no way out. The listener's locations are those of the manual, docs/covert.md.
+# with no way out. The listener's directives are those of the manual, docs/covert.md.
 #
 #   web-front.sh NGINX STATE COMMAND...
 #
@@ -16,7 +16,13 @@ shift 2
 
 secret=$(openssl rand -hex 16)
 manual=$(dirname "$0")/../docs/covert.md
-locations=$(sed -n "/^\`\`\`nginx/,/^\`\`\`\$/ { /^\`\`\`/d; s/SECRET/$secret/; p }" "$manual")
+# Prints the manual's nginx block number $1.
+block() {
+  awk -v n="$1" '/^```/ { inside = /nginx/ && ++seen == n; next } inside' "$manual" |
+    sed "s/SECRET/$secret/; s|/var/log/nginx/||"
+}
+locations=$(block 1)
+echo "<h1>Sold out</h1>" >"$state/site/404.html"
 echo "<h1>Rye and spelt</h1>" >"$state/site/index.html"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=localhost \
   -addext subjectAltName=DNS:localhost -addext basicConstraints=critical,CA:FALSE \
@@ -26,7 +32,8 @@ cat >"$state/nginx.conf" <<CONF
 daemon off; master_process off; user root root; pid nginx.pid; error_log error.log;
 events {}
 http {
-  access_log access.log;
+  $(block 2)
+  error_page 404 /404.html;
   client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t;
   uwsgi_temp_path t; scgi_temp_path t;
   server {
@@ -36,7 +43,9 @@ http {
   }
 }
 CONF
-"$nginx" -p "$state" -c nginx.conf &
+# Libraries that the machine lacks are unpacked beside nginx.
+libraries=$(printf '%s:' "${nginx%/*}"/../{,../}lib/*-linux-gnu*)
+LD_LIBRARY_PATH=${libraries%:} "$nginx" -p "$state" -c nginx.conf &
 pid=$!
 trap 'kill $pid' EXIT
 until (: </dev/tcp/127.0.0.1/8443) 2>/dev/null; do

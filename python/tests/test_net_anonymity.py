@@ -153,6 +153,31 @@ async def test_a_transport_that_cannot_start_is_an_error_with_a_remedy(tmp_path:
     assert not file.exists()
 
 
+@pytest.mark.asyncio
+async def test_an_anonymous_peer_never_starts_a_plain_custom_transport(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    started: list[str] = []
+
+    class Plain(net.Transport):
+        async def start(self) -> None:
+            started.append(self.name)
+
+        async def send(self, address: str, frame: bytes) -> None:
+            pass
+
+    file, settings = tmp_path / "a.db", tmp_path / "a.toml"
+    assert "only private" in await error_of(file, carriers=[Plain()], mode="anonymous")
+    settings.write_text('mode = "anonymous"')
+    with pytest.raises(PeerglassError, match="only private"):
+        await net.open(settings=settings, carriers=[Plain()]).__aenter__()
+    monkeypatch.setenv("PEERGLASS_NET_MODE", "anonymous")
+    assert "only private" in await error_of(file, carriers=[Plain()])
+    assert not started
+    async with net.open(file, carriers=[Plain()], mode="hybrid"):
+        assert started == ["custom"]
+
+
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux reaches Bluetooth through D-Bus")
 def test_the_mode_mesh_selects_bluetooth_and_fails_without_it(tmp_path: Path) -> None:
     program = "import asyncio; from peerglass import net; "

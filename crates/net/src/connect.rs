@@ -141,7 +141,8 @@ impl Net {
                     Reply::Dialled(Err(Failure::NoCarrier)) if self.is_hidden().await? => {
                         let why = format!(
                             "cannot connect to {}: this peer has only private transports, and none \
-                             for this address: ask for the peer's private address",
+                             for this address: use the peer's private address, such as \
+                             `tor://NAME.onion`",
                             one_line(&text)
                         );
                         Err(ConnectError::new(ErrorKind::NoTransport, why))
@@ -154,16 +155,21 @@ impl Net {
     }
 
     /// Deletes the pin of an address, so that the next key there is trusted, and returns whether
-    /// there was one. The contact with the old key stays.
+    /// there was one. The contact with the old key stays. An access line is deleted too, which ends
+    /// the link to its listener.
     ///
     /// # Errors
     ///
     /// When `address` is no address, or the peer has stopped.
     pub async fn forget(&self, address: &str) -> Result<bool, ConnectError> {
-        let Kind::Address { pin, .. } = address.parse::<Target>()?.0 else {
+        let Kind::Address { pin, hints, .. } = address.parse::<Target>()?.0 else {
             let why = "a key or card has no pin: pass the address, or `remove` the contact";
             return Err(ConnectError::new(ErrorKind::InvalidAddress, why));
         };
+        if let Some((covert, hint)) = self.covert.as_ref().zip(hints.first()) {
+            let unsaved = |why| ConnectError::new(ErrorKind::NoTransport, why);
+            covert.leave(&hint.address).map_err(unsaved)?;
+        }
         let reply = self.ask_dialling(Request::Forget(pin)).await?;
         Ok(matches!(reply, Reply::Forgotten(true)))
     }

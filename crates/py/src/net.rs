@@ -40,7 +40,11 @@ pub(super) fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
 
 /// Who somebody is, as text.
 pub(crate) fn read_key(text: &str) -> PyResult<Public> {
-    let why = || PeerglassError::new_err(format!("{text:?} is not a key: use the one from `add`"));
+    let why = || {
+        // The rest may be the secret of an access line.
+        let shown: String = text.chars().take(44).collect();
+        PeerglassError::new_err(format!("{shown:?} is not a key: use the one from `add`"))
+    };
     Public::parse(text).ok_or_else(why)
 }
 

@@ -2,6 +2,7 @@ from collections.abc import Callable
 
 from peerglass._native import Call, NetPeer
 
+def net_is_anonymous(custom: list[str], *, settings: str | None, keys: str) -> bool: ...
 def open_net(
     file: str | None,
     *,

@@ -52,18 +52,19 @@ def open(
     names = [one if isinstance(one, str) else one.name for one in listed]
     keys |= {"name": name, "strangers": strangers, "mode": mode, "max_peers": max_peers}
     keys["carriers"] = None if carriers is None else names
+    path = None if settings is None else fspath(settings)
+    arguments = json.dumps(keys, ensure_ascii=False, default=_plain)
     start = partial(
         _native.open_net,
         None if file is None else fspath(file),
-        settings=None if settings is None else fspath(settings),
+        settings=path,
         log=None if log is None else fspath(log),
-        keys=json.dumps(keys, ensure_ascii=False, default=_plain),
+        keys=arguments,
         listen=_as_list(listen, str, "listen"),
     )
     transports = [one for one in listed if isinstance(one, Transport)]
-    for transport in transports:
-        _check_mode(mode, transport)
-    return _Opened(start, transports, _as_list(discovery, Discovery, "discovery"), max_peers)
+    check = partial(_check_mode, transports, path, arguments)
+    return _Opened(check, start, transports, _as_list(discovery, Discovery, "discovery"), max_peers)
 
 
 def _check_file(file: Path) -> None:
@@ -98,11 +99,13 @@ def _plain(value: Any) -> object:
     raise TypeError(f"a setting cannot be a {type(value).__name__}: pass text, numbers or lists")
 
 
-def _check_mode(mode: str | None, transport: Transport) -> None:
+def _check_mode(transports: list[Transport], settings: str | None, keys: str) -> None:
     """Refuses a plain transport before it starts, which could already reveal the peer."""
-    if mode == "anonymous" and not transport.capabilities.private:
+    names = [one.name for one in transports]
+    plain = [one.name for one in transports if not one.capabilities.private]
+    if plain and _native.net_is_anonymous(names, settings=settings, keys=keys):
         raise PeerglassError(
-            f"cannot start the transport `{transport.name}`: the mode `anonymous` allows only "
+            f"cannot start the transport `{plain[0]}`: the mode `anonymous` allows only "
             "private transports: remove this one"
         )
 
@@ -112,6 +115,7 @@ class _Opened(Net):
 
     def __init__(
         self,
+        check: Callable[[], None],
         start: Callable[..., _native.NetPeer],
         transports: list[Transport],
         discoveries: list[Discovery],
@@ -120,7 +124,7 @@ class _Opened(Net):
         links: list[_native.NetLink] = []
         failed: list[tuple[str, str]] = []
         super().__init__(partial(start, links=links, failed=failed))
-        self.__links, self.__failed = links, failed
+        self.__check, self.__links, self.__failed = check, links, failed
         self.__transports, self.__discoveries = transports, discoveries
         self.__max_peers = max_peers
         self.__exits = AsyncExitStack()
@@ -128,6 +132,7 @@ class _Opened(Net):
     async def __aenter__(self) -> Self:
         if self._started is not None:
             return await super().__aenter__()
+        self.__check()
         self.__links.clear()
         self.__failed.clear()
         async with AsyncExitStack() as exits:

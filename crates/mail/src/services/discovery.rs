@@ -105,7 +105,8 @@ impl Endpoint {
         let learned = learned.map(|entry| {
             let (record, left) = (entry.record.clone(), entry.expires.since(now));
             let contact = self.mail.people.get(record.provider);
-            let card = contact.map(|it| it.card_to_pass(is_private));
+            // The provider shows its plain card on routes. With the other, a stranger has both.
+            let card = contact.map(|it| it.card_to_pass(false));
             let card = card.or(entry.card.as_ref()).cloned();
             let age = record.service.life.saturating_sub(left);
             Advert { record, age, card }

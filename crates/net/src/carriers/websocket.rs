@@ -89,7 +89,7 @@ pub struct WebSocket {
     news: mpsc::Receiver<News>,
     dialler: Dialler,
     covert: Option<Covert>,
-    /// Whether it has a covert listener, and so reports no address.
+    /// Whether it has a covert listener, and so reports and dials no plain address.
     is_hidden: bool,
     listens: Option<SocketAddr>,
     /// Wrapped, so that this released type keeps its auto traits.
@@ -162,7 +162,8 @@ impl WebSocket {
 
     /// Listens at `address` for the holders of the access lines that `covert` issues. A web server
     /// forwards `url`, whose path is a secret, to that address. The transport then puts no address
-    /// on the card, not even an [announced](Self::announce) one.
+    /// on the card, not even an [announced](Self::announce) one, and dials only other covert
+    /// listeners.
     ///
     /// # Errors
     ///
@@ -222,6 +223,14 @@ impl WebSocket {
         let prefixes = ["ws://", "wss://", ADDRESS_PREFIX];
         if !prefixes.iter().any(|prefix| to.starts_with(prefix)) {
             return Err(format!("the connection to {to} is closed"));
+        }
+        // An address on a user's card would bypass the tickets, and expose this machine.
+        if self.is_hidden && !to.starts_with(ADDRESS_PREFIX) {
+            if !self.failures.contains_key(to) {
+                self.fail(Arc::clone(to), &DialError::Hidden);
+                self.signals.push_back(Signal::Lost(Arc::clone(to)));
+            }
+            return Err(DialError::Hidden.to_string());
         }
         if self.links.len() >= 2 * LINKS {
             return Err(format!(

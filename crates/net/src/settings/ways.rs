@@ -202,7 +202,8 @@ impl Ways {
         }
         for name in BUILT_IN {
             if self.is_configured(name) && !names.iter().any(|other| other == name) {
-                let why = "it is configured but not enabled: add its name to `carriers`";
+                let why = "it is configured but not enabled: add its name to `carriers`, or \
+                           remove its settings and their `PEERGLASS_NET_` variables";
                 return Err(OpenError::carrier(name, why));
             }
         }

@@ -5,7 +5,7 @@ use std::task::{Context, Poll};
 
 use peerglass_net::discovery::{Change, Discovery};
 use peerglass_net::services::{Query, Service};
-use peerglass_net::{Card, Message, Request, State, Trouble, World};
+use peerglass_net::{Card, Message, Request, State, Strangers, Trouble, World};
 
 use super::leaks::{HOUR, frames_on, pair, run_beside, secs};
 
@@ -118,6 +118,37 @@ fn a_private_message_does_not_change_the_lan_traffic_of_a_gateway() {
     let keepalives = lan_traffic(false);
     assert!(!keepalives.is_empty());
     assert_eq!(lan_traffic(true), keepalives);
+}
+
+#[test]
+fn a_gateway_gives_no_stranger_both_cards_of_a_provider() {
+    let (mut world, [gateway, bob]) = pair(9);
+    let carol = world.open_on("carol", &["tor"]);
+    gateway.add(carol.card());
+    carol.add(world.run(gateway.private_card()).unwrap().unwrap().unwrap());
+    world.set_strangers("bob", Strangers::Welcome);
+    gateway.become_gateway();
+    for client in [&bob, &carol] {
+        client.use_gateway(gateway.key());
+    }
+    let service = Service::new("weather", "1.0.0").unwrap().public();
+    let mut server = world.run(bob.serve_with(service)).unwrap().unwrap();
+    let wire = world.capture();
+    let query = Query::new("weather", "*").unwrap().trust_anyone();
+    let query = query.timeout(secs(600));
+    let serve = async { server.next().await.unwrap().answer("sunny") };
+    let both = futures::future::join(carol.call_with(&query, "Oslo"), serve);
+    world.run_within(HOUR, both).unwrap().0.unwrap();
+    world.run_for(secs(60));
+    // She would dial a private address of Bob's as soon as she learned it.
+    let frames = wire.take();
+    assert!(!frames.iter().any(|it| it.from == "carol" && it.to == "bob"));
+    let people = world.run(carol.people()).unwrap().unwrap();
+    for (key, carrier) in [(gateway.key(), "tor"), (bob.key(), "lan")] {
+        let contact = people.iter().find(|it| it.card.key == key).unwrap();
+        let carriers = Vec::from_iter(contact.card.hints.iter().map(|it| &it.carrier));
+        assert_eq!(carriers, [carrier]);
+    }
 }
 
 #[test]

@@ -31,7 +31,13 @@ async fn a_line_admits_its_first_user_and_no_secret_is_shown() {
     assert_eq!(carol.people().await.unwrap().len(), 1);
 
     let cut = &line[..line.len() - 1];
-    for wrong in [cut.to_owned(), format!("'{line}'"), format!("line: {line}")] {
+    for wrong in [
+        cut.to_owned(),
+        line[1..].to_owned(),
+        format!("P{}", &line[1..]),
+        format!("'{line}'"),
+        format!("line: {line}"),
+    ] {
         let error = bob.dial(&wrong).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::InvalidAddress);
         shown += &error.to_string();
@@ -89,6 +95,39 @@ async fn a_revoked_user_is_cut_off_and_the_others_are_not() {
 }
 
 #[tokio::test]
+async fn a_listener_dials_no_plain_address_of_a_user() {
+    let site = Site::new().await;
+    let carol = site.operator().await;
+    let spy = Relay::start("127.0.0.1:0").await;
+    let address = format!("ws://{}", spy.address);
+    let web = WebSocket::new().covert(&site.covert("bob"));
+    let bob = site.settings("bob").carrier(web.announce(&address));
+    let bob = bob.start().await.unwrap();
+    connect(&bob, &site.issue("bob")).await;
+    deliver(&bob, &carol, "hello").await;
+    refusal(&carol, &address, "dials no plain address").await;
+    deliver(&carol, &bob, "hello").await;
+    assert!(spy.taps().is_empty());
+}
+
+#[tokio::test]
+async fn a_user_leaves_by_forgetting_the_line_and_can_come_back() {
+    let site = Site::new().await;
+    let (carol, bob) = (site.operator().await, site.user("bob").await);
+    let line = site.issue("bob");
+    let address = site.covert("bob").join(&line).unwrap();
+    connect(&bob, &line).await;
+    assert!(bob.forget(&line).await.unwrap());
+    refusal(&bob, &format!("websocket://{address}"), "no access line").await;
+    for file in std::fs::read_dir(site.file("bob").with_added_extension("covert")).unwrap() {
+        let bytes = std::fs::read(file.unwrap().path()).unwrap();
+        assert!(!String::from_utf8_lossy(&bytes).contains(&line));
+    }
+    connect(&bob, &line).await;
+    deliver(&bob, &carol, "back again").await;
+}
+
+#[tokio::test]
 async fn a_withheld_cookie_admits_no_observer_and_leaves_the_ticket_to_its_owner() {
     let site = Site::new().await;
     let listener = site.listener().await;
@@ -141,7 +180,7 @@ async fn a_damaged_record_of_a_spent_ticket_admits_no_peer() {
     let site = Site::new().await;
     let (_carol, line) = (site.operator().await, site.issue("bob"));
     connect(&site.user("bob").await, &line).await;
-    let files = std::fs::read_dir(site.file("carol").with_extension("covert")).unwrap();
+    let files = std::fs::read_dir(site.file("carol").with_added_extension("covert")).unwrap();
     let mut paths = files.map(|entry| entry.unwrap().path());
     let spent = paths.find(|path| path.to_string_lossy().contains("spent-"));
     std::fs::write(spent.unwrap(), b"").unwrap();

@@ -47,7 +47,7 @@ async fn a_listener_hides_behind_nginx() {
     let read = |name| std::fs::read(state.path().join(name)).unwrap();
     let logs = [read("access.log"), read("error.log")].concat();
     let configuration = String::from_utf8(read("nginx.conf")).unwrap();
-    let secret = &configuration.split_once("location = /").unwrap().1[..32];
+    let secret = &configuration.split_once("^GET /").unwrap().1[..32];
     assert!(contains(&logs, b"GET /0000") && !contains(&logs, secret.as_bytes()));
 }
 

@@ -21,7 +21,28 @@ pub(super) fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<NetDialler>()?;
     module.add_class::<NetDiscovery>()?;
     module.add_class::<NetLink>()?;
+    module.add_function(wrap_pyfunction!(net_is_anonymous, module)?)?;
     module.add_function(wrap_pyfunction!(open_net, module)?)
+}
+
+/// Returns whether [`open_net`] would start an anonymous peer. `custom` has the names of the custom
+/// transports, which have not started yet.
+#[pyfunction]
+#[pyo3(signature = (custom, *, settings, keys))]
+fn net_is_anonymous(custom: Vec<String>, settings: Option<PathBuf>, keys: &str) -> PyResult<bool> {
+    let mut wanted = match settings {
+        Some(settings) => Settings::read(&settings).map_err(wrong)?,
+        None => Settings::new(PathBuf::new()),
+    };
+    for name in custom {
+        wanted = wanted.failed_carrier(name, String::new());
+    }
+    wanted = wanted.environment().map_err(wrong)?;
+    Ok(wanted.arguments(keys).map_err(wrong)?.is_anonymous())
+}
+
+fn wrong(why: SettingsError) -> PyErr {
+    raise("use the settings", &why)
 }
 
 /// Starts a peer. `keys` is a JSON object with keys of a settings file. `links` are the custom
@@ -37,11 +58,15 @@ fn open_net(
     links: Bound<'_, PyAny>,
     failed: Vec<(String, String)>,
 ) -> PyResult<NetPeer> {
-    let wrong = |why: SettingsError| raise("use the settings", &why);
     let mut wanted = match (file, settings) {
         (Some(file), None) => Settings::new(file),
         (None, Some(settings)) => Settings::read(&settings).map_err(wrong)?,
-        _ => {
+        (Some(_), Some(_)) => {
+            return Err(PeerglassError::new_err(
+                "pass `file` or `settings`, not both: a settings file has the key `file`",
+            ));
+        }
+        (None, None) => {
             return Err(PeerglassError::new_err(
                 "no database file: pass `file` or `settings`",
             ));

@@ -263,7 +263,7 @@ impl Control {
     }
 
     async fn socks_port(&mut self) -> Result<Socket, String> {
-        let remedy = "add `SocksPort 9050` to its torrc, or set `tor.socks`";
+        let remedy = "its torrc needs a `SocksPort` and `DisableNetwork 0`, or set `tor.socks`";
         let reply = self.ask("GETINFO net/listeners/socks", remedy).await?;
         let words = reply.words.iter();
         let mut ports = words.map(|word| word.trim_start_matches("net/listeners/socks="));

@@ -77,6 +77,10 @@ fn invalid() -> io::Error {
 /// Explains a status. Those from 0xF0 on need `ExtendedErrors` at the port.
 fn explain(status: u8) -> Failure {
     let (cause, why) = match status {
+        0x02 => (
+            "proxy",
+            "this SOCKS port allows no onion traffic: set `tor.socks` to one that does",
+        ),
         0x04 | 0xF0 => (
             "unreachable",
             "tor finds no such onion service: the peer is offline, or has only just started",

@@ -122,10 +122,10 @@ pub enum CovertError {
 }
 
 impl Covert {
-    /// Returns the state of the peer in `file`: the directory `carol.covert` for `carol.db`.
+    /// Returns the state of the peer in `file`: the directory `carol.db.covert` for `carol.db`.
     #[must_use]
     pub fn of(file: impl AsRef<Path>) -> Self {
-        let store = Store::new(&file.as_ref().with_extension("covert"));
+        let store = Store::new(&file.as_ref().with_added_extension("covert"));
         Self { store }
     }
 
@@ -181,6 +181,11 @@ impl Covert {
         let line = AccessLine::parse(line)?;
         self.store.add_site(&line)?;
         Ok(line.address().into())
+    }
+
+    /// Deletes the line of `address`, if there is one, which ends the link to that listener.
+    pub(crate) fn leave(&self, address: &str) -> Result<(), CovertError> {
+        self.store.remove_site(address)
     }
 }
 

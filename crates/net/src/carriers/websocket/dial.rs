@@ -74,6 +74,8 @@ pub(super) enum DialError {
          `Covert::of(file)` to a `WebSocket` that is created in code"
     )]
     NoLine,
+    #[error("a covert listener dials no plain address: give that peer an access line")]
+    Hidden,
     #[error(transparent)]
     Covert(#[from] CovertError),
 }
@@ -95,7 +97,7 @@ impl DialError {
             Self::Connect(_) => "connect",
             Self::Tls(_) => "tls",
             Self::Handshake(_) | Self::Full | Self::Noise => "handshake",
-            Self::Refused(_) | Self::NoLine | Self::Covert(_) => "access",
+            Self::Refused(_) | Self::NoLine | Self::Hidden | Self::Covert(_) => "access",
             Self::Timeout(_) => "timeout",
             Self::Limit => "max_peers",
         };

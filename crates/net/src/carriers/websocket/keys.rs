@@ -58,9 +58,13 @@ impl Keys {
             web = web.announce(address);
         }
         if let Some(listen) = &self.listen {
+            let example = match self.covert {
+                Some(_) => "127.0.0.1:8008",
+                None => "0.0.0.0:8008",
+            };
             let place: SocketAddr = listen
                 .parse()
-                .map_err(|_| invalid("listen address", listen, "0.0.0.0:8008"))?;
+                .map_err(|_| invalid("listen address", listen, example))?;
             web = match &self.covert {
                 Some(url) => {
                     let web = web.listen_covertly(place, url, &covert).await;

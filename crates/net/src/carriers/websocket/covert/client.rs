@@ -38,12 +38,13 @@ impl Client {
         out: mpsc::Receiver<Vec<u8>>,
         shared: Shared,
     ) -> Option<()> {
+        let covert = self.covert.as_ref();
         let mut link = Link {
             session: new_session(),
+            grant: covert.and_then(|covert| covert.store.site_file(&address)),
             address,
             out,
             shared,
-            grant: None,
         };
         let (mut since, mut limit, mut pause) = (Instant::now(), AT_FIRST, SHORTEST_PAUSE);
         loop {
@@ -58,8 +59,12 @@ impl Client {
                     (since, limit, pause) = (Instant::now(), FOR_SO_LONG, SHORTEST_PAUSE);
                 }
                 Err(why) => {
+                    let has_no_line = matches!(why, DialError::NoLine);
                     let failed = News::Failed(Arc::clone(&link.address), why);
                     link.shared.tell.send(failed).await.ok()?;
+                    if has_no_line {
+                        return link.report(News::Ended).await;
+                    }
                 }
             }
             if since.elapsed() >= limit && !self.is_persistent {

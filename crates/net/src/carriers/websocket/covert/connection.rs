@@ -50,7 +50,7 @@ pub(super) struct Link {
     pub(super) address: Address,
     pub(super) out: mpsc::Receiver<Vec<u8>>,
     pub(super) shared: Shared,
-    /// At the listener: the file whose deletion revokes access.
+    /// The file whose deletion ends the link: the listener's grant, or the user's line.
     pub(super) grant: Option<PathBuf>,
 }
 

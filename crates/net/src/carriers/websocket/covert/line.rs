@@ -87,7 +87,8 @@ impl AccessLine {
 /// Returns whether `text` is meant as an access line, and not as a key or a host and port.
 pub(crate) fn is_line(text: &str) -> bool {
     let text = text.trim();
-    text.starts_with(PREFIX) && text.len() > KEY_TEXT && !text.contains(':')
+    let is_whole = text.starts_with(PREFIX) && text.len() > KEY_TEXT;
+    (is_whole || hide(text).is_some()) && !text.contains(':')
 }
 
 /// Returns the transport's address for an access line.
@@ -97,9 +98,13 @@ pub(crate) fn address_of(line: &str) -> Result<String, CovertError> {
 
 /// Returns what an error may quote of `text`, if it contains an access line.
 pub(crate) fn hide(text: &str) -> Option<String> {
-    let (_, rest) = text.split_once(PREFIX)?;
-    let is_base64 = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
-    let is_long = rest.bytes().take_while(is_base64).count() >= KEY_TEXT;
+    let mut words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
+    let is_long = words.any(|word| {
+        // A paste may capitalise the first letter, or lose it.
+        let damaged = word.trim_start_matches('P').strip_prefix(&PREFIX[1..]);
+        let rest = damaged.or(word.split_once(PREFIX).map(|(_, rest)| rest));
+        rest.is_some_and(|rest| rest.len() >= KEY_TEXT)
+    });
     is_long.then(|| format!("{PREFIX}***"))
 }
 

@@ -5,7 +5,8 @@
 //! | `listener` | private key, URL | the listener, when it starts |
 //! | `grant-ID` | expiry, name | the operator, who deletes it to revoke |
 //! | `spent-ID` | the holder's key, the last counter | the listener, before it accepts a cookie |
-//! | `site-ID` | private key, the last counter, line | the client, before it sends a cookie |
+//! | `site-ID` | line | the user, who deletes it to leave |
+//! | `key-ID` | private key, the last counter | the client, before it sends a cookie |
 //!
 //! Each file has one writer and is replaced atomically, so an operator's script needs no lock
 //! against the running listener. `ID` is the hash of a ticket: the listener stores no tickets.
@@ -19,7 +20,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use peerglass_store::private;
 
 use super::cookie::Claim;
-use super::line::{AccessLine, TicketId, Url};
+use super::line::{ADDRESS_PREFIX, AccessLine, TicketId, Url};
 use super::noise::{PublicKey, SecretKey};
 use super::{CovertError, Grant, random_bytes};
 
@@ -28,6 +29,7 @@ const LISTENER: &str = "listener";
 const GRANT: &str = "grant-";
 const SPENT: &str = "spent-";
 const SITE: &str = "site-";
+const KEY: &str = "key-";
 /// The latest time that all platforms can represent, in microseconds: the year 9999.
 const NEVER: u64 = 253_402_214_400_000_000;
 
@@ -84,13 +86,8 @@ impl Store {
 
     pub(super) fn remove_grant(&self, id: TicketId) -> Result<(), CovertError> {
         // In the other order, a crash would leave a ticket that can be spent again.
-        for path in [self.grant_file(id), self.file(SPENT, id)] {
-            match fs::remove_file(&path).and_then(|()| sync(&self.directory)) {
-                Err(why) if why.kind() != ErrorKind::NotFound => return Err(failed(&path, why)),
-                _ => {}
-            }
-        }
-        Ok(())
+        self.remove(&self.grant_file(id))?;
+        self.remove(&self.file(SPENT, id))
     }
 
     pub(super) fn grants(&self) -> Result<Vec<(TicketId, Grant)>, CovertError> {
@@ -144,39 +141,61 @@ impl Store {
         Ok(is_valid)
     }
 
-    /// Saves a line with a new key. A line that is already saved keeps its key.
+    /// Saves a line with a new key. A line that was saved before keeps its key.
     pub(super) fn add_site(&self, line: &AccessLine) -> Result<(), CovertError> {
-        let (path, secret) = (self.file(SITE, line.ticket.id()), random_bytes::<32>()?);
+        let (id, secret) = (line.ticket.id(), random_bytes::<32>()?);
         let create = |path: &Path, bytes: &[u8]| match private::create(path, bytes) {
             Err(why) if why.kind() == ErrorKind::AlreadyExists => Ok(()),
             created => created,
         };
-        self.write(&path, &[&secret, &[0; 8], line.encode().as_bytes()], create)
+        self.write(&self.file(KEY, id), &[&secret, &[0; 8]], create)?;
+        self.write(&self.file(SITE, id), &[line.encode().as_bytes()], create)
+    }
+
+    /// Deletes the line of `address`. The key stays, because the listener admits no other.
+    pub(super) fn remove_site(&self, address: &str) -> Result<(), CovertError> {
+        let path = self.site_file(address);
+        path.map_or(Ok(()), |path| self.remove(&path))
+    }
+
+    /// Returns the file that exists until the user leaves the site at `address`.
+    pub(super) fn site_file(&self, address: &str) -> Option<PathBuf> {
+        let (_, id) = address.strip_prefix(ADDRESS_PREFIX)?.rsplit_once('/')?;
+        Some(self.file(SITE, TicketId::parse(id)?))
     }
 
     /// Returns the site at `address`, with a counter that was never returned before.
     pub(super) fn next_visit(&self, address: &str) -> Result<Option<Site>, CovertError> {
-        let Some(id) = address.rsplit('/').next().and_then(TicketId::parse) else {
+        let Some(path) = self.site_file(address) else {
             return Ok(None);
         };
-        let path = self.file(SITE, id);
+        let line = read(&path, |it| AccessLine::parse(str::from_utf8(it).ok()?).ok());
+        let Some(line) = line?.filter(|line| line.address() == address) else {
+            return Ok(None);
+        };
+        let path = self.file(KEY, line.ticket.id());
         let site = read(&path, |bytes| {
-            let (secret, rest) = bytes.split_first_chunk()?;
-            let (counter, line) = rest.split_first_chunk()?;
+            let (secret, counter) = bytes.split_first_chunk()?;
+            let counter = u64::from_be_bytes(counter.try_into().ok()?);
             Some(Site {
                 secret: SecretKey(*secret),
                 // The clock covers a file from a backup, and the file a clock that was set back.
-                counter: u64::from_be_bytes(*counter).checked_add(1)?.max(now()),
-                line: AccessLine::parse(str::from_utf8(line).ok()?).ok()?,
+                counter: counter.checked_add(1)?.max(now()),
+                line,
             })
-        });
-        let Some(site) = site?.filter(|site| site.line.address() == address) else {
-            return Ok(None);
-        };
-        let (counter, line) = (site.counter.to_be_bytes(), site.line.encode());
-        let fields: [&[u8]; 3] = [&site.secret.0, &counter, line.as_bytes()];
-        self.write(&path, &fields, private::replace)?;
-        Ok(Some(site))
+        })?;
+        if let Some(site) = &site {
+            let counter = site.counter.to_be_bytes();
+            self.write(&path, &[&site.secret.0, &counter], private::replace)?;
+        }
+        Ok(site)
+    }
+
+    fn remove(&self, path: &Path) -> Result<(), CovertError> {
+        match fs::remove_file(path).and_then(|()| sync(&self.directory)) {
+            Err(why) if why.kind() != ErrorKind::NotFound => Err(failed(path, why)),
+            _ => Ok(()),
+        }
     }
 
     fn file(&self, prefix: &str, id: TicketId) -> PathBuf {
