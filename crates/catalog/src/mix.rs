@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use peerglass_core::{Peer, Time};
 use peerglass_lab::Scenario;
+use peerglass_lab::scenario::Scope;
 use peerglass_lab::subject::{Ask, Ended, Feature, Heard, Operation, Seen, Subject};
 use peerglass_lab::summary::{Amount, Measure, Quantiles};
 use peerglass_lab::units::Span;
@@ -118,7 +119,8 @@ impl Subject for Mixnet {
             let why = format!("`corrupt` must be at most the {} mixes", self.mixes);
             return Some(("corrupt", why));
         }
-        if scenario.workload.iter().any(|it| it.who.is_all()) {
+        let mut senders = scenario.workload.iter().map(|it| &it.who);
+        if senders.any(|who| can_select_below(first, who, scenario)) {
             let why = format!(
                 "only clients send: give each workload `who = {{ range = \"{first}..{peers}\" }}`"
             );
@@ -148,7 +150,7 @@ impl Subject for Mixnet {
     /// Sends to another client, chosen at random.
     fn command(&self, _: &Operation<Command>, ask: Ask<'_>) -> Command {
         let first = self.first_client();
-        // `--peers` can leave fewer clients than `mistake` allows.
+        // `Scenario::with_peers` can leave fewer clients than `mistake` allows.
         let others = ask.peers.saturating_sub(first + 1);
         let other = first + ask.rng.below(others.into()) as u32;
         let to = Peer(other + u32::from(other >= ask.peer.0));
@@ -216,6 +218,19 @@ impl Subject for Mixnet {
 
     fn law(&self, name: &str) -> Option<Box<dyn Law<Loopix, Heard<Loopix>>>> {
         delivery::law(name, text)
+    }
+}
+
+/// Returns whether `scope` can select a peer whose number is below `first`, with any seed.
+fn can_select_below(first: u32, scope: &Scope, scenario: &Scenario) -> bool {
+    match scope {
+        Scope::Peers(peers) => peers.iter().any(|peer| *peer < first),
+        Scope::Range(range) => range.from < first,
+        // A group is made only of earlier ones, so the recursion ends.
+        Scope::Group(name) | Scope::Fraction(_, name) | Scope::Count(_, name) => {
+            let group = scenario.group.iter().find(|group| group.name == *name);
+            group.is_none_or(|group| can_select_below(first, &group.members, scenario))
+        }
     }
 }
 

@@ -121,10 +121,6 @@ fn an_impossible_mixnet_is_refused_with_the_remedy() {
         ("mix.mixes = 2", "3"),
         ("mix.corrupt = 7", "at most the 6 mixes"),
         ("mix.epoch = '2 s'", "epoch"),
-        (
-            "workload = [{ kind = 'send', count = 1 }]",
-            "range = \"8..20\"",
-        ),
     ] {
         let error = parse(&format!(
             "protocol = 'mix'\npeers = 20\nduration = '1 min'\n{keys}"
@@ -132,4 +128,33 @@ fn an_impossible_mixnet_is_refused_with_the_remedy() {
         let error = error.unwrap_err();
         assert!(error.contains(remedy), "{error}");
     }
+}
+
+#[test]
+fn a_workload_that_can_select_a_mix_or_a_provider_is_refused() {
+    let with = |who: &str| {
+        parse(&format!(
+            "protocol = 'mix'\npeers = 20\nduration = '1 min'
+            group = [{{ name = 'clients', range = '8..20' }}, {{ name = 'low', peers = [7, 8] }}]
+            workload = [{{ kind = 'send', count = 1, who = {who} }}]"
+        ))
+    };
+    for who in [
+        "'all'",
+        "'low'",
+        "{ range = '7..20' }",
+        "{ peers = [0, 9] }",
+        "{ fraction = 0.5 }",
+        "{ count = 1, of = 'low' }",
+    ] {
+        let error = with(who).unwrap_err();
+        assert!(error.contains("range = \"8..20\""), "{who}: {error}");
+    }
+    for who in ["{ peers = [8] }", "{ count = 2, of = 'clients' }"] {
+        assert_eq!(with(who).err(), None, "{who}");
+    }
+    // Ranges shrink in proportion, and the number of mixes does not.
+    let clients = with("'clients'").unwrap();
+    assert!(clients.clone().with_peers(30).check().is_ok());
+    assert!(clients.with_peers(15).check().is_err());
 }

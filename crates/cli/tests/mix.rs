@@ -1,4 +1,8 @@
 //! `peerglass mix`: a mixnet of four processes, set up as the manual says.
+#![allow(
+    clippy::unwrap_used,
+    reason = "the helpers of tests may panic as tests do"
+)]
 
 use peerglass::net::{Net, Settings};
 use tokio::io::copy_bidirectional;
@@ -84,4 +88,14 @@ fn mistakes_in_the_setup_are_named_with_their_remedy() {
     run(&listen).fails(1, &["cannot listen", "--listen"]);
     run("mix sign p m1 m2 m3 --valid-for 0s").fine();
     run("mix m1").fails(2, &["mixnet.txt", "has expired", "get a new one"]);
+}
+
+#[test]
+fn a_number_of_peers_that_makes_mixes_the_senders_is_refused() {
+    let lab = concat!(env!("CARGO_MANIFEST_DIR"), "/../../labs/mixnet.toml");
+    let home = Home::new();
+    for command in ["sim", "hunt"] {
+        home.run(&[command, lab, "--peers", "20"])
+            .fails(2, &["--peers 20", "only clients send", "in the file"]);
+    }
 }

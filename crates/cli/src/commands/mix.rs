@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use peerglass_core::plain::one_line;
 use peerglass_lab::units::Span;
 use peerglass_net::mix::{
-    self, Authority, ErrorKind, MixError, Node, NodeStatus, PublicKey, Role, Traffic,
+    self, Authority, ErrorKind, MixError, Node, NodeStatus, Problem, PublicKey, Role, Traffic,
 };
 use serde_json::json;
 
@@ -215,10 +215,10 @@ fn show(status: &NodeStatus, output: Output) -> Result<(), Failure> {
         format_args!(
             "{}; mixes up: {mixes}, anonymity set: {clients}, packets: {packets}, \
              refused: {refused}",
-            if problem.is_some() {
-                "too few mixes"
-            } else {
-                "ready"
+            match network.problem {
+                None => "ready",
+                Some(Problem::Expired) => "the directory has expired",
+                Some(_) => "too few mixes",
             }
         ),
     )

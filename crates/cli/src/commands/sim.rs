@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use peerglass_core::plain::one_line;
 use peerglass_lab::laws::LawName;
+use peerglass_lab::scenario::ProtocolSpec;
 use peerglass_lab::{Panic, Scenario, Violation};
 use peerglass_runs::{Options, Outcome};
 
@@ -28,6 +29,10 @@ pub(crate) fn run(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
         force: args.force,
     };
     let scenario = load(&args.scenario, None)?;
+    if let Some(peers) = args.peers {
+        // The run resizes the scenario itself, to name `--peers` in the command that replays it.
+        resize(scenario.clone(), peers)?;
+    }
     for warning in scenario.warnings() {
         output.warn(warning);
     }
@@ -112,10 +117,24 @@ fn run_real(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
 pub(crate) fn load(file: &Path, peers: Option<u32>) -> Result<Scenario, Failure> {
     let scenario = Scenario::load_about(file, peerglass_catalog::protocols())
         .blaming_input(|| format!("use the scenario {}", name(file)))?;
-    Ok(match peers {
-        Some(peers) => scenario.with_peers(peers),
-        None => scenario,
-    })
+    match peers {
+        Some(peers) => resize(scenario, peers),
+        None => Ok(scenario),
+    }
+}
+
+/// Applies `--peers`, and checks the protocol's own rules again. The general rules are not checked:
+/// a group or a fault may be left without peers, and so may the workloads of file sharing.
+fn resize(scenario: Scenario, peers: u32) -> Result<Scenario, Failure> {
+    let scenario = scenario.with_peers(peers);
+    let named = scenario.protocol.as_ref().map(ProtocolSpec::name);
+    let mut protocols = peerglass_catalog::protocols().iter();
+    if let Some(protocol) = protocols.find(|it| Some(it.name()) == named) {
+        protocol.check(&scenario).blaming_input(|| {
+            format!("use --peers {peers} (leave it out, and change `peers` in the file)")
+        })?;
+    }
+    Ok(scenario)
 }
 
 /// Runs a scenario, and shows how far it is.

@@ -11,12 +11,7 @@ use tokio::net::TcpStream;
 use super::testbed::{HOUR, SHORT_EPOCH, SLOW, Testbed, in_time, until};
 
 async fn refuses(settings: Settings, words: &[&str]) {
-    let error = settings
-        .start()
-        .await
-        .err()
-        .expect("it started")
-        .to_string();
+    let error = settings.start().await.expect_err("it started").to_string();
     assert!(
         words.iter().all(|word| error.contains(word)),
         "{words:?} in {error}"
