@@ -18,6 +18,7 @@ use peerglass_core::{Peer, Time};
 pub use self::content::{MAX_BODY, reencode_content};
 use self::replies::{HiddenSenders, ReplyKeys};
 use crate::address::{Address, Destination, Mailbox, Pseudonym};
+use crate::descriptor::Descriptor;
 use crate::event::{Reason, Timer};
 use crate::identity::PublicKey;
 use crate::loopix::Context;
@@ -131,7 +132,7 @@ impl Client {
             _ if self.provider(cx) != Some(from) => Err(Reason::Invalid),
             Message::Packet(packet) => self.receive(&packet, cx),
             Message::Descriptor(descriptor) => {
-                self.topology.insert(&descriptor, cx.now(), cx.config());
+                self.learn(&descriptor, cx);
                 Ok(())
             }
             Message::Submit { .. } | Message::Attach { .. } => Err(Reason::Invalid),
@@ -159,6 +160,21 @@ impl Client {
 
     pub(crate) fn on_unreachable(&mut self) {
         self.topology = Topology::default();
+    }
+
+    /// Stores a descriptor. A node that has restarted cannot decrypt the reply blocks that this
+    /// client has handed out. Their holders have no other way to ask, so they get new ones.
+    fn learn(&mut self, descriptor: &Descriptor, cx: &mut Context<'_>) {
+        let epoch = cx.config().directory.epoch_at(cx.now());
+        let is_same = |known: &Descriptor| {
+            known.node == descriptor.node && known.key(epoch) == descriptor.key(epoch)
+        };
+        let has_new_key = !self.topology.descriptors().any(is_same);
+        if self.topology.insert(descriptor, cx.now(), cx.config()) && has_new_key {
+            for replier in self.reply_keys.latest_repliers() {
+                self.supply_blocks(replier, cx);
+            }
+        }
     }
 
     fn provider(&self, cx: &Context<'_>) -> Option<Peer> {

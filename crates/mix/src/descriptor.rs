@@ -4,8 +4,8 @@
 //!   node 32 ‖ issued 8 (ns) ‖ clients 4 ‖ epoch 8 ‖ key 32 ‖ next epoch's key 32 ‖ signature 64
 //! ```
 //!
-//! The signature also covers the authority's key and the length of an epoch, so a descriptor is
-//! valid under later editions of its directory but in no other network.
+//! The signature also covers the authority's key, the length of an epoch and the network's rates.
+//! A descriptor is thus valid under later editions of its directory, unless they change those.
 
 use peerglass_core::Time;
 
@@ -88,8 +88,20 @@ impl Descriptor {
     }
 
     fn signed(&self, directory: &Directory) -> Vec<u8> {
-        let epoch = directory.epoch().as_millis().to_be_bytes();
-        [&directory.authority().to_bytes()[..], &epoch, &self.body()].concat()
+        let traffic = directory.traffic();
+        let durations = [
+            directory.epoch(),
+            traffic.delay,
+            traffic.send_interval,
+            traffic.loop_interval,
+        ];
+        let durations = durations.map(|it| it.as_millis().to_be_bytes());
+        [
+            &directory.authority().to_bytes()[..],
+            durations.as_flattened(),
+            &self.body(),
+        ]
+        .concat()
     }
 }
 
@@ -98,4 +110,30 @@ pub(crate) fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     let (first, rest) = bytes.split_first_chunk()?;
     *bytes = rest;
     Some(*first)
+}
+
+#[cfg(test)]
+mod tests {
+    use core::time::Duration;
+
+    use super::*;
+    use crate::{Testnet, Traffic};
+
+    #[test]
+    fn a_descriptor_is_valid_only_under_a_directory_with_the_same_epoch_and_rates() {
+        let directory = |mixes, traffic, hours: u64| {
+            let testnet = Testnet::new(1, 1, mixes, traffic, Duration::from_secs(hours * 3600));
+            testnet.unwrap().config().directory
+        };
+        let (node, keys) = (Identity::new([1; 32]), (0, [[2; 32]; 2]));
+        let own = directory(3, Traffic::CHAT, 1);
+        let descriptor = Descriptor::sign(&node, &own, Time::ZERO, 0, keys);
+        let others = [
+            directory(4, Traffic::CHAT, 1),
+            directory(3, Traffic::CHAT, 2),
+            directory(3, Traffic::MAIL, 1),
+        ];
+        let is_valid = others.map(|it| descriptor.is_signed_by(node.public(), &it));
+        assert_eq!(is_valid, [true, false, false]);
+    }
 }

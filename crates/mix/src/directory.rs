@@ -8,6 +8,7 @@
 
 mod text;
 
+use core::net::IpAddr;
 use core::time::Duration;
 
 use peerglass_core::{Peer, Time};
@@ -74,6 +75,9 @@ pub enum DirectoryError {
     /// A node's address is not a host and a port.
     #[error("a node's address must be a host and a port, such as `mix.example:7000`")]
     Address,
+    /// A node's host is `0.0.0.0` or `[::]`.
+    #[error("other machines cannot dial this address: name the host at which they reach the node")]
+    Unspecified,
     /// A key is malformed.
     #[error(transparent)]
     Key(#[from] KeyError),
@@ -241,7 +245,7 @@ impl Entry {
     ///
     /// # Errors
     ///
-    /// When `address` is not a host and a port.
+    /// When `address` is not a host and a port that can be dialled.
     pub fn new(role: Role, key: PublicKey, address: &str) -> Result<Self, DirectoryError> {
         let (host, port) = address.rsplit_once(':').ok_or(DirectoryError::Address)?;
         let consists_of = |text: &str, others: &str| {
@@ -250,7 +254,9 @@ impl Entry {
         };
         let ipv6 = host.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
         let is_host = ipv6.map_or(consists_of(host, ".-_"), |it| consists_of(it, ":."));
+        let ip = ipv6.unwrap_or(host).parse::<IpAddr>();
         match port.parse::<u16>() {
+            _ if ip.is_ok_and(|ip| ip.is_unspecified()) => Err(DirectoryError::Unspecified),
             Ok(port @ 1..) if is_host => {
                 let address = format!("{host}:{port}");
                 Ok(Self { role, key, address })

@@ -149,6 +149,26 @@ fn a_hidden_sender_gets_any_number_of_replies_under_one_pseudonym_for_each_recei
 }
 
 #[test]
+fn a_hidden_sender_replaces_its_reply_blocks_when_a_node_restarts_and_only_then() {
+    let mut world = World::new(3, |_| {});
+    let [alice, bob, _] = world.clients;
+    world.command(alice, world.net.address(bob), b"question", true);
+    // The nodes publish their descriptors again.
+    world.run(25);
+    assert_eq!(world.sent(alice, Kind::ReplyBlocks), 0);
+
+    let (pseudonym, _) = world.received(bob)[0];
+    for (count, node) in (1..).zip([Peer(0), world.providers[1]]) {
+        world.crash(node);
+        world.restart(node, true);
+        world.run(15);
+        world.command(bob, pseudonym, b"answer", false);
+        world.run(4);
+        assert_eq!(world.received(alice).len(), count, "{node}");
+    }
+}
+
+#[test]
 fn replies_that_lack_a_block_wait_without_keeping_other_messages_out() {
     let mut world = World::new(3, |config| config.queue = 2);
     let [alice, bob, _] = world.clients;

@@ -123,3 +123,13 @@ fn layers_are_balanced_and_every_mix_is_in_each_equally_often() {
     let first_layer = |it: &Directory| -> Vec<Peer> { it.layers(0).concat() };
     assert_ne!(first_layer(&directory), first_layer(&other));
 }
+
+#[test]
+fn an_entry_may_have_a_byte_order_mark_but_no_unspecified_address() {
+    let key = Identity::new([1; 32]).public();
+    let parse = |address| format!("\u{feff}mix {key} {address}\r\n").parse::<Entry>();
+    assert_eq!(parse("192.0.2.1:7").unwrap().key(), key);
+    for address in ["0.0.0.0:7", "[::]:7"] {
+        assert_eq!(parse(address), Err(DirectoryError::Unspecified));
+    }
+}

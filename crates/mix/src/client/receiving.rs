@@ -68,7 +68,7 @@ impl Client {
         Some((Content::decode(&message)?, Some(replier)))
     }
 
-    fn supply_blocks(&mut self, replier: Mailbox, cx: &mut Context<'_>) {
+    pub(super) fn supply_blocks(&mut self, replier: Mailbox, cx: &mut Context<'_>) {
         let mut queue = self.queue.iter();
         if !queue.any(|(it, _)| matches!(it, Outgoing::Hidden(to, None) if *to == replier)) {
             // If the queue is full, the replier asks again with its next block.

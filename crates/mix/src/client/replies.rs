@@ -18,6 +18,9 @@ use crate::epochs;
 use crate::rng::SecretRng;
 use crate::sphinx::{Hop, Payload, ReplyBlock, ReplyKey};
 
+/// The most repliers that get new blocks after a node's restart. Each takes a packet.
+const MAX_RESUPPLIED: usize = 16;
+
 /// The keys of the reply blocks that a client has handed out, the oldest first.
 #[derive(Default)]
 pub(super) struct ReplyKeys {
@@ -41,6 +44,17 @@ impl ReplyKeys {
             self.keys.pop_first();
         }
         Some(block)
+    }
+
+    /// Returns the clients that were last given blocks, the latest first.
+    pub(super) fn latest_repliers(&self) -> Vec<Mailbox> {
+        let mut repliers = Vec::new();
+        for (replier, _) in self.keys.values().rev() {
+            if repliers.len() < MAX_RESUPPLIED && !repliers.contains(replier) {
+                repliers.push(*replier);
+            }
+        }
+        repliers
     }
 
     /// Decrypts a reply, once. Any sender can name an identifier, so only success uses up the key.

@@ -101,6 +101,7 @@ impl FromStr for Entry {
     type Err = DirectoryError;
 
     fn from_str(line: &str) -> Result<Self, DirectoryError> {
+        let line = line.trim_start_matches('\u{feff}');
         match line.split_whitespace().take(4).collect::<Vec<_>>()[..] {
             ["mix", key, address] => Self::new(Role::Mix, key.parse()?, address),
             ["provider", key, address] => Self::new(Role::Provider, key.parse()?, address),
