@@ -82,6 +82,7 @@ fn mistakes_in_the_setup_are_named_with_their_remedy() {
     assert!(!home.has("mixnet.txt") && !home.has("authority.key"));
 
     run("mix sign p m1 m2 m3").fine();
+    run("mix sign p m1 m2 m3 --key typo.key").fails(2, &["typo.key does not", "--key", "--out"]);
     run("mix m4").fails(2, &["does not list the node in m4"]);
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let listen = format!("mix m1 --listen {}", taken.local_addr().unwrap());

@@ -125,6 +125,16 @@ fn init(folder: &Path, role: Role, address: &str, output: Output) -> Result<(), 
 }
 
 fn sign(args: &SignArgs, output: Output) -> Result<(), Failure> {
+    // Nodes and clients have pinned the old authority, and would refuse the new directory.
+    if args.out.is_file() && !args.key.exists() {
+        let why = format!(
+            "{} exists, but the key {} does not. To renew the directory, name its key with --key; \
+             for a new authority, choose another file with --out",
+            one_line(args.out.display()),
+            one_line(args.key.display())
+        );
+        return Err(Failure::new(Code::Usage, "sign the directory", why));
+    }
     let signed = || {
         let entries = args.entries.iter().map(|path| mix::read_entry(path));
         let (entries, authority) = (
