@@ -51,7 +51,8 @@ pub enum InvitationError {
     /// It is neither a token nor a libp2p address.
     #[error(
         "an invitation begins with `pgi1`: paste the whole token that INVITE shows your friend, \
-         or an address like /ip4/192.0.2.1/tcp/4001/p2p/12D3KooW…"
+         or an address like /ip4/192.0.2.1/tcp/4001/p2p/12D3KooW…; an access line (`pgw1`) \
+         belongs in PEERGLASS_NET_ACCESS"
     )]
     Prefix,
     /// A character is missing or wrong.
