@@ -3,8 +3,11 @@
 //!
 //! The relay client reports limits in its events. [`RouterEvent`] is a released, exhaustive enum
 //! without a variant for them, so this wrapper takes the client's events before they are converted.
+//!
+//! It also works around a bug of libp2p-relay 0.22: the relay server sends a change of its status
+//! to relayed connections too, where it has no handler. That panics, and closes the connection.
 
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 use std::ops::{Deref, DerefMut};
 use std::task::{Context, Poll};
 
@@ -13,8 +16,8 @@ use libp2p::core::Endpoint;
 use libp2p::core::transport::PortUse;
 use libp2p::swarm::behaviour::FromSwarm;
 use libp2p::swarm::{
-    ConnectionDenied, ConnectionId, NetworkBehaviour, THandler, THandlerInEvent, THandlerOutEvent,
-    ToSwarm,
+    ConnectionDenied, ConnectionId, NetworkBehaviour, NotifyHandler, THandler, THandlerInEvent,
+    THandlerOutEvent, ToSwarm,
 };
 use libp2p::{Multiaddr, PeerId, relay};
 
@@ -25,6 +28,23 @@ pub(crate) struct Driven {
     base: Base,
     /// Each is announced by a [`RouterEvent::Other`], on which the driver takes it.
     pub(crate) relay_events: VecDeque<relay::client::Event>,
+    /// The open connections that run through a relay.
+    relayed: HashSet<ConnectionId>,
+}
+
+impl Driven {
+    /// Returns whether `action` is from the relay server, the second field of `Routers`, to a
+    /// relayed connection.
+    fn is_misdirected(&self, action: &ToSwarm<BaseEvent, THandlerInEvent<Self>>) -> bool {
+        matches!(
+            action,
+            ToSwarm::NotifyHandler {
+                handler: NotifyHandler::One(connection),
+                event: Right(Left(Left(Left(Right(_))))),
+                ..
+            } if self.relayed.contains(connection)
+        )
+    }
 }
 
 impl From<Base> for Driven {
@@ -32,6 +52,7 @@ impl From<Base> for Driven {
         Self {
             base,
             relay_events: VecDeque::new(),
+            relayed: HashSet::new(),
         }
     }
 }
@@ -56,7 +77,12 @@ impl NetworkBehaviour for Driven {
 
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<ToSwarm<BaseEvent, THandlerInEvent<Self>>> {
         let Poll::Ready(action) = self.base.routers.client.poll(cx) else {
-            return self.base.poll(cx);
+            loop {
+                match self.base.poll(cx) {
+                    Poll::Ready(action) if self.is_misdirected(&action) => {}
+                    next => return next,
+                }
+            }
         };
         // The client is the first of five fields of `Routers`, which is the last field of `Base`.
         let action = action.map_in(|event| Right(Left(Left(Left(Left(event))))));
@@ -111,6 +137,15 @@ impl NetworkBehaviour for Driven {
     }
 
     fn on_swarm_event(&mut self, event: FromSwarm<'_>) {
+        match event {
+            FromSwarm::ConnectionEstablished(new) if new.endpoint.is_relayed() => {
+                self.relayed.insert(new.connection_id);
+            }
+            FromSwarm::ConnectionClosed(closed) => {
+                self.relayed.remove(&closed.connection_id);
+            }
+            _ => {}
+        }
         self.base.on_swarm_event(event);
     }
 
@@ -121,5 +156,63 @@ impl NetworkBehaviour for Driven {
         event: THandlerOutEvent<Self>,
     ) {
         self.base.on_connection_handler_event(peer, id, event);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::Waker;
+
+    use libp2p::core::ConnectedPoint;
+    use libp2p::identity::Keypair;
+    use libp2p::swarm::ConnectionHandler;
+    use libp2p::swarm::behaviour::ConnectionEstablished;
+
+    use super::super::Composition;
+    use super::super::transport::build_with;
+    use super::*;
+    use crate::nat::RelayBudget;
+
+    /// Becomes a relay while connected to `address`. Returns how many commands of the relay server
+    /// the connection's handler has taken.
+    fn become_a_relay(address: &str) -> usize {
+        let composition = Composition {
+            helps: true,
+            ..Composition::default()
+        };
+        let key = Keypair::generate_ed25519();
+        let mut swarm = build_with::<Driven>(key, &composition, &RelayBudget::default()).unwrap();
+        let driven = swarm.behaviour_mut();
+        let (id, peer) = (ConnectionId::new_unchecked(1), PeerId::random());
+        let address: Multiaddr = address.parse().unwrap();
+        let (role, port) = (Endpoint::Dialer, PortUse::New);
+        let handler = driven.handle_established_outbound_connection(id, peer, &address, role, port);
+        let mut handler = handler.unwrap();
+        driven.on_swarm_event(FromSwarm::ConnectionEstablished(ConnectionEstablished {
+            peer_id: peer,
+            connection_id: id,
+            endpoint: &ConnectedPoint::Dialer {
+                address,
+                role_override: role,
+                port_use: port,
+            },
+            failed_addresses: &[],
+            other_established: 0,
+        }));
+        driven.routers.offer(true);
+        let mut taken = 0;
+        while let Poll::Ready(action) = driven.poll(&mut Context::from_waker(Waker::noop())) {
+            if let ToSwarm::NotifyHandler { event, .. } = action {
+                taken += usize::from(matches!(event, Right(Left(Left(Left(Right(_)))))));
+                handler.on_behaviour_event(event);
+            }
+        }
+        taken
+    }
+
+    #[tokio::test]
+    async fn becoming_a_relay_leaves_relayed_connections_alone() {
+        assert_eq!(become_a_relay("/ip4/127.0.0.1/tcp/1"), 1);
+        assert_eq!(become_a_relay("/ip4/127.0.0.1/tcp/1/p2p-circuit"), 0);
     }
 }
