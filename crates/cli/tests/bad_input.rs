@@ -25,6 +25,11 @@ fn get<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
     [&["get", "--patience", "2"], &ALONE[..], arguments].concat()
 }
 
+/// For content that exists: a busy machine may take longer than [`get`] waits.
+fn get_patiently<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
+    [&["get"], &ALONE[..], arguments].concat()
+}
+
 fn share<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
     [&["share"], &ALONE[..], arguments].concat()
 }
@@ -80,7 +85,7 @@ fn what_nobody_has_is_not_found_and_its_output_stays_free_for_something_else() {
     leaves_nothing(&there);
     let (_sharer, shared) = here.share(&["file"]);
     there
-        .run(&get(&[field(&shared, "ticket"), "-o", "copy"]))
+        .run(&get_patiently(&[field(&shared, "ticket"), "-o", "copy"]))
         .fine();
 }
 
@@ -143,7 +148,7 @@ fn an_output_that_exists_with_other_content_is_kept() {
     let other = there.file("copy", 2 * MIB + 1);
     let (_sharer, shared) = here.share(&["file"]);
     let ticket = field(&shared, "ticket");
-    there.run(&get(&[ticket, "-o", "copy"])).fails(
+    there.run(&get_patiently(&[ticket, "-o", "copy"])).fails(
         1,
         &[
             "copy exists already and is not this content",
@@ -153,11 +158,11 @@ fn an_output_that_exists_with_other_content_is_kept() {
     assert!(there.read("copy") == other && !there.has("copy.part"));
     // A folder is where it goes into.
     std::fs::create_dir(there.path("folder")).unwrap();
-    there.run(&get(&[ticket, "-o", "folder"])).fine();
+    there.run(&get_patiently(&[ticket, "-o", "folder"])).fine();
     let name = format!("folder/{}", field(&shared, "cid"));
     assert!(there.read(&name) == content);
     there
-        .run(&get(&[ticket, "-o", "copy", "--overwrite"]))
+        .run(&get_patiently(&[ticket, "-o", "copy", "--overwrite"]))
         .fine();
     assert!(there.read("copy") == content);
 }
@@ -252,17 +257,19 @@ fn a_disk_without_room_for_the_output_is_said_with_numbers_and_resumes_elsewhere
     let (_sharer, shared) = here.share(&["file"]);
     let ticket = field(&shared, "ticket");
     let needed = content.len().to_string();
-    there.run(&get(&[ticket, "-o", "small/copy"])).fails(
-        1,
-        &[
-            "small/copy.part",
-            &needed,
-            "free some space",
-            "same command again",
-        ],
-    );
+    there
+        .run(&get_patiently(&[ticket, "-o", "small/copy"]))
+        .fails(
+            1,
+            &[
+                "small/copy.part",
+                &needed,
+                "free some space",
+                "same command again",
+            ],
+        );
     assert!(!there.has("small/copy"));
-    there.run(&get(&[ticket, "-o", "copy"])).fine();
+    there.run(&get_patiently(&[ticket, "-o", "copy"])).fine();
     assert!(there.read("copy") == content);
 }
 

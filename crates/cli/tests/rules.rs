@@ -77,8 +77,8 @@ fn only_those_who_are_invited_get_what_a_closed_group_shares() {
     here.run(&["invite", "family"]).fails(2, &["not taken"]);
     let (sharer, shared) = here.share(&["--invited", "family", "diary"]);
     let ticket = field(&shared, "ticket");
-    let get = ["get", ticket, "-o", "diary", "--patience", "3"];
-    let get = [&get, &ALONE[..]].concat();
+    let patiently = [&["get", ticket, "-o", "diary"], &ALONE[..]].concat();
+    let get = [&patiently[..], &["--patience", "3"]].concat();
 
     there.run(&["invite", "others"]).fine();
     for invited in [&[][..], &["--invited", "others"]] {
@@ -95,7 +95,7 @@ fn only_those_who_are_invited_get_what_a_closed_group_shares() {
     // Who was sent away is not taken back at once, but this is somebody else.
     let member = Home::new();
     member
-        .run(&[&get[..], &["--invited", family]].concat())
+        .run(&[&patiently[..], &["--invited", family]].concat())
         .fine();
     assert!(member.read("diary") == content);
     sharer.interrupt().fine();
