@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use crate::tools::{self, Failure};
 
 /// A program, how it is asked for its version, and the package of Debian that holds it.
-const PROGRAMS: [(&str, &str, &str); 10] = [
+const PROGRAMS: [(&str, &str, &str); 12] = [
     ("tshark", "--version", "tshark"),
     ("dot", "-V", "graphviz"),
     ("node", "--version", "nodejs"),
@@ -18,6 +18,8 @@ const PROGRAMS: [(&str, &str, &str); 10] = [
     ("faketime", "--version", "faketime"),
     ("chromium", "--version", "chromium"),
     ("java", "-version", "default-jre-headless"),
+    ("mkfs.exfat", "-V", "exfatprogs"),
+    ("mount.exfat-fuse", "-V", "exfat-fuse"),
     ("openssl", "version", "openssl"),
 ];
 
