@@ -38,7 +38,7 @@ http {
   uwsgi_temp_path t; scgi_temp_path t;
   server {
     listen 127.0.0.1:8443 ssl; ssl_certificate cert.pem; ssl_certificate_key key.pem;
-    ssl_protocols TLSv1.2 TLSv1.3; root site;
+    root site;
     $locations
   }
 }
