@@ -41,6 +41,7 @@
 //! | [`bundles`], [`detached`] | messages as files; encryption and signatures of data |
 //! | `settings` | [`Settings`], from code, a file and the environment |
 //! | [`carrier`], [`carriers`] | the transport trait and its implementations |
+//! | [`mesh`], [`mix`] | the drivers of the Bluetooth mesh and of a mix node |
 //! | `driver`, `desk`, `replies` | the event loop; matching of replies to callers |
 //! | `handles`, `places` | the address table, and its use for messaging |
 //! | `failure`, `steps` | dial failures; corrections of the system clock |
