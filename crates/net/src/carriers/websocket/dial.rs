@@ -76,6 +76,8 @@ pub(super) enum DialError {
     NoLine,
     #[error("a covert listener dials no plain address: give that peer an access line")]
     Hidden,
+    #[error("a name in `.onion` is not sent to a resolver: use the transport `tor`")]
+    Onion,
     #[error(transparent)]
     Covert(#[from] CovertError),
 }
@@ -94,7 +96,7 @@ impl DialError {
             Self::ProxyUnreachable(..) => "proxy_unreachable",
             Self::ProxyAuthentication(..) => "proxy_authentication",
             Self::ProxyRefused(..) => "proxy_refused",
-            Self::Connect(_) => "connect",
+            Self::Connect(_) | Self::Onion => "connect",
             Self::Tls(_) => "tls",
             Self::Handshake(_) | Self::Full | Self::Noise => "handshake",
             Self::Refused(_) | Self::NoLine | Self::Hidden | Self::Covert(_) => "access",
@@ -179,6 +181,8 @@ impl Dialler {
         let place = format!("{host}:{port}");
         let stream = match &self.proxy {
             Some(proxy) => proxy.connect(&place).await?,
+            // RFC 7686.
+            None if is_onion(host) => return Err(DialError::Onion),
             None => TcpStream::connect(&place)
                 .await
                 .map_err(DialError::Connect)?,
@@ -194,6 +198,11 @@ impl Dialler {
         let stream = stream.map_err(tungstenite::Error::Io)?;
         Ok(MaybeTlsStream::Rustls(stream))
     }
+}
+
+fn is_onion(host: &str) -> bool {
+    let domain = host.trim_end_matches('.').rsplit('.').next();
+    domain.is_some_and(|domain| domain.eq_ignore_ascii_case("onion"))
 }
 
 /// Returns the login, host and port of a URL whose scheme is `http` or absent. Another scheme must
@@ -336,6 +345,14 @@ mod tests {
                 !shown.contains("secret") && !shown.contains("4711"),
                 "{shown}"
             );
+        }
+    }
+
+    #[tokio::test]
+    async fn an_onion_name_is_not_resolved() {
+        for url in ["ws://abc.onion", "wss://abc.ONION.:8443/path"] {
+            let opened = Dialler::default().open(&url.parse().unwrap()).await;
+            assert!(matches!(opened, Err(DialError::Onion)), "{url}");
         }
     }
 
