@@ -16,6 +16,7 @@
 pub mod frugal;
 
 mod bundles;
+mod catalog;
 mod chat;
 mod codec;
 mod connect;
@@ -43,6 +44,7 @@ pub type Target = (&'static str, fn(&[u8]));
 /// All of them, in the order of their names.
 pub const TARGETS: &[Target] = &[
     ("agree_raft", codec::raft),
+    ("catalog_radio", catalog::radio),
     ("chat_message", codec::chat),
     ("core_derived", codec::derived),
     ("core_fields", core::fields),
