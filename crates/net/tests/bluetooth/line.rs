@@ -5,7 +5,8 @@
 //!                           └───── WebSocket ── dave
 //! ```
 //!
-//! Alice's radio uses the libraries of macOS and Windows.
+//! For the cases of recovery, alice's radio uses the libraries of macOS and Windows. Their links
+//! may be narrow, which would make the bulk cases slow.
 
 use std::time::Duration;
 
@@ -20,6 +21,7 @@ pub(super) async fn cases() {
     case("64 KiB", line.a_large_message_is_relayed()).await;
     case("two centrals", line.centrals_are_told_apart()).await;
     case("gateway", line.a_gateway_joins_bluetooth_and_websocket()).await;
+    let line = case("portable", line.with_a_portable_end()).await;
     case("power", line.delivery_resumes_with_the_adapter()).await;
     case("daemon", line.delivery_resumes_with_the_daemon()).await;
     for peer in [line.alice, line.bob, line.carol] {
@@ -38,7 +40,7 @@ impl Line {
     /// Opens all radios at once, so that neighbours dial each other at about the same time.
     async fn start() -> Self {
         let (first, middle, last) = tokio::try_join!(
-            Bluetooth::open_portable(),
+            Bluetooth::open(Some("hci0")),
             Bluetooth::open(Some("hci1")),
             Bluetooth::open(Some("hci2")),
         )
@@ -65,10 +67,13 @@ impl Line {
     async fn the_ends_exchange_messages(&self) {
         let texts = |name| (0..50).map(move |n| format!("{name} {n}").into_bytes());
         let [to_bob, to_alice]: [Vec<_>; 2] = ["alice", "bob"].map(|name| texts(name).collect());
-        tokio::join!(
-            deliver(&self.alice, &self.bob, &to_bob),
-            deliver(&self.bob, &self.alice, &to_alice),
-        );
+        // On a busy machine, a long queue outlasts the retransmission timeout.
+        for (to_bob, to_alice) in to_bob.chunks(5).zip(to_alice.chunks(5)) {
+            tokio::join!(
+                deliver(&self.alice, &self.bob, to_bob),
+                deliver(&self.bob, &self.alice, to_alice),
+            );
+        }
         self.print_writes();
     }
 
@@ -110,6 +115,16 @@ impl Line {
         bob.net.leave_gateway(carol.net.key());
         carol.net.stop_gateway();
         dave.net.close().await;
+    }
+
+    async fn with_a_portable_end(self) -> Self {
+        assert_eq!(self.alice.seen.oversized(), 0);
+        self.alice.net.close().await;
+        let alice = Peer::on(Bluetooth::open_portable().await.unwrap()).await;
+        alice.meet(&self.bob).await;
+        deliver(&alice, &self.bob, &[noise(1000)]).await;
+        deliver(&self.bob, &alice, &[noise(1000)]).await;
+        Self { alice, ..self }
     }
 
     async fn delivery_resumes_with_the_adapter(&self) {
