@@ -47,7 +47,7 @@ impl Client {
             .expect("Python");
         Some(Self {
             index,
-            output: BufReader::new(process.stdout.take()?),
+            output: BufReader::new(process.stdout.take().expect("a pipe")),
             process,
             notified: 0,
             heard: Vec::new(),

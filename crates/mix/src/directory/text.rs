@@ -67,9 +67,10 @@ impl FromStr for Directory {
         let authority = value(lines.next(), "authority")?.parse()?;
         let signature = from_base32(value(lines.next_back(), "signature")?);
         let mut next = |name| number(lines.next(), name);
+        let expires = next("expires")?.checked_mul(1_000_000_000);
         let directory = Self {
             authority,
-            expires: Time::ZERO + Duration::from_secs(next("expires")?),
+            expires: Time::from_nanos(expires.ok_or(Expected("expires"))?),
             epoch: Duration::from_millis(next("epoch-ms")?),
             traffic: Traffic::millis(
                 next("delay-ms")?,
