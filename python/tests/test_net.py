@@ -188,7 +188,7 @@ def test_mistakes_are_explained(tmp_path: Path) -> None:
             pass
 
     mistakes: list[tuple[dict[str, Any], str]] = [
-        ({"carriers": ["pigeon"]}, "`lan`, `libp2p` or `websocket`"),
+        ({"carriers": ["pigeon"]}, "`lan`, `libp2p`, `websocket`, `ble`, `tor` or `mix`"),
         ({"strangers": "maybe"}, "ask, welcome or ignore"),
         ({"settings": "alice.toml"}, "pass `file` or `settings`"),
     ]

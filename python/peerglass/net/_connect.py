@@ -20,6 +20,13 @@ _Kind = Literal[
 _KEY = re.compile(r"[A-Za-z0-9_-]{43}")
 
 
+class _Default(float):
+    """A timeout that the caller did not choose, which a slow transport may extend."""
+
+
+_TIMEOUT = _Default(10)
+
+
 class ConnectError(Unanswered):
     """An address or a card could not be connected to."""
 
@@ -36,7 +43,7 @@ class _Connect(_Base):
     def _dialler(self) -> _native.NetDialler:
         return _native.NetDialler(self._peer)
 
-    async def connect(self, to: str, *, timeout: float | None = None) -> str:
+    async def connect(self, to: str, *, timeout: float = _TIMEOUT) -> str:
         """Connects to a peer, adds it as a contact, and returns its key.
 
         `to` is `ws://host:port`, `host:port`, a multiaddr, `NAME.onion`, `TRANSPORT://ADDRESS`, a
@@ -45,11 +52,11 @@ class _Connect(_Base):
         `ConnectError`, or for a key its base class `Unanswered`.
         """
         if _KEY.fullmatch(to):
-            timeout = 10 if timeout is None else timeout
             # An empty topic is answered by the peer itself.
             await cast("Net", self).request(to, "", timeout=timeout, repeatable=True)
             return to
-        kind, text = await _result(self._dialler.dial, to, timeout)
+        chosen = None if timeout is _TIMEOUT else timeout
+        kind, text = await _result(self._dialler.dial, to, chosen)
         if kind is not None:
             raise ConnectError(kind, text)
         return str(text)
