@@ -3,7 +3,7 @@
 //! A delivery needs two flushed writes: the sender's outbox and the receiver's inbox. Two more
 //! follow, for the acknowledgement and for `accept`, and the next message would wait behind them.
 //! Losing either only repeats something: a retransmission that the receiver recognises, or a
-//! redelivery that is marked as one. So they are deferred, which cuts the latency by a third
+//! redelivery that is marked as one. So they are deferred, which cuts the latency by a quarter
 //! (`examples/pace.rs`).
 
 use std::sync::{Arc, Mutex, PoisonError};
