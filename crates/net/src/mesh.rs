@@ -1,4 +1,4 @@
-//! The BitChat mesh on a real [`Radio`](radio::Radio).
+//! The BitChat mesh on a real [`Radio`].
 //!
 //! The sans-IO protocol is in [`peerglass_mesh`]. One driver gives it a radio, a disk and a clock,
 //! and has two users:
