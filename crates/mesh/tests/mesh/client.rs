@@ -3,9 +3,7 @@
 //! That client sends no receipts, announces once, shows every copy of a message, relays each packet
 //! back to where it came from, and resets its session when a ciphertext arrives twice.
 
-use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
-use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 use data_encoding::HEXLOWER;
@@ -27,18 +25,7 @@ struct Client {
 impl Client {
     /// Starts a client, or skips the test `name` if the package is not installed.
     fn start(name: &str, index: usize) -> Option<Self> {
-        let beds = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("beds");
-        let python = beds.join("python/bin/python");
-        if !python.exists() {
-            if let Some(file) = std::env::var_os("PEERGLASS_SKIPS") {
-                let file = File::options().append(true).create(true).open(file);
-                let line = format!("{name}: {} is missing\n", python.display());
-                let written = file.and_then(|mut file| file.write_all(line.as_bytes()));
-                written.expect("a writable list of skips");
-            }
-            return None;
-        }
-        let mut process = Command::new(python)
+        let mut process = Command::new(crate::bed::python(name)?)
             .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/mesh/client.py"))
             .args([format!("client{index}"), index.to_string()])
             .stdin(Stdio::piped())

@@ -1,5 +1,7 @@
 //! Whole meshes in the simulator.
 
+#[path = "../support/bed.rs"]
+mod bed;
 mod client;
 mod couriers;
 mod delivery;

@@ -3,9 +3,7 @@
 //! It has no source routes, and compresses differently from the apps.
 
 use core::time::Duration;
-use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
-use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 use bytes::Bytes;
@@ -29,19 +27,7 @@ struct Oracle {
 impl Oracle {
     /// Starts it, or reports that the test `name` is skipped.
     fn start(name: &str) -> Option<Self> {
-        let python =
-            Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("beds/python/bin/python");
-        if !python.exists() {
-            let why = "is missing; `cargo xtask test` installs it";
-            let line = format!("{name}: {} {why}\n", python.display());
-            print!("skipped {line}");
-            if let Some(file) = std::env::var_os("PEERGLASS_SKIPS") {
-                let file = File::options().append(true).create(true).open(file);
-                file.unwrap().write_all(line.as_bytes()).unwrap();
-            }
-            return None;
-        }
-        let mut process = Command::new(python)
+        let mut process = Command::new(crate::bed::python(name)?)
             .args(["-I", "-c", include_str!("oracle.py")])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
