@@ -281,7 +281,7 @@ impl People {
         Some(forgotten)
     }
 
-    /// Somebody, as they are shown.
+    /// Returns a person as the application sees them.
     pub(crate) fn contact(&self, who: &Who, person: &Person) -> Contact {
         Contact {
             label: self.label(who),

@@ -158,8 +158,8 @@ fn a_stranger_cannot_lure_a_peer_onto_the_other_kind_of_transport() {
         world.set_strangers("alice", Strangers::Welcome);
         let wire = world.capture();
         // Mallory reveals her address on the other transport, and waits to be dialled there.
-        let nobody = world.address("mallory", secret);
-        world.run(mallory.dial(&nobody)).unwrap().unwrap_err();
+        let address = world.address("mallory", secret);
+        world.run(mallory.dial(&address)).unwrap().unwrap_err();
         let mut bait = wire.take().remove(0);
         let address = world.address("alice", known);
         world.run(mallory.dial(&address)).unwrap().unwrap();
