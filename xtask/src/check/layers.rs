@@ -38,7 +38,7 @@ const fn place(name: &'static str, rank: i8, below: &'static [&'static str]) -> 
     Place { name, rank, below }
 }
 
-const TABLE: [Place; 31] = [
+const TABLE: [Place; 33] = [
     place("derive", -1, &[]),
     place("core", 0, &["derive"]),
     place("kad", 1, &["core"]),
@@ -50,6 +50,7 @@ const TABLE: [Place; 31] = [
     place("mail", 1, &["core"]),
     place("store", 1, &["core"]),
     place("record", 1, &["core"]),
+    place("history", 1, &["core"]),
     place("transfer", 2, &["core", "store"]),
     place("chat", 2, &["core"]),
     place("offers", 1, &["core"]),
@@ -68,10 +69,11 @@ const TABLE: [Place; 31] = [
     place("ble", 4, &["mesh"]),
     place("net", 5, &["node", "ble", "sim"]),
     place("archive", 4, &["trace"]),
-    place("runs", 5, &["lab", "node", "archive"]),
-    place("catalog", 5, &["lab"]),
+    place("runs", 5, &["lab", "node", "archive", "history"]),
+    place("catalog", 5, &["lab", "history"]),
+    place("maelstrom", 5, &["sim", "archive", "history"]),
     place("files", 5, &["node", "archive"]),
-    place("cli", 6, &["runs", "net", "files", "catalog"]),
+    place("cli", 6, &["runs", "net", "files", "catalog", "maelstrom"]),
     place("py", 6, &["runs", "net", "files", "catalog"]),
     place("mobile", 6, &["net"]),
     place("check", 1, &["core"]),

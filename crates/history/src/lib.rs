@@ -1,0 +1,1 @@
+//! Consistency checkers for histories of operations: linearizability and transaction isolation.

@@ -1,0 +1,1 @@
+//! Runs and judges programs that speak Maelstrom's node protocol.
