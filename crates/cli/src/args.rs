@@ -1,6 +1,7 @@
 //! The command line: parsed into plain values, nothing resolved yet.
 
 mod limits;
+mod sharing;
 mod values;
 
 use std::net::SocketAddr;
@@ -17,6 +18,7 @@ use peerglass_trace::{By, Capture, Filter};
 
 use crate::routers::RouterArgs;
 pub(crate) use limits::LimitArgs;
+pub(crate) use sharing::{GetArgs, Hash, ShareArgs};
 use values::filter;
 pub(crate) use values::{
     Contents, Export, Followed, GraphFormat, OperationName, Parity, ReplayFormat, Seeds,
@@ -180,62 +182,6 @@ pub(crate) enum Network {
     Ipfs,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Hash {
-    /// BLAKE3: fast on every processor
-    Blake3,
-    /// SHA2-256: for networks whose peers support no other hash
-    Sha256,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct ShareArgs {
-    /// Files or directories, or - for standard input
-    #[arg(required_unless_present = "parity", value_name = "PATH")]
-    pub(crate) paths: Vec<PathBuf>,
-    /// Hash function for blocks. Default: blake3, or sha256 with --network ipfs
-    #[arg(long, value_enum)]
-    pub(crate) hash: Option<Hash>,
-    /// Hand the share to the daemon, starting it if necessary, and return immediately
-    #[arg(long)]
-    pub(crate) keep: bool,
-    /// Store Reed-Solomon parity (erasure coding) so that `repair` can restore lost blocks. 32+4,
-    /// the default, adds 4 parity blocks for every 32 data blocks
-    #[arg(long, value_name = "32+4", num_args = 0..=1, default_missing_value = "32+4")]
-    pub(crate) parity: Option<Parity>,
-    /// Exclude files whose names begin with a dot
-    #[arg(long)]
-    pub(crate) no_hidden: bool,
-    /// Include files whose names begin with a dot (the default); overrides --no-hidden
-    #[arg(long, hide = true, overrides_with = "no_hidden")]
-    pub(crate) hidden: bool,
-    /// Do not record which files are executable or private to their owner. The CID then matches
-    /// that of other IPFS implementations
-    #[arg(long)]
-    pub(crate) no_permissions: bool,
-    /// Record modification times. The CID then changes whenever a file is touched
-    #[arg(long)]
-    pub(crate) times: bool,
-    /// Show the share to anyone on the same network who runs `list --near`, while it is served
-    #[arg(long)]
-    pub(crate) listed: bool,
-    /// Publish the share to your followers (`peerglass follow`), wherever they are, until you
-    /// unshare it
-    #[arg(long)]
-    pub(crate) publish: bool,
-    /// Publish the share, and let anyone find it by the words in its name (`search --everywhere`)
-    #[arg(long)]
-    pub(crate) findable: bool,
-    /// Number of recipients who may use the code; the ticket has no such limit
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u32).range(1..))]
-    pub(crate) people: u32,
-    /// Number of words in the code. With three or more it allows 10,000 wrong guesses instead of 10
-    #[arg(long, value_name = "N", default_value_t = 2, value_parser = value_parser!(u8).range(2..=8))]
-    pub(crate) words: u8,
-    #[command(flatten)]
-    pub(crate) node: NodeArgs,
-}
-
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
     /// List nearby machines and the shares that they offer to everyone (`share --listed`)
@@ -263,33 +209,6 @@ pub(crate) struct UnshareArgs {
     pub(crate) what: Vec<PathBuf>,
     #[command(flatten)]
     pub(crate) data: DataArgs,
-}
-
-#[derive(Clone, Debug, Args)]
-pub(crate) struct GetArgs {
-    /// Content to fetch: a code (417-ocean-violin), a ticket (pg1…) or a CID (bafy…, Qm…)
-    #[arg(value_name = "CODE|TICKET|CID")]
-    pub(crate) what: String,
-    /// Fetch only this file or directory of the share, such as `days/beach.jpg`
-    #[arg(value_name = "PATH")]
-    pub(crate) inside: Vec<String>,
-    /// Output path, or - for standard output. If it is an existing directory, a file is saved into
-    /// it, and a directory adds the entries that it lacks. Default: the last component of the path,
-    /// or the CID, in the current directory
-    #[arg(short, long, value_name = "PATH")]
-    pub(crate) out: Option<PathBuf>,
-    /// Replace the output if it exists; in a directory, replace only the fetched files
-    #[arg(long)]
-    pub(crate) overwrite: bool,
-    /// Idle timeout: fail when no data has arrived for this long. Until then, newly discovered
-    /// peers are tried
-    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = value_parser!(u64).range(1..))]
-    pub(crate) patience: u64,
-    /// Fetch the content of a code without asking for confirmation
-    #[arg(long)]
-    pub(crate) yes: bool,
-    #[command(flatten)]
-    pub(crate) node: NodeArgs,
 }
 
 #[derive(Debug, Args)]

@@ -125,6 +125,9 @@ fn run(cli: &Cli) -> Result<ExitCode, Failure> {
         Command::Man(args) => {
             commands::install::man(args, Cli::command(), output).map(|()| ExitCode::SUCCESS)
         }
+        Command::Config(args) => commands::config::run(args, output),
+        Command::History(args) => commands::history::run(args, output),
+        Command::Maelstrom(args) => commands::maelstrom::run(args, output),
         Command::Verify(args) => panics::of_disk(|| commands::verify::run(args, output)),
         _ => panics::of_disk(|| with_disk(cli, output).map(|()| ExitCode::SUCCESS)),
     }

@@ -8,9 +8,12 @@ use crate::args::{
 };
 use crate::commands::assignment::AssignmentArgs;
 use crate::commands::check::CheckArgs;
+use crate::commands::config::ConfigArgs;
 use crate::commands::content::{RetrieveArgs, StoreArgs};
 use crate::commands::follow::{FollowArgs, UnfollowArgs};
+use crate::commands::history::HistoryArgs;
 use crate::commands::install::{CompletionsArgs, ManArgs};
+use crate::commands::maelstrom::MaelstromArgs;
 use crate::commands::mix::MixArgs;
 use crate::commands::repair::RepairArgs;
 use crate::commands::search::SearchArgs;
@@ -78,6 +81,8 @@ pub(crate) enum Command {
     Limit(ChangeArgs),
     /// Stop the daemon; its shares are remembered
     Stop(DataArgs),
+    /// Show or change the settings that commands remember
+    Config(ConfigArgs),
     /// Copy files or directories into the content-addressed store
     Store(StoreArgs),
     /// Verify a stored copy and write it out
@@ -150,6 +155,8 @@ pub(crate) enum Command {
                       Example: peerglass check labs/leader.toml --peers 3 --events 12"
     )]
     Check(CheckArgs),
+    /// Check a history of operations for linearizability or transaction isolation
+    History(HistoryArgs),
     /// Run variants of a scenario with the same seeds, and compare them statistically
     #[command(
         after_help = "The file defines the variants, parameter sweeps and metrics; see \
@@ -161,6 +168,8 @@ pub(crate) enum Command {
     Compare(CompareArgs),
     /// Create, verify and grade class assignments (needs the Python package)
     Assignment(AssignmentArgs),
+    /// Test a program that speaks Maelstrom's node protocol, in any language
+    Maelstrom(MaelstromArgs),
     /// Inspect a recorded run: an overview, filtered records, or counts
     #[command(
         after_help = "RUN is a directory written by `peerglass sim --out` or `--record`, \

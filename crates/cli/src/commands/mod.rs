@@ -5,14 +5,17 @@ pub(crate) mod chat;
 pub(crate) mod check;
 
 pub(crate) mod compare;
+pub(crate) mod config;
 pub(crate) mod content;
 pub(crate) mod demo;
 pub(crate) mod diff;
 pub(crate) mod follow;
 pub(crate) mod get;
+pub(crate) mod history;
 pub(crate) mod hunt;
 pub(crate) mod inspect;
 pub(crate) mod install;
+pub(crate) mod maelstrom;
 pub(crate) mod merge;
 pub(crate) mod mix;
 pub(crate) mod nearby;

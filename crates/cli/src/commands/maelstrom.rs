@@ -1,0 +1,16 @@
+//! `peerglass maelstrom`. SKELETON
+
+use std::process::ExitCode;
+
+use clap::Args;
+
+use crate::failure::Failure;
+use crate::output::Output;
+
+#[derive(Debug, Args)]
+#[command(after_help = "SKELETON")]
+pub(crate) struct MaelstromArgs {}
+
+pub(crate) fn run(_args: &MaelstromArgs, _output: Output) -> Result<ExitCode, Failure> {
+    Ok(ExitCode::FAILURE)
+}
