@@ -29,9 +29,15 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     }
     let skips = tools::target_dir().join("xtask-skips.txt");
     let mut total = Tally::default();
-    programs::set_up();
-    readers::set_up();
-    total.add(workspace::check(&skips)?);
+    // Installers mostly wait for the network, so the compiler works meanwhile.
+    let built = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            programs::set_up();
+            readers::set_up();
+        });
+        workspace::build()
+    });
+    total.add(workspace::check(built, &skips)?);
     total.add(single(
         "the same seed in two processes",
         determinism::check().map(|()| None),

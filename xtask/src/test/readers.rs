@@ -31,7 +31,7 @@ const LINTERS: Packages = Packages {
     install: with_npm,
 };
 
-const PACKAGES: [Packages; 7] = [
+const PACKAGES: [Packages; 8] = [
     PYTHON,
     Packages {
         what: "packages for Node",
@@ -68,6 +68,12 @@ const PACKAGES: [Packages; 7] = [
         folder: "beds/kotlin",
         list: "beds/conda.txt",
         install: with_micromamba_alone,
+    },
+    Packages {
+        what: "Maelstrom nodes written by others",
+        folder: "beds/maelstrom-node",
+        list: "beds/maelstrom-node.txt",
+        install: examples_with_cargo,
     },
 ];
 
@@ -149,6 +155,15 @@ fn with_npm(folder: &Path, list: &Path) -> Result<(), Failure> {
             .current_dir(folder),
     )
     .map(|_| ())
+}
+
+/// Builds the examples of the crate that `list` names as `name@version`, unoptimised to save time.
+fn examples_with_cargo(folder: &Path, list: &Path) -> Result<(), Failure> {
+    let name = std::fs::read_to_string(list)
+        .map_err(|why| format!("cannot read {}: {why}", list.display()))?;
+    let mut install = tools::cargo(&["install", name.trim(), "--locked", "--examples"]);
+    install.args(["--debug", "--root"]).arg(folder);
+    tools::quiet(&mut install).map(|_| ())
 }
 
 fn with_micromamba(folder: &Path, list: &Path) -> Result<(), Failure> {

@@ -16,18 +16,21 @@ use super::tally::Tally;
 use crate::tools::{self, Failure};
 
 /// A test program, and the folder of its package, where it runs.
-struct Program {
+pub(crate) struct Program {
     file: PathBuf,
     folder: PathBuf,
 }
 
-/// Runs all of them, and the examples in the documentation.
-pub(crate) fn check(skips: &Path) -> Result<Tally, Failure> {
+/// Runs the programs that were `built`, and the examples in the documentation.
+pub(crate) fn check(
+    built: Result<VecDeque<Program>, Failure>,
+    skips: &Path,
+) -> Result<Tally, Failure> {
     println!("== the workspace");
     std::fs::create_dir_all(tools::target_dir())
         .and_then(|()| std::fs::write(skips, ""))
         .map_err(|why| format!("cannot write {}: {why}", skips.display()))?;
-    let programs = match build() {
+    let programs = match built {
         Ok(programs) => Mutex::new(programs),
         Err(why) => {
             let mut tally = Tally::default();
@@ -72,7 +75,7 @@ fn with<T, R>(shared: &Mutex<T>, act: impl FnOnce(&mut T) -> R) -> R {
 }
 
 /// Has cargo build the test programs, in its order.
-fn build() -> Result<VecDeque<Program>, Failure> {
+pub(crate) fn build() -> Result<VecDeque<Program>, Failure> {
     let mut command = tools::cargo(&[
         "test",
         "--workspace",
