@@ -102,6 +102,10 @@ class Event:
         self.name = name
         self.__dict__.update(fields)
 
+    if TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any: ...
+
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Event) and vars(self) == vars(other)
 

@@ -295,6 +295,10 @@ class Scenario:
             _native.check_expected(*scenario._for_engine())
         return scenario
 
+    def _builtin_laws(self) -> dict[str, str]:
+        """Returns what each built-in invariant that simulations check states, by its name."""
+        return {}
+
     @property
     def _native_laws(self) -> tuple[Law, ...]:
         """The laws on a built-in protocol. Those on a class are checked by the engine."""

@@ -1,0 +1,123 @@
+"""A module of the course: its lesson, demonstrations and bugs."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, replace
+from typing import Any, TypeVar
+
+from peerglass import pictures
+from peerglass._native import PeerglassError
+from peerglass.course._report import Figure, Report, fill
+from peerglass.course._search import Search, _Simulated, build
+from peerglass.run import Run
+from peerglass.scenario import Scenario
+
+
+@dataclass(frozen=True, kw_only=True)
+class Demo(_Simulated):
+    """A simulation of a correct protocol. Its name is that of the function `scenario`."""
+
+    figures: Callable[[Scenario, Run], Iterable[Figure]] | None = None
+    """Measures the run, or further runs of the scenario."""
+    check: Search | None = None
+    """The search of `Module.check`."""
+
+    @property
+    def name(self) -> str:
+        """The name on the command line."""
+        return self.scenario.__name__.replace("_", "-")
+
+
+@dataclass(frozen=True)
+class Bug:
+    """A classic mistake: `change` plants it in the correct scenario of `search`, which finds it."""
+
+    name: str
+    summary: str
+    _: KW_ONLY
+    change: Mapping[str, Any]
+    search: Search
+
+
+@dataclass(frozen=True, repr=False)
+class Module:
+    """One topic of the course. Printing it shows the lesson.
+
+    The methods take `changes` as keywords: the parameters of the scenario's function, such as
+    `peers=5`, and any key of `Scenario.but`, such as `seed=2`, `faults=[pg.loss(0.1)]`,
+    `parameters={…}` or `protocol=MyClass`. The first demonstration and bug are the defaults.
+    """
+
+    number: int
+    name: str
+    _: KW_ONLY
+    title: str
+    paper: str
+    lesson: str
+    demos: Sequence[Demo]
+    bugs: Sequence[Bug]
+
+    def scenario(self, demo: str | None = None, /, **changes: Any) -> Scenario:
+        """Returns the scenario of a demonstration, to step through or to use in an experiment."""
+        return build(self._demo(demo).scenario, changes)
+
+    def run(self, demo: str | None = None, /, **changes: Any) -> Report:
+        """Simulates a demonstration, checks its invariants and measures its figures."""
+        chosen, scenario = self._demo(demo), self.scenario(demo, **changes)
+        report = chosen._simulate(scenario)
+        if chosen.figures is None or report.run is None or report.verdict != "held":
+            return report
+        return replace(report, figures=tuple(chosen.figures(scenario, report.run)))
+
+    def check(self, demo: str | None = None, /, **changes: Any) -> Report:
+        """Searches the protocol of a demonstration for a violation.
+
+        `changes` may also set the search's own `surprises`, `kinds` and `states`, or `seeds`.
+        """
+        chosen = self._demo(demo)
+        if chosen.check is None:
+            raise PeerglassError(
+                f"`{chosen.name}` of `{self.name}` has no search: use run(seed=…), or "
+                "run_bug(fixed=True)"
+            )
+        return chosen.check._search(changes)
+
+    def run_bug(self, bug: str | None = None, /, *, fixed: bool = False, **changes: Any) -> Report:
+        """Plants a bug and searches for it. With `fixed`, the same search runs without the bug."""
+        chosen = self._choose("bug", self.bugs, bug)
+        report = chosen.search._search(changes if fixed else {**chosen.change, **changes})
+        if fixed:
+            return replace(report, title=f"Without the bug `{chosen.name}`")
+        if report.violation is None:
+            missed = "the search did not find the bug, which does not show that it is harmless"
+            report = replace(report, gaps=(*report.gaps, missed))
+        return replace(report, title=f"The bug `{chosen.name}`: {chosen.summary}")
+
+    def _demo(self, name: str | None) -> Demo:
+        return self._choose("demonstration", self.demos, name)
+
+    def _choose(self, kind: str, options: Sequence[Named], name: str | None) -> Named:
+        for option in options:
+            if name is None or option.name == str(name).replace("_", "-"):
+                return option
+        names = [option.name for option in options]
+        near = difflib.get_close_matches(str(name), names, 1)
+        hint = f"did you mean `{near[0]}`?" if near else f"choose from {', '.join(names)}"
+        raise PeerglassError(f"`{self.name}` has no {kind} {name!r}: {hint}")
+
+    def __str__(self) -> str:
+        paragraphs = self.lesson.strip().split("\n\n")
+        # Indented paragraphs are tables or drawings.
+        text = [it if it.startswith(" ") else fill(" ".join(it.split())) for it in paragraphs]
+        return "\n\n".join([f"{self.number}. {self.title}\n{fill(self.paper)}", *text])
+
+    def __repr__(self) -> str:
+        return f"<Module {self.number}, {self.name}: {self.title}>"
+
+    def _repr_html_(self) -> str:
+        return f"<pre>{pictures.escape(str(self))}</pre>"
+
+
+Named = TypeVar("Named", Demo, Bug)

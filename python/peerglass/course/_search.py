@@ -1,0 +1,161 @@
+"""The three ways to look for a violation: model checking, many seeds, and one written run."""
+
+from __future__ import annotations
+
+import inspect
+import warnings
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, replace
+from typing import Any
+
+from peerglass._native import PeerglassError
+from peerglass.course._report import Report
+from peerglass.found import IncompleteSearchWarning
+from peerglass.protocol import LawBroken
+from peerglass.replay import Replay
+from peerglass.run import Run
+from peerglass.scenario import KINDS, Scenario
+
+Build = Callable[..., Scenario]
+"""A function that returns a scenario. Its parameters, which all have defaults, are for students."""
+
+
+def build(scenario: Build, changes: Mapping[str, Any]) -> Scenario:
+    """Calls `scenario` with the changes that it takes, and gives the rest to `Scenario.but`.
+
+    `parameters` and `model` are merged with the scenario's own.
+    """
+    if not __debug__:
+        raise PeerglassError("cannot check invariants, which are assertions: run Python without -O")
+    own = inspect.signature(scenario).parameters
+    built = scenario(**{key: value for key, value in changes.items() if key in own})
+    rest = {key: value for key, value in changes.items() if key not in own}
+    for table in ("parameters", "model"):
+        if isinstance(rest.get(table), Mapping):
+            rest |= {f"{table}.{key}": value for key, value in rest.pop(table).items()}
+    if built.protocol is None:
+        strict = {}
+    else:
+        strict = {"every_event": True, "simulate_at_rest": True}
+    return built.but({key: True for key in strict if key not in built._keys} | rest)
+
+
+@dataclass(frozen=True)
+class Check:
+    """Model-checks a small scenario. The options are those of `Scenario.check`."""
+
+    scenario: Build
+    _: KW_ONLY
+    surprises: int = 0
+    kinds: Sequence[str] = KINDS
+    states: int = 200_000
+
+    def _search(self, changes: Mapping[str, Any]) -> Report:
+        options = {"surprises": self.surprises, "kinds": self.kinds, "states": self.states}
+        scenario = build(self.scenario, {k: v for k, v in changes.items() if k not in options})
+        with warnings.catch_warnings():
+            # The report lists the gaps.
+            warnings.simplefilter("ignore", IncompleteSearchWarning)
+            found = scenario.check(**{k: changes.get(k, v) for k, v in options.items()})
+        size = f"{scenario['peers']} peers, {found.states:,} states"
+        report = Report(title=scenario.title, invariants=_invariants(scenario), covered="")
+        if found.broken is not None:
+            covered = f"the shortest counterexample of the model checker ({size})"
+            return replace(
+                report, covered=covered, violation=str(found), run=found.run, found=found
+            )
+        gaps = found.gaps or (("no run comes to rest",) if found else ())
+        kinds = ", ".join(found._answer["kinds"]) or "none"
+        covered = f"{found.covered} of one scenario ({size}; kinds of surprises: {kinds})"
+        return replace(
+            report, covered=f"{covered}, assuming: {found.assumed}", gaps=gaps, found=found
+        )
+
+
+@dataclass(frozen=True)
+class _Simulated:
+    scenario: Build
+    _: KW_ONLY
+    play: Callable[[Scenario], Run] = Scenario.simulate
+    """Runs the scenario, whose `seed` is set. It may intercept messages, or step and inject."""
+    after: Sequence[Callable[[Run], None]] = ()
+    """Invariants of a whole run, such as the linearizability of its history. They assert."""
+    view: Callable[[Run], Replay] = Run.replay
+    """Chooses the part of a large run to replay."""
+
+    def _simulate(self, scenario: Scenario) -> Report:
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.filterwarnings("always", _UNREST)
+            try:
+                run = self.play(scenario)
+                violation = next(filter(None, (_judge(law, run) for law in self.after)), None)
+            except LawBroken as broken:
+                run, violation = broken.run, str(broken)
+        gaps = [str(it.message) for it in caught if str(it.message).startswith(_UNREST)]
+        for it in caught:
+            if str(it.message) not in gaps:
+                warnings.warn_explicit(it.message, it.category, it.filename, it.lineno)
+        return Report(
+            title=scenario.title,
+            invariants=_invariants(scenario, self.after),
+            covered=f"one simulation ({scenario['peers']} peers, seed {run.header['seed']})",
+            violation=violation,
+            gaps=tuple(gaps),
+            run=run,
+            _view=self.view,
+        )
+
+
+_UNREST = "the `at_rest` laws were not evaluated"
+
+
+@dataclass(frozen=True)
+class Script(_Simulated):
+    """Simulates one run, whose order is written into the scenario or into `play`."""
+
+    def _search(self, changes: Mapping[str, Any]) -> Report:
+        return self._simulate(build(self.scenario, changes))
+
+
+@dataclass(frozen=True, kw_only=True)
+class Hunt(_Simulated):
+    """Simulates the seeds from 1 to `seeds`, until one violates an invariant."""
+
+    seeds: int = 20
+
+    def _search(self, changes: Mapping[str, Any]) -> Report:
+        rest = dict(changes)
+        count = rest.pop("seeds", self.seeds)
+        if "seed" in rest:
+            return self._simulate(build(self.scenario, rest))
+        gaps: list[str] = []
+        report = None
+        for seed in range(1, count + 1):
+            # A scenario that takes `seed` can draw its own faults and asks.
+            report = self._simulate(build(self.scenario, rest | {"seed": seed}).but(seed=seed))
+            if report.violation is not None:
+                return report
+            gaps += [f"seed {seed}: {gap}" for gap in report.gaps]
+        if report is None:
+            raise PeerglassError(f"`seeds` is {count}: pass at least 1")
+        return replace(report, covered=f"the simulations of seeds 1 to {count}", gaps=tuple(gaps))
+
+
+Search = Check | Hunt | Script
+
+
+def _judge(law: Callable[[Run], None], run: Run) -> str | None:
+    try:
+        law(run)
+    except AssertionError as error:
+        return f"the law `{law.__name__}` is broken: {error}"
+    return None
+
+
+def _invariants(scenario: Scenario, after: Sequence[Callable[[Run], None]] = ()) -> dict[str, str]:
+    """Returns the first paragraph of each invariant's docstring, by its name."""
+    invariants = scenario._builtin_laws()
+    for law in (*scenario._laws, *scenario._at_rest, *after):
+        summary = (inspect.getdoc(law) or "").partition("\n\n")[0]
+        invariants[law.__name__] = " ".join(summary.split())
+    return invariants

@@ -1,0 +1,90 @@
+"""Processes share no clock, so "earlier" can only mean "could have influenced". A Lamport clock is
+one counter that respects this order: a cause has a smaller time than its effect. The converse
+fails, because concurrent events get times too. A vector clock counts the events of each process,
+and so tells cause from coincidence.
+
+Watch `stamps`, the Lamport times of a process's events: they jump when a message comes from a
+busier process. The `vector` then takes over all that the sender knew, also about third parties.
+
+The first event of p2 has a smaller Lamport time than the second event of p0. Did it happen before
+it, and which entries of their vectors tell you?
+"""
+
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Module
+from peerglass.course.clocks import (
+    Message,
+    Process,
+    clock_condition,
+    less,
+    pairs,
+    strong_clock_condition,
+)
+
+LAWS = [clock_condition, strong_clock_condition]
+
+
+def conversation(peers: int = 3, rounds: int = 2) -> pg.Scenario:
+    """p0 works alone for a while, and then all processes write to their neighbours."""
+    asks = [pg.ask(0, "local", at) for at in (0.1, 0.2, 0.3)] + [pg.ask(peers - 1, "local", 0.15)]
+    asks += [
+        pg.ask(turn % peers, (turn + 1) % peers, 0.4 + 0.2 * turn) for turn in range(peers * rounds)
+    ]
+    network = {"latency": {"kind": "uniform", "min": "100 ms", "max": "300 ms"}}
+    return pg.Scenario(
+        Process, title="Both clocks", peers=peers, asks=asks, laws=LAWS, network=network
+    )
+
+
+def small(peers: int = 3) -> pg.Scenario:
+    """Each process sends one message, and p0 has a local event first."""
+    asks = [pg.ask(0, "local"), *(pg.ask(peer, (peer + 1) % peers, 2) for peer in range(peers))]
+    return pg.Scenario(Process, peers=peers, asks=asks, laws=LAWS)
+
+
+def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    worlds: list[pg.World] = []
+    scenario.but(laws=[lambda world: worlds.append(world)], every_event=False).simulate()
+    every = list(pairs(worlds[-1]))
+    causal = sum(before for _, _, before in every)
+    by_vector = sum(less(a.vector, b.vector) for a, b, _ in every)
+    by_lamport = sum(a.lamport < b.lamport for a, b, _ in every)
+    yield Figure("pairs with V(a) < V(b)", by_vector, causal, "pairs with a → b")
+    yield Figure("pairs with L(a) < L(b)", by_lamport, causal, "pairs with a → b", relation=">=")
+
+
+class NoMaximum(Process):
+    def merge(self, message: Message) -> None:
+        pass
+
+
+class SenderEntryOnly(Process):
+    def on_message(self, sender: pg.Peer, message: Message, cx: pg.Context) -> None:
+        vector = tuple(count * (peer == sender) for peer, count in enumerate(message.vector))
+        super().on_message(sender, Message(message.lamport, vector, message.event), cx)
+
+
+MODULE = Module(
+    5,
+    "clocks",
+    title="Lamport and vector clocks",
+    paper="Lamport 1978; Mattern 1989",
+    lesson=__doc__ or "",
+    demos=[Demo(conversation, figures=figures, check=Check(small))],
+    bugs=[
+        Bug(
+            "no-maximum",
+            "a receiver ticks, but does not take the maximum with the message's time",
+            change={"protocol": NoMaximum},
+            search=Check(small),
+        ),
+        Bug(
+            "sender-entry-only",
+            "a receiver merges only the sender's own entry of the vector",
+            change={"protocol": SenderEntryOnly},
+            search=Check(small),
+        ),
+    ],
+)

@@ -1,0 +1,73 @@
+"""What every module of the course promises."""
+
+from __future__ import annotations
+
+import ast
+import json
+from pathlib import Path
+
+import pytest
+from peerglass import course
+from peerglass.course.__main__ import main
+
+PACKAGE = Path(course.__file__).parent
+MODULES = course.modules()
+each_module = pytest.mark.parametrize("module", MODULES, ids=lambda module: module.name)
+
+
+def each(part: str, start: int = 0) -> pytest.MarkDecorator:
+    cases = [(module, it.name) for module in MODULES for it in getattr(module, part)[start:]]
+    ids = [f"{module.name}-{name}" for module, name in cases]
+    return pytest.mark.parametrize(("module", "name"), cases, ids=ids)
+
+
+def tables(report: course.Report, folder: Path) -> dict[str, list[dict[str, object]]]:
+    document = json.loads(report.replay().save(folder / "replay.json").read_bytes())
+    return {
+        name: [dict(zip(table["columns"], row, strict=True)) for row in table["rows"]]
+        for name, table in document["tables"].items()
+    }
+
+
+@pytest.mark.parametrize("file", sorted(PACKAGE.glob("[a-z]*.py")), ids=lambda file: file.stem)
+def test_a_protocol_is_one_documented_file_of_under_150_lines(file: Path) -> None:
+    text = file.read_text(encoding="utf-8")
+    assert len(text.splitlines()) < 150
+    assert ast.get_docstring(ast.parse(text))
+    assert "fmt:" not in text and "noqa" not in text
+
+
+@each_module
+def test_a_module_has_its_parts_and_its_lesson_ends_with_a_question(module: course.Module) -> None:
+    assert course.load(module.number) is course.load(module.name) is module
+    assert module.lesson.strip().endswith("?")
+    assert len(module.lesson.split()) <= 250
+    assert module.title and module.paper and module.demos and module.bugs
+    assert module.demos[0].figures
+    names = [it.name for it in (*module.demos, *module.bugs)]
+    assert len(names) == len(set(names))
+
+
+@each("demos")
+def test_a_demonstration_holds_its_invariants_and_meets_its_figures(
+    module: course.Module, name: str, tmp_path: Path
+) -> None:
+    report = module.run(name)
+    assert report.verdict == "held", report
+    assert report.invariants and all(report.invariants.values()), "an invariant has no docstring"
+    assert all(figure.agrees for figure in report.figures), report
+    replay = tables(report, tmp_path)
+    assert replay["states"] and replay["messages"]
+
+
+@each("bugs")
+def test_a_bug_is_found_and_the_same_search_passes_without_it(
+    module: course.Module, name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main([module.name, "--bug", name, "--out", str(tmp_path)]) == 4
+    assert "VIOLATED" in capsys.readouterr().out
+    assert (tmp_path / f"{module.name}-{name}.html").stat().st_size
+    fixed = module.run_bug(name, fixed=True)
+    assert fixed.violation is None, fixed
+    # The model checker has gaps where a protocol reads its clock or draws numbers.
+    assert fixed.verdict == "held" or fixed.found is not None, fixed
