@@ -1,5 +1,8 @@
 //! The nodes of commands: started as the flags say, observed while they run, stopped by Ctrl-C.
 
+mod daemon;
+mod receiver;
+
 use std::future::Future;
 use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -48,6 +51,7 @@ impl NodeArgs {
 /// Starts nodes as the command line says.
 pub(crate) struct Nodes<'a> {
     pub(crate) dir: DataDir,
+    pub(crate) options: peerglass_files::Options,
     args: &'a NodeArgs,
     output: Output,
 }
@@ -55,7 +59,12 @@ pub(crate) struct Nodes<'a> {
 impl<'a> Nodes<'a> {
     pub(crate) fn new(args: &'a NodeArgs, output: Output) -> Result<Self, Failure> {
         let dir = output.data_dir(args.data_dir.as_deref())?;
-        Ok(Self { dir, args, output })
+        Ok(Self {
+            dir,
+            options: args.options(),
+            args,
+            output,
+        })
     }
 
     /// Starts a node that stays, perhaps without what was shared before.
