@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
 from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any, TypeVar
 
@@ -11,6 +12,8 @@ from peerglass import pictures
 from peerglass._native import PeerglassError
 from peerglass.course._report import Figure, Report, fill
 from peerglass.course._search import Search, _Simulated, build
+from peerglass.course._sockets import cluster
+from peerglass.node import Node
 from peerglass.run import Run
 from peerglass.scenario import Scenario
 
@@ -94,6 +97,15 @@ class Module:
             missed = "the search did not find the bug, which does not show that it is harmless"
             report = replace(report, gaps=(*report.gaps, missed))
         return replace(report, title=f"The bug `{chosen.name}`: {chosen.summary}")
+
+    def nodes(
+        self, demo: str | None = None, /, **changes: Any
+    ) -> AbstractAsyncContextManager[list[Node]]:
+        """Runs the peers of a demonstration on loopback sockets, within an `async with` block.
+
+        They have its classes and parameters, but not its asks, faults or invariants.
+        """
+        return cluster(self.scenario(demo, **changes))
 
     def _demo(self, name: str | None) -> Demo:
         return self._choose("demonstration", self.demos, name)

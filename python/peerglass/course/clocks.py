@@ -31,10 +31,11 @@ class Process(pg.Protocol):
         self.vector: Vector = (0,) * len(cx.peers)
         self.stamps: list[int] = []
 
-    def on_command(self, command: int | str, cx: pg.Context) -> None:
+    def on_command(self, command: pg.Peer | str, cx: pg.Context) -> None:
         event = self.tick(cx)
         if not isinstance(command, str):
             cx.send(command, Message(self.lamport, self.vector, event))
+        cx.done(cx.ask, self.lamport)
 
     def on_message(self, sender: pg.Peer, message: Message, cx: pg.Context) -> None:
         self.merge(message)
@@ -51,7 +52,7 @@ class Process(pg.Protocol):
         self.vector = tuple(count + (peer == cx.me) for peer, count in enumerate(self.vector))
         self.stamps.append(self.lamport)
         event = f"{cx.me}.{len(self.stamps)}"
-        cx.emit("event", id=event, lamport=self.lamport, vector=self.vector, cause=cause)
+        cx.emit("stamp", id=event, lamport=self.lamport, vector=self.vector, cause=cause)
         return event
 
     @pg.shows
@@ -68,10 +69,11 @@ def less(a: Vector, b: Vector) -> bool:
 
 def pairs(world: pg.World) -> Iterator[tuple[pg.Event, pg.Event, bool]]:
     """Yields all pairs of events, and whether a → b by the definition, which uses no clock."""
-    events = [event for peer in world.peers for event in peer.events]
+    processes = [[e for e in peer.events if e.name == "stamp"] for peer in world.peers]
+    events = [event for process in processes for event in process]
     causes = {event.id: [event.cause] if event.cause else [] for event in events}
-    for peer in world.peers:
-        for earlier, later in pairwise(peer.events):
+    for process in processes:
+        for earlier, later in pairwise(process):
             causes[later.id].append(earlier.id)
 
     @cache

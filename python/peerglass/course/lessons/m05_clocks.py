@@ -30,7 +30,8 @@ def conversation(peers: int = 3, rounds: int = 2) -> pg.Scenario:
     """p0 works alone for a while, and then all processes write to their neighbours."""
     asks = [pg.ask(0, "local", at) for at in (0.1, 0.2, 0.3)] + [pg.ask(peers - 1, "local", 0.15)]
     asks += [
-        pg.ask(turn % peers, (turn + 1) % peers, 0.4 + 0.2 * turn) for turn in range(peers * rounds)
+        pg.ask(turn % peers, pg.Peer((turn + 1) % peers), 0.4 + 0.2 * turn)
+        for turn in range(peers * rounds)
     ]
     network = {"latency": {"kind": "uniform", "min": "100 ms", "max": "300 ms"}}
     return pg.Scenario(
@@ -40,19 +41,20 @@ def conversation(peers: int = 3, rounds: int = 2) -> pg.Scenario:
 
 def small(peers: int = 3) -> pg.Scenario:
     """Each process sends one message, and p0 has a local event first."""
-    asks = [pg.ask(0, "local"), *(pg.ask(peer, (peer + 1) % peers, 2) for peer in range(peers))]
-    return pg.Scenario(Process, peers=peers, asks=asks, laws=LAWS)
+    asks = [pg.ask(0, "local")]
+    asks += [pg.ask(peer, pg.Peer((peer + 1) % peers), 2) for peer in range(peers)]
+    return pg.Scenario(Process, title="One message each", peers=peers, asks=asks, laws=LAWS)
 
 
 def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     worlds: list[pg.World] = []
-    scenario.but(laws=[lambda world: worlds.append(world)], every_event=False).simulate()
+    scenario.but(laws=[lambda it: worlds.append(it)], every_event=False).simulate()
     every = list(pairs(worlds[-1]))
     causal = sum(before for _, _, before in every)
     by_vector = sum(less(a.vector, b.vector) for a, b, _ in every)
     by_lamport = sum(a.lamport < b.lamport for a, b, _ in every)
-    yield Figure("pairs with V(a) < V(b)", by_vector, causal, "pairs with a → b")
-    yield Figure("pairs with L(a) < L(b)", by_lamport, causal, "pairs with a → b", relation=">=")
+    yield Figure("pairs with V(a) < V(b)", by_vector, causal, "those with a → b")
+    yield Figure("pairs with L(a) < L(b)", by_lamport, causal, "those with a → b", relation=">=")
 
 
 class NoMaximum(Process):

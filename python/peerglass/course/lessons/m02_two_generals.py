@@ -1,0 +1,74 @@
+"""Two generals must attack together, and their messengers may be captured. Acknowledgements do not
+help: whoever sends the last message cannot know whether it arrived, so he acts the same either
+way, and the other does not. No protocol with a bounded number of messages is safe against every
+loss.
+
+What remains is to make failure unlikely. Here p0 sends three copies of each order and attacks in
+any case, which fails only if all three are lost. The invariant holds in this run by luck: try
+other seeds. Watch the crosses in the space-time diagram, which are the lost messengers.
+
+In which battle did the generals come closest to disaster, and could p0 tell?
+"""
+
+import math
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Module
+from peerglass.course.two_generals import General, both_or_neither
+
+TRIALS = 1000
+
+
+def one_battle(acks: int = 0, copies: int = 3) -> pg.Scenario:
+    return pg.Scenario(
+        General,
+        title="Two generals",
+        peers=2,
+        parameters={"acks": acks, "copies": copies},
+        asks=[pg.ask(0, "A", 0.1)],
+        at_rest=[both_or_neither],
+    )
+
+
+def campaign(copies: int = 3, loss: float = 0.4) -> pg.Scenario:
+    """Four battles, with messengers of different speeds."""
+    asks = [pg.ask(0, battle, 0.1 + 0.4 * turn) for turn, battle in enumerate("ABCD")]
+    network = {"loss": loss, "jitter": "200 ms"}
+    return one_battle(copies=copies).but(asks=asks, network=network)
+
+
+def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    many = scenario.but(asks=[pg.ask(0, str(trial)) for trial in range(TRIALS)], at_rest=[])
+    first, second = many.simulate(capture="off").states.values()
+    measured = len(first.attacks ^ second.attacks) / TRIALS
+    published = scenario["network.loss"] ** scenario["parameters.copies"]
+    error = 4 * math.sqrt(published * (1 - published) / TRIALS)
+    name = f"share of {TRIALS:,} battles in which one attacks alone"
+    yield Figure(name, measured, published, "p^k", tolerance=error)
+
+
+TWO_LOSSES = Check(one_battle, surprises=2, kinds=["lost"])
+
+MODULE = Module(
+    2,
+    "two-generals",
+    title="The two generals",
+    paper="Gray 1978",
+    lesson=__doc__ or "",
+    demos=[Demo(campaign, figures=figures, check=TWO_LOSSES)],
+    bugs=[
+        Bug(
+            "acknowledgements",
+            "three acknowledgements take the place of the copies, and one loss is enough",
+            change={"acks": 3, "copies": 1},
+            search=TWO_LOSSES,
+        ),
+        Bug(
+            "one-more-loss",
+            "three copies are taken for certainty, but a third messenger is lost too",
+            change={"surprises": 3},
+            search=TWO_LOSSES,
+        ),
+    ],
+)

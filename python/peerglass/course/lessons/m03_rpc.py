@@ -1,0 +1,87 @@
+"""A caller that hears nothing cannot tell whether its call was lost, the result was lost, or the
+server is slow. It can only send the call again. Plain retries therefore run a procedure at least
+once, and sometimes more often, which a deposit must not. To run it at most once, the server
+keeps the number and the result of each caller's last call. That table must survive a crash together
+with the data that it protects.
+
+Watch `balance` while messages are lost: it grows once per call, however often the call arrives.
+
+Find two retransmissions, one after a lost call and one after a lost result. They look the same to
+the caller: what does the server do differently?
+"""
+
+import math
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Module
+from peerglass.course.rpc import Call, Caller, Server, all_return, at_most_once
+
+TRIALS = 500
+
+
+def calls(peers: int = 2, count: int = 2) -> pg.Scenario:
+    """Each caller makes `count` deposits."""
+    callers = tuple(range(1, peers))
+    return pg.Scenario(
+        Server,
+        title="Remote procedure calls",
+        peers=peers,
+        classes={callers: Caller},
+        asks=[pg.ask(peer, 10, 0.1 + 0.5 * turn) for turn in range(count) for peer in callers],
+        laws=[at_most_once],
+        at_rest=[all_return],
+    )
+
+
+def deposits(peers: int = 2, loss: float = 0.3) -> pg.Scenario:
+    return calls(peers, 5).but(network={"loss": loss})
+
+
+class NoTable(Server):
+    def is_new(self, caller: pg.Peer, call: Call) -> bool:
+        return True
+
+
+class VolatileTable(Server):
+    survives = ("balance",)
+
+
+def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    p = scenario["network.loss"]
+    asks = [pg.ask(1, 1, at=trial + 1) for trial in range(TRIALS)]
+    many = scenario.but(asks=asks, laws=[], at_rest=[], duration="24 h")
+    exact, plain = (
+        it.simulate(capture="off").states[0].balance / TRIALS
+        for it in (many, many.but(protocol=NoTable))
+    )
+    yield Figure("executions per call", exact, 1)
+    # The number of executions is geometric: each is the last one unless its result is lost.
+    error = 4 * math.sqrt(p / TRIALS) / (1 - p)
+    yield Figure("the same with plain retries", plain, 1 / (1 - p), "1/(1-p)", tolerance=error)
+
+
+TWO_FAULTS = Check(calls, surprises=2)
+
+MODULE = Module(
+    3,
+    "rpc",
+    title="Remote procedure calls: at least once, at most once",
+    paper="Birrell and Nelson 1984",
+    lesson=__doc__ or "",
+    demos=[Demo(deposits, figures=figures, check=TWO_FAULTS)],
+    bugs=[
+        Bug(
+            "volatile-table",
+            "the server keeps its balance through a crash, but not its table of last results",
+            change={"protocol": VolatileTable},
+            search=TWO_FAULTS,
+        ),
+        Bug(
+            "plain-retries",
+            "the server executes every call that arrives",
+            change={"protocol": NoTable},
+            search=TWO_FAULTS,
+        ),
+    ],
+)

@@ -1,0 +1,69 @@
+"""A reply that says "it is noon" is stale when it arrives, and the client cannot measure by how
+much: it sees only the round trip. Cristian's client adds half of it. That is exact if both
+directions take equally long, and otherwise wrong by half their difference. A slow attempt gives a
+poor bound, so the client gives it up and tries again: precision is bought with messages.
+
+The clock of p1 is 1 s ahead and that of p2 is 2 s ahead, so the perfect corrections are -1 s and
+-2 s. Compare each `correction` and its `error bound` with the slopes of the two messages in the
+space-time diagram.
+
+After its last attempt, is p1's corrected clock ahead of the master's or behind it, and which of
+the two messages was the slower one?
+"""
+
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Demo, Figure, Hunt, Module
+from peerglass.course.clock_sync import Clock, Reply, bounded_error
+
+
+def cristian(peers: int = 3) -> pg.Scenario:
+    """The clock of peer i is i seconds ahead, and each message has its own delay."""
+    clients = range(1, peers)
+    latency = {"kind": "uniform", "min": "20 ms", "max": "350 ms"}
+    return pg.Scenario(
+        Clock,
+        title="Cristian's clock synchronization",
+        peers=peers,
+        asks=[pg.ask(peer, "synchronize", 0.1 * peer) for peer in clients],
+        laws=[bounded_error],
+        network={"latency": latency, "spread": "per-packet"},
+        faults=[{"kind": "clock", "skew": f"{it} s", "who": {"peers": [it]}} for it in clients],
+    )
+
+
+def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    for rapport in run.rows("kind == event && type == rapport"):
+        chain = [row for row in run.why(rapport["seq"]) if row["kind"] in ("sent", "received")]
+        asked, heard, replied, now = (int(row["t_ns"]) / 1e6 for row in chain[-4:])
+        yield Figure(
+            f"error of p{rapport['peer']} in ms",
+            1000 * float(rapport["fields"]["estimate"]) - now,
+            ((heard - asked) - (now - replied)) / 2,
+            "(delay there - delay back)/2",
+            tolerance=1e-3,
+        )
+
+
+class AnyReply(Clock):
+    def is_current(self, reply: Reply) -> bool:
+        return True
+
+
+MODULE = Module(
+    4,
+    "clock-sync",
+    title="Physical clock synchronization",
+    paper="Cristian 1989",
+    lesson=__doc__ or "",
+    demos=[Demo(cristian, figures=figures, check=Hunt(cristian))],
+    bugs=[
+        Bug(
+            "late-reply",
+            "a late reply is taken for the answer to a newer request",
+            change={"protocol": AnyReply},
+            search=Hunt(cristian, seeds=10),
+        )
+    ],
+)

@@ -1,0 +1,174 @@
+"""A broadcast is many separate messages, so a crash can stop it halfway, and the network can
+reorder it. Relaying makes it reliable. Order comes from holding a message back until all that must
+precede it is delivered: the sender's earlier messages (FIFO), all that the sender had seen
+(causal), or all with a smaller number from a sequencer (total).
+
+In the demonstration p0 asks a question, Q, and p1 answers, A. Every copy of Q is slow on its way
+to the last peer. Watch `delivered` there: a dashed cell is received, but held back.
+
+Which entry of A's vector tells the last peer that it has missed something, and from whom?
+"""
+
+from collections.abc import Iterator
+from itertools import combinations
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Module
+from peerglass.course.broadcast import BestEffort, Causal, Fifo, Reliable, Total
+
+
+def texts(peer: pg.SeenPeer, *names: str) -> list[str]:
+    return [event.text for event in peer.events if event.name in names]
+
+
+def integrity(world: pg.World) -> None:
+    """A peer delivers a message at most once, and only if it was broadcast."""
+    sent = {text for peer in world.peers for text in texts(peer, "broadcast")}
+    for peer in world.peers:
+        got = texts(peer, "deliver")
+        assert len(got) == len(set(got)) and set(got) <= sent, f"{peer} delivered {got}"
+
+
+def validity(world: pg.World) -> None:
+    """What a correct peer broadcasts, all correct peers deliver in the end."""
+    all_deliver(world, "broadcast")
+
+
+def agreement(world: pg.World) -> None:
+    """What a correct peer delivers, all correct peers deliver in the end."""
+    all_deliver(world, "deliver")
+
+
+def all_deliver(world: pg.World, name: str) -> None:
+    correct = [peer for peer in world.peers if peer.up]
+    for source in correct:
+        for text in texts(source, name):
+            for peer in correct:
+                assert text in texts(peer, "deliver"), f"{source} has {text}, and {peer} never will"
+
+
+def fifo_order(world: pg.World) -> None:
+    """A message is delivered after all that its sender had broadcast before."""
+    delivered_after(world, "broadcast")
+
+
+def causal_order(world: pg.World) -> None:
+    """A message is delivered after all that its sender had broadcast or delivered before."""
+    delivered_after(world, "broadcast", "deliver")
+
+
+def delivered_after(world: pg.World, *names: str) -> None:
+    past: dict[str, set[str]] = {}
+    for peer in world.peers:
+        known = texts(peer, *names)
+        past |= {text: set(known[: known.index(text)]) for text in texts(peer, "broadcast")}
+    for peer in world.peers:
+        got = texts(peer, "deliver")
+        for place, text in enumerate(got):
+            missing = past[text] - set(got[:place])
+            assert not missing, f"{peer} delivered {text} before {min(missing)}"
+
+
+def total_order(world: pg.World) -> None:
+    """All peers deliver in the same order."""
+    for a, b in combinations(world.peers, 2):
+        for x, y in zip(texts(a, "deliver"), texts(b, "deliver"), strict=False):
+            assert x == y, f"{a} delivered {x} where {b} delivered {y}"
+
+
+ORDERS = {Fifo: [fifo_order], Causal: [causal_order], Total: [total_order]}
+
+
+def group(protocol: type[BestEffort], peers: int, *asks: tuple[int, str, float]) -> pg.Scenario:
+    return pg.Scenario(
+        protocol,
+        title=f"{protocol.__name__} broadcast",
+        peers=peers,
+        asks=[pg.ask(*ask) for ask in asks],
+        laws=[integrity, *ORDERS.get(protocol, [])],
+        at_rest=[validity] if protocol is BestEffort else [validity, agreement],
+        model={"permanent_crashes": True},
+    )
+
+
+def with_slow_start(scenario: pg.Scenario) -> pg.Scenario:
+    """Delays all that is sent to the last peer in the first 0.25 s."""
+    last = {"peers": [scenario["peers"] - 1]}
+    return scenario.but(faults=[pg.delay("500 ms", until=0.25) | {"to": last}])
+
+
+def causal(peers: int = 4) -> pg.Scenario:
+    return with_slow_start(group(Causal, peers, (0, "Q", 0.1), (1, "A", 0.3), (0, "OK", 0.9)))
+
+
+def best_effort(peers: int = 4) -> pg.Scenario:
+    return group(BestEffort, peers, (0, "A", 0.1))
+
+
+def reliable(peers: int = 4) -> pg.Scenario:
+    """Only p1 hears from p0, which then crashes."""
+    cut = pg.partition([0], range(2, peers))
+    return group(Reliable, peers, (0, "A", 0.1)).but(faults=[cut, pg.crash(0, at=0.12)])
+
+
+def fifo(peers: int = 4) -> pg.Scenario:
+    return with_slow_start(group(Fifo, peers, (0, "A", 0.1), (0, "B", 0.3)))
+
+
+def total(peers: int = 4) -> pg.Scenario:
+    return with_slow_start(group(Total, peers, (1, "A", 0.1), (peers - 1, "B", 0.3), (0, "C", 0.3)))
+
+
+def small(protocol: type[BestEffort], *senders: int, crashes: int = 0) -> Check:
+    """Returns the search of three peers, of which `senders` broadcast one message each."""
+    asks = [(peer, text, 1.0) for peer, text in zip(senders, "AB", strict=False)]
+    return Check(lambda peers=3: group(protocol, peers, *asks), surprises=crashes, kinds=["crash"])
+
+
+def relayed(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    n = scenario["peers"]
+    yield Figure("messages per broadcast", cost(run), n * (n - 1), "n(n-1)")
+
+
+def direct(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    yield Figure("messages per broadcast", cost(run), scenario["peers"] - 1, "n-1")
+
+
+def cost(run: pg.Run) -> float:
+    return run.count("kind == sent && type == Data") / run.count("kind == command")
+
+
+MODULE = Module(
+    6,
+    "broadcast",
+    title="Reliable, FIFO, causal and total-order broadcast",
+    paper="Birman, Schiper and Stephenson 1991",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(causal, figures=relayed, check=small(Causal, 0, 1)),
+        Demo(best_effort, figures=direct, check=small(BestEffort, 0, crashes=1)),
+        Demo(reliable, figures=relayed, check=small(Reliable, 0, crashes=1)),
+        Demo(fifo, figures=relayed, check=small(Fifo, 0, 0)),
+        Demo(total, figures=relayed, check=small(Total, 0, 1)),
+    ],
+    bugs=[
+        Bug(
+            "no-relay",
+            "receivers do not relay, and the sender crashes halfway",
+            change={"protocol": BestEffort},
+            search=small(Reliable, 0, crashes=1),
+        ),
+        Bug(
+            "fifo-for-causal",
+            "FIFO order is taken for causal order",
+            change={"protocol": Fifo},
+            search=small(Causal, 0, 1),
+        ),
+        Bug(
+            "causal-for-total",
+            "causal order is taken for total order",
+            change={"protocol": Causal},
+            search=small(Total, 0, 1),
+        ),
+    ],
+)

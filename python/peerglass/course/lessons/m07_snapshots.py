@@ -1,0 +1,76 @@
+"""No process can stop the others to count the money in a bank. Chandy and Lamport let each branch
+record its balance at a different moment, and still get a state that the bank could have been in.
+A branch records when it first sees a marker, and at once sends markers on. Money that arrives
+after that, but ahead of the sender's marker, was in the channel.
+
+Watch the markers sweep through the space-time diagram, and compare `recorded` with `balance`,
+which keeps changing. No transfer crosses the cut from after to before.
+
+The recorded balances add up to less than the 300 that the bank owns. Which transfers hold the
+rest, and who records them?
+"""
+
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Module
+from peerglass.course.snapshots import Branch, conservation, consistent_cut, termination
+
+
+def small(peers: int = 2) -> pg.Scenario:
+    """p0 starts a snapshot, and each branch pays the next."""
+    asks = [pg.ask(0, "snapshot", 0.3)]
+    asks += [pg.ask(peer, (pg.Peer((peer + 1) % peers), 10), 0.4) for peer in range(peers)]
+    return pg.Scenario(
+        Branch,
+        title="A snapshot of a bank",
+        peers=peers,
+        asks=asks,
+        laws=[consistent_cut, conservation],
+        at_rest=[termination],
+        model={"fifo": True},
+    )
+
+
+def bank(peers: int = 3) -> pg.Scenario:
+    """The branches pay each other before, during and after the snapshot."""
+    asks = [pg.ask(0, "snapshot", 0.3)]
+    for turn in range(3 * peers):
+        payee = pg.Peer((turn - 1) % peers)
+        asks.append(pg.ask(turn % peers, (payee, 5 * (turn + 1)), 0.1 + 0.2 * turn / peers))
+    latency = {"kind": "uniform", "min": "100 ms", "max": "250 ms"}
+    return small(peers).but(asks=asks, network={"latency": latency})
+
+
+def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    n = scenario["peers"]
+    yield Figure("markers", run.count("kind == sent && type == Marker"), n * (n - 1), "n(n-1)")
+
+
+class NoChannelState(Branch):
+    def record_in_channel(self, sender: pg.Peer, amount: int, cx: pg.Context) -> None:
+        pass
+
+
+MODULE = Module(
+    7,
+    "snapshots",
+    title="Consistent global snapshots",
+    paper="Chandy and Lamport 1985",
+    lesson=__doc__ or "",
+    demos=[Demo(bank, figures=figures, check=Check(small))],
+    bugs=[
+        Bug(
+            "no-channel-state",
+            "branches record their balances, but not the money in transit",
+            change={"protocol": NoChannelState},
+            search=Check(small),
+        ),
+        Bug(
+            "not-fifo",
+            "the channels may reorder a transfer and a marker",
+            change={"model.fifo": False},
+            search=Check(small),
+        ),
+    ],
+)

@@ -1,0 +1,128 @@
+"""Without shared memory, a lock is made of messages. Ricart and Agrawala let a node ask all others.
+Each request carries a sequence number, a Lamport clock, and a node withholds its reply while its
+own request is older. All nodes compare requests alike, so exactly one of them gets all replies.
+Leaving sends the deferred replies, which hands the lock on.
+
+Watch `deferred`: together these sets are a queue that no single node stores. The demonstrations
+`token-ring` and `central-server` need fewer messages, and have other weak points.
+
+p1 and p2 ask at the same moment, with the same sequence number, and p0 asks a little later. In
+which order do they enter, and why does the lowest node number not go first?
+"""
+
+from collections.abc import Callable, Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Module
+from peerglass.course.mutex import CentralServer, Contender, RicartAgrawala, TokenRing
+
+
+def mutual_exclusion(world: pg.World) -> None:
+    """At most one node is in the critical section."""
+    inside = [peer for peer in world.peers if peer.up and peer.state.role == "inside"]
+    assert len(inside) <= 1, f"{inside} are inside together"
+
+
+def no_starvation(world: pg.World) -> None:
+    """Every request is served in the end."""
+    for peer in world.peers:
+        assert not peer.up or peer.state.role == "idle", f"{peer} waits for ever"
+
+
+def all_served(run: pg.Run) -> None:
+    """Every request is served by the end of the run."""
+    for call in run.history:
+        assert call.end is not None, f"{call.peer} is still waiting"
+
+
+def contest(protocol: type[Contender], title: str, peers: int, first: int = 0) -> pg.Scenario:
+    """Each node from `first` on asks once, p0 later than the others."""
+    asks = [pg.ask(peer, "enter", 0.1 if peer else 0.2) for peer in range(first, peers)]
+    return pg.Scenario(
+        protocol,
+        title=title,
+        peers=peers,
+        asks=asks,
+        laws=[mutual_exclusion],
+        at_rest=[no_starvation],
+    )
+
+
+def ricart_agrawala(peers: int = 3) -> pg.Scenario:
+    return contest(RicartAgrawala, "Ricart and Agrawala's mutual exclusion", peers)
+
+
+def two_nodes(peers: int = 2) -> pg.Scenario:
+    return ricart_agrawala(peers)
+
+
+def token_ring(peers: int = 3) -> pg.Scenario:
+    """The token never rests, so the run is cut off after one turn for each node."""
+    scenario = contest(TokenRing, "A token ring", peers)
+    return scenario.but(at_rest=[], duration=f"{300 * peers + 400} ms")
+
+
+def central_server(peers: int = 4) -> pg.Scenario:
+    return contest(CentralServer, "A central lock server", peers, first=1)
+
+
+def per_entry(run: pg.Run) -> float:
+    return run.count("kind == sent") / run.count("kind == event && type == enter")
+
+
+def permissions(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    yield Figure("messages per entry", per_entry(run), 2 * (scenario["peers"] - 1), "2(n-1)")
+
+
+def handovers(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    entries = [row["seq"] for row in run.rows("kind == event && type == enter")]
+    passes = run.count(f"kind == sent && seq > {entries[0]} && seq < {entries[-1]}")
+    yield Figure("messages per entry while all wait", passes / (len(entries) - 1), 1)
+
+
+def round_trips(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    yield Figure("messages per entry", per_entry(run), 3)
+
+
+class NoTieBreak(RicartAgrawala):
+    def has_priority(self, ours: tuple[int, pg.Peer], theirs: tuple[int, pg.Peer]) -> bool:
+        return ours[0] < theirs[0]
+
+
+class StoppedClock(RicartAgrawala):
+    def request(self, cx: pg.Context) -> None:
+        self.highest = 0
+        super().request(cx)
+
+
+def every_order(scenario: Callable[..., pg.Scenario]) -> Check:
+    """A node may leave while messages are in flight, which the checker calls an early timer."""
+    return Check(scenario, surprises=3, kinds=["early"])
+
+
+MODULE = Module(
+    8,
+    "mutex",
+    title="Mutual exclusion",
+    paper="Ricart and Agrawala 1981; Le Lann 1977",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(ricart_agrawala, figures=permissions, check=every_order(ricart_agrawala)),
+        Demo(token_ring, after=[all_served], figures=handovers, check=every_order(token_ring)),
+        Demo(central_server, figures=round_trips, check=every_order(central_server)),
+    ],
+    bugs=[
+        Bug(
+            "no-tie-break",
+            "equal sequence numbers are not ordered by node number",
+            change={"protocol": NoTieBreak},
+            search=every_order(two_nodes),
+        ),
+        Bug(
+            "stopped-clock",
+            "a request's sequence number does not exceed those that the node has seen",
+            change={"protocol": StoppedClock},
+            search=every_order(two_nodes),
+        ),
+    ],
+)

@@ -1,0 +1,112 @@
+"""Unique identifiers break the symmetry of peers. On Chang and Roberts's ring, every peer sends
+its identifier clockwise, and a peer passes on only those that are higher than its own. The one
+that comes home has beaten all others, and its owner announces the result. The cost depends on how
+the identifiers are arranged.
+
+The ring tolerates no crash. The demonstration `bully` does: a peer challenges all higher ones, and
+takes over if none answers in time. That is only as safe as its timeout.
+
+Watch how far each identifier travels before it is discarded. Which one gets furthest without
+winning, and how would you arrange the five to make the election as costly as possible?
+"""
+
+import math
+import random
+import statistics
+from collections.abc import Iterator, Sequence
+from itertools import permutations
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Hunt, Module, Script
+from peerglass.course.election import Bully, ChangRoberts, highest_wins, one_leader
+
+SAMPLES = 24
+
+
+def ring(peers: int = 5, ids: Sequence[int] = ()) -> pg.Scenario:
+    """All peers start at once. By default, the odd identifiers fall and the even ones rise."""
+    ids = ids or [*reversed(range(1, peers, 2)), *range(0, peers, 2)]
+    return pg.Scenario(
+        ChangRoberts,
+        title="Chang and Roberts's election",
+        peers=len(ids),
+        parameters={"ids": tuple(ids)},
+        asks=[pg.ask(peer, "elect", 0.1) for peer in range(len(ids))],
+        laws=[one_leader],
+        at_rest=[highest_wins],
+    )
+
+
+def small_ring(peers: int = 3, ids: Sequence[int] = ()) -> pg.Scenario:
+    return ring(peers, ids)
+
+
+def bully(peers: int = 5) -> pg.Scenario:
+    """The highest peer crashes, and the lowest notices: the worst case."""
+    return pg.Scenario(
+        Bully,
+        title="The bully algorithm",
+        peers=peers,
+        asks=[pg.ask(0, "elect", 0.1)],
+        laws=[one_leader],
+        at_rest=[highest_wins],
+        model={"permanent_crashes": True},
+        faults=[pg.crash(peers - 1, at=0.05)],
+    )
+
+
+def bully_with_crashes(peers: int = 5, seed: int = 1) -> pg.Scenario:
+    """Two peers crash during the election. The model checker's timers would not be synchronous."""
+    rng = random.Random(seed)
+    victims = rng.sample(range(1, peers), 2)
+    return bully(peers).but(faults=[pg.crash(it, at=rng.uniform(0.05, 0.6)) for it in victims])
+
+
+def ring_figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    def cost(ids: Sequence[int]) -> int:
+        arranged = scenario.but({"parameters.ids": tuple(ids)}, laws=[], at_rest=[])
+        return arranged.simulate(capture="summary").count("kind == sent && type == Election")
+
+    n = scenario["peers"]
+    yield Figure("messages to announce", run.count("kind == sent && type == Elected"), n, "n")
+    yield Figure("messages, rising identifiers", cost(range(n)), 2 * n - 1, "2n-1")
+    yield Figure("messages, falling identifiers", cost(range(n)[::-1]), n * (n + 1) / 2, "n(n+1)/2")
+    if math.factorial(n - 1) <= SAMPLES:
+        costs, error = [cost((0, *rest)) for rest in permutations(range(1, n))], 1e-9
+    else:
+        costs = [cost(random.Random(seed).sample(range(n), n)) for seed in range(SAMPLES)]
+        error = 4 * statistics.stdev(costs) / math.sqrt(SAMPLES)
+    published = sum(n / k for k in range(1, n + 1))
+    yield Figure("messages, mean", statistics.mean(costs), published, "n H(n)", tolerance=error)
+
+
+def bully_figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    n, challenges = scenario["peers"], run.count("kind == sent && type == Election")
+    yield Figure("challenges", challenges, n * (n - 1) / 2, "n(n-1)/2")
+
+
+MODULE = Module(
+    9,
+    "election",
+    title="Leader election: ring and bully",
+    paper="Chang and Roberts 1979; Garcia-Molina 1982",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(ring, figures=ring_figures, check=Check(small_ring)),
+        Demo(bully, figures=bully_figures, check=Hunt(bully_with_crashes)),
+    ],
+    bugs=[
+        Bug(
+            "early-timeout",
+            "the bully's timeout is shorter than a round trip",
+            change={"parameters.timeout": 0.08},
+            search=Script(bully),
+        ),
+        Bug(
+            "equal-ids",
+            "two peers of the ring have the same identifier",
+            change={"ids": (1, 0, 1)},
+            search=Check(small_ring),
+        ),
+    ],
+)
