@@ -1,0 +1,144 @@
+//! The models of registers, counters, queues and locks.
+
+use serde_json::Value;
+
+use crate::history::{Operation, printable, shown};
+use crate::model::{Model, Step};
+use crate::names::Datatype;
+
+/// A datatype without transactions, and its initial state.
+pub(crate) struct Builtin {
+    datatype: Datatype,
+    initial: Value,
+}
+
+/// What an operation asks for.
+#[derive(Clone, Copy)]
+pub(crate) enum Request<'h> {
+    Read,
+    Write(&'h Value),
+    Append(&'h Value),
+    Cas {
+        from: &'h Value,
+        to: &'h Value,
+    },
+    Add(i64),
+    Dequeue,
+    /// Acquires (`true`) or releases a lock.
+    Lock(bool),
+}
+
+impl Builtin {
+    /// `initial` is null for the datatype's own initial state.
+    pub(crate) fn new(datatype: Datatype, initial: &Value) -> Result<Self, String> {
+        let initial = match (datatype, initial) {
+            (Datatype::Counter, Value::Null) => 0.into(),
+            (Datatype::Queue, Value::Null) => Value::Array(Vec::new()),
+            (Datatype::Lock, Value::Null) => false.into(),
+            (Datatype::Counter, _) if !initial.is_i64() => return Err("an integer".into()),
+            (Datatype::Queue, _) if !initial.is_array() => return Err("a list".into()),
+            (Datatype::Lock, _) if !initial.is_boolean() => return Err("true or false".into()),
+            _ => initial.clone(),
+        };
+        Ok(Self { datatype, initial })
+    }
+
+    /// Interprets an operation, or says why this datatype has none like it.
+    pub(crate) fn request<'h>(&self, operation: &'h Operation) -> Result<Request<'h>, String> {
+        use Datatype::{Counter, Kv, Lock, Queue, Register};
+        let value = &operation.value;
+        Ok(match (self.datatype, &*operation.f) {
+            (Register | Kv | Counter, "read" | "get") => Request::Read,
+            (Register | Kv, "write" | "put") => Request::Write(value),
+            (Register | Kv, "append") | (Queue, "enqueue") => Request::Append(value),
+            (Register | Kv, "cas") => match value.as_array().map(Vec::as_slice) {
+                Some([from, to]) => Request::Cas { from, to },
+                _ => return Err(format!("`cas` takes [from, to], not {}", shown(value))),
+            },
+            (Counter, "add") => match value.as_i64() {
+                Some(amount) => Request::Add(amount),
+                None => return Err(format!("`add` takes an integer, not {}", shown(value))),
+            },
+            (Queue, "dequeue") => Request::Dequeue,
+            (Lock, "acquire") => Request::Lock(true),
+            (Lock, "release") => Request::Lock(false),
+            (datatype, f) => {
+                let known = match datatype {
+                    Counter => "add and read",
+                    Queue => "enqueue and dequeue",
+                    Lock => "acquire and release",
+                    _ => "read (or get), write (or put), append and cas",
+                };
+                let f = printable(f);
+                return Err(format!(
+                    "the model `{datatype}` has {known}, but no `{f}`: choose another model"
+                ));
+            }
+        })
+    }
+
+    /// Returns whether a client that sees `seen` can be looking at `state`.
+    pub(crate) fn matches(&self, state: &Value, seen: &Value) -> bool {
+        let is_empty = || seen == "" || seen.as_array().is_some_and(Vec::is_empty);
+        state == seen || (self.datatype == Datatype::Kv && state.is_null() && is_empty())
+    }
+}
+
+/// Returns whether a `cas`, an `acquire` or a `release` reported that it did nothing.
+pub(crate) fn is_refused(operation: &Operation) -> bool {
+    operation.result() == Some(&Value::Bool(false))
+}
+
+impl Model for Builtin {
+    type State = Value;
+
+    fn initial(&self) -> Value {
+        self.initial.clone()
+    }
+
+    fn step(&self, state: &Value, operation: &Operation) -> Step<Value> {
+        let Ok(request) = self.request(operation) else {
+            return Step::Impossible;
+        };
+        let next = match request {
+            Request::Read => match operation.result() {
+                Some(seen) if !self.matches(state, seen) => return Step::Returns(state.clone()),
+                _ => Some(state.clone()),
+            },
+            Request::Write(value) => Some(value.clone()),
+            Request::Append(value) => appended(state, value),
+            Request::Cas { from, to } => match (self.matches(state, from), is_refused(operation)) {
+                (true, false) => Some(to.clone()),
+                (false, true) => Some(state.clone()),
+                (swaps, _) => return Step::Returns(swaps.into()),
+            },
+            Request::Add(amount) => state.as_i64().map(|sum| sum.wrapping_add(amount).into()),
+            Request::Dequeue => {
+                let items = state.as_array().map_or(&[][..], Vec::as_slice);
+                let (first, rest) = items.split_first().unwrap_or((&Value::Null, &[]));
+                return Step::returning(first.clone(), rest.into(), operation);
+            }
+            Request::Lock(_) if is_refused(operation) => Some(state.clone()),
+            Request::Lock(is_held) => (*state != is_held).then(|| is_held.into()),
+        };
+        next.map_or(Step::Impossible, Step::Next)
+    }
+
+    fn is_read(&self, operation: &Operation) -> bool {
+        match self.request(operation) {
+            Ok(Request::Read) => true,
+            Ok(Request::Cas { .. } | Request::Lock(_)) => is_refused(operation),
+            _ => false,
+        }
+    }
+}
+
+fn appended(state: &Value, value: &Value) -> Option<Value> {
+    match (state, value) {
+        (Value::Null, Value::String(_)) => Some(value.clone()),
+        (Value::String(text), Value::String(more)) => Some([&**text, more].concat().into()),
+        (Value::Null, _) => Some(Value::Array(vec![value.clone()])),
+        (Value::Array(items), _) => Some(items.iter().chain([value]).cloned().collect()),
+        _ => None,
+    }
+}

@@ -1,0 +1,69 @@
+//! 128-bit hashes, by which the search recognizes where it has been.
+//!
+//! Keeping hashes instead of states makes the memory per step constant. The chance that two of ten
+//! million are equal by accident is below 10⁻²⁴.
+
+use core::hash::{Hash, Hasher};
+
+/// The hash of a value, and the work that it took in steps.
+#[derive(Clone, Copy)]
+pub(crate) struct Fingerprint {
+    pub(crate) hash: u128,
+    pub(crate) cost: usize,
+}
+
+/// How many hashed words count as one step.
+const WORDS_PER_STEP: usize = 32;
+
+impl Fingerprint {
+    pub(crate) fn of(value: &impl Hash) -> Self {
+        let mut lanes = Lanes::default();
+        value.hash(&mut lanes);
+        Self {
+            hash: u128::from(lanes.high) << 64 | u128::from(lanes.low),
+            cost: 1 + lanes.words / WORDS_PER_STEP,
+        }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Lanes {
+    high: u64,
+    low: u64,
+    words: usize,
+}
+
+impl Hasher for Lanes {
+    fn write(&mut self, bytes: &[u8]) {
+        let (words, rest) = bytes.as_chunks::<8>();
+        for word in words {
+            self.write_u64(u64::from_le_bytes(*word));
+        }
+        let mut last = [0; 8];
+        last[..rest.len()].copy_from_slice(rest);
+        last[7] = rest.len() as u8;
+        self.write_u64(u64::from_le_bytes(last));
+    }
+
+    fn write_u64(&mut self, word: u64) {
+        self.high = mix((self.high ^ word).wrapping_add(0x9e37_79b9_7f4a_7c15));
+        self.low = mix(self.low.wrapping_add(word) ^ 0x5851_f42d_4c95_7f2d);
+        self.words += 1;
+    }
+
+    // The same on 32-bit machines, so that budgets are too.
+    fn write_usize(&mut self, number: usize) {
+        self.write_u64(number as u64);
+    }
+
+    fn finish(&self) -> u64 {
+        self.low
+    }
+}
+
+/// The finalizer of SplitMix64.
+fn mix(mut x: u64) -> u64 {
+    x = (x ^ x >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    x = (x ^ x >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+    x ^ x >> 31
+}

@@ -1,0 +1,113 @@
+//! Linearizability (Herlihy and Wing 1990) and sequential consistency (Lamport 1979).
+//!
+//! A history is linearizable if the operations on each key are, so keys are searched separately.
+//! Sequential consistency does not compose like that. Each key is fine in this history, but both
+//! reads would have to come before both writes:
+//!
+//! ```text
+//! p0  write(x, 1)  read(y) → null
+//! p1  write(y, 1)  read(x) → null
+//! ```
+//!
+//! One key can take millions of steps while the next fails at once, so the searches take turns.
+
+mod explain;
+
+use std::collections::{HashMap, VecDeque};
+
+use crate::checker::Budget;
+use crate::history::{Operation, Outcome};
+use crate::model::Model;
+use crate::search::{Entry, Order, Search};
+use crate::verdict::Verdict;
+
+/// The steps of one turn.
+const TURN: u64 = 4096;
+
+pub(crate) fn linearizable<M: Model>(
+    operations: &[Operation],
+    model: &M,
+    budget: &mut Budget,
+) -> Verdict {
+    let keys = by_key(&entries(operations, &|it| model.is_read(it))).into_iter();
+    let searches = keys.map(|entries| Search::new(model, entries, Order::RealTime));
+    take_turns(searches.collect(), budget)
+}
+
+pub(crate) fn sequential<M: Model>(operations: &[Operation], model: &M, budget: Budget) -> Verdict {
+    // Real time leaves far fewer orders to try, and a linearizable history is sequential.
+    let mut part = Budget(budget.0 / 4);
+    let mut budget = Budget(budget.0 - part.0);
+    if linearizable(operations, model, &mut part).is_valid() {
+        return Verdict::Valid;
+    }
+    let all = entries(operations, &|it| model.is_read(it));
+    let search = |entries| Search::new(model, entries, Order::Program);
+    // A violation on one key is one of the whole history, and easier to find and to understand.
+    let keys = by_key(&all);
+    if keys.len() > 1 {
+        part.0 += budget.0 / 3;
+        budget.0 -= budget.0 / 3;
+        let verdict = take_turns(keys.into_iter().map(search).collect(), &mut part);
+        if let Verdict::Violated(_) = verdict {
+            return verdict;
+        }
+    }
+    budget.0 += part.0;
+    take_turns([search(all)].into(), &mut budget)
+}
+
+/// Runs the searches until one fails, all succeed, or the budget is spent.
+fn take_turns<M: Model>(mut searches: VecDeque<Search<'_, M>>, budget: &mut Budget) -> Verdict {
+    while let Some(mut search) = searches.pop_front() {
+        let granted = TURN.min(budget.0);
+        let mut turn = Budget(granted);
+        let has_order = search.run(&mut turn);
+        budget.0 -= granted - turn.0;
+        match has_order {
+            Some(true) => {}
+            Some(false) => {
+                let anomaly = explain::anomaly(&search.entries, search.order, &search.dead_end);
+                return Verdict::Violated(vec![anomaly]);
+            }
+            None if budget.is_spent() => return Verdict::Undecided,
+            None => searches.push_back(search),
+        }
+    }
+    Verdict::Valid
+}
+
+/// Returns the operations that may have had an effect or a result, with their keys numbered.
+pub(crate) fn entries<'h>(
+    operations: &'h [Operation],
+    is_read: &dyn Fn(&Operation) -> bool,
+) -> Vec<Entry<'h>> {
+    let (mut objects, mut entries) = (HashMap::new(), Vec::new());
+    for (index, operation) in operations.iter().enumerate() {
+        let is_read = is_read(operation);
+        if operation.outcome == Outcome::Fail || (is_read && operation.end.is_none()) {
+            continue;
+        }
+        let count = objects.len();
+        entries.push(Entry {
+            index,
+            operation,
+            object: *objects.entry(&operation.key).or_insert(count),
+            is_read,
+        });
+    }
+    entries
+}
+
+/// Splits entries into the histories of single objects.
+pub(crate) fn by_key<'h>(entries: &[Entry<'h>]) -> Vec<Vec<Entry<'h>>> {
+    let mut keys = Vec::new();
+    for entry in entries {
+        keys.resize_with(keys.len().max(entry.object + 1), Vec::new);
+        keys[entry.object].push(Entry {
+            object: 0,
+            ..*entry
+        });
+    }
+    keys
+}

@@ -1,0 +1,217 @@
+//! The search for an order of operations that a model accepts (Wing and Gong 1993, with the cache of
+//! Lowe 2017).
+//!
+//! The search is depth-first. It extends an order by one *candidate* at a time: an operation that
+//! no unplaced one has to precede. It backtracks when the model accepts no candidate, and never
+//! visits the same set of placed operations with the same state twice. An operation with an unknown
+//! outcome has no completion, so it may be placed late or not at all.
+//!
+//! The stack is explicit, so a search can be paused, and a long history cannot overflow it.
+
+mod unplaced;
+
+use core::hash::BuildHasherDefault;
+use core::mem;
+use std::collections::HashSet;
+
+use serde_json::Value;
+
+use crate::checker::Budget;
+use crate::fingerprint::{Fingerprint, Lanes};
+use crate::history::Operation;
+use crate::model::{Model, Step};
+use unplaced::Unplaced;
+
+/// The most rejections that are kept for an explanation.
+pub(crate) const MAX_REJECTED: usize = 8;
+
+/// Which operations must come in the order in which they happened.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Order {
+    /// All: linearizability.
+    RealTime,
+    /// Those of one process: sequential consistency.
+    Program,
+}
+
+/// An operation that takes part in a search.
+#[derive(Clone, Copy)]
+pub(crate) struct Entry<'h> {
+    /// Its index in the history.
+    pub(crate) index: usize,
+    pub(crate) operation: &'h Operation,
+    /// The number of its key in this search.
+    pub(crate) object: usize,
+    pub(crate) is_read: bool,
+}
+
+/// The furthest that a search got. Operations are given by their index among the entries.
+#[derive(Default)]
+pub(crate) struct DeadEnd {
+    pub(crate) order: Vec<usize>,
+    /// The operations that cannot follow, with what they would return. In real-time order this is
+    /// one operation with every result that it could have had.
+    pub(crate) rejected: Vec<(usize, Option<Value>)>,
+    progress: usize,
+    /// How much of `order` is still on the stack, which need not be copied again.
+    shared: usize,
+}
+
+/// One placed operation, and how to take it back.
+struct Frame<S> {
+    entry: usize,
+    previous: (S, Fingerprint),
+    /// The candidate to try next in its place.
+    next: usize,
+}
+
+pub(crate) struct Search<'h, M: Model> {
+    model: &'h M,
+    pub(crate) order: Order,
+    pub(crate) entries: Vec<Entry<'h>>,
+    unplaced: Unplaced,
+    states: Vec<(M::State, Fingerprint)>,
+    stack: Vec<Frame<M::State>>,
+    candidates: Vec<usize>,
+    next: usize,
+    /// The XOR of a hash for each placed operation and for each object's state.
+    position: u128,
+    visited: HashSet<u128, BuildHasherDefault<Lanes>>,
+    pub(crate) dead_end: DeadEnd,
+}
+
+impl<'h, M: Model> Search<'h, M> {
+    pub(crate) fn new(model: &'h M, entries: Vec<Entry<'h>>, order: Order) -> Self {
+        let objects = entries.iter().map(|entry| entry.object + 1).max();
+        let states = (0..objects.unwrap_or(0)).map(|object| hashed(object, model.initial()));
+        let mut search = Self {
+            model,
+            order,
+            unplaced: Unplaced::new(&entries, order),
+            entries,
+            states: states.collect(),
+            stack: Vec::new(),
+            candidates: Vec::new(),
+            next: 0,
+            position: 0,
+            visited: HashSet::default(),
+            dead_end: DeadEnd::default(),
+        };
+        search.list_candidates();
+        search.dead_end.progress = search.progress();
+        search
+    }
+
+    /// Searches until the budget is spent. Returns whether an order exists, once that is known.
+    pub(crate) fn run(&mut self, budget: &mut Budget) -> Option<bool> {
+        while self.unplaced.completed() > 0 {
+            if budget.is_spent() {
+                return None;
+            }
+            if let Some(&entry) = self.candidates.get(self.next) {
+                self.next += 1;
+                budget.spend(self.try_to_place(entry));
+            } else if let Some(frame) = self.stack.pop() {
+                budget.spend(self.take_back(frame));
+            } else {
+                return Some(false);
+            }
+        }
+        Some(true)
+    }
+
+    /// Returns the steps that it took, as do the next two.
+    fn try_to_place(&mut self, entry: usize) -> usize {
+        let it = self.entries[entry];
+        let (state, before) = &self.states[it.object];
+        let before = *before;
+        let next = match self.model.step(state, it.operation) {
+            Step::Next(next) => hashed(it.object, next),
+            Step::Returns(result) => {
+                self.note_rejection(entry, Some(result));
+                return before.cost;
+            }
+            Step::Impossible => {
+                self.note_rejection(entry, None);
+                return before.cost;
+            }
+        };
+        if it.is_read {
+            // If any order exists from here, one begins with this read: it changes nothing.
+            self.next = usize::MAX;
+        }
+        let after = next.1;
+        let position = self.position ^ Fingerprint::of(&entry).hash ^ before.hash ^ after.hash;
+        let is_useless = it.operation.end.is_none() && after.hash == before.hash;
+        if is_useless || !self.visited.insert(position) {
+            return after.cost;
+        }
+        self.position = position;
+        self.stack.push(Frame {
+            entry,
+            previous: mem::replace(&mut self.states[it.object], next),
+            next: mem::take(&mut self.next),
+        });
+        self.unplaced.remove(entry);
+        let cost = self.list_candidates();
+        self.note_progress();
+        after.cost + cost
+    }
+
+    fn take_back(&mut self, frame: Frame<M::State>) -> usize {
+        let state = &mut self.states[self.entries[frame.entry].object];
+        self.position ^= Fingerprint::of(&frame.entry).hash ^ state.1.hash ^ frame.previous.1.hash;
+        (*state, self.next) = (frame.previous, frame.next);
+        self.dead_end.shared = self.dead_end.shared.min(self.stack.len());
+        self.unplaced.restore(frame.entry);
+        self.list_candidates()
+    }
+
+    fn list_candidates(&mut self) -> usize {
+        self.unplaced.list(&mut self.candidates) / 8
+    }
+
+    /// In real-time order, the first completion that is not explained yet; otherwise the number of
+    /// explained completions.
+    fn progress(&self) -> usize {
+        match self.order {
+            Order::RealTime => self.unplaced.first_end(),
+            Order::Program => self.entries.len() - self.unplaced.completed(),
+        }
+    }
+
+    fn note_progress(&mut self) {
+        let (progress, end) = (self.progress(), &mut self.dead_end);
+        if progress > end.progress {
+            end.order.truncate(end.shared);
+            let new = &self.stack[end.shared..];
+            end.order.extend(new.iter().map(|frame| frame.entry));
+            (end.progress, end.shared) = (progress, self.stack.len());
+            end.rejected.clear();
+        }
+    }
+
+    fn note_rejection(&mut self, entry: usize, result: Option<Value>) {
+        let (progress, end) = (self.progress(), &mut self.dead_end);
+        let completion = self.entries[entry].operation.end;
+        let is_at_dead_end = match self.order {
+            Order::RealTime => progress == end.progress && completion == Some(progress),
+            Order::Program => {
+                let depth = self.stack.len();
+                completion.is_some() && end.shared == depth && end.order.len() == depth
+            }
+        };
+        if is_at_dead_end && end.rejected.len() < MAX_REJECTED {
+            let rejection = (entry, result);
+            if !end.rejected.contains(&rejection) {
+                end.rejected.push(rejection);
+            }
+        }
+    }
+}
+
+fn hashed<S: core::hash::Hash>(object: usize, state: S) -> (S, Fingerprint) {
+    // The first number keeps these hashes apart from those of placed operations.
+    let fingerprint = Fingerprint::of(&(usize::MAX, object, &state));
+    (state, fingerprint)
+}

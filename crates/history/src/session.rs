@@ -1,0 +1,148 @@
+//! Read-your-writes (Terry et al. 1994), for registers.
+//!
+//! After a process has written a key, its reads of that key must show that write or a later one.
+//! The guarantee does not say how the writes of different processes are ordered, so any write of
+//! another process counts as later. What remains forbidden is the initial value, and a value that
+//! the process itself has replaced. Every sequentially consistent history therefore passes.
+
+use std::collections::HashMap;
+
+use serde_json::Value;
+
+use crate::checker::Budget;
+use crate::datatypes::{Builtin, Request};
+use crate::history::Operation;
+use crate::model::Model;
+use crate::order::{by_key, entries};
+use crate::search::Entry;
+use crate::verdict::{Anomaly, Verdict};
+
+/// A write, a successful `cas` or an append.
+#[derive(Clone, Copy)]
+struct Update<'h> {
+    entry: Entry<'h>,
+    value: &'h Value,
+    is_append: bool,
+}
+
+/// The updates of one key.
+#[derive(Default)]
+struct Updates<'h> {
+    by_process: HashMap<u64, Vec<Update<'h>>>,
+    /// Those that replace the value.
+    writes: Vec<Update<'h>>,
+    by_value: HashMap<&'h Value, Vec<Update<'h>>>,
+    has_appends: bool,
+}
+
+pub(crate) fn check(operations: &[Operation], model: &Builtin, mut budget: Budget) -> Verdict {
+    for entries in by_key(&entries(operations, &|it| model.is_read(it))) {
+        let updates = Updates::of(&entries, model);
+        for read in &entries {
+            let is_read = matches!(model.request(read.operation), Ok(Request::Read));
+            let Some(seen) = read.operation.result().filter(|_| is_read) else {
+                continue;
+            };
+            if budget.is_spent() {
+                return Verdict::Undecided;
+            }
+            if let Some(missed) = updates.missed(read.operation, seen, model, &mut budget) {
+                return Verdict::Violated(vec![anomaly(&missed, read)]);
+            }
+        }
+    }
+    Verdict::Valid
+}
+
+impl<'h> Updates<'h> {
+    fn of(entries: &[Entry<'h>], model: &Builtin) -> Self {
+        let mut updates = Self::default();
+        for entry in entries.iter().filter(|entry| !entry.is_read) {
+            let (value, is_append) = match model.request(entry.operation) {
+                Ok(Request::Write(value) | Request::Cas { to: value, .. }) => (value, false),
+                Ok(Request::Append(value)) => (value, true),
+                _ => continue,
+            };
+            let update = Update {
+                entry: *entry,
+                value,
+                is_append,
+            };
+            let own = updates.by_process.entry(entry.operation.process);
+            own.or_default().push(update);
+            updates.has_appends |= is_append;
+            if !is_append {
+                updates.writes.push(update);
+                updates.by_value.entry(value).or_default().push(update);
+            }
+        }
+        updates
+    }
+
+    /// Returns an earlier update of the reader that `seen` neither shows nor can have replaced.
+    fn missed(
+        &self,
+        read: &Operation,
+        seen: &Value,
+        model: &Builtin,
+        budget: &mut Budget,
+    ) -> Option<Entry<'h>> {
+        let shows = |update: &Update<'_>| match (seen, update.value, update.is_append) {
+            (Value::String(text), Value::String(part), true) => text.contains(part),
+            (Value::Array(items), item, true) => items.contains(item),
+            (_, _, true) => false,
+            (_, value, false) => {
+                model.matches(value, seen) || (self.has_appends && extends(seen, value))
+            }
+        };
+        let writes = match self.by_value.get(seen) {
+            Some(equal) if !self.has_appends && !model.matches(&Value::Null, seen) => equal,
+            _ => &self.writes,
+        };
+        let own = self.by_process.get(&read.process)?;
+        let own = &own[..own.partition_point(|it| it.entry.operation.start < read.start)];
+        for update in own.iter().rev() {
+            budget.spend(1);
+            let earlier = update.entry.operation;
+            if !earlier.precedes(read) {
+                continue;
+            }
+            let replaces = |write: &Update<'_>| {
+                budget.spend(1);
+                let other = write.entry.operation;
+                let is_own = other.process == read.process;
+                shows(write) && !(is_own && (other.precedes(earlier) || read.precedes(other)))
+            };
+            if !shows(update) && !writes.iter().rev().any(replaces) {
+                return Some(update.entry);
+            }
+            if !update.is_append {
+                break;
+            }
+        }
+        None
+    }
+}
+
+/// Returns whether appends can turn `start` into `value`.
+fn extends(value: &Value, start: &Value) -> bool {
+    match (value, start) {
+        (Value::String(text), Value::String(start)) => text.starts_with(start),
+        (Value::Array(items), Value::Array(start)) => items.starts_with(start),
+        (_, start) => start.is_null(),
+    }
+}
+
+fn anomaly(write: &Entry<'_>, read: &Entry<'_>) -> Anomaly {
+    let (process, first, second) = (read.operation.process, write.operation, read.operation);
+    Anomaly {
+        name: "not-read-your-writes".to_owned(),
+        key: second.key.clone(),
+        operations: vec![write.index, read.index],
+        impossible: vec![read.index],
+        explanation: format!(
+            "Not read-your-writes: p{process} does not see its own write.\n  {first}\n  {second}\n\
+             The read began after the write had ended, and no later write explains its result."
+        ),
+    }
+}

@@ -1,0 +1,119 @@
+//! Dependencies between transactions on lists. A list holds its own history: the longest read of a
+//! key is the order of its appends, and appends that nobody read come after those.
+
+use std::collections::HashSet;
+
+use serde_json::Value;
+
+use super::graph::{Graph, Kind};
+use super::reads::{Read, committed, committed_writer};
+use super::table::{Table, elements};
+use super::{Findings, Rule};
+use crate::history::shown;
+use crate::names::Consistency::{ReadCommitted, ReadUncommitted};
+
+const DUPLICATE: Rule = Rule {
+    name: "duplicate-elements",
+    level: ReadUncommitted,
+    meaning: "an element was appended once, but read twice",
+};
+const INCOMPATIBLE: Rule = Rule {
+    name: "incompatible-order",
+    level: ReadCommitted,
+    meaning: "transactions disagree on the order of appends",
+};
+
+pub(super) fn analyze<'h>(
+    table: &Table<'h>,
+    reads: &[Read<'h>],
+    graph: &mut Graph<'h>,
+    findings: &mut Findings<'_>,
+) {
+    let mut by_key = vec![Vec::new(); table.keys.len()];
+    for read in reads {
+        by_key[read.key].push(read);
+    }
+    let longest = |reads: &[_]| longest(reads).map_or(&[][..], |read| elements(read.value));
+    let lists = by_key.iter().map(|reads| longest(reads)).enumerate();
+    let mut seen = lists.flat_map(|(key, list)| list.iter().map(move |element| (key, element)));
+    let committed = committed(table, &mut seen);
+    for reads in &by_key {
+        order_key(table, reads, &committed, graph, findings);
+    }
+}
+
+fn longest<'r, 'h>(reads: &[&'r Read<'h>]) -> Option<&'r Read<'h>> {
+    let reads = reads.iter().rev().copied();
+    reads.max_by_key(|read| elements(read.value).len())
+}
+
+fn order_key<'h>(
+    table: &Table<'h>,
+    reads: &[&Read<'h>],
+    committed: &[bool],
+    graph: &mut Graph<'h>,
+    findings: &mut Findings<'_>,
+) {
+    let Some(longest) = longest(reads) else {
+        return;
+    };
+    let (key, list) = (longest.key, elements(longest.value));
+    let (order, seen) = appends(table, longest, findings);
+    let (fitting, others): (Vec<&Read<'h>>, Vec<_>) = reads
+        .iter()
+        .partition(|read| list.starts_with(elements(read.value)));
+    for other in &others {
+        let (one, two) = (|| shown(longest.value), || shown(other.value));
+        let why = || format!("neither of {} and {} begins with the other", one(), two());
+        findings.report(INCOMPATIBLE, key, &[longest.by, other.by], &why);
+        appends(table, other, findings);
+    }
+    // If reads disagree, an element that the longest lacks need not be a later one.
+    let is_unread = |(by, value): &&(usize, &Value)| {
+        others.is_empty() && committed[*by] && !seen.contains(value)
+    };
+    let unread: Vec<_> = table.keys[key].versions.iter().filter(is_unread).collect();
+    // Adds edges to whoever appended next after the first `length` elements.
+    let mut precede = |from: usize, length: usize, kind: Kind| {
+        match order.get(order.partition_point(|(at, _)| *at < length)) {
+            Some((at, to)) => graph.add(from, *to, kind, key, &list[*at]),
+            None => graph.add_all(from, &mut unread.iter().map(|it| **it), kind, key),
+        };
+    };
+    for (at, by) in &order {
+        precede(*by, at + 1, Kind::WriteWrite);
+    }
+    for read in fitting.iter().filter(|read| read.is_external) {
+        precede(read.by, elements(read.value).len(), Kind::ReadWrite);
+    }
+}
+
+/// Checks the elements of a read. Returns the places and writers of the valid ones, and all of them.
+fn appends<'h>(
+    table: &Table<'h>,
+    read: &Read<'h>,
+    findings: &mut Findings<'_>,
+) -> (Vec<(usize, usize)>, HashSet<&'h Value>) {
+    let (key, mut order, mut seen) = (read.key, Vec::new(), HashSet::new());
+    for (at, element) in elements(read.value).iter().enumerate() {
+        if !seen.insert(element) {
+            let why = || format!("{} occurs twice", shown(element));
+            findings.report(DUPLICATE, key, &[read.by], &why);
+        } else if let Some(writer) = committed_writer(table, read, element, findings) {
+            let previous = table.write(key, element).and_then(|write| write.previous);
+            if let Some(previous) = previous.filter(|previous| !seen.contains(previous)) {
+                let (first, second) = (|| shown(previous), || shown(element));
+                let why = || {
+                    format!(
+                        "{} was appended before {}, but not read so",
+                        first(),
+                        second()
+                    )
+                };
+                findings.report(INCOMPATIBLE, key, &[writer, read.by], &why);
+            }
+            order.push((at, writer));
+        }
+    }
+    (order, seen)
+}

@@ -1,0 +1,111 @@
+//! Isolation levels, by the anomalies of Adya (1999) and the method of Elle (Kingsbury and Alvaro
+//! 2020).
+//!
+//! Every value is written to a key only once, so a read tells which transaction it depends on. The
+//! dependencies form a graph, and a cycle in it means that each of its transactions must come
+//! before the next.
+//!
+//! | level | also forbids |
+//! |---|---|
+//! | read uncommitted | G0, `duplicate-elements`, `garbage-read` |
+//! | read committed | G1a, G1b, G1c, `incompatible-order` |
+//! | snapshot isolation | G-single, G-nonadjacent, `internal`, `lost-update` |
+//! | serializable | G2-item |
+//! | strict serializable | cycles with real-time edges, whose names end in `-realtime` |
+
+mod cycles;
+mod graph;
+mod lists;
+mod reads;
+mod registers;
+mod table;
+
+use serde_json::Value;
+
+use crate::checker::{Budget, CheckError};
+use crate::history::{Operation, shown};
+use crate::names::{Consistency, Datatype};
+use crate::verdict::{Anomaly, Verdict};
+use graph::Graph;
+use table::Table;
+
+pub(crate) fn check(
+    operations: &[Operation],
+    datatype: Datatype,
+    initial: &Value,
+    consistency: Consistency,
+    budget: Budget,
+) -> Result<Verdict, CheckError> {
+    let table = Table::new(operations, datatype, initial)?;
+    let mut findings = Findings {
+        table: &table,
+        consistency,
+        anomalies: Vec::new(),
+    };
+    let mut graph = Graph::new(operations.len(), budget);
+    let reads = reads::analyze(&table, &mut graph, &mut findings);
+    match table.has_lists {
+        true => lists::analyze(&table, &reads, &mut graph, &mut findings),
+        false => registers::analyze(&table, &reads, &mut graph, &mut findings),
+    }
+    if consistency == Consistency::StrictSerializable {
+        graph.add_real_time(operations);
+    }
+    let is_complete = !graph.budget.is_spent();
+    cycles::find(&graph, &mut findings);
+    Ok(match (findings.anomalies.is_empty(), is_complete) {
+        (false, _) => Verdict::Violated(findings.anomalies),
+        (true, true) => Verdict::Valid,
+        (true, false) => Verdict::Undecided,
+    })
+}
+
+/// The anomalies that the requested level forbids: the first of each name.
+struct Findings<'a> {
+    table: &'a Table<'a>,
+    consistency: Consistency,
+    anomalies: Vec<Anomaly>,
+}
+
+/// A kind of anomaly.
+#[derive(Clone, Copy)]
+struct Rule {
+    name: &'static str,
+    /// The weakest level that forbids it.
+    level: Consistency,
+    meaning: &'static str,
+}
+
+impl Findings<'_> {
+    /// Returns whether the requested level is at least `level`.
+    fn requires(&self, level: Consistency) -> bool {
+        let mut stronger = Consistency::ALL.iter().take_while(|it| **it != level);
+        self.consistency == level || stronger.any(|it| *it == self.consistency)
+    }
+
+    /// Reports an anomaly on one key. The last of `transactions` has the impossible result.
+    fn report(&mut self, rule: Rule, key: usize, transactions: &[usize], why: &dyn Fn() -> String) {
+        if self.requires(rule.level) && !self.anomalies.iter().any(|it| it.name == rule.name) {
+            let key = self.table.keys[key].name;
+            let why = format!("On key {}, {}.", shown(key), why());
+            let mut anomaly = self.anomaly(rule.name, rule.meaning, transactions, &why);
+            anomaly.key = key.clone();
+            anomaly.impossible = transactions.last().copied().into_iter().collect();
+            self.anomalies.push(anomaly);
+        }
+    }
+
+    fn anomaly(&self, name: &str, meaning: &str, transactions: &[usize], why: &str) -> Anomaly {
+        let mut operations = transactions.to_vec();
+        operations.dedup();
+        let each = operations.iter().map(|it| self.table.describe(*it));
+        let listed: String = each.map(|line| format!("  {line}\n")).collect();
+        Anomaly {
+            name: name.to_owned(),
+            key: Value::Null,
+            impossible: operations.clone(),
+            operations,
+            explanation: format!("{name}: {meaning}.\n{listed}{why}"),
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! What single reads show, for lists and registers alike.
+
+use std::collections::{HashMap, HashSet};
+
+use serde_json::Value;
+
+use super::graph::{Graph, Kind};
+use super::table::{Access, Table, elements};
+use super::{Findings, Rule};
+use crate::history::shown;
+use crate::names::Consistency::{ReadCommitted, ReadUncommitted, SnapshotIsolation};
+
+const GARBAGE: Rule = Rule {
+    name: "garbage-read",
+    level: ReadUncommitted,
+    meaning: "a transaction read a value that was never written",
+};
+const G1A: Rule = Rule {
+    name: "G1a",
+    level: ReadCommitted,
+    meaning: "a transaction read what an aborted one wrote",
+};
+const G1B: Rule = Rule {
+    name: "G1b",
+    level: ReadCommitted,
+    meaning: "a transaction read an intermediate state of another",
+};
+const INTERNAL: Rule = Rule {
+    name: "internal",
+    level: SnapshotIsolation,
+    meaning: "a read contradicts its own transaction",
+};
+const LOST_UPDATE: Rule = Rule {
+    name: "lost-update",
+    level: SnapshotIsolation,
+    meaning: "two transactions read the same version of a key, and both changed it",
+};
+
+/// A read of a committed transaction.
+pub(super) struct Read<'h> {
+    pub(super) by: usize,
+    pub(super) key: usize,
+    pub(super) value: &'h Value,
+    /// Whether it came before the transaction's own writes to the key.
+    pub(super) is_external: bool,
+    /// The transaction's last write to the key.
+    pub(super) own_write: Option<&'h Value>,
+}
+
+/// What a transaction knows of a key: its last read, and what it has written since.
+#[derive(Default)]
+struct Known<'h> {
+    read: Option<&'h Value>,
+    written: Vec<&'h Value>,
+}
+
+/// Returns all reads, reports those that are wrong by themselves, and adds write-read edges.
+pub(super) fn analyze<'h>(
+    table: &Table<'h>,
+    graph: &mut Graph<'h>,
+    findings: &mut Findings<'_>,
+) -> Vec<Read<'h>> {
+    let mut reads = Vec::new();
+    for by in (0..table.accesses.len()).filter(|it| table.is_ok(*it)) {
+        collect(table, by, &mut reads, findings);
+    }
+    let mut updaters = HashMap::new();
+    for read in reads.iter().filter(|read| read.is_external) {
+        let (by, key, version) = (read.by, read.key, table.version(read.value));
+        if let Some(version) = version {
+            depend(table, read, version, graph, findings);
+        }
+        if read.own_write.is_some() {
+            let first = *updaters.entry((key, version)).or_insert(by);
+            if first != by {
+                let why = || format!("both read {}, and neither saw the other", shown(read.value));
+                findings.report(LOST_UPDATE, key, &[first, by], &why);
+            }
+        }
+    }
+    reads
+}
+
+fn collect<'h>(table: &Table<'h>, by: usize, all: &mut Vec<Read<'h>>, findings: &mut Findings<'_>) {
+    let writes = table.accesses[by].iter().filter(|access| access.is_write);
+    let last: HashMap<_, _> = writes.map(|it| (it.key, it.value)).collect();
+    let (mut known, mut changed) = (HashMap::<usize, Known<'h>>::new(), HashSet::new());
+    for access in &table.accesses[by] {
+        let Access { key, value, .. } = *access;
+        let known = known.entry(key).or_default();
+        if access.is_write {
+            known.written.push(value);
+            changed.insert(key);
+            continue;
+        }
+        if !known.allows(value, table.has_lists) {
+            let why = || format!("{} does not fit its earlier reads and writes", shown(value));
+            findings.report(INTERNAL, key, &[by], &why);
+        }
+        (known.read, known.written) = (Some(value), Vec::new());
+        all.push(Read {
+            by,
+            key,
+            value,
+            is_external: !changed.contains(&key),
+            own_write: last.get(&key).copied(),
+        });
+    }
+}
+
+impl Known<'_> {
+    fn allows(&self, value: &Value, is_list: bool) -> bool {
+        if !is_list {
+            let expected = self.written.last().copied().or(self.read);
+            return expected.is_none_or(|expected| expected == value);
+        }
+        let list = elements(value);
+        let (start, end) = list.split_at(list.len().saturating_sub(self.written.len()));
+        end.iter().eq(self.written.iter().copied())
+            && self.read.is_none_or(|read| elements(read) == start)
+    }
+}
+
+/// Makes an external read depend on the writer of its version.
+fn depend<'h>(
+    table: &Table<'h>,
+    read: &Read<'h>,
+    version: &'h Value,
+    graph: &mut Graph<'h>,
+    findings: &mut Findings<'_>,
+) {
+    let (by, key) = (read.by, read.key);
+    let Some(writer) = committed_writer(table, read, version, findings) else {
+        return;
+    };
+    if writer == by {
+        let why = || format!("it read {} before it wrote that", shown(version));
+        return findings.report(INTERNAL, key, &[by], &why);
+    }
+    if table.write(key, version).is_some_and(|it| !it.is_final) {
+        let (reader, label, value) = (table.label(by), table.label(writer), || shown(version));
+        let why = || {
+            format!(
+                "{reader} saw {}, but not the next write of {label}",
+                value()
+            )
+        };
+        findings.report(G1B, key, &[writer, by], &why);
+    }
+    graph.add(writer, by, Kind::WriteRead, key, version);
+}
+
+/// Returns who wrote a value that a read shows. Reports the read if that is nobody, or a
+/// transaction that aborted.
+pub(super) fn committed_writer<'h>(
+    table: &Table<'h>,
+    read: &Read<'h>,
+    value: &'h Value,
+    findings: &mut Findings<'_>,
+) -> Option<usize> {
+    let why = || format!("{} saw {}", table.label(read.by), shown(value));
+    match table.write(read.key, value) {
+        Some(write) if !table.has_failed(write.by) => return Some(write.by),
+        Some(write) => findings.report(G1A, read.key, &[write.by, read.by], &why),
+        None => findings.report(GARBAGE, read.key, &[read.by], &why),
+    }
+    None
+}
+
+/// Returns for each transaction whether it committed: it said so, or one of its writes was read.
+pub(super) fn committed<'h>(
+    table: &Table<'h>,
+    seen: &mut dyn Iterator<Item = (usize, &'h Value)>,
+) -> Vec<bool> {
+    let mut committed: Vec<_> = (0..table.accesses.len())
+        .map(|it| table.is_ok(it))
+        .collect();
+    for write in seen.filter_map(|(key, value)| table.write(key, value)) {
+        committed[write.by] = !table.has_failed(write.by);
+    }
+    committed
+}
