@@ -91,6 +91,19 @@ pub trait System {
         Ok(())
     }
 
+    /// Returns an event that `peer` emits on receiving its ask of this number, before the handler
+    /// runs. `told` is what all peers have emitted so far. States hold no order across peers, so
+    /// this is how a law can know what had happened before an ask began.
+    #[doc(hidden)]
+    fn invocation(
+        &self,
+        _peer: usize,
+        _ask: usize,
+        _told: &mut dyn Iterator<Item = &Self::Told>,
+    ) -> Option<Self::Told> {
+        None
+    }
+
     /// What is left of `state` after a crash.
     fn survivor(
         &self,

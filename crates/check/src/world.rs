@@ -374,7 +374,10 @@ impl<'s, S: System> World<'s, S> {
             Happening::Fire { peer, timer, .. } => (peer, Call::Timer(peer, timer), None),
             Happening::Crash { peer } => (peer, Call::Crash(peer), None),
         };
-        let local = row.peers[peer as usize];
+        let local = match call {
+            Call::Ask(_) => self.invoked(row, peer as usize),
+            _ => row.peers[peer as usize],
+        };
         let effects = match self.calls.get(&(local, call)) {
             Some(known) => Rc::clone(known),
             None => {
@@ -389,6 +392,20 @@ impl<'s, S: System> World<'s, S> {
             peer,
             effects: Some(effects),
         })
+    }
+
+    /// Returns `peer` with the event of [`System::invocation`] for its next ask, if there is one.
+    fn invoked(&mut self, row: &Row, peer: usize) -> u32 {
+        let (number, all) = (row.peers[peer], &self.locals.all);
+        let local = &all[number as usize];
+        let mut told = row.peers.iter().flat_map(|it| &all[*it as usize].told);
+        let event = self.system.invocation(peer, local.asked, &mut told);
+        let Some(event) = event.filter(|_| local.up) else {
+            return number;
+        };
+        let mut local = (**local).clone();
+        local.told.push(event);
+        self.locals.number(local)
     }
 
     /// Calls a handler, for the first and last time with these arguments.
