@@ -7,8 +7,8 @@ mod values;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use clap::builder::ArgPredicate;
 use clap::{Args, ValueEnum, value_parser};
+use peerglass_files::internal::check_address;
 use peerglass_lab::experiment::Shard;
 use peerglass_lab::laws::Laws;
 use peerglass_lab::units::Span;
@@ -17,6 +17,7 @@ use peerglass_trace::export::Format;
 use peerglass_trace::{By, Capture, Filter};
 
 use crate::routers::RouterArgs;
+use crate::settings::SettingsArgs;
 pub(crate) use limits::LimitArgs;
 pub(crate) use sharing::{GetArgs, Hash, ShareArgs};
 use values::filter;
@@ -47,22 +48,20 @@ pub(crate) struct NodeArgs {
     /// advertised to peers and included in tickets
     #[arg(long, value_name = "MULTIADDR")]
     pub(crate) announce: Vec<String>,
-    /// Bootstrap peer, as a multiaddr that ends in /p2p/PEERID; may be repeated
-    #[arg(long, value_name = "MULTIADDR")]
+    /// Bootstrap peer, as HOST:PORT or a multiaddr; may be repeated
+    #[arg(long, value_name = "ADDRESS")]
     pub(crate) bootstrap: Vec<String>,
     /// Directory for the identity key, the block store and the list of shares. Default: the
     /// platform's data directory
     #[arg(long, value_name = "DIR", env = "PEERGLASS_DATA_DIR")]
     pub(crate) data_dir: Option<PathBuf>,
-    /// Network to join
-    #[arg(long, value_enum, default_value_t = Network::Lan,
-          default_value_ifs([
-              ("relay", ArgPredicate::IsPresent, "private"),
-              ("upnp", ArgPredicate::IsPresent, "private"),
-          ]))]
-    pub(crate) network: Network,
+    /// Network to join. Default: that of the settings (`peerglass config`), or else lan
+    #[arg(long, value_enum)]
+    pub(crate) network: Option<Network>,
     #[command(flatten)]
     pub(crate) routers: RouterArgs,
+    #[command(flatten)]
+    pub(crate) settings: SettingsArgs,
     #[command(flatten)]
     pub(crate) limits: LimitArgs,
     /// Record a run in this directory, readable while the node runs (`peerglass inspect DIR`), or
@@ -93,6 +92,7 @@ impl NodeArgs {
             data_dir: _,
             network: _,
             routers,
+            settings,
             limits: _,
             record,
             control,
@@ -101,6 +101,7 @@ impl NodeArgs {
         } = self;
         [listen, announce, bootstrap].into_iter().all(Vec::is_empty)
             && routers.takes_any()
+            && !settings.no_upnp
             && record.is_none()
             && control.is_none()
             && otlp.is_none()
@@ -152,13 +153,16 @@ pub(crate) struct ChatArgs {
     /// Settings file of the messaging API that selects and configures those transports
     #[arg(long, value_name = "FILE", conflicts_with = "discover")]
     pub(crate) settings: Option<PathBuf>,
-    /// Relay through which friends outside this LAN can reach a machine behind a NAT: an address
-    /// that `peerglass node --network private` prints on the relay
-    #[arg(long, value_name = "MULTIADDR", conflicts_with = "discover")]
-    pub(crate) relay: Vec<peerglass_node::Multiaddr>,
+    /// Relay through which friends outside this LAN can reach a machine behind a NAT: HOST:PORT or
+    /// a multiaddr, as `peerglass node --network private` prints them on the relay; none overrides
+    /// the settings
+    #[arg(long, value_name = "ADDRESS", conflicts_with = "discover", value_parser = check_address)]
+    pub(crate) relay: Vec<String>,
     /// Ask the home router (NAT) to forward a port with UPnP, for friends outside this LAN
     #[arg(long, conflicts_with = "discover")]
     pub(crate) upnp: bool,
+    #[command(flatten)]
+    pub(crate) config: SettingsArgs,
     /// Directory for keys, histories and received files. Default: the platform's data directory
     #[arg(long, value_name = "DIR", env = "PEERGLASS_DATA_DIR")]
     pub(crate) data_dir: Option<PathBuf>,

@@ -19,12 +19,14 @@ static PROGRAM: OnceLock<fn() -> Command> = OnceLock::new();
 const HOW: [&str; 4] = ["background", "detached", "service", "data_dir"];
 
 /// What selects the data directory and the peers. Every suggested command that takes it needs it.
-const WHERE: [&str; 6] = [
+const WHERE: [&str; 8] = [
     "data_dir",
     "network",
     "bootstrap",
     "relay",
     "upnp",
+    "no_upnp",
+    "no_config",
     "invited",
 ];
 /// What a node needs besides, to serve as the one before did.
@@ -180,7 +182,9 @@ mod tests {
         let node = program.find_subcommand("node").unwrap();
         let all = node
             .get_arguments()
-            .filter(|argument| !HOW.contains(&argument.get_id().as_str()));
+            .filter(|argument| !HOW.contains(&argument.get_id().as_str()))
+            // It would override --upnp.
+            .filter(|argument| argument.get_id() != "no_upnp");
         let flags: Vec<String> = all
             .map(|argument| match argument.get_action().takes_values() {
                 true => flag(argument, value(argument)),
@@ -203,6 +207,7 @@ mod tests {
     #[test]
     fn only_what_was_typed_and_a_node_knows_is_passed_on() {
         assert_eq!(said("node --background --data-dir there"), "");
+        assert_eq!(said("node --upnp --no-upnp"), "--no-upnp");
         assert_eq!(
             said("share --keep --hash sha256 --up 2M --relay /a --relay /b film"),
             "--relay=/a --relay=/b --up=2M"

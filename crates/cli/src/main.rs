@@ -21,6 +21,7 @@ mod recording;
 mod released;
 mod routers;
 mod running;
+mod settings;
 mod signals;
 
 use std::process::ExitCode;
@@ -125,7 +126,7 @@ fn run(cli: &Cli) -> Result<ExitCode, Failure> {
         Command::Man(args) => {
             commands::install::man(args, Cli::command(), output).map(|()| ExitCode::SUCCESS)
         }
-        Command::Config(args) => commands::config::run(args, output),
+        Command::Config(args) => commands::config::run(args, output).map(|()| ExitCode::SUCCESS),
         Command::History(args) => commands::history::run(args, output),
         Command::Maelstrom(args) => commands::maelstrom::run(args, output),
         Command::Verify(args) => panics::of_disk(|| commands::verify::run(args, output)),

@@ -81,7 +81,7 @@ pub(crate) enum Command {
     Limit(ChangeArgs),
     /// Stop the daemon; its shares are remembered
     Stop(DataArgs),
-    /// Show or change the settings that commands remember
+    /// Show or change the remembered relay, network, limits and UPnP
     Config(ConfigArgs),
     /// Copy files or directories into the content-addressed store
     Store(StoreArgs),

@@ -17,9 +17,10 @@ use crate::output::{Output, name};
 /// What every command that runs a node takes for that.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct RouterArgs {
-    /// Publicly reachable relay for NAT traversal: an address that `peerglass node` prints on the
-    /// relay; may be repeated. Makes private the default --network
-    #[arg(long, value_name = "MULTIADDR")]
+    /// Publicly reachable relay for NAT traversal: HOST:PORT or a multiaddr, as `peerglass node`
+    /// prints them on the relay; may be repeated. Makes private the default --network. none
+    /// overrides the settings
+    #[arg(long, value_name = "ADDRESS")]
     pub(crate) relay: Vec<String>,
     /// Ask the home router (NAT) to forward a port with UPnP while the node runs. Makes private the
     /// default --network

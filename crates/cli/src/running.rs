@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use peerglass_files::internal::{self, DataDir, Launcher, Lease, Pending, Role, Scratch, Service};
 use peerglass_node::{Network, Node, Options};
+use tokio::sync::OnceCell;
 
 use crate::args::NodeArgs;
 use crate::failure::{Failure, While};
 use crate::observing::Observing;
 use crate::output::Output;
 use crate::signals::{interrupted, interruption};
-use crate::{args, flags, reach, recording, routers};
+use crate::{args, flags, reach, recording, routers, settings};
 
 /// Whether a node has run in this process and ended.
 static HAD_ANOTHER: AtomicBool = AtomicBool::new(false);
@@ -32,19 +33,18 @@ impl args::Network {
 }
 
 impl NodeArgs {
-    /// Returns what the flags say about the network and the addresses.
-    pub(crate) fn options(&self) -> peerglass_files::Options {
+    /// Returns what the flags and the settings file say about the network and the addresses.
+    fn options(&self) -> Result<peerglass_files::Options, Failure> {
         use peerglass_files::Options;
         let routers = &self.routers;
-        let options = Options::new()
-            .network(self.network.resolve())
-            .upnp(routers.upnp)
-            .relaying(!routers.no_relaying);
+        let options = self.settings.options(&routers.relay, routers.upnp)?;
+        let options = options.relaying(!routers.no_relaying);
+        let network = self.network.map(args::Network::resolve);
+        let options = network.into_iter().fold(options, Options::network);
         let options = self.listen.iter().fold(options, Options::listen);
         let options = self.announce.iter().fold(options, Options::announce);
         let options = self.bootstrap.iter().fold(options, Options::bootstrap);
-        let options = routers.relay.iter().fold(options, Options::relay);
-        routers.invited.iter().fold(options, Options::invitation)
+        Ok(routers.invited.iter().fold(options, Options::invitation))
     }
 }
 
@@ -52,6 +52,10 @@ impl NodeArgs {
 pub(crate) struct Nodes<'a> {
     pub(crate) dir: DataDir,
     pub(crate) options: peerglass_files::Options,
+    /// The same with the multiaddrs of its peers, once the first node needs them.
+    resolved: OnceCell<peerglass_files::Options>,
+    /// The relays, bootstrap peers and UPnP that come from the settings file, as flags.
+    remembered: Vec<String>,
     args: &'a NodeArgs,
     output: Output,
 }
@@ -59,9 +63,14 @@ pub(crate) struct Nodes<'a> {
 impl<'a> Nodes<'a> {
     pub(crate) fn new(args: &'a NodeArgs, output: Output) -> Result<Self, Failure> {
         let dir = output.data_dir(args.data_dir.as_deref())?;
+        let (options, typed) = (args.options()?, flags::of_this_command());
+        let mut remembered = settings::as_flags(&options.connectivity());
+        remembered.retain(|flag| typed.iter().all(|typed| typed != flag.as_str()));
         Ok(Self {
             dir,
-            options: args.options(),
+            options,
+            resolved: OnceCell::new(),
+            remembered,
             args,
             output,
         })
@@ -69,7 +78,7 @@ impl<'a> Nodes<'a> {
 
     /// Starts a node that stays, perhaps without what was shared before.
     pub(crate) async fn start_serving(&self, earlier_shares: bool) -> Result<Running, Failure> {
-        let options = self.configure(&self.dir, earlier_shares)?;
+        let options = self.configure(self.resolved().await?, &self.dir, earlier_shares)?;
         self.observe(internal::start_node(&self.dir, options).await?)
             .await
     }
@@ -79,15 +88,32 @@ impl<'a> Nodes<'a> {
         &self,
         scratch: Option<&Scratch>,
     ) -> Result<(Running, DataDir), Failure> {
-        let configure = |dir: &DataDir| self.configure(dir, false);
+        let options = self.resolved().await?;
+        let configure = |dir: &DataDir| self.configure(options, dir, false);
         let (node, dir) = internal::start_sharing(&self.dir, scratch, &configure).await?;
         Ok((self.observe(node).await?, dir))
     }
 
-    fn configure(&self, dir: &DataDir, earlier_shares: bool) -> Result<Options, Failure> {
+    async fn resolved(&self) -> Result<&peerglass_files::Options, Failure> {
+        let resolve = || {
+            if !self.remembered.is_empty() {
+                let flags = self.remembered.join(" ");
+                self.output.say(format_args!("from the settings: {flags}"));
+            }
+            self.options.clone().resolve(&self.dir)
+        };
+        self.resolved.get_or_try_init(resolve).await
+    }
+
+    fn configure(
+        &self,
+        options: &peerglass_files::Options,
+        dir: &DataDir,
+        earlier_shares: bool,
+    ) -> Result<Options, Failure> {
         let args = self.args;
-        let mut options = args
-            .options()
+        let mut options = options
+            .clone()
             .earlier_shares(earlier_shares)
             .for_node(dir)?;
         args.limits.resolve().apply(&options.rates);
@@ -107,6 +133,7 @@ impl<'a> Nodes<'a> {
                  --listen /ip4/0.0.0.0/tcp/4001",
             );
         }
+        self.options.set_relay_budget(&node);
         args.routers.set_budget(&node);
         let observing = match Observing::start(&node, args, output).await {
             Ok(observing) => observing,
@@ -120,6 +147,8 @@ impl<'a> Nodes<'a> {
         Ok(Running {
             node,
             observing,
+            network: self.options.connectivity().network,
+            remembered: self.remembered.clone(),
             output,
         })
     }
@@ -133,7 +162,8 @@ impl Launcher for Nodes<'_> {
     ) -> Pending<'a, Result<Box<dyn Lease>, Failure>> {
         Box::pin(async move {
             let follows_another = HAD_ANOTHER.load(Ordering::Relaxed);
-            let configure = |dir: &DataDir| self.configure(dir, true);
+            let options = self.resolved().await?;
+            let configure = |dir: &DataDir| self.configure(options, dir, true);
             let node = internal::start_client(dir, timeout, follows_another, &configure).await?;
             Ok(Box::new(self.observe(node).await?) as Box<dyn Lease>)
         })
@@ -144,20 +174,23 @@ impl Launcher for Nodes<'_> {
 pub(crate) struct Running {
     node: Node,
     observing: Observing,
+    network: Network,
+    remembered: Vec<String>,
     output: Output,
 }
 
 impl Running {
     /// Returns what executes requests on this node. A daemon also accepts shares.
-    pub(crate) fn service(&self, args: &NodeArgs, is_daemon: bool) -> Service {
+    pub(crate) fn service(&self, is_daemon: bool) -> Service {
         let flags = flags::of_this_command();
         let role = Role {
             is_download_only: false,
-            network: args.network.resolve(),
+            network: self.network,
             is_daemon,
             flags: flags
                 .iter()
                 .map(|flag| flag.to_string_lossy().into_owned())
+                .chain(self.remembered.iter().cloned())
                 .collect(),
             control: self.observing.control(),
         };

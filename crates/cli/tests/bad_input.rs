@@ -115,8 +115,11 @@ fn a_bootstrap_peer_that_does_not_answer_is_named() {
     // If it was shared before Ctrl-C, the command that serves it again repeats the flag.
     let warned = ended.err.split("`peerglass node").next().unwrap();
     assert_eq!(warned.matches(NOBODY).count(), 1, "said once: {ended:?}");
-    home.run(&get(&[NOWHERE, "--bootstrap", "127.0.0.1:4001"]))
-        .fails(2, &["127.0.0.1:4001", "/ip4/192.0.2.1/tcp/4001"]);
+    home.run(&get(&[NOWHERE, "--bootstrap", "127.0.0.1"]))
+        .fails(
+            2,
+            &["127.0.0.1: the port is missing", "/ip4/192.0.2.1/tcp/4001"],
+        );
 }
 
 #[test]

@@ -49,6 +49,20 @@ fn a_file_arrives_between_every_pair_of_routers() {
 }
 
 #[test]
+fn with_a_remembered_relay_the_code_alone_crosses_two_routers() {
+    in_a_namespace("lan/routers.sh", &["punched", "home", "home", "settings"]);
+    in_a_namespace(
+        "lan/routers.sh",
+        &["relayed", "symmetric", "home", "settings"],
+    );
+}
+
+#[test]
+fn a_remembered_relay_does_not_hide_a_sender_on_the_lan() {
+    in_a_namespace("lan/settings.sh", &[]);
+}
+
+#[test]
 fn friends_behind_two_routers_chat_with_the_help_of_a_third() {
     in_a_namespace("lan/routers.sh", &["chat", "home", "symmetric"]);
 }

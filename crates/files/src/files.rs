@@ -93,6 +93,7 @@ impl Files {
         let doing = || "open the data directory".to_owned();
         let path = std::path::absolute(dir).blaming_input(doing)?;
         let dir = DataDir::new(Some(&path), options.reporter.clone())?;
+        let options = options.resolve(&dir).await?;
         let config = with_timeout(options.for_node(&dir)?, options.timeout);
         let other = dir.clone();
         let state = if let Some(status) = blocking(move || other.status()).await? {
@@ -600,6 +601,7 @@ impl State {
             flags: Vec::new(),
             control: None,
         };
+        options.set_relay_budget(&node);
         let service = Service::new(node.clone(), role, &dir.reporter);
         warn_of_lost_index(dir);
         let reporter = dir.reporter.clone();

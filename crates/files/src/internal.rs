@@ -27,6 +27,8 @@ pub use crate::repair::passes::{OnRepair, repair};
 pub use crate::report::{Emit, Meter, Reporter};
 pub use crate::scratch::Scratch;
 pub use crate::search::search;
+pub use crate::settings::peers::{check_address, resolve_relays};
+pub use crate::settings::values::Connectivity;
 pub use crate::share::outcome::Protected;
 pub use crate::share::plan::{Plan, Step, report_daemon};
 pub use crate::status::{describe_forwarding, status_of_all};

@@ -61,6 +61,7 @@ mod repair;
 mod report;
 mod scratch;
 mod search;
+mod settings;
 mod share;
 mod source;
 mod status;
@@ -82,6 +83,7 @@ pub use crate::options::{GetOptions, Hash, Options, SearchOptions, ShareOptions}
 pub use crate::repair::outcome::{Repair, RepairSource, RepairState};
 pub use crate::report::{Message, Progress, Stage};
 pub use crate::search::Match;
+pub use crate::settings::{Setting, Settings};
 pub use crate::share::outcome::{LeftOut, Reach, Share, Suspect};
 pub use crate::status::{PeerStats, Status};
 pub use crate::stores::entry::{Audience, Entry, EntryKind, Visibility};

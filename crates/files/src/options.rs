@@ -4,29 +4,36 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use peerglass_node::{Invitation, Multiaddr, Network};
+use peerglass_node::{Invitation, Multiaddr, Network, Node};
 use peerglass_store::MemoryStore;
 use serde::{Deserialize, Serialize};
 
 use crate::codes::issue::Terms;
 use crate::data_dir::DataDir;
 use crate::error::{Error, While};
+use crate::limits::Quota;
 use crate::report::{Message, Reporter};
+use crate::settings::Settings;
+use crate::settings::peers::{resolve_bootstrap, resolve_relays};
+use crate::settings::values::{Connectivity, NONE, Values};
 use crate::text::hex;
 
 /// Options for [`Files::open_with`](crate::Files::open_with). Addresses are multiaddrs, such as
-/// `/ip4/127.0.0.1/tcp/0`.
+/// `/ip4/127.0.0.1/tcp/0`; those of relays and bootstrap peers can also be `host:port`.
 ///
 /// A handle that attaches to another process applies them to the temporary nodes with which it
 /// fetches and searches. The network and the invitation must be those of that process.
 #[derive(Clone, Debug)]
 pub struct Options {
+    /// The network that follows from `explicit` and `remembered`.
     pub(crate) network: Network,
+    explicit: Values,
+    remembered: Option<Values>,
     listen: Vec<String>,
     announce: Vec<String>,
-    bootstrap: Vec<String>,
-    relays: Vec<String>,
-    upnp: bool,
+    /// The multiaddrs of the bootstrap peers and the relays, after [`Options::resolve`].
+    bootstrap: Vec<Multiaddr>,
+    relays: Vec<Multiaddr>,
     relaying: bool,
     invitation: Option<PathBuf>,
     mdns: Option<bool>,
@@ -41,11 +48,12 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             network: Network::Lan,
+            explicit: Values::default(),
+            remembered: None,
             listen: Vec::new(),
             announce: Vec::new(),
             bootstrap: Vec::new(),
             relays: Vec::new(),
-            upnp: false,
             relaying: true,
             invitation: None,
             mdns: None,
@@ -65,11 +73,20 @@ impl Options {
         Self::default()
     }
 
+    /// Uses `settings` for what these options do not set, as the `peerglass` command does. Like the
+    /// command, the node then joins [`Network::Private`] if it has a relay or UPnP and no network
+    /// is chosen. Default: no settings file is read.
+    #[must_use]
+    pub fn settings(mut self, settings: &Settings) -> Self {
+        self.remembered = Some(settings.values.clone());
+        self.with_network()
+    }
+
     /// Sets the network to join. Default: [`Network::Lan`].
     #[must_use]
     pub fn network(mut self, network: Network) -> Self {
-        self.network = network;
-        self
+        self.explicit.network = Some(network);
+        self.with_network()
     }
 
     /// Adds an address to listen on. Default: TCP and QUIC on all interfaces, on free ports.
@@ -86,25 +103,30 @@ impl Options {
         self
     }
 
-    /// Adds a peer to join through. The address ends in `/p2p/PEERID`.
+    /// Adds a peer to join through. `none` adds none, and so only overrides the settings.
     #[must_use]
     pub fn bootstrap(mut self, address: impl Into<String>) -> Self {
-        self.bootstrap.push(address.into());
-        self
+        add(&mut self.explicit.bootstrap, address.into());
+        self.with_network()
     }
 
-    /// Adds a relay for NAT traversal. Relays and UPnP are not used on [`Network::Lan`].
+    /// Adds a relay for NAT traversal. Relays and UPnP are not used on [`Network::Lan`]. `none`
+    /// adds no relay, and so only overrides the settings.
+    ///
+    /// The key of a relay at `host:port` is pinned in the data directory on first use. Opening
+    /// fails if the relay does not answer then, or has another key later
+    /// ([`Settings::forget_relay`]).
     #[must_use]
     pub fn relay(mut self, address: impl Into<String>) -> Self {
-        self.relays.push(address.into());
-        self
+        add(&mut self.explicit.relays, address.into());
+        self.with_network()
     }
 
     /// Sets whether to request a port mapping by UPnP. Default: no.
     #[must_use]
     pub fn upnp(mut self, enabled: bool) -> Self {
-        self.upnp = enabled;
-        self
+        self.explicit.upnp = Some(enabled);
+        self.with_network()
     }
 
     /// Sets whether to relay for other peers on [`Network::Private`]. Default: yes.
@@ -167,21 +189,52 @@ impl Options {
         self
     }
 
-    /// Returns the options of a node in `dir`.
+    /// Returns the network and the peers that the options and the settings select.
+    #[doc(hidden)]
+    pub fn connectivity(&self) -> Connectivity {
+        match &self.remembered {
+            Some(remembered) => self.explicit.over(remembered),
+            None => Connectivity {
+                network: self.explicit.network.unwrap_or(Network::Lan),
+                ..self.explicit.over(&Values::default())
+            },
+        }
+    }
+
+    /// Finds the multiaddrs of the relays and the bootstrap peers. Keys are pinned in `dir`.
+    #[doc(hidden)]
+    pub async fn resolve(mut self, dir: &DataDir) -> Result<Self, Error> {
+        let peers = self.connectivity();
+        self.relays = resolve_relays(&peers, dir).await?;
+        self.bootstrap = resolve_bootstrap(&peers).await?;
+        Ok(self)
+    }
+
+    /// Applies the remembered relay budget, which only a running node has.
+    #[doc(hidden)]
+    pub fn set_relay_budget(&self, node: &Node) {
+        if let Some(Quota { bytes }) = self.remembered.as_ref().and_then(|it| it.relay_budget) {
+            node.relay_budget().set_limit(bytes);
+        }
+    }
+
+    /// Returns the options of a node in `dir`. It has peers only after [`Options::resolve`].
     #[doc(hidden)]
     pub fn for_node(&self, dir: &DataDir) -> Result<peerglass_node::Options, Error> {
-        const PLAIN: &str = "/ip4/192.0.2.1/tcp/4001";
-        const RELAY: &str = "/ip4/192.0.2.1/udp/4001/quic-v1/p2p/12D3…";
+        let peers = self.connectivity();
         let mut node = peerglass_node::Options::new(dir.path());
         node.network = self.network;
-        node.listen = parse_addresses(&self.listen, "--listen", PLAIN)?;
-        node.announce = parse_addresses(&self.announce, "--announce", PLAIN)?;
-        node.bootstrap = parse_addresses(&self.bootstrap, "--bootstrap", PLAIN)?;
-        node.relays = parse_addresses(&self.relays, "--relay", RELAY)?;
-        node.forwarding = self.upnp;
+        node.listen = parse_addresses(&self.listen, "--listen")?;
+        node.announce = parse_addresses(&self.announce, "--announce")?;
+        node.bootstrap = self.bootstrap.clone();
+        node.relays = self.relays.clone();
+        node.forwarding = peers.upnp;
         node.helps = self.relaying && !self.download_only;
         node.invitation = self.load_invitation()?;
-        node.mdns = self.mdns;
+        node.mdns = self.mdns.or(peers.keeps_lan.then_some(true));
+        if let Some(remembered) = &self.remembered {
+            remembered.limits.apply(&node.rates);
+        }
         node.earlier_shares = self.earlier_shares && !self.download_only;
         if self.download_only {
             node.server = Some(false);
@@ -197,15 +250,25 @@ impl Options {
             .map(|invitation| hex(&invitation.group())))
     }
 
+    fn with_network(mut self) -> Self {
+        self.network = self.connectivity().network;
+        self
+    }
+
     fn load_invitation(&self) -> Result<Option<Invitation>, Error> {
         let invitation = self.invitation.as_deref().map(Invitation::load).transpose();
         invitation.blaming_input(|| "join the closed group".to_owned())
     }
 }
 
-fn parse_addresses(texts: &[String], flag: &str, example: &str) -> Result<Vec<Multiaddr>, Error> {
+fn add(list: &mut Option<Vec<String>>, address: String) {
+    let list = list.get_or_insert_default();
+    list.extend((address != NONE).then_some(address));
+}
+
+fn parse_addresses(texts: &[String], flag: &str) -> Result<Vec<Multiaddr>, Error> {
     let parse = |text: &String| {
-        let doing = || format!("read {flag} {text} as a multiaddr, like {example}");
+        let doing = || format!("read {flag} {text} as a multiaddr, like /ip4/192.0.2.1/tcp/4001");
         text.parse().blaming_input(doing)
     };
     texts.iter().map(parse).collect()

@@ -4,6 +4,7 @@
 //! The policy is in the driver (`driver::relays`), and the UPnP client in [`crate::forwarding`].
 
 mod budget;
+mod host_port;
 mod problem;
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,6 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::watch;
 
 pub use budget::RelayBudget;
+pub use host_port::HostPort;
 pub use problem::RelayProblem;
 pub(crate) use problem::{CircuitLimit, Problems, RelayFault, RelayUse};
 

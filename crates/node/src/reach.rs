@@ -29,6 +29,8 @@ use libp2p::multiaddr::Protocol;
 use peerglass_core::Peer;
 
 use crate::book::is_loopback;
+#[doc(hidden)]
+pub use crate::nat::HostPort;
 use crate::scope::{Scope, ip_of, is_global};
 use crate::way::relay_of;
 

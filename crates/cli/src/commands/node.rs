@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use peerglass_core::plain::one_line;
+use peerglass_files::Network;
 use peerglass_files::internal::{self, Maintenance};
+use peerglass_node::Multiaddr;
+use peerglass_node::reach::{HostPort, worth_telling};
 use peerglass_store::DiskStore;
 use peerglass_store::disk::{Root, RootKind};
 use serde::Serialize;
@@ -20,6 +23,8 @@ use crate::{flags, signals};
 struct Shown {
     peer: String,
     addresses: Vec<String>,
+    /// The addresses as `host:port`, if the node can be a relay.
+    relay: Vec<String>,
     shares: Vec<Share>,
     /// Downloads that are not complete: what has arrived is served too.
     unfinished: Vec<Share>,
@@ -58,6 +63,39 @@ async fn tell_problems(store: DiskStore, shares: Vec<Root>, output: Output) {
     let _ = tokio::task::spawn_blocking(look).await;
 }
 
+/// Returns whether the node relays for others, and does not need a relay itself.
+fn offers_relaying(nodes: &Nodes<'_>, args: &NodeCommandArgs) -> bool {
+    let peers = nodes.options.connectivity();
+    peers.network == Network::Private && peers.relays.is_empty() && !args.node.routers.no_relaying
+}
+
+/// Returns the addresses as `host:port`, the farthest reaching first.
+fn short_forms(addresses: &[Multiaddr]) -> Vec<String> {
+    let mut all = Vec::new();
+    let best_first = worth_telling(&[], addresses);
+    for short in best_first.iter().filter_map(HostPort::of) {
+        if !all.contains(&short) {
+            all.push(short);
+        }
+    }
+    all.iter().map(HostPort::to_string).collect()
+}
+
+fn tell_of_relaying(addresses: &[String], output: Output) {
+    let set = |address| {
+        format!(
+            "\n  {}",
+            Hint::new("config").arg("set").arg("relay").arg(address)
+        )
+    };
+    let commands: String = addresses.iter().map(set).collect();
+    if !commands.is_empty() {
+        output.say(format_args!(
+            "to use this node as their relay, others name an address that they can reach:{commands}"
+        ));
+    }
+}
+
 /// Runs the command.
 pub(crate) async fn run(args: &NodeCommandArgs, output: Output) -> Result<(), Failure> {
     let nodes = Nodes::new(&args.node, output)?;
@@ -92,6 +130,10 @@ pub(crate) async fn run(args: &NodeCommandArgs, output: Output) -> Result<(), Fa
                 .iter()
                 .map(|address| format!("{address}/p2p/{}", info.id))
                 .collect(),
+            relay: match offers_relaying(&nodes, args) {
+                true => short_forms(&info.addresses),
+                false => Vec::new(),
+            },
             shares: shares.into_iter().map(Share::of).collect(),
             unfinished: unfinished.into_iter().map(Share::of).collect(),
         };
@@ -119,11 +161,12 @@ pub(crate) async fn run(args: &NodeCommandArgs, output: Output) -> Result<(), Fa
                 lines(&shown.shares)
             ),
         )?;
+        tell_of_relaying(&shown.relay, output);
         tell_problems(node.store().clone(), roots, output).await;
         Ok(())
     };
     let every = Duration::from_secs(args.check_every.saturating_mul(3600));
-    let service = node.service(&args.node, true);
+    let service = node.service(true);
     let _maintenance = Maintenance::start(&service, every);
     if args.detached {
         signals::outlive_the_terminal();

@@ -3,18 +3,18 @@
 use std::path::Path;
 
 use peerglass_core::plain::one_line;
-use peerglass_files::internal::{self, DataDir, Piped, Plan, Requirements, Step};
+use peerglass_files::internal::{self, DataDir, Piped, Plan, Step};
 use peerglass_files::{Hash, LeftOut, Share, ShareOptions, Suspect};
 use peerglass_node::Node;
 
-use crate::args::{NodeArgs, ShareArgs};
+use crate::args::ShareArgs;
 use crate::commands::{parity, piped};
 use crate::failure::{Code, Failure};
-use crate::hint::{Hint, local_name};
+use crate::hint::Hint;
 use crate::left_out::are_all_taken;
 use crate::output::{Output, count};
 use crate::running::Nodes;
-use crate::{args, flags, limits, reach, signals};
+use crate::{args, reach, signals};
 
 /// Reasons that are spelled out, with a path each. There may be as many as files.
 const MAX_NAMED: usize = 20;
@@ -34,8 +34,8 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
         }
     }
     let nodes = Nodes::new(&args.node, output)?;
-    let plan = Plan::new(&nodes.dir, &paths, &args.node.options(), options(args))?;
-    if piped.is_none() && hand_over(args, &nodes.dir, &plan, output)? {
+    let plan = Plan::new(&nodes.dir, &paths, &nodes.options, options(args))?;
+    if piped.is_none() && hand_over(args, &nodes, &plan, output)? {
         output.say("the daemon serves it: `peerglass status` shows its state");
         return Ok(());
     }
@@ -49,11 +49,11 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
     {
         return node.stop(Err(why)).await;
     }
-    let service = node.service(&args.node, false);
+    let service = node.service(false);
     let (mut shares, mut protected) = (Vec::new(), 0);
     let first = async {
         let on_step = &mut |step: Step<'_>| {
-            print_step(&step, &args.node, output)?;
+            print_step(&step, &nodes, output)?;
             match step {
                 Step::Shared(share) => {
                     tell_left_out(share, output);
@@ -115,28 +115,16 @@ fn options(args: &ShareArgs) -> ShareOptions {
 /// Has the daemon share it, if there is one or is to be one. Returns whether it did.
 fn hand_over(
     args: &ShareArgs,
-    dir: &DataDir,
+    nodes: &Nodes<'_>,
     plan: &Plan,
     output: Output,
 ) -> Result<bool, Failure> {
-    if !args.keep && !args.node.takes_any() {
-        return Ok(false);
-    }
-    // The invitation is compared by its content.
-    let mut node = args.node.clone();
-    node.routers.invited = None;
-    let needs = Requirements {
-        options: &args.node.options(),
-        keep: args.keep,
-        is_customized: !node.takes_any(),
-        flags: &flags::of_this_command(),
-    };
-    let Some(daemon) = internal::find_daemon(dir, &needs)? else {
+    let dir = &nodes.dir;
+    let Some(daemon) = nodes.find_daemon(args.keep)? else {
         return Ok(false);
     };
-    limits::hand_over(args.node.limits, dir, output)?;
     let shares = plan.submit(dir, daemon, &mut |step| {
-        print_step(&step, &args.node, output)?;
+        print_step(&step, nodes, output)?;
         match step {
             Step::Shared(share) => {
                 share
@@ -160,34 +148,24 @@ fn are_all_shared(shares: &[Share]) -> Result<(), Failure> {
     are_all_taken(failed, "share all of it", "shared")
 }
 
-fn print_step(step: &Step<'_>, args: &NodeArgs, output: Output) -> Result<(), Failure> {
+fn print_step(step: &Step<'_>, nodes: &Nodes<'_>, output: Output) -> Result<(), Failure> {
     match step {
-        Step::Shared(share) => print_share(Share::clone(share), args, output)?,
+        Step::Shared(share) => print_share(Share::clone(share), nodes, output)?,
         Step::Protected(share, made) => parity::tell(made, share, output)?,
-        Step::Published(share) => tell_of_following(&share.ticket, args, output),
+        Step::Published(share) => tell_of_following(&share.ticket, nodes, output),
         Step::Unannounced(ticket) => output.say(reach::unannounced(ticket)),
         Step::Submitted => {}
     }
     Ok(())
 }
 
-fn print_share(mut share: Share, args: &NodeArgs, output: Output) -> Result<(), Failure> {
-    share.command = among(Hint::get(&share.ticket, share.path.as_ref()), args).to_string();
+fn print_share(mut share: Share, nodes: &Nodes<'_>, output: Output) -> Result<(), Failure> {
+    share.command = nodes
+        .among(Hint::get(&share.ticket, share.path.as_ref()))
+        .to_string();
     let (path, command) = (one_line(&share.path), &share.command);
-    // A code is looked for among the peers that both know: on a network of one's own there are none
-    // that are not named.
-    let is_found = args.network != args::Network::Private || !args.routers.relay.is_empty();
-    let by_code = match &share.code {
-        Some(code) if is_found => {
-            // The ticket names them, and a code has no room.
-            let relays = args.routers.relay.iter().map(|relay| ("--relay", relay));
-            let peers = relays.chain(args.bootstrap.iter().map(|peer| ("--bootstrap", peer)));
-            let get = Hint::new("get").arg(code);
-            let get = peers.fold(get, |get, (flag, address)| get.flag(flag, address));
-            format!("{}\n  or\n    ", among(get, args))
-        }
-        _ => String::new(),
-    };
+    let by_code = nodes.get_by_code(&share);
+    let by_code = by_code.map_or_else(String::new, |get| format!("{get}\n  or\n    "));
     for cid in &share.earlier {
         output.warn(format_args!(
             "an earlier version of {path} stays shared as it was, with all that was in it: \
@@ -294,8 +272,8 @@ fn may_publish(dir: &DataDir, is_piped: bool) -> Result<(), Failure> {
     Err(Failure::new(Code::Usage, "publish it", why))
 }
 
-fn tell_of_following(ticket: &str, args: &NodeArgs, output: Output) {
-    let follow = among(Hint::new("follow").arg(ticket), args);
+fn tell_of_following(ticket: &str, nodes: &Nodes<'_>, output: Output) {
+    let follow = nodes.among(Hint::new("follow").arg(ticket));
     output.say(format_args!(
         "everybody whom you tell can follow what you publish:\n  {follow}"
     ));
@@ -314,17 +292,5 @@ async fn piped_in(args: &ShareArgs) -> Result<Piped, Failure> {
     tokio::select! {
         read = internal::blocking(move || piped::fill(&path)) => read.map(|()| piped),
         () = interruption => Err(signals::interrupted()),
-    }
-}
-
-/// Adds the flags with which the other side joins the same peers.
-fn among(mut hint: Hint, args: &NodeArgs) -> Hint {
-    if args.network != args::Network::Lan {
-        hint = hint.flag("--network", args.network.resolve().to_string());
-    }
-    match &args.routers.invited {
-        // The other side has the file elsewhere.
-        Some(file) => hint.flag("--invited", local_name(file)),
-        None => hint,
     }
 }

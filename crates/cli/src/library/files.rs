@@ -30,6 +30,6 @@ pub use peerglass_files::{
     Audience, Availability, Cleaned, Damage, DamagedFile, Entry, EntryKind, Error, ErrorKind,
     Fetched, Files, GetOptions, Hash, LeftOut, Match, Message, Neighbor, Network, Offer, Options,
     ParityHealth, PeerStats, Progress, Publisher, Reach, Repair, RepairSource, RepairState,
-    Retrieved, SearchOptions, Share, ShareOptions, Stage, Status, Stored, Suspect, Verified,
-    Visibility,
+    Retrieved, SearchOptions, Setting, Settings, Share, ShareOptions, Stage, Status, Stored,
+    Suspect, Verified, Visibility,
 };

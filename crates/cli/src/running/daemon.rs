@@ -3,7 +3,7 @@
 use peerglass_files::internal::{self, Daemon, Requirements};
 
 use super::Nodes;
-use crate::failure::Failure;
+use crate::failure::{Code, Failure};
 use crate::{flags, limits};
 
 impl Nodes<'_> {
@@ -11,6 +11,16 @@ impl Nodes<'_> {
     /// `None` if this command must serve the share itself.
     pub(crate) fn find_daemon(&self, keep: bool) -> Result<Option<Daemon>, Failure> {
         if !keep && !self.args.takes_any() {
+            return Ok(None);
+        }
+        if let Some(flag) = self.setting_that_daemon_lacks() {
+            let why = format!("the daemon was started without {flag}, which the settings select");
+            if keep {
+                let why = format!("{why}: end it with `peerglass stop` first, or add --no-config");
+                return Err(Failure::new(Code::Usage, "keep the share", why));
+            }
+            self.output
+                .say(format_args!("{why}, so this command serves the share"));
             return Ok(None);
         }
         // The invitation is compared by its content.
@@ -27,5 +37,18 @@ impl Nodes<'_> {
             limits::hand_over(self.args.limits, &self.dir, self.output)?;
         }
         Ok(daemon)
+    }
+
+    /// Returns a remembered relay, bootstrap peer or UPnP that a running daemon does not use. The
+    /// receiver would look for the code there in vain.
+    fn setting_that_daemon_lacks(&self) -> Option<String> {
+        if self.remembered.is_empty() {
+            return None;
+        }
+        let (status, ..) = internal::status_of_all(&self.dir).ok()?;
+        let flags = status["flags"].as_array()?;
+        let mut lacking = self.remembered.iter();
+        let lacking = lacking.find(|flag| flags.iter().all(|its| its != *flag));
+        lacking.filter(|_| status["background"] == true).cloned()
     }
 }

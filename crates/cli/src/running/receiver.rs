@@ -1,33 +1,62 @@
 //! The commands that a sender prints for the receiver, who may have no settings file.
 
-use peerglass_files::Share;
+use peerglass_files::{Network, Share};
+use peerglass_node::reach::HostPort;
+use peerglass_node::{Reach, Ticket};
 
 use super::Nodes;
-use crate::args::Network;
 use crate::hint::{Hint, local_name};
 
 impl Nodes<'_> {
     /// Returns the command that fetches `share` by its code, if the receiver can find the sender.
+    ///
+    /// A code holds no address. It is looked for among the peers that the receiver knows, and on a
+    /// private network those must be named.
     pub(crate) fn get_by_code(&self, share: &Share) -> Option<Hint> {
-        let (args, code) = (self.args, share.code.as_ref()?);
-        if args.network == Network::Private && args.routers.relay.is_empty() {
-            return None;
+        let mut peers = self.options.connectivity();
+        if peers.network == Network::Private && peers.relays.is_empty() {
+            let sender = own_address(&share.ticket).filter(|_| peers.upnp)?;
+            peers.bootstrap = vec![sender.to_string()];
         }
-        let relays = args.routers.relay.iter().map(|relay| ("--relay", relay));
-        let peers = relays.chain(args.bootstrap.iter().map(|peer| ("--bootstrap", peer)));
-        let get = Hint::new("get").arg(code);
-        Some(self.among(peers.fold(get, |get, (flag, address)| get.flag(flag, address))))
+        let relays = peers.relays.iter().map(|relay| ("--relay", relay));
+        let flags = relays.chain(peers.bootstrap.iter().map(|peer| ("--bootstrap", peer)));
+        let get = Hint::new("get").arg(share.code.as_ref()?);
+        let get = flags.fold(get, |get, (flag, address)| get.flag(flag, address));
+        // --relay selects the network itself, and this command is often dictated.
+        Some(match peers.network {
+            Network::Private if !peers.relays.is_empty() => self.in_group(get),
+            _ => self.among(get),
+        })
     }
 
     /// Adds the flags with which the receiver joins the same network and group.
-    pub(crate) fn among(&self, mut hint: Hint) -> Hint {
-        if self.args.network != Network::Lan {
-            hint = hint.flag("--network", self.args.network.resolve().to_string());
-        }
+    pub(crate) fn among(&self, hint: Hint) -> Hint {
+        self.in_group(match self.options.connectivity().network {
+            Network::Lan => hint,
+            network => hint.flag("--network", network.to_string()),
+        })
+    }
+
+    fn in_group(&self, hint: Hint) -> Hint {
         match &self.args.routers.invited {
             // The receiver has the file elsewhere.
             Some(file) => hint.flag("--invited", local_name(file)),
             None => hint,
         }
     }
+}
+
+/// Returns the address in `ticket` that the most receivers can reach: the port that the router has
+/// mapped or, if it has refused, an address on the LAN.
+fn own_address(ticket: &str) -> Option<HostPort> {
+    let addresses = ticket.parse::<Ticket>().ok()?.addresses;
+    let rank = |address| {
+        let short = HostPort::of(address)?;
+        let is_ipv4 = !short.to_string().starts_with('[');
+        Some((Reach::of(address), is_ipv4, short))
+    };
+    // The last maximum wins, and the ticket has its best addresses first.
+    let ranked = addresses.iter().rev().filter_map(rank);
+    let (.., best) = ranked.max_by_key(|(reach, is_ipv4, _)| (*reach, *is_ipv4))?;
+    Some(best)
 }

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# routers.sh PROGRAM WAY KIND KIND: two homes, each behind a router of that KIND, and a machine that everybody
+# routers.sh PROGRAM WAY KIND KIND [settings]: two homes, each behind a router of that KIND, and a machine that everybody
 # can reach. What one home shares arrives in the other by the ticket alone, or by the code and the name of
 # that machine, and the program says WAY, or one of several with | between them. With the WAY `chat`, the
-# two talk instead.
+# two talk instead. With `settings`, both remember that machine as HOST:PORT, and the code alone is used.
 #
 #   sharer 10.1.0.2 ── router 192.88.99.1 ──┬── router 192.88.99.2 ── getter 10.2.0.2
 #                                           └── friend 192.88.99.9
@@ -17,7 +17,7 @@
 #
 # Runs in a network namespace of its own. Exits 77 where that cannot be built.
 set -u
-program=$1 way=$2 one=$3 other=$4 folder=$(mktemp -d) running=
+program=$1 way=$2 one=$3 other=$4 settings=${5-} folder=$(mktemp -d) running=
 trap 'kill $running 2>/dev/null; wait; rm -rf "$folder"' EXIT
 untried() { echo "$*"; exit 77; }
 wrong() { echo "$*"; tail -n 30 "$folder"/{friend,shared,said,got,errors}; exit 1; }
@@ -94,8 +94,16 @@ if [ "$way" = chat ]; then
   exit
 fi
 
-XDG_DATA_HOME=$folder/sharer nsenter --net="/proc/$sharer/ns/net" \
-  "$program" share --json --listen /ip4/0.0.0.0/udp/4001/quic-v1 --relay "$relay" film.mp4 >shared 2>said & running="$running $!"
+by_flag=(--relay "$relay")
+if [ -n "$settings" ]; then
+  by_flag=()
+  grep -q '"relay":\["192.88.99.9:4001"' friend || wrong "the relay does not show its short form"
+  for user in sharer getter; do
+    XDG_CONFIG_HOME=$folder/$user.config "$program" config set relay 192.88.99.9:4001 || wrong "the relay is not remembered"
+  done
+fi
+XDG_CONFIG_HOME=$folder/sharer.config XDG_DATA_HOME=$folder/sharer nsenter --net="/proc/$sharer/ns/net" \
+  "$program" share --json --listen /ip4/0.0.0.0/udp/4001/quic-v1 "${by_flag[@]}" film.mp4 >shared 2>said & running="$running $!"
 until grep -q '"ticket"' shared; do sleep 0.1; kill -0 $! || wrong "it is not shared"; done
 ticket=$(sed -n 's/.*"ticket":"\([^"]*\)".*/\1/p' shared)
 code=$(sed -n 's/.*"code":"\([^"]*\)".*/\1/p' shared)
@@ -104,10 +112,11 @@ grep -q '"reach":"everybody"' shared || wrong "the ticket does not lead through 
 # fetches WHAT…: it arrives whole, and by the way it should.
 fetches() {
   rm -rf getter copy
-  XDG_DATA_HOME=$folder/getter on "$getter" timeout 60 "$program" get --json --listen /ip4/0.0.0.0/udp/4001/quic-v1 "$@" -o copy >got 2>errors ||
+  XDG_CONFIG_HOME=$folder/getter.config XDG_DATA_HOME=$folder/getter on "$getter" \
+    timeout 60 "$program" get --json --listen /ip4/0.0.0.0/udp/4001/quic-v1 "$@" -o copy >got 2>errors ||
     wrong "got nothing: $*"
   cmp film.mp4 copy || wrong "what came is something else"
   grep -qE "\"ways\":\{\"($way)\":1\}" got || wrong "the connection is not $way"
 }
-fetches "$ticket"
-fetches --relay "$relay" --yes "$code"
+[ -n "$settings" ] || fetches "$ticket"
+fetches "${by_flag[@]}" --yes "$code"

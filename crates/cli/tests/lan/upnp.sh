@@ -72,6 +72,22 @@ grep -q '"ways":{"direct":1}' got || wrong "the connection is not direct"
 end
 [ "$(tail -n 1 asked)" = "DeletePortMapping []" ] || wrong "the router still forwards"
 
+# With UPnP remembered, the command that is printed for the code works outside.
+export XDG_CONFIG_HOME=$folder/config
+"$program" config set upnp true >got
+: >shared
+XDG_DATA_HOME=$folder/sharer nsenter --net="/proc/$sharer/ns/net" "$program" share film.mp4 >shared 2>said & sharing=$!
+running="$running $sharing"
+until grep -q 'get pg1' shared; do sleep 0.1; kill -0 $sharing || wrong "it is not shared"; done
+by_code=$(grep -o 'get [0-9]*-.* --bootstrap 192.88.99.1:.*' shared) || wrong "no command with the code is printed"
+XDG_DATA_HOME=$folder/getter on "$getter" timeout 60 "$program" $by_code --no-config --yes -o by-code >got 2>errors &&
+  cmp film.mp4 by-code || wrong "the code got nothing"
+end
+searches=$(grep -c searched asked)
+share --no-upnp; end
+[ "$(grep -c searched asked)" = "$searches" ] || wrong "the router was asked despite --no-upnp"
+"$program" config unset upnp >got
+
 mkfifo keyboard; exec 3<>keyboard
 nsenter --net="/proc/$sharer/ns/net" "$program" chat --data-dir . --name alice --upnp --invite <&3 >shared 2>said & sharing=$!
 running="$running $sharing"

@@ -147,6 +147,7 @@ fn stored_shares_are_served_and_interrupted_downloads_end() {
             .args(["bash", "-c", script, "bash"])
             .args([env!("CARGO_BIN_EXE_peerglass"), &RELEASE.file("")])
             .arg(scratch.path())
+            .env("XDG_CONFIG_HOME", crate::support::NO_SETTINGS)
             .env_remove("PEERGLASS_DATA_DIR")
             .output()
             .unwrap()

@@ -21,6 +21,9 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(90);
 /// A network of the test's own, whatever else runs on this machine.
 pub(crate) const ALONE: [&str; 4] = ["--network", "private", "--listen", "/ip4/127.0.0.1/tcp/0"];
 
+/// An `XDG_CONFIG_HOME` without a settings file, so that no test reads the developer's.
+pub(crate) const NO_SETTINGS: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/no-settings");
+
 /// A user's home, which is also where the commands run.
 pub(crate) struct Home(TempDir);
 
@@ -100,6 +103,7 @@ impl Home {
             .current_dir(self.0.path())
             .env("HOME", self.0.path())
             .env("XDG_DATA_HOME", self.path("data"))
+            .env("XDG_CONFIG_HOME", self.path("config"))
             .env_remove("PEERGLASS_DATA_DIR")
             .stdin(Stdio::null());
         command
@@ -397,6 +401,7 @@ pub(crate) fn in_a_namespace(script: &str, arguments: &[&str]) {
     alone.args(["--map-root-user", "--net", language]);
     alone.arg(format!("{}/tests/{script}", env!("CARGO_MANIFEST_DIR")));
     alone.arg(env!("CARGO_BIN_EXE_peerglass")).args(arguments);
+    alone.env("XDG_CONFIG_HOME", NO_SETTINGS);
     let output = match alone.env("PYTHONDONTWRITEBYTECODE", "1").output() {
         Err(error) => return skip(&test, &format!("unshare: {error}")),
         Ok(output) => output,

@@ -103,6 +103,12 @@ impl fmt::Display for RelayProblem {
         write!(f, "the relay at {} ", self.address)?;
         match &self.fault {
             RelayFault::NoAnswerYet => write!(f, "has not answered yet: {CHECK}"),
+            // A dial's failure arrives as text, so only the text tells which one it was.
+            RelayFault::Unreachable(why) if why.contains("another peer, ") => write!(
+                f,
+                "is refused, because its key has changed ({why}): if its operator confirms the new \
+                 key, update its multiaddr or run `peerglass config forget HOST:PORT`, and restart"
+            ),
             RelayFault::Unreachable(why) => write!(f, "does not answer ({why}): {CHECK}"),
             RelayFault::NotOffered => f.write_str(
                 "answers but does not offer relaying: start it with --network private and without \

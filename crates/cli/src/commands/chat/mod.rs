@@ -68,7 +68,7 @@ pub(crate) async fn run(args: &ChatArgs, output: Output) -> Result<(), Failure> 
         (mesh, None, ON_THE_MESH)
     } else {
         let lan = start_lan(args, &folder, &name, is_anonymous)?;
-        let transports = Transports::new(folder.join("beyond"), args);
+        let transports = Transports::new(folder.join("beyond"), args, is_anonymous, output)?;
         let exposure = if is_anonymous { ANONYMOUS } else { OPEN_TO_ALL };
         (lan, Some(transports), exposure)
     };

@@ -3,31 +3,45 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use peerglass_files::internal::{self, Connectivity, DataDir};
 use peerglass_net::chat::Lan;
 use peerglass_net::{Settings, SettingsError};
-use peerglass_node::{Multiaddr, Options};
+use peerglass_node::Options;
 
 use crate::args::ChatArgs;
 use crate::failure::{Failure, While};
+use crate::output::Output;
 
 pub(super) struct Transports {
     /// The directory of the libp2p node and of the messages in transit.
     folder: PathBuf,
     settings: Option<PathBuf>,
     carriers: Vec<String>,
-    relays: Vec<Multiaddr>,
-    upnp: bool,
+    /// The relays and UPnP.
+    peers: Connectivity,
+    /// The data directory, which holds the pinned keys of relays.
+    dir: DataDir,
 }
 
 impl Transports {
-    pub(super) fn new(folder: PathBuf, args: &ChatArgs) -> Self {
-        Self {
+    pub(super) fn new(
+        folder: PathBuf,
+        args: &ChatArgs,
+        is_anonymous: bool,
+        output: Output,
+    ) -> Result<Self, Failure> {
+        // A relay learns this machine's address, so remembered values are for the default
+        // transports only. An anonymous chat does not even ask a named relay for its key.
+        let mut config = args.config;
+        config.no_config |= is_anonymous || !has_default_transports(args);
+        let relays = if is_anonymous { &[][..] } else { &args.relay };
+        Ok(Self {
             folder,
             settings: args.settings.clone(),
             carriers: args.carriers.clone(),
-            relays: args.relay.clone(),
-            upnp: args.upnp,
-        }
+            peers: config.options(relays, args.upnp)?.connectivity(),
+            dir: output.data_dir(args.data_dir.as_deref())?,
+        })
     }
 
     /// Returns whether the command line selects transports.
@@ -44,9 +58,13 @@ impl Transports {
     pub(super) async fn start(&self, lan: &mut Lan) -> Result<(), Failure> {
         let doing = || "reach friends outside this LAN".to_owned();
         let settings = read(self.settings.as_deref(), &self.carriers).blaming_input(doing)?;
+        let relays = match lan.is_beyond() {
+            true => Vec::new(),
+            false => internal::resolve_relays(&self.peers, &self.dir).await?,
+        };
         let options = || Options {
-            relays: self.relays.clone(),
-            forwarding: self.upnp,
+            relays: relays.clone(),
+            forwarding: self.peers.upnp,
             ..Options::new(&self.folder)
         };
         let started = lan.go_beyond_with(settings, options).await;
@@ -69,6 +87,15 @@ impl Transports {
              addresses in that file"
         ))
     }
+}
+
+/// Returns whether neither the command line nor the environment chooses transports or a mode.
+fn has_default_transports(args: &ChatArgs) -> bool {
+    let is_set = |name| std::env::var_os(name).is_some();
+    args.settings.is_none()
+        && args.carriers.is_empty()
+        && !is_set("PEERGLASS_NET_CARRIERS")
+        && !is_set("PEERGLASS_NET_MODE")
 }
 
 /// Returns whether the flag, the settings file or the environment asks for an anonymous chat.

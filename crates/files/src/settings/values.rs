@@ -1,0 +1,240 @@
+//! The keys of the settings file, their values, and how they combine with explicit options.
+
+use peerglass_node::rate::Amount;
+use peerglass_node::{Network, RelayBudget};
+use peerglass_trace::filter::nearest;
+
+use super::peers::Address;
+use crate::limits::{Ceiling, Quota, RateLimits};
+
+/// The value that stands for an empty list, or for no limit.
+pub(crate) const NONE: &str = "none";
+
+/// The maximum number of addresses in a list. Each may cost a handshake at every start.
+const MAX_ADDRESSES: usize = 16;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Key {
+    Network,
+    Relay,
+    Bootstrap,
+    Upnp,
+    Up,
+    Down,
+    RelayBudget,
+}
+
+impl Key {
+    pub(super) const ALL: [Self; 7] = [
+        Self::Network,
+        Self::Relay,
+        Self::Bootstrap,
+        Self::Upnp,
+        Self::Up,
+        Self::Down,
+        Self::RelayBudget,
+    ];
+
+    pub(super) fn named(name: &str) -> Result<Self, String> {
+        let key = Self::ALL.into_iter().find(|key| key.name() == name);
+        key.ok_or_else(|| {
+            let names = Self::ALL.map(Self::name);
+            match nearest(name, names.into_iter().chain(["version"])) {
+                Some("version") if name == "version" => "it is not a setting".to_owned(),
+                Some(near) => format!("unknown key; did you mean `{near}`?"),
+                None => format!("unknown key; the keys are {}", names.join(", ")),
+            }
+        })
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Network => "network",
+            Self::Relay => "relay",
+            Self::Bootstrap => "bootstrap",
+            Self::Upnp => "upnp",
+            Self::Up => "up",
+            Self::Down => "down",
+            Self::RelayBudget => "relay-budget",
+        }
+    }
+
+    /// Describes the values of the key.
+    pub(super) fn form(self) -> &'static str {
+        match self {
+            Self::Network => r#""lan", "private" or "ipfs""#,
+            Self::Relay | Self::Bootstrap => r#""HOST:PORT", a multiaddr, or a list of them"#,
+            Self::Upnp => "true or false",
+            Self::Up | Self::Down => r#"bytes per second, such as "500K" or "2M", or "none""#,
+            Self::RelayBudget => r#"bytes per day, such as "500M" or "50G", or "none""#,
+        }
+    }
+
+    pub(super) fn is_list(self) -> bool {
+        matches!(self, Self::Relay | Self::Bootstrap)
+    }
+}
+
+/// The values that a file, or a caller, has chosen.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Values {
+    pub(crate) network: Option<Network>,
+    pub(crate) relays: Option<Vec<String>>,
+    pub(crate) bootstrap: Option<Vec<String>>,
+    pub(crate) upnp: Option<bool>,
+    pub(crate) limits: RateLimits,
+    pub(crate) relay_budget: Option<Quota>,
+}
+
+/// How a node finds and reaches its peers, once options and settings are combined.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Connectivity {
+    /// The network.
+    pub network: Network,
+    /// The relays, as they were written.
+    pub relays: Vec<String>,
+    /// The bootstrap peers, as they were written.
+    pub bootstrap: Vec<String>,
+    /// Whether to request a port mapping.
+    pub upnp: bool,
+    /// Whether only remembered values have replaced [`Network::Lan`]. The node then keeps mDNS, so
+    /// that remembering a relay does not cut a user off from neighbours.
+    pub(crate) keeps_lan: bool,
+}
+
+impl Values {
+    /// Validates and sets a value.
+    pub(super) fn assign(&mut self, key: Key, value: &str) -> Result<(), String> {
+        let lower = value.trim().to_ascii_lowercase();
+        let invalid = || format!("`{value}` is invalid: expected {}", key.form());
+        let rate = || {
+            lower
+                .parse::<Ceiling>()
+                .map_err(|why| format!("`{value}`: {why}"))
+        };
+        match key {
+            Key::Network => {
+                let suggest = |_| match nearest(&lower, ["lan", "private", "ipfs"]) {
+                    Some(near) => format!("`{value}` is invalid; did you mean `{near}`?"),
+                    None => invalid(),
+                };
+                self.network = Some(lower.parse().map_err(suggest)?);
+            }
+            Key::Relay | Key::Bootstrap => {
+                let list = Some(addresses(key, value)?);
+                match key {
+                    Key::Relay => self.relays = list,
+                    _ => self.bootstrap = list,
+                }
+            }
+            Key::Upnp => match lower.as_str() {
+                "true" | "yes" | "on" => self.upnp = Some(true),
+                "false" | "no" | "off" => self.upnp = Some(false),
+                _ => return Err(invalid()),
+            },
+            Key::Up => self.limits.up = Some(rate()?),
+            Key::Down => self.limits.down = Some(rate()?),
+            Key::RelayBudget => self.relay_budget = Some(lower.parse().map_err(|_| invalid())?),
+        }
+        Ok(())
+    }
+
+    /// Formats the value of `key`, or its default.
+    pub(super) fn show(&self, key: Key) -> String {
+        let list = |list: &Option<Vec<String>>| match list.as_deref() {
+            None | Some([]) => NONE.to_owned(),
+            Some(all) => all.join(","),
+        };
+        match key {
+            Key::Network => Self::default().over(self).network.to_string(),
+            Key::Relay => list(&self.relays),
+            Key::Bootstrap => list(&self.bootstrap),
+            Key::Upnp => (self.upnp == Some(true)).to_string(),
+            Key::Up => self.limits.up.unwrap_or(Ceiling(None)).into(),
+            Key::Down => self.limits.down.unwrap_or(Ceiling(None)).into(),
+            Key::RelayBudget => {
+                let default = RelayBudget::default().limit();
+                let bytes = self.relay_budget.map_or(default, |quota| quota.bytes);
+                bytes.map_or_else(|| NONE.to_owned(), |bytes| Amount(bytes).to_string())
+            }
+        }
+    }
+
+    /// Returns whether the network in these values disables the value of `key`.
+    pub(super) fn is_unused(&self, key: Key) -> bool {
+        let used = Self::default().over(self);
+        match key {
+            Key::Relay => has_any(&self.relays) && used.relays.is_empty(),
+            Key::Upnp => self.upnp == Some(true) && !used.upnp,
+            _ => false,
+        }
+    }
+
+    /// Combines these explicit values with `remembered` ones. A remembered value that does not
+    /// fit the resulting network is dropped; an explicit one stays, and fails later.
+    pub(crate) fn over(&self, remembered: &Self) -> Connectivity {
+        let network = self.network_over(remembered);
+        let list = |own: &Option<Vec<String>>, other: &Option<Vec<String>>, fits: bool| {
+            let list = own.as_ref().or(other.as_ref().filter(|_| fits));
+            list.cloned().unwrap_or_default()
+        };
+        let is_same = network == Self::default().network_over(remembered);
+        let upnp = remembered.upnp == Some(true) && network != Network::Lan;
+        Connectivity {
+            network,
+            relays: list(
+                &self.relays,
+                &remembered.relays,
+                network == Network::Private,
+            ),
+            bootstrap: list(&self.bootstrap, &remembered.bootstrap, is_same),
+            upnp: self.upnp.unwrap_or(upnp),
+            keeps_lan: network == Network::Private
+                && self.network.or(remembered.network).is_none()
+                && self.network_over(&Self::default()) == Network::Lan,
+        }
+    }
+
+    fn network_over(&self, remembered: &Self) -> Network {
+        let leaves_lan = self.upnp.or(remembered.upnp) == Some(true)
+            || has_any(&remembered.relays) && self.relays.is_none()
+            || has_any(&remembered.bootstrap) && self.bootstrap != Some(Vec::new());
+        match (self.network, remembered.network) {
+            (Some(network), _) => network,
+            _ if has_any(&self.relays) => Network::Private,
+            (_, Some(Network::Lan)) if self.upnp == Some(true) => Network::Private,
+            (_, Some(network)) => network,
+            _ if leaves_lan => Network::Private,
+            _ => Network::Lan,
+        }
+    }
+}
+
+fn has_any(list: &Option<Vec<String>>) -> bool {
+    list.as_ref().is_some_and(|list| !list.is_empty())
+}
+
+/// Splits a list of addresses.
+pub(super) fn words(value: &str) -> impl Iterator<Item = &str> {
+    let words = value.split(|c: char| c == ',' || c.is_whitespace());
+    words.filter(|word| !word.is_empty())
+}
+
+fn addresses(key: Key, value: &str) -> Result<Vec<String>, String> {
+    let words: Vec<&str> = words(value).collect();
+    if matches!(words[..], [word] if word.eq_ignore_ascii_case(NONE)) {
+        return Ok(Vec::new());
+    }
+    if words.len() > MAX_ADDRESSES {
+        return Err(format!("give at most {MAX_ADDRESSES} addresses"));
+    }
+    let checked = |word: &str| match Address::parse(word) {
+        Ok(address) if key == Key::Relay && address.lacks_id() => Err(format!(
+            "`{word}`: the multiaddr of a relay must end in /p2p/PEERID; HOST:PORT needs no id"
+        )),
+        Ok(_) => Ok(word.to_owned()),
+        Err(why) => Err(format!("`{word}`: {why}")),
+    };
+    words.into_iter().map(checked).collect()
+}
