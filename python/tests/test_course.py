@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import ast
+import asyncio
 import json
 from pathlib import Path
 
+import peerglass as pg
 import pytest
 from peerglass import course
 from peerglass.course.__main__ import main
@@ -15,8 +17,8 @@ MODULES = course.modules()
 each_module = pytest.mark.parametrize("module", MODULES, ids=lambda module: module.name)
 
 
-def each(part: str, start: int = 0) -> pytest.MarkDecorator:
-    cases = [(module, it.name) for module in MODULES for it in getattr(module, part)[start:]]
+def each(part: str) -> pytest.MarkDecorator:
+    cases = [(module, it.name) for module in MODULES for it in getattr(module, part)]
     ids = [f"{module.name}-{name}" for module, name in cases]
     return pytest.mark.parametrize(("module", "name"), cases, ids=ids)
 
@@ -71,3 +73,22 @@ def test_a_bug_is_found_and_the_same_search_passes_without_it(
     assert fixed.violation is None, fixed
     # The model checker has gaps where a protocol reads its clock or draws numbers.
     assert fixed.verdict == "held" or fixed.found is not None, fixed
+
+
+@each_module
+def test_a_python_protocol_starts_on_sockets_and_takes_its_first_ask(module: course.Module) -> None:
+    async def start(asks: tuple[pg.Ask, ...]) -> None:
+        async with module.nodes() as nodes:
+            for ask in asks:
+                assert await nodes[ask.peer].ask(ask.command) == 1
+        for node in nodes:
+            # The exception of a handler would be raised here.
+            async for _ in node.events():
+                pass
+
+    scenario = module.scenario()
+    if scenario.protocol is None:
+        with pytest.raises(pg.PeerglassError, match="built-in protocol"):
+            asyncio.run(start(()))
+    elif scenario["peers"] <= 7:
+        asyncio.run(start(scenario._asks[:1]))

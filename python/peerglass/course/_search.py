@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import inspect
+import textwrap
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any
 
 from peerglass._native import PeerglassError
-from peerglass.course._report import Report
-from peerglass.found import IncompleteSearchWarning
+from peerglass.course._report import WIDTH, Report
+from peerglass.found import Found, IncompleteSearchWarning, in_lines
 from peerglass.protocol import LawBroken
 from peerglass.replay import Replay
 from peerglass.run import Run
@@ -62,7 +63,11 @@ class Check:
         if found.broken is not None:
             covered = f"the shortest counterexample of the model checker ({size})"
             return replace(
-                report, covered=covered, violation=str(found), run=found.run, found=found
+                report,
+                covered=covered,
+                violation=_counterexample(found),
+                run=found.run,
+                found=found,
             )
         gaps = found.gaps or (("no run comes to rest",) if found else ())
         kinds = ", ".join(found._answer["kinds"]) or "none"
@@ -142,6 +147,13 @@ class Hunt(_Simulated):
 
 
 Search = Check | Hunt | Script
+
+
+def _counterexample(found: Found) -> str:
+    lines = [f"{found.broken}", *in_lines(found.path)]
+    if found.cycle is not None:
+        lines.append(f"The events from {found.cycle + 1} on repeat for ever.")
+    return "\n".join(textwrap.fill(line, WIDTH, subsequent_indent=" " * 9) for line in lines)
 
 
 def _judge(law: Callable[[Run], None], run: Run) -> str | None:

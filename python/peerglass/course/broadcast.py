@@ -49,7 +49,7 @@ class BestEffort(pg.Protocol):
     def receive(self, data: Data, cx: pg.Context) -> None:
         self.held.append(data)
         if not self.is_deliverable(data):
-            cx.step("hold back", why=f"{data.text} needs {data.vector}, and I have {self.vector}")
+            cx.step("hold back", why=f"{data.text} has {[*data.vector]}, and I have {self.vector}")
         while ready := next(filter(self.is_deliverable, self.held), None):
             self.held.remove(ready)
             self.vector[ready.origin] += 1

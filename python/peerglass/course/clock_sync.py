@@ -25,7 +25,7 @@ class Clock(pg.Protocol):
     timeout = 0.4  # the paper's 2U: a slower attempt is given up, which bounds the error by U
 
     def start(self, cx: pg.Context) -> None:
-        self.role = "master" if cx.me == 0 else "unsynchronized"
+        self.role = "master" if cx.me == 0 else "unset"
         self.correction = 0.0  # to add to the hardware clock, `cx.now`
         self.bound: float | None = None
         self.attempt = 0
@@ -61,7 +61,7 @@ class Clock(pg.Protocol):
     def adjust(self, reply: Reply, cx: pg.Context) -> None:
         self.bound = (cx.now - self.sent_at) / 2
         estimate = reply.time + self.bound
-        self.role, self.correction = "synchronized", estimate - cx.now
+        self.role, self.correction = "in sync", estimate - cx.now
         cx.emit("rapport", attempt=reply.attempt, estimate=estimate, bound=self.bound)
         while self.asks:
             cx.done(self.asks.pop(), round(estimate, 3))

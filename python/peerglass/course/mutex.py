@@ -47,7 +47,7 @@ class Contender(pg.Protocol):
 
     def on_timer(self, timer: str, cx: pg.Context) -> None:
         self.role = "idle"
-        cx.done(self._asks.pop(0))
+        cx.done(self._asks.pop(0), "left")
         self.release(cx)
         self.request_if_asked(cx)
 

@@ -65,7 +65,7 @@ class Branch(pg.Protocol):
 
     def record_in_channel(self, sender: pg.Peer, amount: int, cx: pg.Context) -> None:
         self.channels[sender] += amount
-        cx.step("in transit", why=f"{amount} arrives after my snapshot, before {sender}'s marker")
+        cx.step("record in channel", why=f"{amount} arrives ahead of {sender}'s marker")
 
     @property
     def is_done(self) -> bool:

@@ -35,7 +35,7 @@ def campaign(copies: int = 3, loss: float = 0.4) -> pg.Scenario:
     """Four battles, with messengers of different speeds."""
     asks = [pg.ask(0, battle, 0.1 + 0.4 * turn) for turn, battle in enumerate("ABCD")]
     network = {"loss": loss, "jitter": "200 ms"}
-    return one_battle(copies=copies).but(asks=asks, network=network)
+    return one_battle(copies=copies).but(asks=asks, network=network, seed=7)
 
 
 def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:

@@ -35,7 +35,7 @@ def calls(peers: int = 2, count: int = 2) -> pg.Scenario:
 
 
 def deposits(peers: int = 2, loss: float = 0.3) -> pg.Scenario:
-    return calls(peers, 5).but(network={"loss": loss})
+    return calls(peers, 5).but(network={"loss": loss}, seed=7)
 
 
 class NoTable(Server):

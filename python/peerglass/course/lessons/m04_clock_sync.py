@@ -26,6 +26,7 @@ def cristian(peers: int = 3) -> pg.Scenario:
         Clock,
         title="Cristian's clock synchronization",
         peers=peers,
+        seed=5,
         asks=[pg.ask(peer, "synchronize", 0.1 * peer) for peer in clients],
         laws=[bounded_error],
         network={"latency": latency, "spread": "per-packet"},

@@ -34,7 +34,7 @@ def small(peers: int = 2) -> pg.Scenario:
 
 def bank(peers: int = 3) -> pg.Scenario:
     """The branches pay each other before, during and after the snapshot."""
-    asks = [pg.ask(0, "snapshot", 0.3)]
+    asks = [pg.ask(0, "snapshot", 0.25)]
     for turn in range(3 * peers):
         payee = pg.Peer((turn - 1) % peers)
         asks.append(pg.ask(turn % peers, (payee, 5 * (turn + 1)), 0.1 + 0.2 * turn / peers))

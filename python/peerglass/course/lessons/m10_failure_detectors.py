@@ -22,27 +22,28 @@ PERIODS = 1000
 LOSS = 0.4
 
 
-def suspicions(run: pg.Run) -> Iterator[tuple[int, int, bool, bool]]:
-    """Yields each running peer, each other peer, whether that runs, and whether it is suspected."""
-    up = {row["peer"]: row["kind"] == "up" for row in run.rows("kind == up || kind == down")}
-    for peer, state in run.states.items():
-        for other in up if up[peer] else ():
-            yield peer, other, up[other], other in state.suspected
+def strong_completeness(world: pg.World) -> None:
+    """Eventually, here from 3.5 s on, every running peer suspects every crashed one."""
+    for peer, other in late_pairs(world):
+        assert other.up or other in peer.state.suspected, f"{peer} trusts the crashed {other}"
 
 
-def strong_completeness(run: pg.Run) -> None:
-    """At the end, every running peer suspects every crashed one."""
-    for peer, other, is_up, is_suspected in suspicions(run):
-        assert is_up or is_suspected, f"p{peer} does not suspect p{other}, which has crashed"
+def strong_accuracy(world: pg.World) -> None:
+    """Eventually, here from 3.5 s on, no running peer is suspected."""
+    for peer, other in late_pairs(world):
+        assert not (other.up and other in peer.state.suspected), (
+            f"{peer} still suspects {other}, which is running"
+        )
 
 
-def eventual_accuracy(run: pg.Run) -> None:
-    """At the end, when the network is timely again, no running peer is suspected."""
-    for peer, other, is_up, is_suspected in suspicions(run):
-        assert not (is_up and is_suspected), f"p{peer} still suspects p{other}, which is running"
+def late_pairs(world: pg.World) -> list[tuple[pg.SeenPeer, pg.SeenPeer]]:
+    """Pairs each running peer with every peer, once the detectors have had time to settle."""
+    if world.now < 3.5:
+        return []
+    return [(peer, other) for peer in world.peers if peer.up for other in world.peers]
 
 
-AT_THE_END = [strong_completeness, eventual_accuracy]
+LAWS = [strong_completeness, strong_accuracy]
 
 
 def heartbeats(peers: int = 3) -> pg.Scenario:
@@ -52,6 +53,7 @@ def heartbeats(peers: int = 3) -> pg.Scenario:
         title="An eventually perfect failure detector",
         peers=peers,
         duration="4 s",
+        laws=LAWS,
         faults=[*outages, pg.crash(peers - 1, at=2.5)],
     )
 
@@ -62,6 +64,7 @@ def phi_accrual(peers: int = 3) -> pg.Scenario:
         title="The phi accrual failure detector",
         peers=peers,
         duration="4.1 s",
+        laws=LAWS,
         faults=[pg.crash(peers - 1, at=2.5)],
     )
 
@@ -72,6 +75,7 @@ def mistakes(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     lossy = scenario.but(
         {"parameters.increment": 0},
         peers=2,
+        laws=[],
         faults=[pg.loss(LOSS)],
         duration=f"{round(period * PERIODS, 3)} s",
     )
@@ -110,15 +114,15 @@ MODULE = Module(
     paper="Chandra and Toueg 1996; Hayashibara et al. 2004",
     lesson=__doc__ or "",
     demos=[
-        Demo(heartbeats, after=AT_THE_END, figures=mistakes, check=Hunt(jittery, after=AT_THE_END)),
-        Demo(phi_accrual, after=AT_THE_END, figures=accrual),
+        Demo(heartbeats, figures=mistakes, check=Hunt(jittery, seeds=5)),
+        Demo(phi_accrual, figures=accrual),
     ],
     bugs=[
         Bug(
             "never-withdrawn",
             "a suspicion is never withdrawn",
             change={"protocol": NeverWithdraws},
-            search=Script(heartbeats, after=AT_THE_END),
+            search=Script(heartbeats),
         )
     ],
 )

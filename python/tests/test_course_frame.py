@@ -1,0 +1,199 @@
+"""The command line and the API of the course, whatever the module."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import subprocess
+import sys
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import peerglass as pg
+import pytest
+from peerglass import course
+from peerglass.course import Bug, Check, Demo, Figure, Hunt, Script
+from peerglass.course.__main__ import main
+from peerglass.course.lessons import m05_clocks, m08_mutex
+from peerglass.course.mutex import RicartAgrawala
+
+Capture = pytest.CaptureFixture[str]
+CLOCKS, MUTEX = course.load("clocks"), course.load("mutex")
+
+
+def python(*arguments: str, folder: Path) -> subprocess.CompletedProcess[str]:
+    environment = os.environ | {"PYTHONIOENCODING": "ascii"}
+    command = [sys.executable, *arguments]
+    return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
+
+
+def test_the_list_has_every_module_in_order(capsys: Capture) -> None:
+    assert main([]) == 0
+    listed = re.findall(r"^ ?(\d+)  (\S+)", capsys.readouterr().out, re.MULTILINE)
+    assert listed == [(str(module.number), module.name) for module in course.modules()]
+    numbers = [int(number) for number, _ in listed]
+    assert numbers == sorted(set(numbers))
+
+
+def test_a_module_prints_its_lesson_and_writes_its_replay_here(tmp_path: Path) -> None:
+    ended = python("-m", "peerglass.course", "05", folder=tmp_path)
+    assert (ended.returncode, ended.stderr) == (0, "")
+    for part in ("5. Lamport and", "tell you?", "clock_condition: ", "measured", "invariants held"):
+        assert part in ended.stdout
+    assert [file.name for file in tmp_path.iterdir()] == ["clocks.html"]
+
+
+def test_without_assertions_nothing_passes(tmp_path: Path) -> None:
+    ended = python("-O", "-m", "peerglass.course", "clocks", folder=tmp_path)
+    assert ended.returncode == 2 and "without -O" in ended.stderr
+
+
+def test_each_variant_has_its_own_replay(tmp_path: Path) -> None:
+    out = tmp_path / "new" / "folder"
+    assert main(["mutex", "--demo", "token_ring", "--out", str(out)]) == 0
+    assert main(["mutex", "--bug", "--out", str(out)]) == 4
+    assert "are inside together" in (out / "mutex-no-tie-break.html").read_text(encoding="utf-8")
+    assert "A token ring" in (out / "mutex-token-ring.html").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize(
+    ("arguments", "hint"),
+    [
+        (["snapshot"], "did you mean `snapshots`?"),
+        (["mutx"], "did you mean `mutex`?"),
+        (["bully"], "did you mean `election`?"),
+        (["Cristian"], "did you mean `clock-sync`?"),
+        (["99"], "lists the modules"),
+        ([""], "lists the modules"),
+        (["mutex", "--bug", "no-tiebreak"], "did you mean `no-tie-break`?"),
+        (["mutex", "--demo", "x"], "choose from ricart-agrawala, token-ring, central-server"),
+        (["mutex", "--out", __file__], "cannot write the replay"),
+    ],
+)
+def test_a_mistake_is_named_with_its_remedy(
+    arguments: list[str], hint: str, capsys: Capture
+) -> None:
+    assert main(arguments) == 2
+    assert hint in capsys.readouterr().err
+
+
+def test_an_option_needs_a_module(capsys: Capture) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        main(["--bug", "clocks"])
+    assert "name the module first" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("search", [Check, Hunt, Script])
+def test_a_bug_that_is_not_found_is_no_pass(
+    search: Any, tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    harmless = Bug("harmless", "nothing", change={}, search=search(m08_mutex.two_nodes))
+    monkeypatch.setattr(m05_clocks, "MODULE", replace(CLOCKS, bugs=[harmless]))
+    assert main(["clocks", "--bug", "--out", str(tmp_path)]) == 1
+    printed = capsys.readouterr().out
+    assert "UNDECIDED" in printed and "held" not in printed
+
+
+def test_a_search_says_what_it_covered() -> None:
+    report = CLOCKS.check()
+    assert report.verdict == "held" and "no surprise of one scenario (3 peers" in report.covered
+    assert "<iframe" not in report._repr_html_()
+    with pytest.raises(pg.PeerglassError, match="no run to replay"):
+        report.replay()
+    with pytest.raises(TypeError, match="verdict"):
+        bool(report)
+    cut = CLOCKS.check(states=10)
+    assert cut.verdict == "undecided" and "state limit" in str(cut)
+
+
+def test_invariants_that_were_not_evaluated_do_not_count_as_held() -> None:
+    assert MUTEX.run(duration="350 ms").verdict == "undecided"
+    assert MUTEX.check("token-ring", at_rest=[m08_mutex.no_starvation]).verdict == "undecided"
+    assert (
+        course.load("election").check("bully", seeds=2, model={"permanent_crashes": False}).verdict
+        == "undecided"
+    )
+
+
+def test_a_hunt_names_the_seed_that_repeats_its_violation() -> None:
+    module = course.load("clock-sync")
+    found = module.run_bug()
+    assert found.run and (seed := int(found.run.header["seed"])) > 1
+    assert module.run_bug(seed=seed).violation == found.violation
+    assert module.run_bug(seeds=seed - 1).verdict == "undecided"
+    with pytest.raises(pg.PeerglassError, match="at least 1"):
+        module.check(seeds=0)
+
+
+def test_changes_reach_the_scenario_and_its_figures() -> None:
+    (figure,) = MUTEX.run(peers=6, seed=3, parameters={"stay": 0.1}).figures
+    assert (figure.measured, figure.published) == (10, 10)
+    merged = course.load("two-generals").scenario(copies=5, parameters={"acks": 1})
+    assert merged["parameters"] == {"acks": 1, "copies": 5}
+    assert "waits for ever" in str(MUTEX.run(faults=[pg.loss(1.0, at=0.3)]))
+    assert "still waiting" in str(MUTEX.run("token-ring", faults=[pg.loss(1.0, at=0.2)]))
+    with pytest.raises(pg.PeerglassError, match="pers"):
+        MUTEX.run(pers=4)
+    with pytest.warns(UserWarning, match="cuts nothing"):
+        MUTEX.run(faults=[pg.partition([0, 1, 2])])
+
+
+def test_a_student_substitutes_a_class() -> None:
+    class Polite(RicartAgrawala):
+        def has_priority(self, ours: Any, theirs: Any) -> bool:
+            return False
+
+    class Stubborn(RicartAgrawala):
+        def has_priority(self, ours: Any, theirs: Any) -> bool:
+            return True
+
+    assert "inside together" in str(MUTEX.run(protocol=Polite))
+    report = MUTEX.check(protocol=Stubborn, peers=2)
+    assert report.verdict == "violated" and "no_starvation" in str(report)
+    assert "<iframe" in report._repr_html_()
+
+
+def test_a_demonstration_without_a_search_says_so() -> None:
+    with pytest.raises(pg.PeerglassError, match="has no search"):
+        replace(CLOCKS, demos=[Demo(m05_clocks.small)]).check()
+
+
+def test_a_figure_is_compared_as_a_value_or_as_a_bound() -> None:
+    def agrees(**options: Any) -> list[bool]:
+        return [Figure("x", measured, 10, **options).agrees for measured in (8, 9.5, 10, 12)]
+
+    assert agrees() == [False, False, True, False]
+    assert agrees(tolerance=1) == [False, True, True, False]
+    assert agrees(relation="<=") == [True, True, True, False]
+    assert agrees(relation=">=") == [False, False, True, True]
+    text = "x: measured 12,345, published at most 2n = 0.5 (they differ)"
+    assert str(Figure("x", 12345, 0.5, "2n", relation="<=")) == text
+    assert not Figure("x", float("nan"), 1, relation="<=").agrees
+
+
+def test_a_notebook_shows_a_lesson_as_text() -> None:
+    module = replace(CLOCKS, lesson="a <b>\nc\n\n  1   2\n  3   4\n\nWhy?\n")
+    assert "a &lt;b&gt; c\n\n  1   2\n  3   4\n\nWhy?" in module._repr_html_()
+    assert repr(module) == "<Module 5, clocks: Lamport and vector clocks>"
+
+
+def test_nodes_run_the_classes_of_the_demonstration() -> None:
+    async def deposit() -> None:
+        async with course.load("rpc").nodes(peers=3) as (_, first, second):
+            for balance, caller in ((10, first), (20, second)):
+                await caller.ask(10)
+                assert (await anext(caller.events())).result == balance
+
+    asyncio.run(deposit())
+
+
+def test_the_example_of_the_manual_runs() -> None:
+    manual = (Path(__file__).parents[2] / "docs/python.md").read_text(encoding="utf-8")
+    part = manual[manual.index("## The course") : manual.index("## Assignments")]
+    simulated, real = re.findall(r"```python\n(.*?)```", part, re.DOTALL)
+    names: dict[str, Any] = {"pg": pg, "__name__": __name__}
+    exec(simulated, names)
+    exec("async def on_sockets():\n" + re.sub(r"(?m)^", "    ", real), names)
+    asyncio.run(names["on_sockets"]())
