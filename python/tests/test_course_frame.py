@@ -136,6 +136,8 @@ def test_changes_reach_the_scenario_and_its_figures() -> None:
     assert "still waiting" in str(MUTEX.run("token-ring", faults=[pg.loss(1.0, at=0.2)]))
     with pytest.raises(pg.PeerglassError, match="pers"):
         MUTEX.run(pers=4)
+    with pytest.warns(UserWarning, match="cannot measure the figures"):
+        assert MUTEX.run("token-ring", peers=1).verdict == "held"
     with pytest.warns(UserWarning, match="cuts nothing"):
         MUTEX.run(faults=[pg.partition([0, 1, 2])])
 

@@ -61,7 +61,10 @@ def test_plain_retries_execute_a_call_once_more_for_each_lost_result() -> None:
 @pytest.mark.parametrize(("there", "back"), [(10, 10), (150, 30), (20, 220)])
 def test_cristians_error_is_half_the_difference_of_the_delays(there: int, back: int) -> None:
     delays = [pg.delay(f"{ms} ms") | {"to": {"peers": [to]}} for to, ms in enumerate((there, back))]
-    scenario = course.load("clock-sync").scenario(peers=2, network={})
+    latency = {"kind": "constant", "mean": "50 ms"}
+    scenario = course.load("clock-sync").scenario(
+        peers=2, network={"latency": latency, "spread": None}
+    )
     client = scenario.simulate(faults=delays).states[1]
     assert client.correction + 1 == pytest.approx((there - back) / 2000, abs=1e-6)
     assert client.bound == pytest.approx((there + back + 100) / 2000)

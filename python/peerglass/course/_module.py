@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import difflib
+import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import KW_ONLY, dataclass, replace
@@ -72,7 +73,14 @@ class Module:
         report = chosen._simulate(scenario)
         if chosen.figures is None or report.run is None or report.verdict != "held":
             return report
-        return replace(report, figures=tuple(chosen.figures(scenario, report.run)))
+        try:
+            return replace(report, figures=tuple(chosen.figures(scenario, report.run)))
+        except (ArithmeticError, AttributeError, LookupError, ValueError) as why:
+            if not changes:
+                raise
+            # A student's class or scenario may lack what a figure reads. The verdict stands.
+            warnings.warn(f"cannot measure the figures with these changes: {why!r}", stacklevel=2)
+            return report
 
     def check(self, demo: str | None = None, /, **changes: Any) -> Report:
         """Searches the protocol of a demonstration for a violation.

@@ -24,16 +24,16 @@ Build = Callable[..., Scenario]
 def build(scenario: Build, changes: Mapping[str, Any]) -> Scenario:
     """Calls `scenario` with the changes that it takes, and gives the rest to `Scenario.but`.
 
-    `parameters` and `model` are merged with the scenario's own.
+    A table, such as `parameters` or `network`, is merged with the scenario's own, except `classes`.
     """
     if not __debug__:
         raise PeerglassError("cannot check invariants, which are assertions: run Python without -O")
     own = inspect.signature(scenario).parameters
     built = scenario(**{key: value for key, value in changes.items() if key in own})
     rest = {key: value for key, value in changes.items() if key not in own}
-    for table in ("parameters", "model"):
-        if isinstance(rest.get(table), Mapping):
-            rest |= {f"{table}.{key}": value for key, value in rest.pop(table).items()}
+    for key, table in built._keys.items():
+        if key != "classes" and isinstance(table, dict) and isinstance(rest.get(key), dict):
+            rest[key] = table | rest[key]
     if built.protocol is None:
         strict = {}
     else:
@@ -52,12 +52,15 @@ class Check:
     states: int = 200_000
 
     def _search(self, changes: Mapping[str, Any]) -> Report:
-        options = {"surprises": self.surprises, "kinds": self.kinds, "states": self.states}
-        scenario = build(self.scenario, {k: v for k, v in changes.items() if k not in options})
+        rest = dict(changes)
+        options = {
+            key: rest.pop(key, getattr(self, key)) for key in ("surprises", "kinds", "states")
+        }
+        scenario = build(self.scenario, rest)
         with warnings.catch_warnings():
             # The report lists the gaps.
             warnings.simplefilter("ignore", IncompleteSearchWarning)
-            found = scenario.check(**{k: changes.get(k, v) for k, v in options.items()})
+            found = scenario.check(**options)
         size = f"{scenario['peers']} peers, {found.states:,} states"
         report = Report(title=scenario.title, invariants=_invariants(scenario), covered="")
         if found.broken is not None:

@@ -70,6 +70,8 @@ class RicartAgrawala(Contender):
         for peer in cx.peers:
             if peer != cx.me:
                 cx.send(peer, Request(self.number))
+        if self.outstanding == 0:
+            self.enter(cx)
 
     def on_message(self, sender: pg.Peer, message: Request | Reply, cx: pg.Context) -> None:
         if isinstance(message, Request):

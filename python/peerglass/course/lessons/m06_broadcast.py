@@ -15,6 +15,7 @@ from itertools import combinations
 import peerglass as pg
 from peerglass.course import Bug, Check, Demo, Figure, Module
 from peerglass.course.broadcast import BestEffort, Causal, Fifo, Reliable, Total
+from peerglass.protocol import Law
 
 
 def texts(peer: pg.SeenPeer, *names: str) -> list[str]:
@@ -76,7 +77,7 @@ def total_order(world: pg.World) -> None:
             assert x == y, f"{a} delivered {x} where {b} delivered {y}"
 
 
-ORDERS = {Fifo: [fifo_order], Causal: [causal_order], Total: [total_order]}
+ORDERS: dict[type, list[Law]] = {Fifo: [fifo_order], Causal: [causal_order], Total: [total_order]}
 
 
 def group(protocol: type[BestEffort], peers: int, *asks: tuple[int, str, float]) -> pg.Scenario:

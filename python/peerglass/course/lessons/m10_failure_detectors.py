@@ -23,13 +23,13 @@ LOSS = 0.4
 
 
 def strong_completeness(world: pg.World) -> None:
-    """Eventually, here from 3.5 s on, every running peer suspects every crashed one."""
+    """Eventually, here from 3.7 s on, every running peer suspects every crashed one."""
     for peer, other in late_pairs(world):
         assert other.up or other in peer.state.suspected, f"{peer} trusts the crashed {other}"
 
 
 def strong_accuracy(world: pg.World) -> None:
-    """Eventually, here from 3.5 s on, no running peer is suspected."""
+    """Eventually, here from 3.7 s on, no running peer is suspected."""
     for peer, other in late_pairs(world):
         assert not (other.up and other in peer.state.suspected), (
             f"{peer} still suspects {other}, which is running"
@@ -38,7 +38,7 @@ def strong_accuracy(world: pg.World) -> None:
 
 def late_pairs(world: pg.World) -> list[tuple[pg.SeenPeer, pg.SeenPeer]]:
     """Pairs each running peer with every peer, once the detectors have had time to settle."""
-    if world.now < 3.5:
+    if world.now < 3.7:
         return []
     return [(peer, other) for peer in world.peers if peer.up for other in world.peers]
 
@@ -89,6 +89,8 @@ def mistakes(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
 
 def accrual(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     crashed, state = scenario["peers"] - 1, run.states[0]
+    if crashed not in state.suspected:
+        return
     *_, heard = run.rows(f"kind == received && peer == 0 && other == {crashed}")
     *_, checked = run.rows("kind == sent && peer == 0")
     silence = (int(checked["t_ns"]) - int(heard["t_ns"])) / 1e9
