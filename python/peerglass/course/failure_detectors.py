@@ -69,9 +69,11 @@ class EventuallyPerfect(Detector):
 
     def on_message(self, sender: pg.Peer, message: Heartbeat, cx: pg.Context) -> None:
         self.silence[sender] = 0
-        if sender in self.suspected:
-            self.timeout[sender] += self.increment
         super().on_message(sender, message, cx)
+
+    def withdraw(self, peer: pg.Peer, cx: pg.Context) -> None:
+        self.timeout[peer] += self.increment
+        super().withdraw(peer, cx)
 
     def show(self, show: pg.Show) -> None:
         super().show(show)
