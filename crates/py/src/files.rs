@@ -9,8 +9,8 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use peerglass_files::{
-    Error, ErrorKind, Fetched, GetOptions, Hash, Message, Options, Progress, SearchOptions,
-    ShareOptions, Stage,
+    Error, ErrorKind, Fetched, GetOptions, Hash, Message, Network, Options, Progress,
+    SearchOptions, ShareOptions, Stage,
 };
 use pyo3::create_exception;
 use pyo3::prelude::*;
@@ -18,6 +18,7 @@ use serde::Serialize;
 
 use crate::call::{Call, Done, Executor, call_back};
 use crate::error::{PeerglassError, raise};
+use crate::settings::Settings;
 
 /// The minimum interval between progress reports within a stage. Each takes the interpreter lock.
 const REPORT_INTERVAL: Duration = Duration::from_millis(50);
@@ -247,11 +248,11 @@ fn spawn<T: Serialize>(
     Executor::Runtime.spawn(done, async move { json(&work.await.map_err(exception)?) })
 }
 
-fn json(value: &impl Serialize) -> PyResult<String> {
+pub(crate) fn json(value: &impl Serialize) -> PyResult<String> {
     serde_json::to_string(value).map_err(|why| raise("pass the result to Python", &why))
 }
 
-fn exception(error: Error) -> PyErr {
+pub(crate) fn exception(error: Error) -> PyErr {
     let text = error.to_string();
     match error.kind() {
         ErrorKind::InvalidInput => InvalidInputError::new_err(text),
@@ -320,12 +321,13 @@ impl From<Fetched> for AllFields {
 #[derive(FromPyObject)]
 #[pyo3(from_item_all)]
 pub(crate) struct OpenArguments {
-    network: String,
+    settings: Option<Py<Settings>>,
+    network: Option<String>,
     listen: Vec<String>,
     announce: Vec<String>,
     bootstrap: Vec<String>,
     relay: Vec<String>,
-    upnp: bool,
+    upnp: Option<bool>,
     relaying: bool,
     mdns: Option<bool>,
     invitation: Option<PathBuf>,
@@ -337,16 +339,18 @@ pub(crate) struct OpenArguments {
 
 impl OpenArguments {
     fn parse(self) -> PyResult<Options> {
-        let network = self.network.parse();
+        let network = self.network.map(|name| name.parse::<Network>()).transpose();
         let network = network.map_err(|why| InvalidInputError::new_err(format!("{why}")))?;
+        let settings = self.settings.map(|settings| settings.get().read());
         let mut options = Options::new()
-            .network(network)
-            .upnp(self.upnp)
+            .settings(&settings.transpose()?.unwrap_or_default())
             .relaying(self.relaying)
             .download_only(self.download_only)
             .earlier_shares(self.earlier_shares)
             .daemon(self.daemon)
             .timeout(duration(self.timeout)?);
+        options = network.into_iter().fold(options, Options::network);
+        options = self.upnp.into_iter().fold(options, Options::upnp);
         options = self.listen.into_iter().fold(options, Options::listen);
         options = self.announce.into_iter().fold(options, Options::announce);
         options = self.bootstrap.into_iter().fold(options, Options::bootstrap);

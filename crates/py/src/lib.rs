@@ -28,6 +28,7 @@ mod replay;
 mod rest;
 mod runtime;
 mod scenario_file;
+mod settings;
 mod show;
 mod simulate;
 mod stepping;
@@ -71,6 +72,8 @@ mod _native {
     use super::replay::{Replay, player_source};
     #[pymodule_export]
     use super::scenario_file::move_scenario;
+    #[pymodule_export]
+    use super::settings::Settings;
     #[pymodule_export]
     use super::simulate::{
         check_expected, check_scenario, decode, protocol_names, scenario_to_toml, simulate,

@@ -35,6 +35,7 @@ from peerglass.files._results import (
     Suspect,
     Verified,
 )
+from peerglass.files._settings import Setting, Settings, forget_relay
 
 __all__ = [
     "Availability",
@@ -58,10 +59,13 @@ __all__ = [
     "Publisher",
     "Repair",
     "Retrieved",
+    "Setting",
+    "Settings",
     "Share",
     "Status",
     "Stored",
     "Suspect",
     "Verified",
+    "forget_relay",
     "open",
 ]

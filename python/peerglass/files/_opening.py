@@ -11,6 +11,7 @@ from peerglass._native import PeerglassError
 from peerglass.files._blocking import BlockingFiles
 from peerglass.files._calls import Channel, finish, loop_channel, thread_channel, wait
 from peerglass.files._handle import Files, StrPath
+from peerglass.files._settings import Settings
 
 _LOG = logging.getLogger("peerglass.files")
 
@@ -18,12 +19,13 @@ _LOG = logging.getLogger("peerglass.files")
 def open(
     dir: StrPath | None = None,
     *,
+    settings: Settings | None = None,
     network: Literal["lan", "private", "ipfs"] | None = None,
     listen: str | Iterable[str] = (),
     announce: str | Iterable[str] = (),
     bootstrap: str | Iterable[str] = (),
     relay: str | Iterable[str] = (),
-    upnp: bool = False,
+    upnp: bool | None = None,
     relaying: bool = True,
     mdns: bool | None = None,
     invitation: StrPath | None = None,
@@ -37,12 +39,13 @@ def open(
 
     Args:
         dir: The data directory; by default that of the `peerglass` command.
+        settings: A settings file for what the other arguments leave open; by default none.
         network: The network to join; by default `lan`, or `private` with `relay` or `upnp`.
         listen: Multiaddrs to listen on; by default TCP and QUIC on all interfaces.
         announce: Further multiaddrs to advertise, such as a forwarded port.
-        bootstrap: Multiaddrs of peers to join through.
-        relay: Multiaddrs of relays, for a node behind NAT.
-        upnp: Whether to request a port mapping from the router.
+        bootstrap: Peers to join through, as `host:port` or multiaddrs.
+        relay: Relays for a node behind NAT, as `host:port` or multiaddrs; `"none"` for none.
+        upnp: Whether to request a port mapping from the router; by default not.
         relaying: Whether to act as a relay for other peers.
         mdns: Whether to discover peers by mDNS; by default as the network does.
         invitation: The key file of a closed group, from `peerglass invite`.
@@ -52,7 +55,8 @@ def open(
         timeout: Seconds without an answer after which `get`, `redeem`, `repair` and `follow` fail.
     """
     options = {
-        "network": network or ("private" if relay or upnp else "lan"),
+        "settings": settings and settings._file,
+        "network": network,
         "listen": _listed(listen),
         "announce": _listed(announce),
         "bootstrap": _listed(bootstrap),
