@@ -16,9 +16,14 @@
 //! To use a protocol of your own beside these, append its [`row`] to
 //! a copy of [`protocols`] and pass that list to the lab.
 
+mod can;
+mod choking;
 mod delivery;
+mod epidemic;
+mod invariant;
 mod mesh;
 mod mix;
+mod pow;
 pub mod radio;
 
 use std::sync::LazyLock;
@@ -32,7 +37,14 @@ use peerglass_lab::summary::{Amount, Measure};
 
 /// The protocols that are not compiled into the lab. Add a new one here, as `row::<ItsSubject>()`
 /// or `discovery_row::<ItsProtocol>()`.
-const ROWS: &[&dyn AnyProtocol] = &[row::<mesh::Crowd>(), row::<mix::Mixnet>()];
+const ROWS: &[&dyn AnyProtocol] = &[
+    row::<mesh::Crowd>(),
+    row::<mix::Mixnet>(),
+    row::<epidemic::Config>(),
+    row::<can::Config>(),
+    row::<pow::Config>(),
+    row::<choking::Config>(),
+];
 
 /// Returns every protocol. The first, file sharing, is the default of a scenario that names none.
 #[must_use]
@@ -60,6 +72,13 @@ pub fn laws(text: &str) -> Result<Laws, ParseLawsError> {
 fn measures<const N: usize>(rows: [(&'static str, Amount, &'static str); N]) -> Vec<Measure> {
     let measure = |(name, amount, says)| Measure { name, amount, says };
     rows.map(measure).into()
+}
+
+/// Returns the error for the first key whose requirement is not met. A row is the key, whether its
+/// value is valid, and what it must be.
+fn first_unmet(rows: &[(&'static str, bool, &str)]) -> Option<(&'static str, String)> {
+    let (key, _, requirement) = rows.iter().find(|(_, is_valid, _)| !is_valid)?;
+    Some((key, format!("`{key}` must be {requirement}")))
 }
 
 fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {

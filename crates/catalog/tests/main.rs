@@ -3,7 +3,11 @@
 //! With `PEERGLASS_LONG=1`, the labs run in full and comparisons with theory use more and
 //! longer runs.
 
+mod can;
+mod choking;
+mod epidemic;
 mod mesh;
 mod mix;
+mod pow;
 mod radio;
 mod support;

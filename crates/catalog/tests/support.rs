@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use peerglass_lab::Scenario;
+use peerglass_lab::experiment::Experiment;
 use peerglass_lab::formula::Numbers;
+use peerglass_lab::hunt::{Drawing, Hunt};
 use peerglass_lab::laws::Laws;
 use peerglass_sim::statistics::{Comparison, Tolerance, t_interval};
 use peerglass_trace::Off;
@@ -38,7 +40,18 @@ impl Figures {
     /// Runs `scenario` under all its laws, and checks what it expects.
     pub(crate) fn of(scenario: &Scenario, seed: u64) -> Self {
         let laws: Laws = peerglass_catalog::laws("all").expect("all laws");
-        let run = scenario.clone().start(seed, Box::new(Off), Some(&laws));
+        Self::under(Some(&laws), scenario, seed)
+    }
+
+    /// Runs the scenario `text` with `count` seeds, without laws, which is faster.
+    pub(crate) fn sample(text: &str, count: u64) -> Vec<Self> {
+        let scenario = parse(text).expect("a valid scenario");
+        let runs = (0..count).map(|seed| Self::under(None, &scenario, seed));
+        runs.collect()
+    }
+
+    fn under(laws: Option<&Laws>, scenario: &Scenario, seed: u64) -> Self {
+        let run = scenario.clone().start(seed, Box::new(Off), laws);
         let mut run = run.expect("a valid scenario");
         assert_eq!(run.run(1, &mut |_| true), None, "seed {seed}");
         let findings = run.findings();
@@ -54,6 +67,37 @@ impl Figures {
     pub(crate) fn get(&self, path: &str) -> f64 {
         let found = self.0.iter().find(|(name, _)| *name == path);
         found.unwrap_or_else(|| panic!("no {path} in {self:?}")).1
+    }
+}
+
+/// Checks what each variant of a lab expects. Laws are off, because a variant may plant a bug.
+pub(crate) fn run_variants(name: &str) {
+    let experiment = Experiment::load_about(&lab(name), peerglass_catalog::protocols());
+    for variant in experiment.expect("a valid lab").variants {
+        println!("{name}: {}", variant.name);
+        Figures::under(None, &variant.scenario, variant.scenario.seed);
+    }
+}
+
+/// Hunts as `peerglass hunt` does, and returns the law that the first failing seed violates.
+pub(crate) fn hunt(text: &str, seeds: u64) -> Option<&'static str> {
+    let (most, byzantine) = (8, false);
+    let scenario = parse(text).expect("a valid scenario");
+    let hunt = Hunt::new(scenario, Laws::all(), Drawing { most, byzantine });
+    let seeds = 0..if is_long() { 50 * seeds } else { seeds };
+    let outcome = hunt.expect("no content").run(seeds, 1, false, &());
+    let found = outcome.expect("valid faults").found.pop()?;
+    println!("{}", found.violation);
+    Some(found.violation.law)
+}
+
+/// Asserts that each of `values`, such as `alpha = 1`, is refused with an error that names its key.
+pub(crate) fn refuses(protocol: &str, values: &[&str]) {
+    for value in values {
+        let text = format!("protocol = '{protocol}'\npeers = 9\nduration = '1 min'");
+        let error = parse(&format!("{text}\n[{protocol}]\n{value}")).expect_err(value);
+        let key = value.split(' ').next().expect("a key");
+        assert!(error.contains(&format!("`{key}` must be")), "{error}");
     }
 }
 

@@ -1,0 +1,79 @@
+//! Laws that are plain functions of the state of all peers.
+
+use std::time::Duration;
+
+use peerglass_core::{Peer, Protocol};
+use peerglass_lab::subject::Heard;
+use peerglass_sim::laws::{Law, Verdict, View};
+
+/// A run as a law sees it.
+pub(crate) type World<'a, P> = View<'a, P, Heard<P>>;
+
+/// A law without state of its own.
+pub(crate) struct Invariant<P: Protocol> {
+    pub(crate) name: &'static str,
+    pub(crate) says: &'static str,
+    pub(crate) check: fn(&World<'_, P>) -> Verdict,
+}
+
+/// Returns the one of `invariants` that is called `name`.
+pub(crate) fn find<P: Protocol + 'static>(
+    invariants: &'static [Invariant<P>],
+    name: &str,
+) -> Option<Box<dyn Law<P, Heard<P>>>> {
+    Some(Box::new(invariants.iter().find(|it| it.name == name)?))
+}
+
+impl<P: Protocol> Law<P, Heard<P>> for &Invariant<P> {
+    fn name(&self) -> &'static str {
+        self.name
+    }
+
+    fn says(&self) -> &'static str {
+        self.says
+    }
+
+    fn on_look(&mut self, world: &World<'_, P>) -> Verdict {
+        (self.check)(world)
+    }
+}
+
+/// Returns the correct peers, by number: those that are up, not Byzantine, behind no NAT, and
+/// have a right clock.
+pub(crate) fn correct<'a, P: Protocol>(world: &'a World<'_, P>) -> Vec<(Peer, &'a P)> {
+    let peers = world.peers();
+    peers.filter(|(peer, _)| world.is_sound(*peer)).collect()
+}
+
+/// Checks a liveness property of the correct peers, at the end of a run.
+///
+/// Faults can delay progress for as long as they last. The run is therefore continued in a fork
+/// without faults, in which the property must come to hold within `steps` times `step`.
+pub(crate) fn eventually<P>(
+    world: &World<'_, P>,
+    step: Duration,
+    steps: usize,
+    property: impl Fn(&[(Peer, &P)]) -> Verdict,
+) -> Verdict
+where
+    P: Protocol<Command: Clone, Event: Clone> + Clone,
+{
+    if !world.is_end() {
+        return Ok(());
+    }
+    let peers = correct(world);
+    let Err(mut breach) = property(&peers) else {
+        return Ok(());
+    };
+    let mut fork = world.calm();
+    for _ in 0..steps {
+        fork.run_until(fork.now() + step);
+        let later = peers.iter();
+        let later = later.filter_map(|(peer, _)| Some((*peer, fork.peer(*peer)?)));
+        match property(&later.collect::<Vec<_>>()) {
+            Ok(()) => return Ok(()),
+            Err(latest) => breach = latest,
+        }
+    }
+    Err(breach)
+}

@@ -1,0 +1,155 @@
+//! [`Tree`]: the blocks that a miner knows, each linked to its parent.
+
+use std::collections::BTreeMap;
+
+use peerglass_core::{Message, Peer};
+
+/// Maximum number of blocks in a tree. A miner whose tree is full accepts no more.
+const MAX_BLOCKS: usize = 1_000_000;
+/// Maximum number of blocks that wait for their parents.
+const MAX_ORPHANS: usize = 4096;
+
+#[derive(Clone, Copy, Message)]
+pub(crate) struct Block {
+    /// Stands for the block's hash.
+    pub(super) id: u64,
+    pub(super) parent: u64,
+    pub(super) height: u64,
+    pub(super) miner: Peer,
+    pub(super) spend: Option<Spend>,
+}
+
+/// A transaction that gives one of the attacker's coins to `to`. Coins are spent in the order of
+/// their numbers.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(crate) struct Spend {
+    pub(super) coin: u64,
+    pub(super) to: Peer,
+}
+
+pub(super) const GENESIS: Block = Block {
+    id: 0,
+    parent: u64::MAX,
+    height: 0,
+    miner: Peer(0),
+    spend: None,
+};
+
+#[derive(Clone)]
+pub(super) struct Tree {
+    /// Parents come before their children.
+    blocks: Vec<Block>,
+    /// The place of each id in `blocks`.
+    places: BTreeMap<u64, usize>,
+    orphans: Vec<Block>,
+}
+
+impl Tree {
+    pub(super) fn new() -> Self {
+        Self {
+            blocks: vec![GENESIS],
+            places: [(GENESIS.id, 0)].into(),
+            orphans: Vec::new(),
+        }
+    }
+
+    pub(super) fn get(&self, id: u64) -> Option<&Block> {
+        self.places.get(&id).map(|place| &self.blocks[*place])
+    }
+
+    /// Returns all blocks but the orphans, in the order in which they were added.
+    pub(super) fn blocks(&self) -> &[Block] {
+        &self.blocks
+    }
+
+    /// Returns the chain that ends in `tip`, from there back to the genesis block.
+    pub(super) fn chain(&self, tip: Block) -> impl Iterator<Item = Block> {
+        std::iter::successors(Some(tip), |block| self.get(block.parent).copied())
+    }
+
+    /// Returns the height of the last block that two chains share.
+    pub(super) fn fork_height(&self, mut one: Block, mut other: Block) -> u64 {
+        while one.id != other.id {
+            if one.height < other.height {
+                (one, other) = (other, one);
+            }
+            one = *self.get(one.parent).unwrap_or(&GENESIS);
+        }
+        one.height
+    }
+
+    /// Adds a block. Returns the blocks that this links to the tree, parents first: the block
+    /// itself and the orphans that descend from it.
+    ///
+    /// # Errors
+    /// The id of the missing ancestor, if the block is a new orphan.
+    pub(super) fn insert(&mut self, block: Block) -> Result<Vec<Block>, u64> {
+        let orphan = |orphans: &[Block], id| orphans.iter().find(|it| it.id == id).copied();
+        if block.id == GENESIS.parent || orphan(&self.orphans, block.id).is_some() {
+            return Ok(Vec::new());
+        }
+        if self.get(block.parent).is_none() {
+            if self.orphans.len() == MAX_ORPHANS {
+                self.orphans.remove(0);
+            }
+            self.orphans.push(block);
+            let line = std::iter::successors(Some(block), |it| orphan(&self.orphans, it.parent));
+            // The limit ends a cycle of forged ids.
+            return Err(line.take(MAX_ORPHANS).last().unwrap_or(block).parent);
+        }
+        let (before, mut ready) = (self.blocks.len(), vec![block]);
+        while let Some(block) = ready.pop() {
+            let height = self.get(block.parent).map(|parent| parent.height + 1);
+            let is_new = !self.places.contains_key(&block.id);
+            if is_new && height == Some(block.height) && self.blocks.len() < MAX_BLOCKS {
+                self.places.insert(block.id, self.blocks.len());
+                self.blocks.push(block);
+                ready.extend(self.orphans.extract_if(.., |it| it.parent == block.id));
+            }
+        }
+        Ok(self.blocks[before..].to_vec())
+    }
+
+    /// Visits every peer that a block names.
+    pub(super) fn peers(&self, visit: &mut dyn FnMut(Peer)) {
+        for block in self.blocks.iter().chain(&self.orphans) {
+            visit(block.miner);
+            block.spend.inspect(|spend| visit(spend.to));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn insert(tree: &mut Tree, id: u64, parent: u64, height: u64) -> Result<Vec<u64>, u64> {
+        let block = Block {
+            id,
+            parent,
+            height,
+            ..GENESIS
+        };
+        Ok(tree.insert(block)?.iter().map(|it| it.id).collect())
+    }
+
+    #[test]
+    fn orphans_wait_for_their_first_missing_ancestor() {
+        let mut tree = Tree::new();
+        assert_eq!(insert(&mut tree, 2, 1, 2), Err(1));
+        assert_eq!(insert(&mut tree, 3, 2, 3), Err(1));
+        assert_eq!(insert(&mut tree, 1, 0, 1), Ok(vec![1, 2, 3]));
+        assert_eq!(insert(&mut tree, 4, 1, 2), Ok(vec![4]));
+        assert_eq!(tree.fork_height(tree.blocks[3], tree.blocks[4]), 1);
+    }
+
+    #[test]
+    fn duplicates_wrong_heights_and_cycles_are_not_linked() {
+        let mut tree = Tree::new();
+        assert_eq!(insert(&mut tree, 1, 0, 1), Ok(vec![1]));
+        assert_eq!(insert(&mut tree, 1, 0, 1), Ok(vec![]));
+        assert_eq!(insert(&mut tree, 2, 1, 9), Ok(vec![]));
+        assert_eq!(insert(&mut tree, GENESIS.parent, 1, 2), Ok(vec![]));
+        assert_eq!(insert(&mut tree, 7, 7, 2), Err(7));
+    }
+}

@@ -1,0 +1,71 @@
+//! Rumour spreading, against the random phone call model.
+//!
+//! The rounds of push come from the Markov chain in `docs/theory.md`. Those of pull and push-pull
+//! come from a Monte Carlo program that shares no code with the simulator.
+
+use peerglass_sim::statistics::Tolerance;
+
+use crate::support::{Figures, claim, hunt, refuses, run_variants};
+
+fn scenario(peers: u32, rounds: u32, mode: &str) -> String {
+    format!(
+        "protocol = 'epidemic'\npeers = {peers}\nduration = '{rounds} s'\njoin.within = '0 s'
+        epidemic.mode = '{mode}'"
+    )
+}
+
+#[test]
+fn the_rounds_agree_with_theory() {
+    for (mode, rounds, limit, count, source) in [
+        ("push", 18.04, 27, 40, "Markov chain"),
+        ("pull", 13.9, 22, 60, "Monte Carlo"),
+        ("push-pull", 9.2, 13, 25, "Monte Carlo"),
+    ] {
+        let runs = Figures::sample(&scenario(1000, limit, mode), count);
+        assert!(runs.iter().all(|run| run.get("measures.informed") == 1.0));
+        let (theory, exact) = ((mode, rounds, "rounds", source), 0.05);
+        claim(
+            &runs,
+            "measures.rounds",
+            theory,
+            Tolerance::Inside { widest: exact },
+        );
+    }
+}
+
+#[test]
+fn the_coverage_of_infect_and_die_agrees_with_theory() {
+    let runs = Figures::sample(&scenario(1000, 40, "infect-and-die"), 10);
+    let coverage = (0..100).fold(1.0, |s: f64, _| 1.0 - (-2.0 * s).exp());
+    let theory = (
+        "coverage",
+        coverage,
+        "S = 1 − e^(−2S)",
+        "Kermack, McKendrick 1927",
+    );
+    claim(
+        &runs,
+        "measures.informed",
+        theory,
+        Tolerance::Inside { widest: 0.05 },
+    );
+}
+
+#[test]
+fn a_hunt_finds_that_forwarding_once_misses_peers() {
+    let found = hunt(&scenario(50, 20, "infect-and-die"), 10);
+    assert_eq!(found, Some("all-informed"));
+    for mode in ["push", "pull", "push-pull"] {
+        assert_eq!(hunt(&scenario(50, 10, mode), 30), None, "{mode}");
+    }
+}
+
+#[test]
+fn the_lab_shows_what_it_says() {
+    run_variants("epidemics");
+}
+
+#[test]
+fn impossible_values_are_refused() {
+    refuses("epidemic", &["fanout = 0", "period = '0 s'"]);
+}
