@@ -144,11 +144,12 @@ impl Protocol for Miner {
         }
         let height = block.height;
         cx.emit(Event::Mined { height });
-        self.adopt(block, cx);
         match &mut self.attacker {
             Some(attacker) => attacker.on_mined(block, cx),
             None => broadcast(&Packet::Block(block), cx),
         }
+        // Goods must not overtake the block, or the attacker would overrate its lead.
+        self.adopt(block, cx);
     }
 
     fn on_message(&mut self, from: Peer, packet: Packet, cx: &mut Cx<'_, Self>) {

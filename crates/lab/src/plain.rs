@@ -182,6 +182,12 @@ impl<S: Subject> Study for Plain<S> {
         S::LAWS
     }
 
+    fn law_statements() -> Vec<(&'static str, &'static str)> {
+        let subject = S::default();
+        let laws = S::LAWS.iter().filter_map(|name| subject.law(name));
+        laws.map(|law| (law.name(), law.says())).collect()
+    }
+
     fn laws(
         &self,
         wanted: &Laws,

@@ -80,6 +80,12 @@ pub trait AnyProtocol: Sync + RefUnwindSafe {
     /// The names of its own laws.
     fn laws(&self) -> &'static [&'static str];
 
+    /// Returns the name and the statement of each of its own laws.
+    #[doc(hidden)]
+    fn law_statements(&self) -> Vec<(&'static str, &'static str)> {
+        Vec::new()
+    }
+
     /// Reads what `scenario` shares, for any number of runs.
     ///
     /// # Errors
@@ -228,6 +234,10 @@ impl<S: Study> AnyProtocol for Row<S> {
 
     fn laws(&self) -> &'static [&'static str] {
         S::law_names()
+    }
+
+    fn law_statements(&self) -> Vec<(&'static str, &'static str)> {
+        S::law_statements()
     }
 
     fn prepare(&self, scenario: &Scenario) -> Result<Arc<dyn Prepared>, ContentError> {

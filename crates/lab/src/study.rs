@@ -184,6 +184,12 @@ pub trait Study: Sized + Send + Sync + 'static {
         &[]
     }
 
+    /// Returns those names, each with what the law states.
+    #[doc(hidden)]
+    fn law_statements() -> Vec<(&'static str, &'static str)> {
+        Vec::new()
+    }
+
     /// Those of them that are wanted, for a run of this plan.
     fn laws(
         &self,

@@ -76,7 +76,8 @@ mod _native {
     use super::settings::Settings;
     #[pymodule_export]
     use super::simulate::{
-        check_expected, check_scenario, decode, protocol_names, scenario_to_toml, simulate,
+        builtin_laws, check_expected, check_scenario, decode, protocol_names, scenario_to_toml,
+        simulate,
     };
     #[pymodule_export]
     use super::stepping::{Packet, Stepper};

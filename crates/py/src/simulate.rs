@@ -103,10 +103,26 @@ pub(crate) fn check_expected(text: String, file: PathBuf, protocol: Option<Setup
     }
 }
 
-/// Runs a scenario and records it into `folder`, with its summary. Gives what broke a law;
-/// `progress` is called with the share that is done.
+/// Returns the name and the statement of each law of a scenario's built-in protocol.
 #[pyfunction]
-#[pyo3(signature = (text, file, folder, *, seed = None, capture = "full", force = false, progress = None, protocol = None))]
+pub(crate) fn builtin_laws(
+    text: String,
+    file: PathBuf,
+) -> PyResult<Vec<(&'static str, &'static str)>> {
+    let (scenario, _registered) = read(text, &file, None)?;
+    let (name, rows) = (
+        scenario.protocol.map(|it| it.name()),
+        peerglass_catalog::protocols(),
+    );
+    let row = rows.iter().find(|row| Some(row.name()) == name);
+    Ok(row.unwrap_or(&rows[0]).law_statements())
+}
+
+/// Runs a scenario and records it into `folder`, with its summary. Gives what broke a law;
+/// `progress` is called with the share that is done. `builtin_laws` checks the laws that are
+/// written in Rust.
+#[pyfunction]
+#[pyo3(signature = (text, file, folder, *, seed = None, capture = "full", force = false, progress = None, protocol = None, builtin_laws = false))]
 #[allow(clippy::too_many_arguments, reason = "Python gives them by name")]
 pub(crate) fn simulate(
     py: Python<'_>,
@@ -118,6 +134,7 @@ pub(crate) fn simulate(
     force: bool,
     progress: Option<Py<PyAny>>,
     protocol: Option<Setup>,
+    builtin_laws: bool,
 ) -> PyResult<Option<String>> {
     let capture = level(capture)?;
     let class = protocol.map(Class::new).transpose()?;
@@ -133,6 +150,7 @@ pub(crate) fn simulate(
             capture,
             progress.as_ref(),
             class.as_deref(),
+            builtin_laws,
         );
         match class.and_then(|class| class.take_raised()) {
             Some(raised) => {
@@ -179,9 +197,12 @@ fn run(
     capture: Capture,
     progress: Option<&Py<PyAny>>,
     class: Option<&Class>,
+    builtin_laws: bool,
 ) -> PyResult<Option<String>> {
     let end = scenario.duration.0.as_secs_f64();
-    let mut run = Begun::new(scenario, seed, folder, capture, class, |recorder| recorder)?;
+    let mut run = Begun::new(scenario, seed, folder, capture, class, builtin_laws, |it| {
+        it
+    })?;
     let mut asked = Instant::now();
     let mut stopped = None;
     let violation = run.runner.run(1, &mut |now| {
@@ -244,6 +265,7 @@ impl Begun {
         folder: &Path,
         capture: Capture,
         class: Option<&Class>,
+        builtin_laws: bool,
         wrap: impl FnOnce(Box<dyn Recorder>) -> Box<dyn Recorder>,
     ) -> PyResult<Self> {
         let file = ScenarioFile::in_folder(folder);
@@ -255,7 +277,7 @@ impl Begun {
         }
         let recording = Recording::create(folder, header(&scenario, seed), capture)
             .map_err(|why| unrecorded(folder, &why))?;
-        let laws: Option<Laws> = class.filter(|class| class.has_laws()).map(|_| Laws::all());
+        let laws = (builtin_laws || class.is_some_and(Class::has_laws)).then(Laws::all);
         let writable = file.as_ref().filter(|_| class.is_none());
         let text = writable.and_then(|file| file.text(&scenario, seed));
         let expected = scenario.expect.clone();

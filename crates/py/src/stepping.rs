@@ -62,7 +62,7 @@ impl Stepper {
     /// Prepares a run that is recorded into `folder`. `observe` is the capture level that its
     /// caller needs for itself; at `full`, records are also kept for [`Stepper::replay`].
     #[new]
-    #[pyo3(signature = (text, file, protocol, *, folder, seed, capture, observe, force))]
+    #[pyo3(signature = (text, file, protocol, *, folder, seed, capture, observe, force, builtin_laws = false))]
     #[allow(clippy::too_many_arguments, reason = "Python gives them by name")]
     fn new(
         text: String,
@@ -73,6 +73,7 @@ impl Stepper {
         capture: &str,
         observe: &str,
         force: bool,
+        builtin_laws: bool,
     ) -> PyResult<Self> {
         let (capture, observe) = (simulate::level(capture)?, simulate::level(observe)?);
         let class = protocol.map(Class::new).transpose()?;
@@ -87,6 +88,7 @@ impl Stepper {
             &folder,
             capture,
             class.as_deref(),
+            builtin_laws,
             |inner| Box::new(Observer::new(inner, observe, Rc::clone(&observed))),
         )?;
         observed.borrow_mut().reach(&*run.runner);
@@ -222,7 +224,7 @@ impl Stepper {
         self.control(None, |controls| controls.end())
     }
 
-    /// Returns the violation of a Python protocol's invariant, if there is one.
+    /// Returns the violation of an invariant that the engine checks, if there is one.
     fn violation(&self) -> PyResult<Option<String>> {
         let mut run = self.running()?;
         let violation = controls(&mut run)?.violation().cloned();

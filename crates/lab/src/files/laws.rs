@@ -23,6 +23,12 @@ pub type WatchedRun<R> = Run<Watch<Stack, LabHost, R>>;
 /// Their names.
 pub(super) const NAMES: &[&str] = &["tables", "blocks", "values"];
 
+/// Returns their names, each with what the law states.
+pub(super) fn statements() -> Vec<(&'static str, &'static str)> {
+    let statements = [Tables.says(), Blocks.says(), values::STATEMENT];
+    NAMES.iter().copied().zip(statements).collect()
+}
+
 /// Those that are wanted.
 pub(super) fn wanted(
     laws: &Laws,

@@ -171,6 +171,10 @@ impl Study for Files {
         laws::NAMES
     }
 
+    fn law_statements() -> Vec<(&'static str, &'static str)> {
+        laws::statements()
+    }
+
     fn laws(
         &self,
         wanted: &Laws,

@@ -188,13 +188,16 @@ fn closest(view: &View<'_, Stack, LabHost>, key: Key) -> Vec<Peer> {
     near.into_iter().map(|(_, peer)| peer).collect()
 }
 
+/// What the law states.
+pub(super) const STATEMENT: &str = "what was stored can be read once its replicas meet";
+
 impl Law<Stack, LabHost> for Values {
     fn name(&self) -> &'static str {
         "values"
     }
 
     fn says(&self) -> &'static str {
-        "what was stored can be read once its replicas meet"
+        STATEMENT
     }
 
     fn on_look(&mut self, view: &View<'_, Stack, LabHost>) -> Verdict {
