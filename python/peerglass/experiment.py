@@ -61,10 +61,11 @@ class Experiment:
         for setting in _combinations(sweep or {}):
             for name, scenario in scenarios.items():
                 one = scenario.but(setting) if setting else scenario
-                if one._native_laws:
+                if one._native_laws or one._has_builtin_laws:
                     raise PeerglassError(
                         f"an experiment cannot check the `laws` of `{name}`, whose protocol is "
-                        "built in: call simulate() for each seed, or pass but(laws=[])"
+                        "built in: call simulate() for each seed, or pass "
+                        "but(laws=[], builtin_laws=False)"
                     )
                 self._scenarios.append(one)
                 variants.append((name, [(key, _text(value)) for key, value in setting.items()]))

@@ -35,6 +35,7 @@ class Scenario:
 
     Keyword arguments are the keys of a scenario file (docs/scenarios.md), with dicts for tables.
     `about` is a title, or a `Protocol` subclass for the peers to run. `laws` lists invariants.
+    `builtin_laws=True` makes simulations check those of the engine too, as `sim --check` does.
     With a class, `asks` schedules commands, and `at_rest` lists conditions that `check` evaluates
     once a run is quiescent. These keys also need a class:
 
@@ -165,7 +166,7 @@ class Scenario:
         """Returns the text of an equivalent scenario file."""
         if self._text is not None:
             return self._text
-        keys = self._keys
+        keys = {key: value for key, value in self._keys.items() if key != "builtin_laws"}
         if isinstance(keys.get("fault"), list):
             keys = keys | {"fault": [*map(_in_file_form, keys["fault"])]}
         if self._protocol is not None:
@@ -241,6 +242,7 @@ class Scenario:
                     capture=capture,
                     force=force,
                     progress=tell,
+                    builtin_laws=self._has_builtin_laws,
                 )
             except KeyboardInterrupt as stopped:
                 vars(stopped)["run"] = Run(where, _holder=holder, _outcome=outcome)
@@ -295,9 +297,15 @@ class Scenario:
             _native.check_expected(*scenario._for_engine())
         return scenario
 
+    @property
+    def _has_builtin_laws(self) -> bool:
+        return bool(self._keys.get("builtin_laws"))
+
     def _builtin_laws(self) -> dict[str, str]:
-        """Returns what each built-in invariant that simulations check states, by its name."""
-        return {}
+        """Returns what each checked invariant of a built-in protocol states, by its name."""
+        if self._protocol is not None or not self._has_builtin_laws:
+            return {}
+        return dict(_native.builtin_laws(self.to_toml(), self._file))
 
     @property
     def _native_laws(self) -> tuple[Law, ...]:

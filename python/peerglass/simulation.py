@@ -70,6 +70,7 @@ class Simulation:
             capture=capture,
             observe=observe,
             force=force,
+            builtin_laws=scenario._has_builtin_laws,
         )
         self.intercept = intercept
         self._scenario, self._force, self._laws = scenario, force, list(laws)

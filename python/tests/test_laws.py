@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -159,3 +160,15 @@ def test_the_hint_about_crashed_peers_is_only_for_laws() -> None:
         with pytest.raises(AttributeError) as raised:
             lab.but(at_rest=[]).check(1, kinds=["crash"])
         assert ("peer.up" in str(raised.value.__notes__)) == is_hinted
+
+
+def test_built_in_laws_are_checked_on_request() -> None:
+    lab = pg.Scenario.from_file(Path(__file__).parents[2] / "labs/byzantine-leader.toml")
+    lab.simulate(capture="off")
+    checked = lab.but(builtin_laws=True)
+    with pytest.raises(pg.LawBroken, match=r"log-matching|state-machine-safety"):
+        checked.simulate(capture="off")
+    with pytest.raises(pg.LawBroken, match=r"log-matching|state-machine-safety"):
+        checked.start().finish()
+    with pytest.raises(pg.PeerglassError, match="builtin_laws=False"):
+        pg.Experiment(checked, measures={})

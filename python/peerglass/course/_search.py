@@ -34,10 +34,7 @@ def build(scenario: Build, changes: Mapping[str, Any]) -> Scenario:
     for key, table in built._keys.items():
         if key != "classes" and isinstance(table, dict) and isinstance(rest.get(key), dict):
             rest[key] = table | rest[key]
-    if built.protocol is None:
-        strict = {}
-    else:
-        strict = {"every_event": True, "simulate_at_rest": True}
+    strict = ["builtin_laws"] if built.protocol is None else ["every_event", "simulate_at_rest"]
     return built.but({key: True for key in strict if key not in built._keys} | rest)
 
 
