@@ -22,7 +22,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
@@ -34,6 +34,7 @@ use redb::{
 
 use super::create::open_or_create;
 use super::record::{FileRecord, Root, decode_suspects, encode_suspects, path_bytes, path_from};
+use super::snapshot::{Snapshot, SnapshotCache};
 use crate::cid::cid_from_bytes;
 use crate::hash::other_names;
 use crate::parity::Suspect;
@@ -203,7 +204,7 @@ fn part_key(path: &Path) -> String {
     format!("part {}", HEXLOWER.encode(&name[..16]))
 }
 
-fn place_key(cid: &Cid, file: u64) -> Vec<u8> {
+pub(super) fn place_key(cid: &Cid, file: u64) -> Vec<u8> {
     [&cid.to_bytes()[..], &file.to_be_bytes()].concat()
 }
 
@@ -220,9 +221,14 @@ pub(crate) enum Location {
     },
 }
 
+/// Looks up the locations under one name of a block.
+type Find<'a> = dyn Fn(&Snapshot, &Cid) -> Result<Vec<Location>, redb::Error> + 'a;
+
 #[derive(Debug)]
 pub(crate) struct Index {
     path: PathBuf,
+    /// Locked, and dropped, before `database`.
+    snapshots: Mutex<SnapshotCache>,
     /// `None` only while it is opened again after a failed write.
     database: RwLock<Option<Arc<Database>>>,
     next_file: AtomicU64,
@@ -233,6 +239,7 @@ impl Index {
         let database = open_database(path)?;
         Ok(Self {
             path: path.to_owned(),
+            snapshots: Mutex::default(),
             database: RwLock::new(Some(Arc::new(database))),
             next_file: AtomicU64::new(1),
         })
@@ -274,6 +281,7 @@ impl Index {
         durability: Durability,
         change: impl FnOnce(&WriteTransaction) -> Result<T, redb::Error>,
     ) -> Result<T, StorageError> {
+        self.snapshots().begin_write();
         let outcome = self.database().and_then(|database| {
             let mut transaction = database.begin_write()?;
             transaction.set_durability(durability)?;
@@ -281,6 +289,7 @@ impl Index {
             transaction.commit()?;
             Ok(made)
         });
+        self.snapshots().end_write();
         outcome.map_err(|error| self.failed(error))
     }
 
@@ -305,12 +314,20 @@ impl Index {
             .ok_or(redb::Error::DatabaseClosed)
     }
 
+    fn snapshots(&self) -> MutexGuard<'_, SnapshotCache> {
+        self.snapshots
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Sorts an error, and opens the database again if it has locked itself up after one.
     fn failed(&self, error: redb::Error) -> StorageError {
         if matches!(
             error,
             redb::Error::Io(_) | redb::Error::PreviousIo | redb::Error::DatabaseClosed
         ) {
+            let mut snapshots = self.snapshots();
+            snapshots.clear();
             let mut database = self
                 .database
                 .write()
@@ -326,28 +343,27 @@ impl Index {
     /// Where `cid` may be, best first: all places, of which there may be as many as files, or the
     /// first few.
     pub(super) fn locate(&self, cid: &Cid, most: usize) -> Result<Vec<Location>, StorageError> {
-        self.read(|transaction| {
-            for name in names(cid) {
-                let found = locate(&name, most, transaction)?;
-                if !found.is_empty() {
-                    return Ok(found);
-                }
-            }
-            Ok(Vec::new())
-        })
+        self.by_any_name(cid, &|snapshot, name| snapshot.locate(name, most))
     }
 
     /// The same, but only places in the user's files.
     pub(super) fn places(&self, cid: &Cid, most: usize) -> Result<Vec<Location>, StorageError> {
-        self.read(|transaction| {
+        self.by_any_name(cid, &|snapshot, name| snapshot.places(name, most))
+    }
+
+    /// Returns the locations under the first name of the block that has any.
+    fn by_any_name(&self, cid: &Cid, find: &Find<'_>) -> Result<Vec<Location>, StorageError> {
+        let snapshot = self.snapshots().get(|| Snapshot::open(&*self.database()?));
+        let outcome = snapshot.and_then(|snapshot| {
             for name in names(cid) {
-                let found = places(&name, most, transaction)?;
+                let found = find(&snapshot, &name)?;
                 if !found.is_empty() {
                     return Ok(found);
                 }
             }
             Ok(Vec::new())
-        })
+        });
+        outcome.map_err(|error| self.failed(error))
     }
 
     /// A block of the file `id`, with its offset and size.
@@ -471,55 +487,6 @@ impl Index {
             Ok(roots)
         })
     }
-}
-
-fn locate(
-    cid: &Cid,
-    most: usize,
-    transaction: &ReadTransaction,
-) -> Result<Vec<Location>, redb::Error> {
-    let key = cid.to_bytes();
-    if let Some(data) = transaction.open_table(INLINE)?.get(&key[..])? {
-        return Ok(vec![Location::Inline(Bytes::copy_from_slice(data.value()))]);
-    }
-    let mut found = Vec::new();
-    if let Some(size) = transaction.open_table(FLAT)?.get(&key[..])? {
-        found.push(Location::Flat(*cid, size.value()));
-    }
-    found.extend(places(cid, most.saturating_sub(found.len()), transaction)?);
-    Ok(found)
-}
-
-fn places(
-    cid: &Cid,
-    most: usize,
-    transaction: &ReadTransaction,
-) -> Result<Vec<Location>, redb::Error> {
-    let mut found = Vec::new();
-    let (places, files) = (
-        transaction.open_table(PLACES)?,
-        transaction.open_table(FILES)?,
-    );
-    let (first, last) = (place_key(cid, 0), place_key(cid, u64::MAX));
-    // The newest file first: it is the likeliest to be still what it was.
-    for place in places.range(&first[..]..=&last[..])?.rev() {
-        if found.len() >= most {
-            break;
-        }
-        let (key, value) = place?;
-        let (offset, size) = value.value();
-        let id = key
-            .value()
-            .last_chunk()
-            .map_or(0, |id| u64::from_be_bytes(*id));
-        if let Some(file) = files
-            .get(id)?
-            .and_then(|record| FileRecord::decode(record.value()))
-        {
-            found.push(Location::Place { file, offset, size });
-        }
-    }
-    Ok(found)
 }
 
 fn open_database(path: &Path) -> Result<Database, redb::DatabaseError> {

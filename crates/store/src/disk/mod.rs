@@ -34,6 +34,7 @@ mod quota;
 mod reader;
 pub(crate) mod record;
 mod roots;
+mod snapshot;
 mod writer;
 
 use std::collections::BTreeSet;

@@ -40,6 +40,16 @@ impl FileRecord {
         }
     }
 
+    /// Returns the record of a file that a download is writing.
+    pub(crate) fn growing(path: PathBuf, size: u64) -> Self {
+        Self {
+            path,
+            stamp: Stamp { size, modified: 0 },
+            growing: true,
+            access: None,
+        }
+    }
+
     /// Returns the record of a directory, of which only the owner and mode matter.
     pub(crate) fn of_directory(path: PathBuf) -> Self {
         Self::of_file(path, NO_STAMP)

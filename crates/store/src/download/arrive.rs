@@ -73,7 +73,12 @@ impl Output {
                 continue;
             };
             file.place = Place::There;
-            let record = FileRecord::of_file(under(&self.out, &file.path), seal.stamp);
+            let record = FileRecord {
+                path: under(&self.out, &file.path),
+                stamp: seal.stamp,
+                growing: false,
+                access: seal.access,
+            };
             ops.push(Op::File(file.id, record));
         }
         Ok(ops)

@@ -76,7 +76,9 @@ pub(super) fn give(metadata: &Metadata, file: &File) -> bool {
         let _ = file.set_modified(SystemTime::from(modified));
     }
     #[cfg(unix)]
-    if let (Some(mode), Ok(found)) = (metadata.mode, file.metadata()) {
+    if let Some(mode) = metadata.mode
+        && let Ok(found) = file.metadata()
+    {
         use std::os::unix::fs::PermissionsExt;
         let now = found.permissions().mode();
         let wanted = permitted(mode, now);

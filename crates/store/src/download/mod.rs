@@ -34,8 +34,10 @@ mod open_file;
 mod output;
 mod part;
 mod plan;
+mod room;
 mod seal;
 mod watch;
+mod whole;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -59,11 +61,13 @@ pub(crate) use names::{part_path, with_ending};
 use open_file::OpenFile;
 use output::Output;
 use plan::{Action, Home, Plan, Role};
+use whole::Whole;
 
 /// After this many bytes of leaves the index is told of them.
 const COMMIT_BYTES: u64 = 64 << 20;
-/// After this many changes the index is told of them.
-const COMMIT_OPS: usize = 1024;
+/// After this many changes the index is told of them. CIDs are random, so even a small commit
+/// rewrites most pages of a small index.
+const COMMIT_OPS: usize = 8192;
 /// In so many of a block's places an earlier run's bytes are looked for.
 const LEFTOVERS: usize = 4;
 
@@ -121,6 +125,8 @@ struct State {
     recent: BTreeMap<Cid, Bytes>,
     /// A block could not be put in place: nobody should wait for it.
     failed: bool,
+    /// Threads that wait for a block. Waking none would still cost a system call.
+    waiters: usize,
 }
 
 /// Bytes to write, once the lock is released.
@@ -201,6 +207,7 @@ impl Download {
             uncommitted: 0,
             recent: BTreeMap::new(),
             failed: false,
+            waiters: 0,
         };
         Ok(Self {
             store: store.clone(),
@@ -437,9 +444,12 @@ impl Download {
     /// Waits as long as other threads are at what `waiting` tells of.
     fn when_placed(&self, waiting: impl Fn(&Plan) -> bool) -> MutexGuard<'_, State> {
         let waiting = |state: &mut State| !state.failed && waiting(&state.plan);
-        self.placed
-            .wait_while(self.lock(), waiting)
-            .unwrap_or_else(PoisonError::into_inner)
+        let mut state = self.lock();
+        state.waiters += 1;
+        let waited = self.placed.wait_while(state, waiting);
+        let mut state = waited.unwrap_or_else(PoisonError::into_inner);
+        state.waiters -= 1;
+        state
     }
 
     fn place(&self, number: u32, block: &Block) -> Result<(), DownloadError> {
@@ -456,8 +466,15 @@ impl Download {
         if !self.lock().plan.claim(number) {
             return Ok(());
         }
+        let metadata = Metadata::of_block(block.cid(), block.data());
+        let mut whole = match node {
+            Node::File { size, .. } if size == bytes.len() as u64 && !are_zero => {
+                self.write_whole(number, &bytes, &metadata)?
+            }
+            _ => None,
+        };
         loop {
-            let writes = self.plan_writes(number, &node, block)?;
+            let writes = self.plan_writes(number, &node, block, metadata, whole.take())?;
             let puts: Vec<_> = writes
                 .iter()
                 .map(|write| write.file.put(&bytes, are_zero, write.offset))
@@ -467,19 +484,23 @@ impl Download {
                 state.output.placed(write.number, bytes.len(), put)?;
             }
             if state.plan.set_present(number) {
-                self.placed.notify_all();
+                if state.waiters > 0 {
+                    self.placed.notify_all();
+                }
                 return Ok(());
             }
         }
     }
 
     /// Makes files and directories that the block tells of, notes it for the index, and returns
-    /// where its bytes go.
+    /// where its bytes go. `whole` is a file of it that is written already.
     fn plan_writes(
         &self,
         number: u32,
         node: &Node,
         block: &Block,
+        metadata: Metadata,
+        mut whole: Option<Whole>,
     ) -> Result<Vec<Write>, DownloadError> {
         let mut state = self.lock();
         let state = &mut *state;
@@ -487,7 +508,6 @@ impl Download {
             state.output.meet(node, &self.store);
         }
         let actions = state.plan.apply(number, node)?;
-        let metadata = Metadata::of_block(block.cid(), block.data());
         // All are known before the first is made: other threads may come across them when that
         // fails.
         for action in &actions {
@@ -496,18 +516,26 @@ impl Download {
             }
         }
         let mut writes = Vec::new();
-        let mut home = None;
+        let (mut home, mut adopted) = (None, None);
         for action in actions {
             match action {
                 Action::MakeDirectory(path) => {
                     state.output.make_directory(path, metadata, &self.store)?;
                 }
-                Action::MakeFile { file: number, .. } => {
-                    if let Some(made) = state.output.make_file(number, node, &self.store)? {
+                Action::MakeFile { file, path, .. } => {
+                    let made = match whole.take_if(|whole| whole.below == path) {
+                        Some(whole) => {
+                            adopted = Some(file);
+                            Some(state.output.adopt(file, whole, &self.store)?)
+                        }
+                        None => state.output.make_file(file, node, &self.store)?,
+                    };
+                    if let Some(made) = made {
                         state.ops.push(made);
-                        home.get_or_insert((number, 0));
+                        home.get_or_insert((file, 0));
                     }
                 }
+                Action::Write { file, .. } if adopted == Some(file) => {}
                 Action::Write {
                     file: number,
                     offset,

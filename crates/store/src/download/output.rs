@@ -29,17 +29,17 @@ use super::left_out::Reason;
 use super::names::{Listed, list, may_be_changed, part_path};
 use super::open_file::{OpenFile, Put};
 use super::part;
+use super::room::has_room;
 use super::seal::{Alone, Seal};
 use super::watch::Watch;
+use super::whole::Whole;
 use crate::disk::Root;
 use crate::disk::index::Op;
 use crate::disk::record::FileRecord;
 use crate::error::Doing;
-use crate::platform::{
-    allocated, create_for_writing, free_space, open_for_reading, open_for_writing,
-};
+use crate::platform::{create_for_writing, open_for_reading, open_for_writing};
 use crate::unixfs::Node;
-use crate::{DiskStore, MAX_BLOCK, Metadata, Stamp, StorageError, export};
+use crate::{DiskStore, MAX_BLOCK, Metadata, StorageError, export};
 
 /// Files that are kept open.
 const MAX_OPEN: usize = 32;
@@ -395,21 +395,38 @@ impl Output {
         if size == 0 {
             self.complete(number)?;
         }
-        let growing = place != Place::There;
-        let stamp = if growing {
-            Stamp { size, modified: 0 }
-        } else {
-            seal.stamp
-        };
-        Ok(Some(Op::File(
-            id,
-            FileRecord {
+        let record = match place {
+            Place::There => FileRecord {
                 path,
-                stamp,
-                growing,
+                stamp: seal.stamp,
+                growing: false,
                 access: None,
             },
-        )))
+            _ => FileRecord::growing(path, size),
+        };
+        Ok(Some(Op::File(id, record)))
+    }
+
+    /// Takes in an expected file that is written already, and returns what the index is to learn.
+    pub(super) fn adopt(
+        &mut self,
+        number: u32,
+        whole: Whole,
+        store: &DiskStore,
+    ) -> Result<Op, DownloadError> {
+        let (id, path) = (
+            store.inner.index.new_file(),
+            under(&self.part, &whole.below),
+        );
+        let file = &mut self.files[number as usize];
+        (file.id, file.place, file.left) = (id, Place::New, 0);
+        file.seal = Some(whole.seal);
+        let size = file.size;
+        self.made(&path, &whole.below)?;
+        if !whole.keeps_mode {
+            self.left_out.entry(whole.below).or_insert(Reason::Program);
+        }
+        Ok(Op::File(id, FileRecord::growing(path, size)))
     }
 
     /// Looks for a file under its final name: it is there, it is left out, or it has to be made.
@@ -648,26 +665,6 @@ pub(super) fn under(base: &Path, below: &Path) -> PathBuf {
         base.to_owned()
     } else {
         base.join(below)
-    }
-}
-
-/// Refuses a file that the disk cannot hold, before anything of it is fetched. Parts that are the
-/// same count once: they may be holes.
-fn has_room(file: &File, path: &Path, size: u64, node: &Node) -> Result<(), DownloadError> {
-    let mut different = BTreeMap::new();
-    if let Node::File { children, .. } = node {
-        different.extend(children.iter().map(|child| (child.cid, child.size)));
-    }
-    let needed = size
-        .min(different.values().sum())
-        .saturating_sub(allocated(file));
-    match free_space(path).filter(|free| *free < needed) {
-        Some(free) => Err(DownloadError::NoSpace {
-            path: path.to_owned(),
-            needed,
-            free,
-        }),
-        None => Ok(()),
     }
 }
 

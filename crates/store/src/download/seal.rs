@@ -8,11 +8,13 @@ use std::fs::Metadata as Found;
 use std::path::Path;
 
 use crate::Stamp;
+use crate::access::Access;
 
-/// Size and times of a file.
+/// Size, times, owner and mode of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Seal {
     pub(super) stamp: Stamp,
+    pub(super) access: Option<Access>,
     /// When anything about it last changed: programs can set the time of modification back, but
     /// not this one.
     changed: (i64, i64),
@@ -29,6 +31,7 @@ impl Seal {
         let changed = (0, 0);
         Self {
             stamp: Stamp::of(found),
+            access: Access::of(found),
             changed,
         }
     }

@@ -1,0 +1,112 @@
+//! The tables that locate blocks, kept open between writes.
+//!
+//! Opening a transaction and its tables costs more than a lookup in them, and a transfer makes one
+//! or two lookups per block on each side. So readers share one [`Snapshot`] until the next write
+//! begins. During a write nothing is shared: no lookup is older than a commit that was visible.
+
+use std::fmt;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use redb::{Database, ReadOnlyTable, ReadableDatabase};
+
+use super::index::{FILES, FLAT, INLINE, Location, PLACES, place_key};
+use super::record::FileRecord;
+use crate::Cid;
+
+/// A consistent view of where blocks are.
+pub(super) struct Snapshot {
+    inline: ReadOnlyTable<&'static [u8], &'static [u8]>,
+    flat: ReadOnlyTable<&'static [u8], u32>,
+    places: ReadOnlyTable<&'static [u8], (u64, u32)>,
+    files: ReadOnlyTable<u64, &'static [u8]>,
+}
+
+impl Snapshot {
+    pub(super) fn open(database: &Database) -> Result<Self, redb::Error> {
+        let transaction = database.begin_read()?;
+        Ok(Self {
+            inline: transaction.open_table(INLINE)?,
+            flat: transaction.open_table(FLAT)?,
+            places: transaction.open_table(PLACES)?,
+            files: transaction.open_table(FILES)?,
+        })
+    }
+
+    /// Returns up to `most` locations of `cid`, the store's own copy first.
+    pub(super) fn locate(&self, cid: &Cid, most: usize) -> Result<Vec<Location>, redb::Error> {
+        let key = cid.to_bytes();
+        if let Some(data) = self.inline.get(&key[..])? {
+            return Ok(vec![Location::Inline(Bytes::copy_from_slice(data.value()))]);
+        }
+        let mut found = Vec::new();
+        if let Some(size) = self.flat.get(&key[..])? {
+            found.push(Location::Flat(*cid, size.value()));
+        }
+        found.extend(self.places(cid, most.saturating_sub(found.len()))?);
+        Ok(found)
+    }
+
+    /// Returns up to `most` locations of `cid` in the user's files.
+    pub(super) fn places(&self, cid: &Cid, most: usize) -> Result<Vec<Location>, redb::Error> {
+        let mut found = Vec::new();
+        let (first, last) = (place_key(cid, 0), place_key(cid, u64::MAX));
+        // The newest file first: it is the likeliest to be still what it was.
+        for place in self.places.range(&first[..]..=&last[..])?.rev() {
+            if found.len() >= most {
+                break;
+            }
+            let (key, value) = place?;
+            let (offset, size) = value.value();
+            let id = key.value().last_chunk();
+            let record = self.files.get(id.map_or(0, |id| u64::from_be_bytes(*id)))?;
+            if let Some(file) = record.and_then(|record| FileRecord::decode(record.value())) {
+                found.push(Location::Place { file, offset, size });
+            }
+        }
+        Ok(found)
+    }
+}
+
+impl fmt::Debug for Snapshot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Snapshot").finish_non_exhaustive()
+    }
+}
+
+/// The snapshot that readers share.
+#[derive(Debug, Default)]
+pub(super) struct SnapshotCache {
+    snapshot: Option<Arc<Snapshot>>,
+    writers: usize,
+}
+
+impl SnapshotCache {
+    /// Returns the shared snapshot, or a new one from `open`.
+    pub(super) fn get(
+        &mut self,
+        open: impl FnOnce() -> Result<Snapshot, redb::Error>,
+    ) -> Result<Arc<Snapshot>, redb::Error> {
+        if let Some(snapshot) = &self.snapshot {
+            return Ok(Arc::clone(snapshot));
+        }
+        let snapshot = Arc::new(open()?);
+        if self.writers == 0 {
+            self.snapshot = Some(Arc::clone(&snapshot));
+        }
+        Ok(snapshot)
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.snapshot = None;
+    }
+
+    pub(super) fn begin_write(&mut self) {
+        self.clear();
+        self.writers += 1;
+    }
+
+    pub(super) fn end_write(&mut self) {
+        self.writers -= 1;
+    }
+}

@@ -1,0 +1,34 @@
+//! Whether the disk has room for a file.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::Path;
+
+use super::DownloadError;
+use crate::platform::{allocated, free_space};
+use crate::unixfs::Node;
+
+/// Refuses a file that the disk cannot hold, before anything of it is fetched. Parts that are the
+/// same count once: they may be holes.
+pub(super) fn has_room(
+    file: &File,
+    path: &Path,
+    size: u64,
+    node: &Node,
+) -> Result<(), DownloadError> {
+    let mut different = BTreeMap::new();
+    if let Node::File { children, .. } = node {
+        different.extend(children.iter().map(|child| (child.cid, child.size)));
+    }
+    let needed = size
+        .min(different.values().sum())
+        .saturating_sub(allocated(file));
+    match free_space(path).filter(|free| *free < needed) {
+        Some(free) => Err(DownloadError::NoSpace {
+            path: path.to_owned(),
+            needed,
+            free,
+        }),
+        None => Ok(()),
+    }
+}

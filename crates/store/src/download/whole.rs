@@ -1,0 +1,75 @@
+//! Fast path for new files that consist of one block.
+//!
+//! Creating the file is most of what such a block costs. Here that happens outside the download's
+//! lock, so that lookups and other blocks go on meanwhile, and with four system calls: create,
+//! write, stat, close. The general path takes over for anything unusual, and reports why a file
+//! cannot be created.
+
+use std::path::PathBuf;
+
+use super::given::{give, hide};
+use super::names::may_be_changed;
+use super::output::{Output, Standing, under};
+use super::plan::Role;
+use super::seal::Seal;
+use super::{Download, DownloadError};
+use crate::Metadata;
+use crate::error::Doing;
+use crate::platform::{create_for_writing, write_all_at};
+
+/// Larger files gain nothing here, and may be written past the page cache.
+const LARGEST: usize = 256 << 10;
+
+/// A file that is complete before the [`Output`] learns of it.
+pub(super) struct Whole {
+    /// Its path below the output.
+    pub(super) below: PathBuf,
+    pub(super) seal: Seal,
+    /// Whether the disk kept its executable bits.
+    pub(super) keeps_mode: bool,
+}
+
+impl Download {
+    /// Writes `content` as the file that the claimed `block` is, if the fast path applies.
+    pub(super) fn write_whole(
+        &self,
+        block: u32,
+        content: &[u8],
+        metadata: &Metadata,
+    ) -> Result<Option<Whole>, DownloadError> {
+        let (below, path) = {
+            let state = self.lock();
+            match state.plan.roles(block) {
+                [Role::Entry(role)] if content.len() <= LARGEST && state.output.is_fresh() => {
+                    (role.path.clone(), under(&state.output.part, &role.path))
+                }
+                _ => return Ok(None),
+            }
+        };
+        if path.file_name().is_none_or(may_be_changed) {
+            return Ok(None);
+        }
+        let Ok(file) = create_for_writing(&path) else {
+            return Ok(None);
+        };
+        hide(metadata, &path);
+        write_all_at(&file, content, 0).doing("write", &path)?;
+        let keeps_mode = give(metadata, &file);
+        let seal = Seal::of(&file.metadata().doing("read", &path)?);
+        Ok(Some(Whole {
+            below,
+            seal,
+            keeps_mode,
+        }))
+    }
+}
+
+impl Output {
+    /// Returns whether this run made the directory that is being filled, and nothing is left out.
+    fn is_fresh(&self) -> bool {
+        self.standing == Standing::Nothing
+            && !self.resumed
+            && !self.directories.is_empty()
+            && self.left_out.is_empty()
+    }
+}
