@@ -8,6 +8,7 @@
 use std::net::TcpStream;
 use std::time::Duration;
 
+use crate::common::proxy::Proxy;
 use crate::common::raw::{BITSWAP, RawPeer};
 use crate::common::*;
 use futures::{AsyncReadExt, AsyncWriteExt, StreamExt};
@@ -19,7 +20,7 @@ use peerglass_core::wire::{put_bytes_field, put_frame};
 use peerglass_node::swarm::Composition;
 use peerglass_node::{Get, Node, PeerInfo, Ticket};
 use peerglass_store::{Cid, HashKind, ImportOptions, cid_of};
-use peerglass_transfer::wire::{Version, WireMessage, encode};
+use peerglass_transfer::wire::{Version, encode};
 use peerglass_transfer::{Message, Want, WantKind};
 
 async fn share(home: &Home, bytes: usize) -> Ticket {
@@ -231,31 +232,17 @@ async fn what_was_asked_over_a_connection_that_broke_is_asked_again_over_another
 async fn who_comes_back_on_another_connection_is_asked_there_for_all_that_is_wanted() {
     let (key, home) = (Keypair::generate_ed25519(), start(TCP, &[]).await);
     let mut peer = RawPeer::with(key.clone(), Composition::default(), None).await;
+    let proxy = Proxy::to(&peer.address).await;
+    peer.address = proxy.address.clone();
     let data = [1; 1000];
     let get = from(&peer, name(&data), &home, "copy");
     let sends = async {
         let mut unheard = soon(peer.inbound.recv()).await.unwrap();
         until_asked(&mut unheard, &[name(&data)]).await;
-        // Two connections within a second are of one life.
-        tokio::time::sleep(Duration::from_millis(1100)).await;
+        proxy.freeze();
         let node = home.address().await;
         let mut back = RawPeer::with(key, Composition::default(), Some(node)).await;
-        let mut wants = soon(back.inbound.recv()).await.unwrap();
-        // What it was asked before may be taken back first.
-        let asked = loop {
-            let mut length = [0];
-            soon(wants.read_exact(&mut length)).await.unwrap();
-            let mut body = vec![0; usize::from(length[0])];
-            soon(wants.read_exact(&mut body)).await.unwrap();
-            let message = WireMessage::decode(&body.into()).unwrap();
-            if message.full {
-                break message.wants;
-            }
-        };
-        assert!(
-            asked.iter().any(|want| want.cid == name(&data)),
-            "{asked:?}"
-        );
+        until_asked(soon(back.inbound.recv()).await.unwrap(), &[name(&data)]).await;
         let mut stream = back.open(BITSWAP).await.unwrap();
         stream.write_all(&block(&data)).await.unwrap();
         stream.flush().await.unwrap();

@@ -8,4 +8,5 @@ mod exchange;
 mod hostile;
 mod interop_kad;
 mod reach;
+mod requests;
 mod ways;

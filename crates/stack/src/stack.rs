@@ -211,6 +211,13 @@ impl Stack {
         }
     }
 
+    /// The driver did not send a block: see [`Transfer::on_unsent`].
+    pub fn on_unsent(&mut self, peer: Peer, block: peerglass_transfer::Block) {
+        if let Some(transfer) = &mut self.transfer {
+            transfer.on_unsent(peer, block);
+        }
+    }
+
     /// Starts an operation of Kademlia. It is written down before its events are looked at, so that
     /// even an operation that ends at once is answered.
     fn ask_kad(

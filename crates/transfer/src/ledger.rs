@@ -57,6 +57,15 @@ impl Ledger {
         });
     }
 
+    /// Takes back a block that was booked as sent.
+    pub(crate) fn unsent(&mut self, peer: Peer, size: u32) {
+        let accounts = [self.accounts.get_mut(&peer), Some(&mut self.total)];
+        for account in accounts.into_iter().flatten() {
+            account.bytes_sent = account.bytes_sent.saturating_sub(u64::from(size));
+            account.blocks_sent = account.blocks_sent.saturating_sub(1);
+        }
+    }
+
     pub(crate) fn received(&mut self, peer: Peer, size: u32, now: Time, limit: usize) {
         self.book(peer, now, limit, |account| {
             account.bytes_received += u64::from(size);

@@ -45,6 +45,9 @@ const RECENT: usize = 256;
 const ALONE: u32 = 8;
 /// How long the next bytes of a block that has begun to arrive may take.
 const NEXT_BYTES: Duration = Duration::from_secs(10);
+/// The same for the only source. A transport that recovers from heavy loss stalls for longer, and
+/// asking again would repeat all that is in its buffers.
+const NEXT_BYTES_ALONE: Duration = Duration::from_secs(30);
 /// The largest block takes less at 100 kbit/s. Bytes that make no block for longer are no excuse.
 const LONGEST_BLOCK: Duration = Duration::from_secs(180);
 
@@ -87,7 +90,7 @@ pub(crate) struct Link {
     /// The sizes that blocks with links, and leaves, are taken to have.
     sizes: [u64; 2],
     heard: Time,
-    /// When a block last came that it was asked for.
+    /// When a block last came that it was asked for, even one that was cancelled or came twice.
     gave: Time,
     /// Until when nothing is late, because a block is arriving.
     excused: Time,
@@ -318,7 +321,12 @@ impl Link {
     pub(crate) fn receiving(&mut self, now: Time) -> bool {
         let counts = !self.asks.is_empty() && now.since(self.gave) < LONGEST_BLOCK;
         if counts {
-            self.excused = now + NEXT_BYTES;
+            self.excused = now
+                + if self.alone {
+                    NEXT_BYTES_ALONE
+                } else {
+                    NEXT_BYTES
+                };
         }
         counts
     }
@@ -326,12 +334,12 @@ impl Link {
     /// A block arrived. Says whether it was outstanding.
     pub(crate) fn delivered(&mut self, cid: &Cid, size: u32, now: Time, config: &Config) -> bool {
         self.heard(now);
+        self.gave = now;
         self.probes.retain(|(probe, _)| probe != cid);
         self.learn_size(cid, u64::from(size));
         let Some(index) = self.asks.iter().position(|ask| ask.cid == *cid) else {
             return false;
         };
-        self.gave = now;
         let was_full = !self.is_free();
         if let Some(ask) = self.asks.remove(index) {
             self.pace.delivered(size, ask.at, self.base, now);

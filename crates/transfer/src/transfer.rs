@@ -131,6 +131,12 @@ impl Transfer {
         self.run(cx, |client, env| client.on_receiving(peer, env));
     }
 
+    /// The driver did not send `block` to `peer`, because the peer cancelled it or gets it anyway.
+    /// The [ledger](Self::ledger) no longer counts it.
+    pub fn on_unsent(&mut self, peer: Peer, block: Block) {
+        self.ledger.unsent(peer, block.size);
+    }
+
     /// Who gave and took how much.
     #[must_use]
     pub fn ledger(&self) -> &Ledger {

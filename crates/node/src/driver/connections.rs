@@ -15,14 +15,16 @@
 //!
 //! Two connections to one peer are normal: both sides dialled at once, or the peer came back from
 //! another network while its old connection looks alive. The newest was seen alive last, so new
-//! streams use that one. A connection on which a stream could not be opened is doubted, and used
+//! streams use that one, or one over QUIC that came up with it. A connection on which a stream could not be opened is doubted, and used
 //! only if there is no other way, until a ping on it is answered.
 //!
 //! One through a relay is used only when there is no direct one, and held back at first: whoever
 //! waits then waits for the hole that both sides punch ([`Connections::release`]).
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
+use libp2p::multiaddr::Protocol;
 use libp2p::swarm::ConnectionId;
 use libp2p::{Multiaddr, StreamProtocol};
 use peerglass_core::{Peer, Time};
@@ -43,6 +45,8 @@ const TRIES: u32 = 3;
 const WAITING: usize = 8;
 /// Peers shut out that are remembered.
 const SHUT_OUT: usize = 4096;
+/// Connections that come up within this time are of the same attempt: both sides dialled.
+const TOGETHER: Duration = Duration::from_secs(1);
 
 /// Who waits for a stream.
 #[derive(Debug)]
@@ -101,6 +105,12 @@ pub(crate) struct Connection {
     pub(crate) doubted: bool,
 }
 
+impl Connection {
+    fn is_quic(&self) -> bool {
+        self.way != Way::Relayed && self.address.iter().any(|part| part == Protocol::QuicV1)
+    }
+}
+
 #[derive(Debug, Default)]
 struct Entry {
     connections: Vec<Connection>,
@@ -113,11 +123,14 @@ struct Entry {
 }
 
 impl Entry {
-    /// The newest good connection, through a relay only if there is no other.
+    /// The newest good connection, through a relay only if there is no other. Of those that came
+    /// up together, QUIC is preferred: under loss, the system's TCP may be ten times slower.
     fn best(&self) -> Option<ConnectionId> {
         let good = |connection: &&Connection| !connection.doubted && !connection.held;
-        let newest = self.connections.iter().rev().filter(good);
-        Some(newest.min_by_key(|one| one.way == Way::Relayed)?.id)
+        let mut good = self.connections.iter().rev().filter(good);
+        let newest = good.clone().min_by_key(|one| one.way == Way::Relayed)?;
+        let quic = good.find(|one| one.is_quic() && one.since + TOGETHER >= newest.since);
+        Some(quic.unwrap_or(newest).id)
     }
 
     /// Whether there is a connection that is not to be used yet.
@@ -490,6 +503,24 @@ mod tests {
         assert_eq!(used(&mut connections), Some(1));
         assert!(connections.closed(PEER, ConnectionId::new_unchecked(1)));
         assert!(!connections.is_connected(PEER));
+    }
+
+    #[test]
+    fn quic_is_preferred_unless_another_connection_is_clearly_newer() {
+        let mut connections = Connections::default();
+        let quic = Connection {
+            address: "/ip4/127.0.0.1/udp/1/quic-v1".parse().unwrap(),
+            ..connection(1)
+        };
+        connections.connected(PEER, quic);
+        connections.connected(PEER, connection(2));
+        assert_eq!(used(&mut connections), Some(1));
+        let later = Connection {
+            since: Time::from_secs(2),
+            ..connection(3)
+        };
+        connections.connected(PEER, later);
+        assert_eq!(used(&mut connections), Some(3));
     }
 
     #[test]

@@ -6,14 +6,12 @@
 //! questions take their number along.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use peerglass_core::{Peer, Protocol};
 use peerglass_kad::wire::{Kind, WireMessage, request_from_wire, response_from_wire, to_frame};
 use peerglass_kad::{self as kad, Response};
 use peerglass_stack::{Command, Message};
 use peerglass_trace::{Cause, Described, DropCause, What};
-use peerglass_transfer as transfer;
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::oneshot;
@@ -23,8 +21,6 @@ use super::connections::Opening;
 use super::guests::Occasion;
 use super::inputs::{Input, Reply, Silence};
 use crate::notice::Notice;
-use crate::profile::BITSWAP;
-use crate::streams::bitswap_out;
 use crate::streams::kad_out::{self, Ask};
 use crate::streams::link::OnWire;
 use crate::swarm::OpenError;
@@ -56,6 +52,7 @@ impl Driver {
                 arrived,
             } => {
                 self.note_wants(peer, &message.wants);
+                self.apply_cancels(peer, &message);
                 let mut message = Message::Transfer(Box::new(message));
                 let cause =
                     self.log
@@ -119,18 +116,13 @@ impl Driver {
         if !self.connections.is_connected(peer) || matches!(why, OpenError::Unreachable(_)) {
             return self.unreachable(peer, Cause::NONE);
         }
-        self.source_lost(peer, format!("block exchange with {peer} ended: {why}"));
-    }
-
-    /// What was asked of `peer` for fetches went where nobody may hear it, though the peer can be
-    /// reached: it is asked again.
-    pub(super) fn source_lost(&mut self, peer: Peer, why: String) {
+        // What was asked of the peer went where nobody may hear it: it is asked again.
         if self.disk.asked().lost(peer) {
             let cause = self
                 .log
                 .note(self.clock.now(), Cause::NONE, |_| What::Fault {
                     name: "stream_lost",
-                    detail: why.into(),
+                    detail: format!("block exchange with {peer} ended: {why}").into(),
                 });
             self.feed(cause, |stack, cx| stack.on_source_lost(peer, cx));
         }
@@ -301,50 +293,6 @@ impl Driver {
             self.asked.insert(asked, cause);
         }
         Ok(())
-    }
-
-    pub(super) fn send_transfer(
-        &mut self,
-        to: Peer,
-        message: Box<transfer::Message>,
-        cause: Cause,
-    ) {
-        let kept = if self.log.watches_wire() {
-            transfer::wire::head(&message)
-        } else {
-            Vec::new()
-        };
-        let bytes = transfer::wire::wire_len(&message) as u64;
-        self.disk.asked().sent(to, &message, self.giving_up);
-        let message = Message::Transfer(message);
-        let told = Described::name_of(&message);
-        let cause = self.log.sent(
-            self.clock.now(),
-            cause,
-            to,
-            &message,
-            OnWire { bytes, kept },
-        );
-        let Message::Transfer(message) = message else {
-            return;
-        };
-        if let Err(why) = self.enqueue_transfer(to, *message) {
-            self.log
-                .dropped(self.clock.now(), cause, to, told, bytes, why);
-        }
-    }
-
-    fn enqueue_transfer(&mut self, to: Peer, message: transfer::Message) -> Result<(), DropCause> {
-        if to == self.book.me() || self.book.id_of(to).is_none() {
-            return Err(DropCause::NoSuchPeer);
-        }
-        let (link, disk) = (self.link(to), Arc::clone(&self.disk));
-        let tasks = &mut self.tasks;
-        enqueue(&mut self.sending, to, message, || {
-            let (queue, messages) = mpsc::channel(bitswap_out::QUEUE);
-            tasks.spawn(bitswap_out::run(link, BITSWAP, disk, messages));
-            queue
-        })
     }
 }
 

@@ -18,6 +18,7 @@
 //! | `inputs` | reports from stream tasks |
 //! | `network` | swarm events: connections, streams, supported protocols |
 //! | `messages` | the two wire protocols, between streams and the stack |
+//! | `sending` | the queues of block exchange, and cancels |
 //! | `effects` | execution of the stack's effects |
 //! | `guests` | hosted protocols that run beside the stack |
 //! | `requests` | API requests, and the callers that wait for them |
@@ -48,6 +49,7 @@ pub(crate) mod record;
 mod relay_problems;
 pub(crate) mod relays;
 pub(crate) mod requests;
+mod sending;
 mod surveys;
 mod tries;
 pub(crate) mod watchers;
@@ -95,6 +97,7 @@ use reaching::Reaching;
 use record::Log;
 use relays::Relays;
 use requests::{Request, Waiters};
+use sending::Outbound;
 use surveys::Survey;
 use tries::Tries;
 
@@ -167,7 +170,7 @@ pub(crate) struct Driver {
     /// Streams being opened, by token.
     opening: BTreeMap<Token, Attempt>,
     asking: BTreeMap<Peer, mpsc::Sender<kad_out::Ask>>,
-    sending: BTreeMap<Peer, mpsc::Sender<peerglass_transfer::Message>>,
+    sending: BTreeMap<Peer, Outbound>,
     /// Requests of others that the stack has not answered yet, by the number they were given.
     unanswered: BTreeMap<u64, (Peer, oneshot::Sender<Reply>)>,
     /// Which record a question of ours was sent by, so that its answer can name it.

@@ -32,8 +32,6 @@ const REFUSALS: u32 = 256;
 const SHUT_OUT: Duration = Duration::from_secs(600);
 /// Peers found on the local network are dialled until this many are connected.
 const ENOUGH_NEIGHBOURS: usize = 32;
-/// Connections that come up within this time are of the same attempt: both sides dialled.
-const TOGETHER: Duration = Duration::from_secs(1);
 
 impl Driver {
     pub(super) fn on_swarm(&mut self, event: SwarmEvent<BaseEvent>) {
@@ -107,20 +105,12 @@ impl Driver {
         let ours = self.tries.connected(connection);
         let others = self.connections.of(peer).iter();
         let punches = others.clone().any(|link| link.way != Way::Direct) && !ours;
-        let is_back =
-            !endpoint.is_dialer() && others.clone().any(|link| now.since(link.since) > TOGETHER);
         let way = match endpoint.is_relayed() {
             true => Way::Relayed,
             false if punches && self.reaching.evidence.is_translated() => Way::Punched,
             false => Way::Direct,
         };
         let alone = others.clone().all(|link| link.held);
-        if is_back {
-            // Perhaps it was killed and started again. What goes to it now must not go to its former
-            // life, on a connection that only seems to be alive, and what went there is not waited for.
-            self.sending.remove(&peer);
-            self.source_lost(peer, format!("{peer} came on another connection"));
-        }
         let held = !self.guard.lets_in(peer) || (way == Way::Relayed && alone);
         if punches {
             // Nobody gets through there again without the same effort on the other side.
@@ -397,11 +387,7 @@ impl Driver {
         }
         let link = self.link(peer);
         if *stream.protocol() == BITSWAP {
-            if self.connections.of(peer).len() > 1 && !self.disk.asked().is_asked(peer) {
-                // Who speaks on one connection listens there. The others may be of a life that ended.
-                // Where something is asked, the task that asked has to ask again if its connection breaks.
-                self.sending.remove(&peer);
-            }
+            self.expect_wants(peer, stream.connection());
             self.tasks.spawn(bitswap_in::receive(
                 stream,
                 link,

@@ -20,6 +20,7 @@
 //!
 //! [`Budget`]: frame::Budget
 
+mod backlog;
 pub(crate) mod bitswap_in;
 pub(crate) mod bitswap_out;
 mod body;
@@ -28,6 +29,8 @@ pub(crate) mod guest;
 pub(crate) mod kad_in;
 pub(crate) mod kad_out;
 pub(crate) mod link;
+pub(crate) mod owed;
+mod piece;
 pub(crate) mod proof;
 mod unanswered;
 

@@ -85,6 +85,12 @@ impl Unanswered {
         wants
     }
 
+    /// Returns whether anything has not come yet.
+    pub(super) fn is_pending(&mut self) -> bool {
+        self.sweep();
+        !self.wants.is_empty()
+    }
+
     fn sweep(&mut self) {
         let asked = self.disk.asked();
         self.wants.retain(|cid, _| asked.is_wanted(self.peer, cid));

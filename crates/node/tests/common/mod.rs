@@ -8,6 +8,7 @@
     reason = "test helpers are no API, and may panic as tests do"
 )]
 
+pub mod proxy;
 pub mod raw;
 
 use std::future::Future;

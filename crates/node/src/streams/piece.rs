@@ -1,0 +1,194 @@
+//! From queued messages to frames that are ready to be written: [`Piece`].
+//!
+//! A message names blocks; their bytes are read only when the stream is writable, so what is queued
+//! for a slow peer is names and not blocks. Each block goes into a frame of its own, behind the
+//! frame with the rest of its message: so a block that cannot be read any more, because somebody
+//! changed the file, can still become a DONT_HAVE instead of a broken frame. Small blocks that wait
+//! together are read and written together: waking a thread costs more than reading one.
+//!
+//! A small block is claimed from [`Owed`] when it is read, a large one only when it is written.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use peerglass_store::Cid;
+use peerglass_transfer::wire::{self, Version};
+use peerglass_transfer::{Block, Message, Presence, Want};
+use tokio::sync::{Notify, OwnedSemaphorePermit, mpsc};
+
+use super::TOGETHER;
+use super::link::{Gone, Link};
+use super::owed::Owed;
+use crate::disk::Disk;
+use crate::driver::inputs::Input;
+
+/// What goes into one frame.
+enum Part {
+    /// A message without its blocks.
+    Words(Message),
+    Block(Block),
+}
+
+/// Frames, ready to be written: what comes before the last block's bytes, and these.
+#[derive(Default)]
+pub(super) struct Piece {
+    pub(super) head: Vec<u8>,
+    pub(super) data: Bytes,
+    pub(super) wants: Vec<Want>,
+    /// Held for its blocks, if it has any.
+    pub(super) memory: Option<OwnedSemaphorePermit>,
+    /// The last block if it is not claimed yet, and where its frame begins in `head`.
+    unclaimed: Option<(Cid, usize)>,
+}
+
+impl Piece {
+    pub(super) fn len(&self) -> u64 {
+        (self.head.len() + self.data.len()) as u64
+    }
+
+    /// Drops the last block unless `keep` says that the peer still wants it.
+    pub(super) fn retain(&mut self, keep: impl FnOnce(&Cid) -> bool) {
+        if let Some((_, start)) = self.unclaimed.take_if(|(cid, _)| !keep(cid)) {
+            self.head.truncate(start);
+            self.data = Bytes::new();
+        }
+    }
+
+    pub(super) fn add_words(&mut self, message: Message) {
+        self.add(&wire::encode(&message, Version::V1_2, &[]), Bytes::new());
+        self.wants.extend(message.wants);
+    }
+
+    fn add_block(&mut self, block: Block, data: Bytes) {
+        if is_large(block) {
+            self.unclaimed = Some((block.cid, self.head.len() + self.data.len()));
+        }
+        let message = Message {
+            blocks: vec![block],
+            ..Message::default()
+        };
+        // With nothing but a block in it, nothing comes after the block.
+        self.add(&wire::split(&message, Version::V1_2, data.len()).head, data);
+    }
+
+    fn add(&mut self, head: &[u8], data: Bytes) {
+        self.head.extend_from_slice(&self.data);
+        self.head.extend_from_slice(head);
+        self.data = data;
+    }
+}
+
+/// Returns whether `block` ends its piece.
+fn is_large(block: Block) -> bool {
+    block.size as usize >= TOGETHER
+}
+
+/// Turns the messages for one peer into pieces.
+pub(super) struct Preparer<'l> {
+    pub(super) link: &'l Link,
+    pub(super) disk: &'l Arc<Disk>,
+    pub(super) owed: &'l Owed,
+    pub(super) pieces: mpsc::Sender<Piece>,
+}
+
+impl Preparer<'_> {
+    /// Runs until `messages` ends. It is closed when the writer is `idle`.
+    pub(super) async fn run(
+        self,
+        mut messages: mpsc::Receiver<Message>,
+        idle: &Notify,
+    ) -> Result<(), Gone> {
+        loop {
+            let next = tokio::select! {
+                next = messages.recv() => next,
+                () = idle.notified() => {
+                    // What slips in between the last look and here is still sent.
+                    messages.close();
+                    continue;
+                }
+                () = self.pieces.closed() => return Err(Gone),
+            };
+            let Some(message) = next else { return Ok(()) };
+            let (mut parts, mut bytes) = (Vec::new(), 0);
+            let waiting = std::iter::from_fn(|| messages.try_recv().ok());
+            for part in [message].into_iter().chain(waiting).flat_map(parts_of) {
+                bytes += match &part {
+                    Part::Words(message) => wire::wire_len(message),
+                    Part::Block(block) if self.owed.contains(&block.cid) => block.size as usize,
+                    Part::Block(_) => continue,
+                };
+                parts.push(part);
+                if bytes >= TOGETHER {
+                    self.prepare(std::mem::take(&mut parts)).await?;
+                    bytes = 0;
+                }
+            }
+            if !parts.is_empty() {
+                self.prepare(parts).await?;
+            }
+        }
+    }
+
+    async fn prepare(&self, parts: Vec<Part>) -> Result<(), Gone> {
+        // First a place, then memory, then the blocks: a slow peer makes us hold three pieces and no
+        // more.
+        let place = self.pieces.reserve().await.map_err(|_| Gone)?;
+        let sizes = parts.iter().filter_map(|part| match part {
+            Part::Words(_) => None,
+            Part::Block(block) => Some(block.size as usize),
+        });
+        let (piece, unreadable) = match sizes.reduce(|sum, size| sum + size) {
+            None => piece_of(parts, self.disk, self.owed, None),
+            Some(bytes) => {
+                let memory = self.disk.sending().take(bytes).await;
+                let (disk, owed) = (Arc::clone(self.disk), self.owed.clone());
+                let read = move || piece_of(parts, &disk, &owed, Some(memory));
+                self.disk.blocking(read).await.map_err(|_| Gone)?
+            }
+        };
+        for input in unreadable {
+            self.link.send(input).await?;
+        }
+        place.send(piece);
+        Ok(())
+    }
+}
+
+fn parts_of(mut message: Message) -> impl Iterator<Item = Part> {
+    let blocks = std::mem::take(&mut message.blocks);
+    let words = (!message.is_empty() || message.pending_bytes > 0).then_some(Part::Words(message));
+    words.into_iter().chain(blocks.into_iter().map(Part::Block))
+}
+
+/// The frames of these parts, and what to tell of blocks that cannot be read. Blocks, if there are
+/// any to read.
+fn piece_of(
+    parts: Vec<Part>,
+    disk: &Disk,
+    owed: &Owed,
+    memory: Option<OwnedSemaphorePermit>,
+) -> (Piece, Vec<Input>) {
+    let mut piece = Piece {
+        memory,
+        ..Piece::default()
+    };
+    let mut unreadable = Vec::new();
+    for part in parts {
+        match part {
+            Part::Words(message) => piece.add_words(message),
+            Part::Block(block) if !is_large(block) && owed.take(&block.cid).is_none() => {}
+            Part::Block(block @ Block { cid, .. }) => match disk.read(&cid) {
+                Ok(data) => piece.add_block(block, data),
+                Err(error) => {
+                    owed.take(&cid);
+                    unreadable.extend(Input::unreadable(cid, &error));
+                    piece.add_words(Message {
+                        presences: vec![Presence { cid, have: false }],
+                        ..Message::default()
+                    });
+                }
+            },
+        }
+    }
+    (piece, unreadable)
+}
