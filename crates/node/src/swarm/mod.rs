@@ -26,6 +26,7 @@
 //! | `ping`, `activity` | liveness of the remote peer; traffic on a connection |
 //! | `crowd` | the eviction policy at the connection limit |
 //! | [`muxer`], `frames` | Yamux with bounded windows, and with frames of any length |
+//! | `quic` | the QUIC transport and its congestion controller |
 //! | `security`, `door` | TLS or Noise; admission of inbound and outbound connections |
 //! | [`routers`] | NAT traversal: relays, hole punching, reachability |
 //! | `metered`, `driven` | the bytes relayed for others; the limits that other relays state |
@@ -41,6 +42,7 @@ pub mod handler;
 mod metered;
 pub mod muxer;
 mod ping;
+mod quic;
 pub mod routers;
 pub(crate) mod security;
 pub mod substream;

@@ -5,8 +5,7 @@
 //! could save is not saved.) Both are behind one `Door`, which says what holds for all connections.
 //!
 //! Memory: a remote may send what the windows allow before anybody reads. For Yamux see
-//! [`muxer`](super::muxer). QUIC's windows are fixed: 4 MiB a stream and 6 MiB a connection fill a
-//! link of 1 Gbit/s up to 32 ms away.
+//! [`muxer`](super::muxer). QUIC's windows are fixed: 12 MiB a stream and 16 MiB a connection.
 
 use std::convert::Infallible;
 use std::io;
@@ -20,7 +19,7 @@ use libp2p::core::upgrade::Version;
 use libp2p::identity::Keypair;
 use libp2p::swarm::NetworkBehaviour;
 use libp2p::swarm::behaviour::toggle::Toggle;
-use libp2p::{StreamProtocol, Swarm, SwarmBuilder, dns, identify, mdns, ping, quic, relay, tcp};
+use libp2p::{StreamProtocol, Swarm, SwarmBuilder, dns, identify, mdns, ping, relay, tcp};
 use thiserror::Error;
 
 use super::behaviour::{StreamEvent, Streams};
@@ -29,16 +28,10 @@ use super::frames::PIECE;
 use super::handler::Limits;
 use super::metered::Metered;
 use super::muxer::Yamux;
+use super::quic::Quic;
 use super::routers::{RouterEvent, Routers};
 use super::security::{Clock, Security};
 use crate::nat::RelayBudget;
-
-/// Streams that a QUIC peer may have open.
-const QUIC_STREAMS: u32 = 128;
-/// What a QUIC peer may send on one stream before it is read.
-const QUIC_STREAM_WINDOW: u32 = 4 << 20;
-/// What a QUIC peer may send on one connection before it is read.
-const QUIC_CONNECTION_WINDOW: u32 = 6 << 20;
 
 /// Our software.
 pub(crate) const AGENT: &str = concat!("peerglass/", env!("CARGO_PKG_VERSION"));
@@ -205,33 +198,27 @@ fn door(
         .multiplex(Yamux::default())
         .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)));
     let tcp = tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
+        .map(|socket, _| with_short_queue(socket))
         // TLS reads 4 KiB a system call. With long frames this gains a sixth (`bench transfer`).
         .map(|socket, _| BufReader::with_capacity(PIECE as usize, socket))
         .upgrade(Version::V1Lazy)
         .authenticate(security)
         .multiplex(Yamux::default())
         .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(Metered::new(muxer, of_tcp))));
-    let quic = quic::tokio::Transport::new(quic_windows(quic::Config::new(key)))
-        .map_err(quic_error)
+    let quic = Quic::new(key)?
         .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(Metered::new(muxer, of_quic))));
     let direct = quic.or_transport(tcp).map(|ready, _| ready.into_inner());
     let either = relayed.or_transport(direct);
     Ok(Door::new(either.map(|ready, _| ready.into_inner()).boxed()))
 }
 
-/// Silence is silence, over whatever it is heard.
-fn quic_error(error: quic::Error) -> io::Error {
-    match error {
-        quic::Error::HandshakeTimedOut => io::Error::new(io::ErrorKind::TimedOut, error),
-        error => io::Error::other(error),
-    }
-}
-
-fn quic_windows(mut config: quic::Config) -> quic::Config {
-    config.max_stream_data = QUIC_STREAM_WINDOW;
-    config.max_connection_data = QUIC_CONNECTION_WINDOW;
-    config.max_concurrent_stream_limit = QUIC_STREAMS;
-    config
+/// Limits the unsent bytes that Linux queues for a socket. Its default is megabytes, which take
+/// minutes on a slow link and cannot be cancelled.
+fn with_short_queue(socket: tcp::tokio::TcpStream) -> tcp::tokio::TcpStream {
+    // A system that refuses keeps its default.
+    #[cfg(any(target_os = "linux", target_os = "android"))]
+    let _ = socket2::SockRef::from(&socket.0).set_tcp_notsent_lowat(512 << 10);
+    socket
 }
 
 /// Whether the system says how names are resolved. Containers and offline machines may not;

@@ -1,0 +1,81 @@
+//! The settings of QUIC connections: TLS, flow control and timeouts.
+//!
+//! Streams are read in order, so a lost packet keeps the flow control window from moving for
+//! another round trip. A lossy link therefore needs a window of about three bandwidth-delay
+//! products: 11 MiB at 200 Mbit/s and 150 ms. The connection's window is also the most that one
+//! peer can make us hold unread.
+
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+
+use libp2p::identity::Keypair;
+use libp2p::tls;
+use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
+use quinn::{ClientConfig, EndpointConfig, ServerConfig, TransportConfig, VarInt};
+
+use super::congestion;
+
+/// TLS needs a name, which libp2p ignores. Other Rust peers send this one.
+pub(super) const SERVER_NAME: &str = "l";
+
+/// Streams that a peer may have open.
+const STREAMS: u32 = 128;
+/// Bytes that a peer may send on one stream before they are read.
+const STREAM_WINDOW: u32 = 12 << 20;
+/// The same for all streams of a connection, and the limit on what we buffer for sending. It is
+/// larger, so that one full stream does not block the others.
+pub(super) const CONNECTION_WINDOW: u32 = 16 << 20;
+/// A connection is closed after this much silence.
+const IDLE_TIMEOUT_MS: u32 = 10_000;
+const KEEP_ALIVE: Duration = Duration::from_secs(5);
+/// A lost first packet is sent again after three times this. quinn's default waits a second.
+const INITIAL_RTT: Duration = Duration::from_millis(100);
+
+/// The settings for dialling and for accepting.
+pub(super) struct Config {
+    pub(super) client: ClientConfig,
+    pub(super) server: ServerConfig,
+}
+
+impl Config {
+    /// Settings with certificates that prove `key`.
+    pub(super) fn new(key: &Keypair) -> Result<Self, Box<dyn Error>> {
+        let transport = Arc::new(transport());
+        // The swarm checks that the peer is the one it dialled, and says who answered instead.
+        let client = QuicClientConfig::try_from(tls::make_client_config(key, None)?)?;
+        let mut client = ClientConfig::new(Arc::new(client));
+        client.transport_config(Arc::clone(&transport));
+        let server = QuicServerConfig::try_from(tls::make_server_config(key)?)?;
+        let mut server = ServerConfig::with_crypto(Arc::new(server));
+        // The swarm and the per-address limits assume that a connection keeps its address.
+        server.transport_config(transport).migration(false);
+        Ok(Self { client, server })
+    }
+}
+
+pub(super) fn transport() -> TransportConfig {
+    let mut transport = TransportConfig::default();
+    transport
+        .congestion_controller_factory(Arc::new(congestion::Factory))
+        .initial_rtt(INITIAL_RTT)
+        .stream_receive_window(STREAM_WINDOW.into())
+        .receive_window(CONNECTION_WINDOW.into())
+        .send_window(CONNECTION_WINDOW.into())
+        .max_idle_timeout(Some(VarInt::from_u32(IDLE_TIMEOUT_MS).into()))
+        .keep_alive_interval(Some(KEEP_ALIVE))
+        .max_concurrent_bidi_streams(STREAMS.into())
+        // libp2p uses neither of these, so nothing would read them.
+        .max_concurrent_uni_streams(0u32.into())
+        .datagram_receive_buffer_size(None)
+        // The spin bit shows observers the round-trip time.
+        .allow_spin(false);
+    transport
+}
+
+/// The settings of one socket: QUIC version 1 (RFC 9000), no drafts.
+pub(super) fn endpoint() -> EndpointConfig {
+    let mut endpoint = EndpointConfig::default();
+    endpoint.supported_versions(vec![1]);
+    endpoint
+}

@@ -1,0 +1,215 @@
+//! A congestion controller that tolerates random loss and shares a link with TCP.
+//!
+//! Reno and Cubic take every loss for congestion, so Wi-Fi that loses one packet in a hundred keeps
+//! their window at a dozen packets. BBR ignores such loss and sizes its window by a model of the
+//! path, but then its share beside TCP depends on the size of the queue. Like Compound TCP, this
+//! controller keeps two windows. It uses the larger one:
+//!
+//! | window | size | is the larger one when |
+//! |---|---|---|
+//! | model | a little over the measured bandwidth-delay product (BDP) | loss is random |
+//! | Reno | one packet more each round trip, 30 % less after a loss | TCP flows fill the queue |
+//!
+//! The model window yields by itself. When other flows make a round trip longer than `gain` times
+//! the minimum, the same window delivers less, the measured rate falls, and the window with it.
+//!
+//! ```text
+//!   Startup, gain 2 ── the rate stops growing, or heavy loss ──▶ Steady, gain 0.8 … 1.1
+//!      ▲                                                           │  ▲        │ heavy loss, or
+//!      └────────────── persistent congestion (RFC 9002) ───────────┘  └────────┘ every 32 rounds
+//! ```
+//!
+//! Each return to 0.8 drains our part of the queue. That relieves a short queue, and lets a flow
+//! that started behind a full one measure the true minimum round-trip time.
+//!
+//! There is no pacing rate, because quinn derives that from the window.
+
+#[cfg(test)]
+mod bottleneck;
+mod path;
+#[cfg(test)]
+mod tests;
+
+use std::any::Any;
+use std::sync::Arc;
+use std::time::Instant;
+
+use quinn::congestion::{Controller, ControllerFactory};
+use quinn_proto::RttEstimator;
+
+use self::path::{Path, Round};
+
+/// Packets in the first window, as in Chromium and quic-go.
+const INITIAL_PACKETS: u64 = 32;
+/// Packets in the smallest window.
+const MIN_PACKETS: u64 = 4;
+
+/// Doubles the window each round, and never queues more than one BDP.
+const STARTUP_GAIN: f64 = 2.0;
+/// Startup ends after `FLAT_ROUNDS` in which the rate grew by less than this factor.
+const STARTUP_GROWTH: f64 = 1.25;
+const FLAT_ROUNDS: u32 = 2;
+
+/// The gain rises from `DRAIN_GAIN` to `STEADY_GAIN` by `GAIN_STEP` each round. What exceeds 1
+/// finds free capacity, and makes up for lost packets.
+const DRAIN_GAIN: f64 = 0.8;
+const STEADY_GAIN: f64 = 1.1;
+const GAIN_STEP: f64 = 0.1;
+const ROUNDS_BETWEEN_DRAINS: u32 = 32;
+
+/// A round may lose this part of the window, and `CHANCE_PACKETS` more, before loss is heavy.
+const RANDOM_LOSS: f64 = 0.05;
+const CHANCE_PACKETS: u64 = 3;
+/// What a loss leaves of the Reno window. Cubic's factor: with a half, Cubic would crowd us out.
+const BETA: f64 = 0.7;
+
+/// Makes a [`Compound`] for each connection.
+pub(super) struct Factory;
+
+impl ControllerFactory for Factory {
+    fn build(self: Arc<Self>, now: Instant, mtu: u16) -> Box<dyn Controller> {
+        Box::new(Compound::new(now, mtu.into(), INITIAL_PACKETS))
+    }
+}
+
+/// The state of one connection. Windows are in bytes.
+#[derive(Clone)]
+struct Compound {
+    mtu: u64,
+    path: Path,
+    phase: Phase,
+    model_window: u64,
+    reno_window: f64,
+    /// When the Reno window was last reduced. Packets sent before that do not change it again.
+    recovery: Instant,
+}
+
+#[derive(Clone, Copy)]
+enum Phase {
+    Startup { best_rate: f64, flat_rounds: u32 },
+    Steady { rounds: u32 },
+}
+
+impl Compound {
+    fn new(now: Instant, mtu: u64, packets: u64) -> Self {
+        Self {
+            mtu,
+            path: Path::new(now),
+            phase: Phase::Startup {
+                best_rate: 0.0,
+                flat_rounds: 0,
+            },
+            model_window: packets * mtu,
+            reno_window: 0.0,
+            recovery: now,
+        }
+    }
+
+    fn end_round(&mut self, round: &Round) {
+        let rate = self.path.rate();
+        match &mut self.phase {
+            Phase::Startup { .. } if round.is_app_limited() => {}
+            Phase::Startup {
+                best_rate,
+                flat_rounds,
+            } => {
+                *flat_rounds += 1;
+                if rate > *best_rate * STARTUP_GROWTH {
+                    (*best_rate, *flat_rounds) = (rate, 0);
+                } else if *flat_rounds >= FLAT_ROUNDS {
+                    self.drain();
+                }
+            }
+            Phase::Steady { rounds } if *rounds < ROUNDS_BETWEEN_DRAINS => *rounds += 1,
+            Phase::Steady { .. } => self.drain(),
+        }
+    }
+
+    fn drain(&mut self) {
+        if let Phase::Startup { .. } = self.phase {
+            // Reno has no slow start of its own, which would overflow the queue.
+            self.reno_window = self.path.bdp() * BETA;
+        }
+        self.phase = Phase::Steady { rounds: 0 };
+    }
+
+    /// The size towards which the model window grows.
+    fn target(&self) -> u64 {
+        // A queue keeps the link busy between bursts just as well. Without the subtraction, a TCP
+        // flow beside us at 5 ms keeps a fifth of the link instead of a third.
+        let allowance = (self.path.burst() - self.path.queue()).max(0.0);
+        let window = |gain: f64| (gain * self.path.bdp() + allowance) as u64;
+        match self.phase {
+            Phase::Startup { .. } => window(STARTUP_GAIN).max(self.initial_window()),
+            Phase::Steady { rounds } => {
+                window(STEADY_GAIN.min(DRAIN_GAIN + GAIN_STEP * f64::from(rounds)))
+            }
+        }
+    }
+}
+
+impl Controller for Compound {
+    fn on_ack(
+        &mut self,
+        _: Instant,
+        sent: Instant,
+        bytes: u64,
+        app_limited: bool,
+        _: &RttEstimator,
+    ) {
+        self.path.on_ack(sent, bytes, app_limited);
+        if app_limited {
+            return;
+        }
+        if sent > self.recovery {
+            self.reno_window += (self.mtu * bytes) as f64 / self.window() as f64;
+        }
+        self.model_window += bytes;
+    }
+
+    fn on_end_acks(&mut self, now: Instant, _: u64, _: bool, _: Option<u64>) {
+        if let Some(round) = self.path.on_end_acks(now) {
+            self.end_round(&round);
+        }
+        self.model_window = self.model_window.min(self.target());
+    }
+
+    fn on_congestion_event(&mut self, now: Instant, sent: Instant, is_persistent: bool, lost: u64) {
+        if is_persistent {
+            *self = Self::new(now, self.mtu, MIN_PACKETS);
+            return;
+        }
+        // A router's ECN mark comes without lost bytes, and is never random.
+        let is_marked = lost == 0;
+        let by_chance = (self.window() as f64 * RANDOM_LOSS) as u64 + CHANCE_PACKETS * self.mtu;
+        if is_marked || self.path.on_loss(lost) > by_chance {
+            self.path.forget_bursts();
+            self.drain();
+        }
+        if sent > self.recovery {
+            self.recovery = now;
+            self.reno_window *= BETA;
+        }
+    }
+
+    fn on_mtu_update(&mut self, mtu: u16) {
+        self.mtu = mtu.into();
+    }
+
+    fn window(&self) -> u64 {
+        let larger = self.model_window.max(self.reno_window as u64);
+        larger.max(MIN_PACKETS * self.mtu)
+    }
+
+    fn initial_window(&self) -> u64 {
+        INITIAL_PACKETS * self.mtu
+    }
+
+    fn clone_box(&self) -> Box<dyn Controller> {
+        Box::new(self.clone())
+    }
+
+    fn into_any(self: Box<Self>) -> Box<dyn Any> {
+        self
+    }
+}

@@ -1,0 +1,182 @@
+//! A QUIC connection as the swarm polls it. Each libp2p stream is a bidirectional QUIC stream.
+
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use futures::{AsyncRead, AsyncWrite, FutureExt};
+use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};
+use libp2p::{PeerId, tls};
+use quinn::rustls::pki_types::CertificateDer;
+use quinn::{Connecting, ConnectionError, RecvStream, SendStream};
+use tokio::time::timeout;
+
+use super::config::CONNECTION_WINDOW;
+
+/// How long a handshake may take.
+const HANDSHAKE: Duration = Duration::from_secs(5);
+/// Bytes that one write takes at most. quinn copies each write into an allocation of its size, and
+/// the allocator reuses small ones of one size much better than large ones of many sizes.
+const WRITE: usize = 64 << 10;
+/// A write of at most this size is a message, not bulk data.
+const SHORT: usize = 4096;
+/// Bytes buffered for sending beyond what the congestion window needs.
+const SEND_AHEAD: u64 = 512 << 10;
+
+pub(super) type Handshake = BoxFuture<'static, io::Result<(PeerId, Connection)>>;
+/// A stream that is being opened or waited for.
+type NextStream = BoxFuture<'static, Result<(SendStream, RecvStream), ConnectionError>>;
+
+/// Completes a handshake, and returns who is at the other end.
+pub(super) async fn handshake(connecting: Connecting) -> io::Result<(PeerId, Connection)> {
+    let Ok(result) = timeout(HANDSHAKE, connecting).await else {
+        let why = "the QUIC handshake timed out";
+        return Err(io::Error::new(io::ErrorKind::TimedOut, why));
+    };
+    let quic = result.map_err(io::Error::other)?;
+    let peer = peer_id(&quic).ok_or_else(|| io::Error::other("the peer proved no identity"))?;
+    let connection = Connection {
+        quic,
+        inbound: None,
+        outbound: None,
+    };
+    Ok((peer, connection))
+}
+
+/// The identity in the certificate that TLS has verified.
+fn peer_id(quic: &quinn::Connection) -> Option<PeerId> {
+    let identity = quic.peer_identity()?;
+    let certificates = identity.downcast_ref::<Vec<CertificateDer<'static>>>()?;
+    let certificate = tls::certificate::parse(certificates.first()?).ok()?;
+    Some(certificate.peer_id())
+}
+
+pub(in crate::swarm) struct Connection {
+    quic: quinn::Connection,
+    inbound: Option<NextStream>,
+    outbound: Option<NextStream>,
+}
+
+impl StreamMuxer for Connection {
+    type Substream = Stream;
+    type Error = ConnectionError;
+
+    fn poll_inbound(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<Stream, ConnectionError>> {
+        let Self { quic, inbound, .. } = self.get_mut();
+        poll_stream(quic, inbound, cx, |quic| {
+            async move { quic.accept_bi().await }.boxed()
+        })
+    }
+
+    fn poll_outbound(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<Stream, ConnectionError>> {
+        let Self { quic, outbound, .. } = self.get_mut();
+        poll_stream(quic, outbound, cx, |quic| {
+            async move { quic.open_bi().await }.boxed()
+        })
+    }
+
+    /// Does not wait: quinn's own task tells the peer.
+    fn poll_close(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Result<(), ConnectionError>> {
+        self.quic.close(0u32.into(), &[]);
+        Poll::Ready(match self.quic.close_reason() {
+            None | Some(ConnectionError::LocallyClosed) => Ok(()),
+            Some(error) => Err(error),
+        })
+    }
+
+    /// The only event is a change of address, and connections do not migrate.
+    fn poll(
+        self: Pin<&mut Self>,
+        _: &mut Context<'_>,
+    ) -> Poll<Result<StreamMuxerEvent, ConnectionError>> {
+        Poll::Pending
+    }
+}
+
+/// Polls the future in `next`, which `start` makes if there is none.
+fn poll_stream(
+    quic: &quinn::Connection,
+    next: &mut Option<NextStream>,
+    cx: &mut Context<'_>,
+    start: fn(quinn::Connection) -> NextStream,
+) -> Poll<Result<Stream, ConnectionError>> {
+    let halves = ready!(
+        next.get_or_insert_with(|| start(quic.clone()))
+            .poll_unpin(cx)
+    );
+    *next = None;
+    Poll::Ready(halves.map(|(send, receive)| Stream {
+        quic: quic.clone(),
+        send,
+        receive,
+    }))
+}
+
+pub(in crate::swarm) struct Stream {
+    quic: quinn::Connection,
+    send: SendStream,
+    receive: RecvStream,
+}
+
+impl Stream {
+    /// The unacknowledged bytes that the connection may hold. What is written cannot be cancelled,
+    /// so the limit follows the speed of the link, as TCP's send buffer does.
+    fn send_buffer(&self) -> u64 {
+        // Data behind a lost packet is held for up to three round trips.
+        let congestion_window = self.quic.stats().path.cwnd;
+        (3 * congestion_window + SEND_AHEAD).min(CONNECTION_WINDOW.into())
+    }
+}
+
+impl AsyncRead for Stream {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut [u8],
+    ) -> Poll<io::Result<usize>> {
+        AsyncRead::poll_read(Pin::new(&mut self.receive), cx, buffer)
+    }
+}
+
+impl AsyncWrite for Stream {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        let bytes = &bytes[..bytes.len().min(WRITE)];
+        let limit = self.send_buffer();
+        // Pings and requests do not wait behind a stream that keeps the buffer full.
+        let reserve = if bytes.len() <= SHORT {
+            WRITE as u64
+        } else {
+            0
+        };
+        self.quic.set_send_window(limit + reserve);
+        let written = AsyncWrite::poll_write(Pin::new(&mut self.send), cx, bytes);
+        if written.is_pending() {
+            // Wakes the writer once there is room for much, not on every acknowledgement.
+            self.quic.set_send_window(limit - SEND_AHEAD / 4);
+        }
+        written
+    }
+
+    /// quinn sends what is written without being asked.
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_close(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        // It fails only if the stream is closed already, and libp2p may close twice.
+        let _ = self.send.finish();
+        Poll::Ready(Ok(()))
+    }
+}

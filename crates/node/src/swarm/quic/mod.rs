@@ -1,0 +1,212 @@
+//! QUIC as a libp2p transport, directly on quinn (specification: libp2p's `quic/README.md`).
+//!
+//! `libp2p-quic` does not let its user choose the congestion controller, and quinn's default fills
+//! a few percent of a link that loses packets. This transport is the same on the wire. See
+//! `docs/decisions/0013-own-quic-transport.md`.
+//!
+//! A dial uses the listening socket, so a NAT maps both to one public port. That is also all that
+//! hole punching needs: both peers dial at once, each handshake opens its own NAT for the other,
+//! and QUIC tells the two connections apart by their ids.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `config` | TLS, flow control windows, timeouts |
+//! | `listener` | a listening socket and the addresses it has |
+//! | `connection` | the handshake, and streams as libp2p polls them |
+//! | `congestion` | the congestion controller |
+
+mod config;
+mod congestion;
+mod connection;
+mod listener;
+#[cfg(test)]
+mod tests;
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+
+use futures::FutureExt;
+use libp2p::core::transport::{
+    DialOpts, ListenerId, PortUse, Transport, TransportError, TransportEvent,
+};
+use libp2p::identity::Keypair;
+use libp2p::multiaddr::Protocol;
+use libp2p::{Multiaddr, PeerId};
+use quinn::{Endpoint, ServerConfig, TokioRuntime};
+use socket2::{Domain, Socket, Type};
+
+use self::config::Config;
+use self::connection::{Connection, Handshake};
+use self::listener::Listener;
+use super::transport::BuildError;
+
+/// The receive buffer asked of the system. Linux's default of 208 KiB overflows when the process
+/// is off the CPU for 4 ms at 200 Mbit/s.
+const SOCKET_BUFFER: usize = 4 << 20;
+
+type Event = TransportEvent<Handshake, io::Error>;
+
+/// The transport for `/ip4/…/udp/…/quic-v1` and its IPv6 form.
+pub(super) struct Quic {
+    config: Config,
+    listeners: Vec<Listener>,
+    /// The sockets for IPv4 and IPv6 that dials share when no listener suits them.
+    dialers: [Option<Endpoint>; 2],
+    /// Listeners whose end is still to be reported.
+    closed: Vec<ListenerId>,
+    waker: Option<Waker>,
+}
+
+impl Quic {
+    pub(super) fn new(key: &Keypair) -> Result<Self, BuildError> {
+        Ok(Self {
+            config: Config::new(key).map_err(|error| BuildError::Security(error.to_string()))?,
+            listeners: Vec::new(),
+            dialers: [None, None],
+            closed: Vec::new(),
+            waker: None,
+        })
+    }
+
+    /// The socket from which to dial `remote`.
+    fn endpoint_for(&mut self, remote: IpAddr, port_use: PortUse) -> io::Result<Endpoint> {
+        let any_port = match remote {
+            IpAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
+            IpAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
+        };
+        // AutoNAT asks for a new port: a NAT must not let its probe in as an answer.
+        if port_use == PortUse::New {
+            return bind(any_port, None);
+        }
+        let suitable = self.listeners.iter().filter(|one| one.suits(remote));
+        if let Some(listener) = suitable.min_by_key(|one| one.is_loopback()) {
+            return Ok(listener.endpoint().clone());
+        }
+        match &mut self.dialers[usize::from(remote.is_ipv6())] {
+            Some(dialer) => Ok(dialer.clone()),
+            none => Ok(none.insert(bind(any_port, None)?).clone()),
+        }
+    }
+
+    fn wake(&mut self) {
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
+        }
+    }
+}
+
+impl Transport for Quic {
+    type Output = (PeerId, Connection);
+    type Error = io::Error;
+    type ListenerUpgrade = Handshake;
+    type Dial = Handshake;
+
+    fn listen_on(
+        &mut self,
+        id: ListenerId,
+        address: Multiaddr,
+    ) -> Result<(), TransportError<io::Error>> {
+        let Some(local) = socket_address(&address) else {
+            return Err(TransportError::MultiaddrNotSupported(address));
+        };
+        let listener = bind(local, Some(self.config.server.clone()))
+            .and_then(|endpoint| Listener::new(id, endpoint))
+            .map_err(TransportError::Other)?;
+        self.listeners.push(listener);
+        // Its socket closes with its last connection.
+        self.dialers[usize::from(local.is_ipv6())] = None;
+        self.wake();
+        Ok(())
+    }
+
+    fn remove_listener(&mut self, id: ListenerId) -> bool {
+        let Some(index) = self.listeners.iter().position(|one| one.id() == id) else {
+            return false;
+        };
+        let listener = self.listeners.remove(index);
+        listener.endpoint().close(0u32.into(), &[]);
+        self.closed.push(id);
+        self.wake();
+        true
+    }
+
+    fn dial(
+        &mut self,
+        address: Multiaddr,
+        options: DialOpts,
+    ) -> Result<Handshake, TransportError<io::Error>> {
+        let is_host = |remote: &SocketAddr| remote.port() != 0 && !remote.ip().is_unspecified();
+        let Some(remote) = socket_address(&address).filter(is_host) else {
+            return Err(TransportError::MultiaddrNotSupported(address));
+        };
+        let endpoint = self.endpoint_for(remote.ip(), options.port_use);
+        let endpoint = endpoint.map_err(TransportError::Other)?;
+        let config = self.config.client.clone();
+        // Nothing is sent before the first poll: the swarm staggers the dials of one peer.
+        Ok(async move {
+            let connecting = endpoint.connect_with(config, remote, config::SERVER_NAME);
+            connection::handshake(connecting.map_err(io::Error::other)?).await
+        }
+        .boxed())
+    }
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Event> {
+        for index in 0..self.listeners.len() {
+            match self.listeners[index].poll(cx) {
+                Poll::Ready(Some(event)) => return Poll::Ready(event),
+                Poll::Ready(None) => {
+                    let id = self.listeners.remove(index).id();
+                    self.closed.push(id);
+                    break;
+                }
+                Poll::Pending => {}
+            }
+        }
+        if let Some(listener_id) = self.closed.pop() {
+            return Poll::Ready(TransportEvent::ListenerClosed {
+                listener_id,
+                reason: Ok(()),
+            });
+        }
+        self.waker = Some(cx.waker().clone());
+        Poll::Pending
+    }
+}
+
+/// An endpoint on a new socket. It accepts connections if it has a `server` configuration.
+fn bind(local: SocketAddr, server: Option<ServerConfig>) -> io::Result<Endpoint> {
+    let socket = Socket::new(Domain::for_address(local), Type::DGRAM, None)?;
+    if local.is_ipv6() {
+        // IPv4 has its own listener, often on the same port.
+        socket.set_only_v6(true)?;
+    }
+    // A system that refuses keeps its default, which only costs speed.
+    let _ = socket.set_recv_buffer_size(SOCKET_BUFFER);
+    socket.bind(&local.into())?;
+    let runtime = Arc::new(TokioRuntime);
+    Endpoint::new(config::endpoint(), server, socket.into(), runtime)
+}
+
+/// The socket that `address` names, if it is a direct QUIC address.
+fn socket_address(address: &Multiaddr) -> Option<SocketAddr> {
+    let mut parts = address.iter();
+    let ip: IpAddr = match parts.next()? {
+        Protocol::Ip4(ip) => ip.into(),
+        Protocol::Ip6(ip) => ip.into(),
+        _ => return None,
+    };
+    let (Protocol::Udp(port), Protocol::QuicV1) = (parts.next()?, parts.next()?) else {
+        return None;
+    };
+    let is_direct = parts.all(|part| matches!(part, Protocol::P2p(_)));
+    is_direct.then_some(SocketAddr::new(ip, port))
+}
+
+fn multiaddr(socket: SocketAddr) -> Multiaddr {
+    Multiaddr::from(socket.ip())
+        .with(Protocol::Udp(socket.port()))
+        .with(Protocol::QuicV1)
+}
