@@ -1,28 +1,41 @@
 //! `cargo xtask bench`: the benchmarks, one after the other, each printing its own table. They are
 //! built as a program for long work would be.
 
+use std::process::Command;
+
 use crate::tools::{self, Failure};
 
-/// A benchmark's name, the package that holds it, its example, and what it measures.
-const BENCHES: [(&str, &str, &str, &str); 3] = [
-    (
-        "sim",
-        "peerglass-lab",
-        "bench_sim",
-        "messages a second and bytes a peer of the simulator",
-    ),
-    (
-        "glass",
-        "peerglass-lab",
-        "bench_glass",
-        "what recording costs the simulator, and how fast a recorded run answers",
-    ),
-    (
-        "transfer",
-        "peerglass-node",
-        "bench_transfer",
-        "a large file between two node processes, beside a raw stream",
-    ),
+/// The croc that `links` compares with, as conda-forge names it.
+const CROC: &str = "croc=10.4.4";
+
+struct Bench {
+    name: &'static str,
+    measures: &'static str,
+    /// Prepares the benchmark, and returns the command that runs it.
+    command: fn() -> Result<Command, Failure>,
+}
+
+const BENCHES: [Bench; 4] = [
+    Bench {
+        name: "sim",
+        measures: "messages a second and bytes a peer of the simulator",
+        command: || Ok(example("peerglass-lab", "bench_sim")),
+    },
+    Bench {
+        name: "glass",
+        measures: "what recording costs the simulator, and how fast a recorded run answers",
+        command: || Ok(example("peerglass-lab", "bench_glass")),
+    },
+    Bench {
+        name: "transfer",
+        measures: "a large file between two node processes, beside a raw stream",
+        command: || Ok(example("peerglass-node", "bench_transfer")),
+    },
+    Bench {
+        name: "links",
+        measures: "seconds for a file over long and lossy links, beside croc and plain TCP",
+        command: links,
+    },
 ];
 
 /// Runs the benchmark named in `arguments`, or all. What stands behind `--` goes to the benchmark.
@@ -31,33 +44,21 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
         Some(at) => (&arguments[..at], &arguments[at + 1..]),
         None => (arguments, &[][..]),
     };
-    if let Some(unknown) = chosen
-        .iter()
-        .find(|name| BENCHES.iter().all(|(known, ..)| known != name))
-    {
+    let names = BENCHES.map(|bench| bench.name);
+    if let Some(unknown) = chosen.iter().find(|name| !names.contains(&name.as_str())) {
+        let names = names.join(", ");
         return Err(format!(
-            "there is no benchmark `{unknown}`; there are: sim, glass, transfer"
+            "there is no benchmark `{unknown}`; there are: {names}"
         ));
     }
     let mut failed = Vec::new();
-    for (name, package, example, what) in BENCHES
+    for bench in BENCHES
         .iter()
-        .filter(|(name, ..)| chosen.is_empty() || chosen.iter().any(|wanted| wanted == name))
+        .filter(|bench| chosen.is_empty() || chosen.iter().any(|wanted| wanted == bench.name))
     {
-        println!("== {name}: {what}");
-        let mut command = tools::cargo(&[
-            "run",
-            "--quiet",
-            "--profile",
-            "profiling",
-            "--package",
-            package,
-            "--example",
-            example,
-            "--",
-        ]);
-        if !tools::aloud(command.args(passed), |_| ())? {
-            failed.push(*name);
+        println!("== {}: {}", bench.name, bench.measures);
+        if !tools::aloud((bench.command)()?.args(passed), |_| ())? {
+            failed.push(bench.name);
         }
     }
     if failed.is_empty() {
@@ -65,4 +66,27 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     } else {
         Err(format!("these benchmarks failed: {}", failed.join(", ")))
     }
+}
+
+fn example(package: &str, example: &str) -> Command {
+    let mut command = tools::cargo(&["run", "--quiet", "--profile", "profiling"]);
+    command.args(["--package", package, "--example", example, "--"]);
+    command
+}
+
+/// Builds the program as users do, and installs croc below the target folder.
+fn links() -> Result<Command, Failure> {
+    let folder = tools::target_dir().join("croc");
+    let croc = folder.join("bin/croc");
+    if !croc.exists() {
+        let mut install = Command::new("micromamba");
+        install.args(["create", "--yes", "--quiet", "--channel", "conda-forge"]);
+        tools::quiet(install.arg("--prefix").arg(folder).arg(CROC))?;
+    }
+    tools::quiet(&mut tools::cargo(&["build", "--quiet", "--release"]))?;
+    let mut command = Command::new("python3");
+    command.arg(tools::root().join("xtask/bench/links.py"));
+    command.arg(tools::target_dir().join("release/peerglass"));
+    command.arg(croc);
+    Ok(command)
 }
