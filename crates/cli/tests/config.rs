@@ -11,7 +11,7 @@ use std::net::{TcpListener, UdpSocket};
 
 use serde_json::{Value, json};
 
-use crate::support::{ALONE, Home, Running, field};
+use crate::support::{ALONE, Home, Running, field, until};
 
 const FILE: &str = "config/peerglass/config.toml";
 const PINS: &str = "data/peerglass/known_relays";
@@ -79,6 +79,15 @@ fn each_value_is_shown_with_its_source() {
     assert!(said.contains("`relay` is not used"), "{said}");
     home.run(&["config", "set", "upnpp", "true"])
         .fails(2, &["did you mean `upnp`?"]);
+}
+
+#[test]
+fn the_file_in_the_manual_is_valid() {
+    let manual = include_str!("../../../docs/settings.md");
+    let (_, rest) = manual.split_once("```toml\n").unwrap();
+    let home = with_settings(rest.split("```").next().unwrap());
+    let shown = home.run(&["config", "--json"]).fine().json();
+    assert_eq!(shown["settings"][1]["value"], "relay.example.org:4001");
 }
 
 #[test]
@@ -191,9 +200,8 @@ fn a_remembered_relay_is_not_contacted_when_it_is_switched_off_or_the_chat_is_an
     assert!(tcp.accept().is_err() && udp.recv(&mut [0; 2048]).is_err());
 
     // The same sockets do notice a command that uses the relay.
-    tcp.set_nonblocking(false).unwrap();
     let sharer = share(&home, &[]);
-    drop(tcp.accept().unwrap());
+    until("the relay is dialled", || tcp.accept().is_ok());
     sharer.end().fails(1, &["does not answer", "--relay none"]);
     assert!(!home.has(PINS));
 }

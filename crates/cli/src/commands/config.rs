@@ -125,7 +125,10 @@ fn report_change(args: &ConfigArgs, path: &Path, key: &str, output: Output) -> R
         ));
     }
     settings.retain(|setting| setting.key == key);
-    show(path, &settings, output)?;
+    // A misspelt key that was removed has no value to show.
+    if !settings.is_empty() || output.json {
+        show(path, &settings, output)?;
+    }
     let dir = output.data_dir(args.data_dir.as_deref());
     if dir.and_then(|dir| internal::status_of_all(&dir)).is_ok() {
         output.say("a running node keeps its earlier settings until it is restarted");

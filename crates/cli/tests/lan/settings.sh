@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # settings.sh PROGRAM: two users on one LAN, of whom only one remembers a relay. The code alone works in both
-# directions. The relay is at an IPv6 address.
+# directions, also once the relay has stopped. The relay is at an IPv6 address.
 #
 # Runs in a network namespace of its own. Exits 77 where no cable can be made.
 set -u
@@ -18,9 +18,17 @@ ip addr add 10.77.0.1/24 dev one; ip link set one up; ip link set two up
 cd "$folder"; export HOME=$folder
 echo hello >file
 
-as relay node --network private --listen /ip6/::1/tcp/4001 >relay.log 2>&1 & running="$running $!"
+as relay node --network private --listen /ip6/::1/tcp/4001 >relay.log 2>&1 & relay=$! running="$running $!"
 comes "peerglass config set relay '\[::1\]:4001'" relay.log
-(as alice config set relay '[::1]:4001') || wrong "the relay is not remembered"
+for user in alice carol; do
+  (as $user config set relay '[::1]:4001') || wrong "the relay is not remembered"
+done
+
+# Chat uses it with its default transports only.
+(as carol chat --name carol --invite --carriers libp2p) </dev/null >chat.log 2>&1 || wrong "the chat fails"
+grep -q pinned chat.log && wrong "a chat with chosen transports has used the relay"
+(as carol chat --name carol --invite) </dev/null >chat.log 2>&1
+grep -q pinned chat.log || wrong "the chat has not used the relay"
 
 # sends SENDER RECEIVER
 sends() {
@@ -31,4 +39,5 @@ sends() {
 }
 sends bob alice
 grep -q "first use of the relay \[::1\]:4001" get.log || wrong "the relay was not used"
+kill $relay; wait $relay
 sends alice bob

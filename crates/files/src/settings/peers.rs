@@ -30,7 +30,7 @@ const HEADER: &str = "# peerglass known relays, version 1";
 const FIRST_USE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for other peers, which the node can dial without an answer. It enforces a
 /// pinned key too: asking first finds the transport, and makes a changed key an immediate error.
-const SHORT_TIMEOUT: Duration = Duration::from_secs(3);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The address of a peer, as a user writes it.
 pub(super) enum Address {
@@ -118,7 +118,12 @@ async fn trusted(
     let timeout = pinned.as_ref().map_or(FIRST_USE_TIMEOUT, |_| SHORT_TIMEOUT);
     let (id, addresses) = match (relay.probe(timeout).await, &pinned) {
         (Ok(answer), _) => answer,
-        (Err(_), Some(id)) => (id.clone(), relay.addresses()),
+        (Err(why), Some(id)) => {
+            // The node takes several more seconds to give up and warn.
+            let text = format!("the relay {relay} has not answered ({why}); trying again");
+            dir.reporter.info(text);
+            (id.clone(), relay.addresses())
+        }
         (Err(why), None) => return Ok(Err(why)),
     };
     let pinned = match pinned {

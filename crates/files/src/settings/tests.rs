@@ -63,6 +63,10 @@ fn a_mistake_names_its_line_its_key_and_the_remedy() {
         ),
         ("up = 1.5", "`up`: expected bytes per second"),
         ("up = '1K'", "`up`: `1K`: the rate is too slow"),
+        (
+            "up =\u{a0}'2M'",
+            "`up`: invalid TOML: retype the character U+00A0",
+        ),
         ("up = -5", "`up`: `-5`"),
         ("up = 2M", "`up`: invalid TOML"),
         ("down = '3M'", "`down`: invalid TOML: duplicate key"),

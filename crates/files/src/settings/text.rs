@@ -102,7 +102,13 @@ impl Entry {
 fn document(text: &str) -> Result<Document<&str>, String> {
     let document = Document::parse(text).map_err(|error| {
         let at = error.span().map_or(0, |span| span.start);
-        format!("{}: invalid TOML: {}", place(text, at), error.message())
+        let line = text[line_start(text, at)..].split(['\n', '#']).next();
+        // Word processors and web pages replace quotes and spaces by characters that look alike.
+        let why = match line.and_then(|line| line.chars().find(|c| !c.is_ascii())) {
+            Some(c) => format!("retype the character U+{:04X} in ASCII", u32::from(c)),
+            None => error.message().to_owned(),
+        };
+        format!("{}: invalid TOML: {why}", place(text, at))
     })?;
     let why = match document.get("version").map(Item::as_integer) {
         None | Some(Some(VERSION)) => return Ok(document),

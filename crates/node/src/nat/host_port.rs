@@ -101,9 +101,13 @@ impl HostPort {
             }
             pending -= 1;
         }
-        match over_tcp {
-            Some(id) => Ok((id.to_string(), [tcp, quic])),
-            None => Err(failure.unwrap_or_else(|| "timed out".to_owned())),
+        match (over_tcp, failure) {
+            (Some(id), _) => Ok((id.to_string(), [tcp, quic])),
+            // The resolver's message is a dump of its query.
+            (_, Some(why)) if why.starts_with("no records found") => {
+                Err(format!("DNS has no address for {}", self.host))
+            }
+            (_, why) => Err(why.unwrap_or_else(|| "timed out".to_owned())),
         }
     }
 }
