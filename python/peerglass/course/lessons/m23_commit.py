@@ -1,0 +1,121 @@
+"""A transaction must commit at all sites or at none. In two-phase commit the coordinator collects
+votes, and then announces its decision. A site that votes yes gives up its right to abort. If the
+coordinator then crashes, the site can only ask the others, and wait.
+
+Three-phase commit puts the state `prepared` between waiting and committed. A backup coordinator
+can then decide from its own state: commit if it is prepared, and abort if not. This needs timeouts
+that are never wrong. In a partition each side takes the other for crashed.
+
+Watch the roles. In `blocking` the coordinator crashes just after its decision, and all its
+announcements are lost. In `backup` three-phase commit meets a crash at the same point.
+
+In `blocking`, all participants are up and can reach each other. For how long do they stay in doubt,
+and what would have gone wrong if they had agreed to abort?
+"""
+
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Module, Script
+from peerglass.course.commit import FINAL, ThreePhaseCommit, TwoPhaseCommit
+
+
+def sites(world: pg.World, role: str) -> list[pg.SeenPeer]:
+    return [peer for peer in world.peers if getattr(peer.state, "role", None) == role]
+
+
+def agreement(world: pg.World) -> None:
+    """No site commits while another aborts, even if one of them has crashed since."""
+    committed, aborted = sites(world, "committed"), sites(world, "aborted")
+    assert not (committed and aborted), f"{committed} committed, and {aborted} aborted"
+
+
+def validity(world: pg.World) -> None:
+    """A site commits only if every participant has voted yes."""
+    if committed := sites(world, "committed"):
+        for peer in world.peers[1:]:
+            votes = [event.yes for event in peer.events if event.name == "vote"]
+            assert votes == [True], f"{committed} committed without a yes from {peer}"
+
+
+def termination(world: pg.World) -> None:
+    """In the end, no site that is up remains in doubt."""
+    for peer in world.peers:
+        assert not peer.up or peer.state.role in ("initial", *FINAL), f"{peer} is blocked"
+
+
+def two_phase(peers: int = 4) -> pg.Scenario:
+    return pg.Scenario(
+        TwoPhaseCommit,
+        title="Two-phase commit",
+        peers=peers,
+        asks=[pg.ask(0, "commit", 0.1)],
+        laws=[agreement, validity],
+        at_rest=[termination],
+    )
+
+
+def three_phase(peers: int = 4) -> pg.Scenario:
+    return two_phase(peers).but(
+        protocol=ThreePhaseCommit, title="Three-phase commit", model={"permanent_crashes": True}
+    )
+
+
+def blocking(peers: int = 4) -> pg.Scenario:
+    """The votes arrive at 0.2 s."""
+    faults = [pg.partition([0], at=0.19, until=0.25), pg.crash(0, at=0.21, back=2)]
+    return two_phase(peers).but(title="Two-phase commit blocks", faults=faults)
+
+
+def backup(peers: int = 4) -> pg.Scenario:
+    """Only p1 receives the pre-commit."""
+    faults = [pg.partition([0], range(2, peers), at=0.19), pg.crash(0, at=0.21)]
+    return three_phase(peers).but(title="A backup ends three-phase commit", faults=faults)
+
+
+def any_votes(scenario: pg.Scenario) -> pg.Scenario:
+    return scenario.but(parameters={"votes": (True, False)})
+
+
+def per_transaction(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    each = 6 if scenario.protocol and issubclass(scenario.protocol, ThreePhaseCommit) else 4
+    published = each * (scenario["peers"] - 1)
+    yield Figure("messages for m participants", run.count("kind == sent"), published, f"{each}m")
+
+
+class AbortsOnTimeout(TwoPhaseCommit):
+    def in_doubt(self, cx: pg.Context) -> None:
+        cx.step("aborted", why="I have waited long enough")
+        self.role = "aborted"
+
+
+TWO = Check(lambda peers=3: any_votes(two_phase(peers)), surprises=1)
+THREE = Check(lambda peers=3: any_votes(three_phase(peers)), surprises=2, kinds=["crash"])
+
+MODULE = Module(
+    23,
+    "commit",
+    title="Two-phase and three-phase commit",
+    paper="Gray 1978; Skeen 1981",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(two_phase, figures=per_transaction, check=TWO),
+        Demo(blocking, check=TWO),
+        Demo(three_phase, figures=per_transaction, check=THREE),
+        Demo(backup, check=THREE),
+    ],
+    bugs=[
+        Bug(
+            "abort-on-timeout",
+            "a participant that has voted yes aborts when no decision comes",
+            change={"protocol": AbortsOnTimeout},
+            search=TWO,
+        ),
+        Bug(
+            "partition",
+            "three-phase commit runs on a network that can be partitioned",
+            change={"faults": [pg.partition([0, 1], at=0.19)]},
+            search=Script(backup),
+        ),
+    ],
+)

@@ -1,0 +1,132 @@
+"""Fischer, Lynch and Paterson proved that no deterministic protocol solves consensus if delays are
+unbounded and one process may crash: some schedule keeps it undecided for ever. That schedule needs
+no crash. It is enough that a process cannot wait for everyone.
+
+Ben-Or escapes with a coin. A process that sees a majority for a value proposes it, and more than t
+proposals decide it. A process that sees no proposal flips a coin. Agreement never depends on the
+coins, and termination has probability 1.
+
+Watch `x` in each round. In `adversary`, three processes start with 0, 1 and 1, and the network
+delays six messages of every round. With the bug `fixed-coin` the protocol is deterministic, and
+each round of that schedule ends as it began. A run can only show some of these rounds, so the
+invariant allows 20.
+
+In `adversary`, which process flips the coin in every round, and which result ends the stalemate?
+"""
+
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Demo, Figure, Hunt, Module, Script
+from peerglass.course.ben_or import BenOr
+from peerglass.interception import Action, Intercepted
+
+SLOW = {"Report": [(2, 0), (2, 1), (0, 2)], "Proposal": [(2, 0), (0, 1), (0, 2)]}
+"""The senders and receivers of the messages that the adversary delays."""
+
+
+def values(world: pg.World, name: str) -> set[int]:
+    return {event.value for peer in world.peers for event in peer.events if event.name == name}
+
+
+def agreement(world: pg.World) -> None:
+    """No two processes decide differently."""
+    assert len(values(world, "decide")) <= 1, "both 0 and 1 are decided"
+
+
+def validity(world: pg.World) -> None:
+    """A decided value is the input of some process."""
+    assert values(world, "decide") <= values(world, "input"), "the decision was no input"
+
+
+def termination(world: pg.World) -> None:
+    """In the end, every process that is up has decided."""
+    for peer in world.peers:
+        assert not peer.up or peer.state.role == "decided", f"{peer} waits for ever"
+
+
+def progress(world: pg.World) -> None:
+    """No process needs more than 20 rounds. Fair coins fail this once in 2^19 runs."""
+    for peer in world.peers:
+        assert not peer.up or peer.state.r <= 20, f"{peer} is undecided after 20 rounds"
+
+
+def consensus(title: str, inputs: list[int]) -> pg.Scenario:
+    return pg.Scenario(
+        BenOr,
+        title=title,
+        peers=len(inputs),
+        asks=[pg.ask(peer, value, 0.1) for peer, value in enumerate(inputs)],
+        laws=[agreement, validity],
+        at_rest=[termination],
+        model={"permanent_crashes": True},
+    )
+
+
+def mixed_inputs(peers: int = 5) -> pg.Scenario:
+    scenario = consensus("Ben-Or's consensus", [peer % 2 for peer in range(peers)])
+    return scenario.but(network={"jitter": "100 ms"}, duration="300 s")
+
+
+def crashes(peers: int = 5) -> pg.Scenario:
+    """As many processes crash as N > 2t allows."""
+    faults = [pg.crash(peer, at=0.15 + 0.1 * peer) for peer in range((peers - 1) // 2)]
+    return mixed_inputs(peers).but(title="Ben-Or's consensus with t crashes", faults=faults)
+
+
+def adversary() -> pg.Scenario:
+    scenario = consensus("Ben-Or's consensus against a scheduler", [0, 1, 1])
+    return scenario.but(laws=[agreement, validity, progress])
+
+
+def delay(packet: Intercepted) -> Action | None:
+    return packet.delay("40 ms") if (packet.sender, packet.receiver) in SLOW[packet.type] else None
+
+
+def scheduled(scenario: pg.Scenario) -> pg.Run:
+    return scenario.simulate(intercept=delay)
+
+
+def rounds(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    equal = scenario.but(asks=[pg.ask(peer, 1, 0.1) for peer in range(scenario["peers"])])
+    states = equal.simulate().states
+    last = max(states[peer].r for peer in range(scenario["peers"]))
+    yield Figure("rounds if all inputs are equal", last, 1)
+
+
+class FixedCoin(BenOr):
+    def coin(self, cx: pg.Context) -> int:
+        return 0
+
+
+class Hasty(BenOr):
+    def may_decide(self, proposals: int) -> bool:
+        return proposals > 0
+
+
+MODULE = Module(
+    25,
+    "ben-or",
+    title="FLP and randomized consensus",
+    paper="Fischer, Lynch and Paterson 1985; Ben-Or 1983",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(mixed_inputs, figures=rounds, check=Hunt(mixed_inputs)),
+        Demo(crashes, check=Hunt(crashes)),
+        Demo(adversary, play=scheduled, check=Hunt(adversary, play=scheduled)),
+    ],
+    bugs=[
+        Bug(
+            "fixed-coin",
+            "the coin always says 0, so one schedule never lets a process decide",
+            change={"protocol": FixedCoin},
+            search=Script(adversary, play=scheduled),
+        ),
+        Bug(
+            "hasty-decision",
+            "one proposal is taken for a decision",
+            change={"protocol": Hasty},
+            search=Hunt(lambda peers=3: mixed_inputs(peers), seeds=10),
+        ),
+    ],
+)

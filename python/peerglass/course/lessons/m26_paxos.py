@@ -1,0 +1,148 @@
+"""A value is chosen when a majority of the acceptors has accepted one proposal. Before it proposes,
+a proposer asks a majority to promise that they will ignore lower numbers, and to report what they
+have accepted. Any two majorities share an acceptor, so the proposer hears of every value that may
+have been chosen, and proposes the one with the highest number instead of its own.
+
+p0, p1 and p2 are the acceptors. Watch `promised` and `accepted`. In `duel` three proposers preempt
+each other on a lossy network, and an acceptor crashes. Safety never depends on timing; progress
+does.
+
+In the first demonstration, p3 proposes A, and later p4 is asked to propose B. At which moment is A
+chosen, does any peer know it then, and which message makes p4 give up B?
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator
+from string import ascii_uppercase
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Hunt, Module
+from peerglass.course.paxos import Paxos, Proposal
+
+LATENCY = 0.05
+
+
+def chosen(world: pg.World) -> set[str]:
+    """Returns the values of the proposals that a majority has accepted at any time."""
+    voters: defaultdict[Proposal, set[pg.Peer]] = defaultdict(set)
+    acceptors = 0
+    for peer in world.peers:
+        for event in peer.events:
+            if event.name == "accept":
+                voters[event.n, event.value].add(peer.peer)
+                acceptors = peer.state.acceptors
+    return {value for (_, value), peers in voters.items() if 2 * len(peers) > acceptors}
+
+
+def one_value(world: pg.World) -> None:
+    """Only a single value is chosen, and a peer learns only a value that is chosen."""
+    values = chosen(world)
+    assert len(values) <= 1, f"{' and '.join(sorted(values))} are both chosen"
+    for peer in world.peers:
+        for event in peer.events:
+            assert event.name != "learn" or event.value in values, f"{peer}: {event} is not chosen"
+
+
+def all_learn(world: pg.World) -> None:
+    """In the end, every proposer learns the value."""
+    for peer in world.peers:
+        assert peer.state.role not in ("preparing", "proposing"), f"{peer} has learned nothing"
+
+
+def synod(title: str, acceptors: int, proposers: int, gap: float) -> pg.Scenario:
+    """The proposers start `gap` seconds apart, each with its own value."""
+    values = enumerate(ascii_uppercase[:proposers])
+    return pg.Scenario(
+        Paxos,
+        title=title,
+        peers=acceptors + proposers,
+        parameters={"acceptors": acceptors},
+        asks=[pg.ask(acceptors + i, value, 0.1 + gap * i) for i, value in values],
+        laws=[one_value],
+        at_rest=[all_learn],
+    )
+
+
+def in_turn(peers: int = 5) -> pg.Scenario:
+    return synod("Paxos with two proposers in turn", peers - 2, 2, gap=0.3)
+
+
+def duel(peers: int = 6) -> pg.Scenario:
+    return synod("Paxos with competing proposers", peers - 3, 3, gap=0.07).but(
+        network={"jitter": "60 ms"},
+        faults=[pg.loss(0.2, until=2), pg.crash(0, at=0.3, back=0.6)],
+    )
+
+
+def one_attempt(peers: int = 5) -> pg.Scenario:
+    """Without retries the states are finite, but a proposer may learn nothing."""
+    scenario = synod("Paxos with one attempt for each proposer", peers - 2, 2, gap=0)
+    return scenario.but({"parameters.timeout": 0}, at_rest=[])
+
+
+class TwoQuorums(Paxos):
+    """Each proposer asks only one majority, which leaves the model checker far fewer states."""
+
+    def recipients(self, cx: pg.Context) -> tuple[pg.Peer, ...]:
+        acceptors, majority = super().recipients(cx), self.acceptors // 2 + 1
+        return acceptors[:majority] if int(cx.me) % 2 else acceptors[-majority:]
+
+
+def two_quorums(peers: int = 5) -> pg.Scenario:
+    return one_attempt(peers).but(protocol=TwoQuorums)
+
+
+def cost(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    calls, acceptors = list(run.history), scenario["parameters.acceptors"]
+    messages = run.count("kind == sent") / len(calls) / acceptors
+    yield Figure("messages per proposal and acceptor", messages, 4)
+    if (end := calls[0].end) is not None:
+        trips = (end - calls[0].start) / (2 * LATENCY)
+        yield Figure("round trips until the proposer learns", trips, 2, tolerance=0.01)
+
+
+class OwnValue(TwoQuorums):
+    def pick_value(self, cx: pg.Context) -> str:
+        return self.value
+
+
+class BrokenPromise(TwoQuorums):
+    def may_accept(self, n: int) -> bool:
+        return True
+
+
+class Forgetful(TwoQuorums):
+    survives = ("n",)
+
+
+MODULE = Module(
+    26,
+    "paxos",
+    title="Paxos",
+    paper="Lamport 1998 and 2001",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(in_turn, figures=cost, check=Check(one_attempt)),
+        Demo(duel, check=Hunt(duel)),
+    ],
+    bugs=[
+        Bug(
+            "own-value",
+            "a proposer keeps its own value although a promise reports another",
+            change={"protocol": OwnValue},
+            search=Check(two_quorums),
+        ),
+        Bug(
+            "broken-promise",
+            "an acceptor accepts a number below the one that it has promised",
+            change={"protocol": BrokenPromise},
+            search=Check(two_quorums),
+        ),
+        Bug(
+            "forgetful-acceptor",
+            "an acceptor forgets its promise and its proposal in a crash",
+            change={"protocol": Forgetful},
+            search=Check(two_quorums, surprises=1, kinds=["crash"]),
+        ),
+    ],
+)

@@ -1,0 +1,138 @@
+"""A traitor can tell each general something else, and no one can prove what it said. With oral
+messages, each lieutenant passes on what it has heard, for m rounds, and takes majorities from the
+inside out. That needs n > 3m generals and exponentially many messages. With three generals, a
+lieutenant cannot tell a lying commander from a lying colleague.
+
+The phase king needs only polynomially many messages. In each of m+1 phases, a general keeps a
+value that nearly all support, and otherwise follows that phase's king. One king is loyal. After its
+phase all agree, and no later king can part them.
+
+Watch `heard`: 1 is attack, 0 is retreat, and the entry (0, 2) is what p2 says that p0 said. In the
+first demonstration the commander p0 is the traitor. `seven-generals` has two traitors.
+
+What does the commander tell each lieutenant, and which of them acts against the order that it got?
+"""
+
+from collections.abc import Iterator, Sequence
+from math import perm
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Hunt, Module
+from peerglass.course.generals import ATTACK, RETREAT, General, OralMessages, PhaseKing
+
+
+class Traitor(General):
+    def say(self, value: int, cx: pg.Context) -> int:
+        return cx.choose([RETREAT, ATTACK])
+
+
+class Liar(Traitor, OralMessages):
+    pass
+
+
+class FalseKing(Traitor, PhaseKing):
+    pass
+
+
+def loyal(world: pg.World) -> list[pg.SeenPeer]:
+    return [peer for peer in world.peers if peer.up and not isinstance(peer.state, Traitor)]
+
+
+def agreement(world: pg.World) -> None:
+    """IC1: all loyal generals decide on the same plan."""
+    attack, retreat = (
+        [peer for peer in loyal(world) if peer.state.role == role] for role in ("attack", "retreat")
+    )
+    assert not (attack and retreat), f"{attack} attack, and {retreat} retreat"
+
+
+def validity(world: pg.World) -> None:
+    """IC2: if all loyal generals that have an input have the same one, that is the plan."""
+    generals = loyal(world)
+    inputs = {it.value for peer in generals for it in peer.events if it.name == "input"}
+    for peer in generals:
+        value = ATTACK if peer.state.role == "attack" else RETREAT
+        assert not inputs or value in inputs, f"{peer} decides to {peer.state.role}"
+
+
+def termination(world: pg.World) -> None:
+    """In the end, every loyal general has decided."""
+    for peer in loyal(world):
+        assert peer.state.role != "undecided", f"{peer} never decides"
+
+
+def army(title: str, inputs: Sequence[int | None], traitors: Sequence[int], m: int) -> pg.Scenario:
+    is_oral = None in inputs
+    return pg.Scenario(
+        OralMessages if is_oral else PhaseKing,
+        title=title,
+        peers=len(inputs),
+        parameters={"m": m},
+        classes={peer: Liar if is_oral else FalseKing for peer in traitors},
+        asks=[pg.ask(peer, value, 0.1) for peer, value in enumerate(inputs)],
+        laws=[agreement],
+        at_rest=[termination, validity],
+        model={"permanent_crashes": True},
+    )
+
+
+def oral_messages(peers: int = 4, traitors: Sequence[int] = (0,), m: int = 1) -> pg.Scenario:
+    return army(f"Oral messages, OM({m})", [ATTACK, *[None] * (peers - 1)], traitors, m)
+
+
+def seven_generals(peers: int = 7, traitors: Sequence[int] = (0, 3), m: int = 2) -> pg.Scenario:
+    return oral_messages(peers, traitors, m)
+
+
+def phase_king(peers: int = 4, traitors: Sequence[int] = (0,), m: int = 1) -> pg.Scenario:
+    return army("The phase king", [peer % 2 for peer in range(peers)], traitors, m)
+
+
+def every_lie(peers: int = 4, traitors: Sequence[int] = (2,)) -> pg.Scenario:
+    """The model checker has no common clock. A silent traitor is one that says retreat."""
+    return oral_messages(peers, traitors).but({"parameters.round_time": 0})
+
+
+def orders(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    n, m = scenario["peers"], scenario["parameters.m"]
+    published = sum(perm(n - 1, k) for k in range(1, m + 2))
+    formula = "(n-1) + (n-1)(n-2) + ... in m+1 terms"
+    yield Figure("messages", run.count("kind == sent"), published, formula)
+
+
+def phases(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    rounds = run.count("kind == timer") / scenario["peers"]
+    yield Figure("phases of three rounds", rounds / 3, scenario["parameters.m"] + 1, "m+1")
+
+
+class TooFewPhases(PhaseKing):
+    def phases(self) -> int:
+        return self.m
+
+
+MODULE = Module(
+    28,
+    "generals",
+    title="The Byzantine generals",
+    paper="Lamport, Shostak and Pease 1982; Berman, Garay and Perry 1989",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(oral_messages, figures=orders, check=Check(every_lie)),
+        Demo(seven_generals, figures=orders, check=Hunt(seven_generals)),
+        Demo(phase_king, figures=phases, check=Hunt(phase_king)),
+    ],
+    bugs=[
+        Bug(
+            "three-generals",
+            "there are only 3m generals",
+            change={"peers": 3},
+            search=Check(every_lie),
+        ),
+        Bug(
+            "too-few-phases",
+            "there are only m phases, so every king may be a traitor",
+            change={"protocol": TooFewPhases},
+            search=Hunt(phase_king, seeds=8),
+        ),
+    ],
+)

@@ -1,0 +1,183 @@
+"""With 3f+1 replicas, any two quorums of 2f+1 share a correct one. The primary gives each request a
+sequence number. A quorum of prepares shows that no other request has that number in this view. A
+quorum of commits shows that enough replicas know this for every later view to hear of it. The
+client, which is the last peer, believes f+1 equal replies.
+
+A replica that waits too long for a request asks for the next view, whose primary is the next
+replica. It reports all that has prepared, and the new view keeps those numbers.
+
+Watch `order`: a dashed request is pre-prepared, and a solid one executed. In `equivocation` the
+primary p0 tells p1 that number 1 is A, tells the others that it is B, and falls silent. In
+`two-view-changes` the first two primaries of seven replicas have crashed.
+
+In `equivocation`, p1 becomes the primary, and has only ever accepted A as number 1. Which request
+does it give that number, and which messages force it to?
+"""
+
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Demo, Figure, Hunt, Module, Script
+from peerglass.course.pbft import Commit, Prepare, PrePrepare, Replica, Reply, Request, ViewChange
+
+
+class Client(pg.Protocol):
+    """Section 4.1. It stands for several clients, so its requests may overlap."""
+
+    timeout = 0.5
+
+    def start(self, cx: pg.Context) -> None:
+        self.view = 0
+        self.pending: dict[str, int] = {}
+        self._replies: dict[tuple[str, int], set[pg.Peer]] = {}
+
+    def on_command(self, command: str, cx: pg.Context) -> None:
+        self.pending[command] = cx.ask
+        cx.send(self.view % (len(cx.peers) - 1), Request(command))
+        cx.wake_in(self.timeout, command)
+
+    def on_timer(self, timer: str, cx: pg.Context) -> None:
+        if timer in self.pending:
+            cx.step("retransmit", why=f"{timer} has no result, so the primary may be faulty")
+            for replica in cx.peers[:-1]:
+                cx.send(replica, Request(timer))
+            cx.wake_in(4 * self.timeout, timer)
+
+    def on_message(self, sender: pg.Peer, message: Reply, cx: pg.Context) -> None:
+        senders = self._replies.setdefault((message.m, message.n), set())
+        senders.add(sender)
+        if message.m in self.pending and len(senders) > (len(cx.peers) - 2) // 3:
+            self.view = message.v  # only a hint: a wrong one costs a timeout
+            cx.done(self.pending.pop(message.m), message.n)
+
+
+class Equivocator(pg.Protocol):
+    """A primary that gives number 1 to two requests, and supports each where it has sent it.
+
+    The backups in `misled` get the first request. With `None`, it chooses for each backup.
+    """
+
+    misled: tuple[int, ...] | None = (1,)
+    copies = 1
+
+    def start(self, cx: pg.Context) -> None:
+        self.requests: list[str] = []
+
+    def on_message(self, sender: pg.Peer, message: object, cx: pg.Context) -> None:
+        if isinstance(message, Request) and message.m not in self.requests:
+            self.requests.append(message.m)
+            if len(self.requests) == 2:
+                for backup in cx.peers[1:-1]:
+                    self.mislead(backup, cx)
+
+    def mislead(self, backup: pg.Peer, cx: pg.Context) -> None:
+        if self.misled is None:
+            m = cx.choose(self.requests)
+        else:
+            m = self.requests[0 if backup in self.misled else 1]
+        cx.step("equivocate", why=f"I tell {backup} that number 1 is {m}")
+        for kind in [PrePrepare, *[Prepare, Commit] * self.copies]:
+            cx.send(backup, kind(0, 1, m))
+
+
+def agreement(world: pg.World) -> None:
+    """Correct replicas commit at most one request for each sequence number, in all views."""
+    first: dict[int, tuple[pg.SeenPeer, str]] = {}
+    for peer in world.peers:
+        for event in peer.events:
+            if event.name == "commit":
+                other, m = first.setdefault(event.n, (peer, event.m))
+                assert m == event.m, f"number {event.n} is {m} at {other}, and {event.m} at {peer}"
+
+
+def all_answered(world: pg.World) -> None:
+    """In the end, the client has a result for every request."""
+    pending = world.peers[-1].state.pending
+    assert not pending, f"{list(pending)} have no result"
+
+
+def service(title: str, peers: int, *times: float) -> pg.Scenario:
+    return pg.Scenario(
+        Replica,
+        title=title,
+        peers=peers,
+        classes={peers - 1: Client},
+        asks=[pg.ask(peers - 1, m, at) for m, at in zip("AB", times, strict=False)],
+        laws=[agreement],
+        at_rest=[all_answered],
+        model={"permanent_crashes": True},
+    )
+
+
+def normal_case(peers: int = 5) -> pg.Scenario:
+    return service("PBFT without faults", peers, 0.1, 0.5)
+
+
+def equivocation(peers: int = 5) -> pg.Scenario:
+    scenario = service("PBFT with an equivocating primary", peers, 0.1, 0.12)
+    return scenario.but(classes={0: Equivocator, peers - 1: Client})
+
+
+def two_view_changes(peers: int = 8) -> pg.Scenario:
+    return service("PBFT with two crashed primaries", peers, 0.1).but(
+        faults=[pg.crash(0, 1, at=0.05)]
+    )
+
+
+def any_lies(peers: int = 5, copies: int = 1) -> pg.Scenario:
+    parameters = {"misled": None, "copies": copies}
+    return equivocation(peers).but(parameters=parameters, network={"jitter": "30 ms"})
+
+
+def cost(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    n, messages = scenario["peers"] - 1, run.count("kind == sent") / run.count("kind == command")
+    yield Figure("messages per request", messages, 2 * n * n - n + 1, "2n^2-n+1")
+
+
+class SmallQuorum(Replica):
+    def quorum(self) -> int:
+        return self.f + 1
+
+
+class CountsTwice(Replica):
+    def is_quorum(self, senders: list[pg.Peer]) -> bool:
+        return len(senders) >= self.quorum()
+
+
+class DropsPrepared(Replica):
+    def carry_over(self, V: tuple[ViewChange, ...]) -> dict[int, str]:
+        return {}
+
+
+MODULE = Module(
+    29,
+    "pbft",
+    title="Practical Byzantine fault tolerance",
+    paper="Castro and Liskov 1999",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(normal_case, figures=cost, check=Hunt(any_lies)),
+        Demo(equivocation, check=Hunt(any_lies)),
+        Demo(two_view_changes),
+    ],
+    bugs=[
+        Bug(
+            "small-quorum",
+            "f+1 replicas are taken for a quorum",
+            change={"protocol": SmallQuorum},
+            search=Hunt(any_lies, seeds=4),
+        ),
+        Bug(
+            "counted-twice",
+            "messages are counted, not their senders",
+            change={"protocol": CountsTwice},
+            search=Hunt(lambda peers=5: any_lies(peers, copies=2), seeds=4),
+        ),
+        Bug(
+            "dropped-prepared",
+            "a new view ignores the requests that prepared in earlier ones",
+            change={"protocol": DropsPrepared},
+            search=Script(equivocation),
+        ),
+    ],
+)
