@@ -113,7 +113,7 @@ function drawLifelines({ surface, view: { model }, from, to, gap, ys, x, span })
 /** Draws the history: each operation as a bar from its call to its result. */
 function drawOperations({ surface, view, from, to, gap, ys, span }) {
   // A protocol's own operations, such as a term of office, overlap and would hide the roles.
-  const isHistory = (row) => row.name.startsWith("ask ") || row.impossible;
+  const isHistory = (row) => !row.name.includes("#");
   const operations = view.operation
     ? [view.operation]
     : view.model.operations.during(from, to).filter(isHistory);

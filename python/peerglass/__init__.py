@@ -15,7 +15,7 @@ In this API a *law* is an invariant, a *surprise* is a fault that the model chec
 *ask* is a command from the application to its peer.
 """
 
-from peerglass import files, net
+from peerglass import files, history, net
 from peerglass._native import Context, Peer, PeerglassError, __version__
 from peerglass._outcome import Call
 from peerglass.discovery import Discovery, Holders
@@ -83,6 +83,7 @@ __all__ = [
     "crash",
     "delay",
     "files",
+    "history",
     "identity",
     "loss",
     "message",

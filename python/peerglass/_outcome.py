@@ -31,6 +31,25 @@ class Outcome:
         self.objects: dict[int, Protocol] = {}
         self.rested: bool | None = None
         self.unrest: str | None = None
+        self.order: list[tuple[int, int | None]] = []
+        """The start of each ask with its peer, and each `cx.done` with `None`."""
+        self.verdicts: dict[Law, str] = {}
+        """What consistency laws say of the asks so far: nothing if they hold."""
+
+    def note(self, ask: int, peer: int | None) -> None:
+        """Adds the start or the end of an ask."""
+        self.order.append((ask, peer))
+        self.verdicts.clear()
+
+    def calls(self) -> list[Call]:
+        """Returns the asks so far. Their starts and ends are places in `order`, not times."""
+        calls: dict[int, Call] = {}
+        for place, (ask, peer) in enumerate(self.order):
+            if peer is not None:
+                calls[ask] = Call(ask, Peer(peer), self.commands.get(ask), None, place, None)
+            elif ask in calls and calls[ask].end is None:
+                calls[ask] = calls[ask]._replace(result=self.results[ask], end=place)
+        return list(calls.values())
 
     def warn_of_unrest(self) -> None:
         """Warns the caller's caller if `at_rest` laws could not be evaluated."""

@@ -14,6 +14,7 @@ from peerglass._native import Context, Peer, PeerglassError
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from peerglass._outcome import Call, Outcome
     from peerglass.run import Run
 
 T = TypeVar("T")
@@ -162,6 +163,23 @@ class World(_Peers):
     # Both are for the engine, which sets the first and reads the second.
     _timed: tuple[float, tuple[Emission, ...]] | None = None
     _has_lacked_times = False
+    # The same for the history, which the model checker tracks only if a law needs it.
+    _asks: Outcome | None = None
+    _has_lacked_asks = False
+
+    @property
+    def history(self) -> list[Call]:
+        """The asks so far with their results, in simulations and in the model checker.
+
+        `start` and `end` are ranks, not times: `a.end < b.start` if `a` ended before `b` began.
+        """
+        return self._outcome().calls()
+
+    def _outcome(self) -> Outcome:
+        if self._asks is None:
+            self._has_lacked_asks = True
+            raise PeerglassError("`history` needs a user-defined Protocol with `asks`")
+        return self._asks
 
     @property
     def now(self) -> float:

@@ -141,7 +141,7 @@ fn anomaly(write: &Entry<'_>, read: &Entry<'_>) -> Anomaly {
         operations: vec![write.index, read.index],
         impossible: vec![read.index],
         explanation: format!(
-            "Not read-your-writes: p{process} does not see its own write.\n  {first}\n  {second}\n\
+            "Not read-your-writes: p{process} does not see its own write.\n  {first}\n✕ {second}\n\
              The read began after the write had ended, and no later write explains its result."
         ),
     }

@@ -31,7 +31,7 @@ pub struct Anomaly {
     pub operations: Vec<usize>,
     /// The indices of those among them whose results are impossible, given the others.
     pub impossible: Vec<usize>,
-    /// What is wrong, in a few lines.
+    /// What is wrong, in a few lines. Those of the impossible operations begin with `✕`.
     pub explanation: String,
 }
 

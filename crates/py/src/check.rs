@@ -1,6 +1,7 @@
 //! Model checking of protocols written in Python.
 
 mod handlers;
+mod order;
 mod probes;
 
 use std::cell::{Cell, RefCell};
@@ -11,6 +12,7 @@ use std::sync::Arc;
 use peerglass_check::path::{Detail, What};
 use peerglass_check::search::{Aborted, Exploration, Law};
 use peerglass_check::{Gap, Limits, Model, Moment, Surprise, View, explore_under};
+use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
@@ -33,6 +35,10 @@ pub(crate) struct Students {
     handles_unreachable: bool,
     /// Whether a handler has called `cx.done`. Otherwise an event `done` is the protocol's own.
     has_ended_asks: Cell<bool>,
+    /// The cache of histories; `None` while the search does not track the order of asks.
+    histories: Option<RefCell<order::Histories>>,
+    /// Whether a law has asked for the history in vain.
+    lacks_history: Cell<bool>,
     /// The gaps that only Python code can have, in words.
     gaps: RefCell<BTreeSet<String>>,
 }
@@ -90,6 +96,8 @@ pub(crate) fn search<'py>(
         reads_clock: false,
         handles_unreachable: class.classes(py).iter().any(overrides),
         has_ended_asks: Cell::new(false),
+        histories: None,
+        lacks_history: Cell::new(false),
         gaps: RefCell::default(),
     };
     let mut limits = Limits {
@@ -106,8 +114,11 @@ pub(crate) fn search<'py>(
             system.answer(py, explored, &limits, &folder)
         }
         Err(Aborted {
-            failed, details, ..
+            mut failed,
+            details,
+            ..
         }) => {
+            order::hide(&mut failed.path);
             let found = PyDict::new(py);
             found.set_item("raised", failed.why.into_value(py))?;
             found.set_item("path", system.path(py, &failed.path, &details)?)?;
@@ -131,8 +142,19 @@ impl Students {
                     return Ok(None);
                 }
                 let world = world(py, self.views(py, views)?)?;
-                let broken = judge(laws, &world, &mut |law| self.note_untimed(law))?;
-                Ok(broken.map(|(law, says)| format!("the law `{law}` is broken: {says}")))
+                if let Some(history) = self.history(py, views)? {
+                    world.setattr(intern!(py, "_asks"), history)?;
+                }
+                let broken = judge(laws, &world, &mut |law| self.note_untimed(law));
+                // Even if the law has caught the error.
+                if world
+                    .getattr(intern!(py, "_has_lacked_asks"))?
+                    .is_truthy()?
+                {
+                    self.lacks_history.set(true);
+                    return Err(PeerglassError::new_err("the search must start over"));
+                }
+                Ok(broken?.map(|(law, says)| format!("the law `{law}` is broken: {says}")))
             };
             let resting: Law<'_, Self> = &mut |views| hold(at_rest, views);
             let explored = explore_under(
@@ -145,6 +167,10 @@ impl Students {
             );
             match &explored {
                 Err(end) if probes::is_interrupt(&end.failed.why) => return explored,
+                _ if self.lacks_history.take() => {
+                    self.histories = Some(RefCell::default());
+                    self.shown.get_mut().iter_mut().for_each(Shown::clear);
+                }
                 _ if self.are_views_changed(py) => *self.shown.get_mut() = None,
                 // What was found holds only where time stands still.
                 Ok(found) if !self.reads_clock && found.gaps.contains(&Gap::Clock) => {
@@ -181,7 +207,8 @@ impl Students {
         found.set_item("covered", report.covered)?;
         found.set_item("complete", report.is_complete)?;
         found.set_item("rested", explored.has_rested)?;
-        if let Some(broken) = report.broken {
+        if let Some(mut broken) = report.broken {
+            order::hide(&mut broken.path);
             crate::found::record(self, &broken.path, &explored.details, &broken.says, folder)?;
             found.set_item("says", broken.says)?;
             found.set_item("surprises", broken.surprises)?;
@@ -212,6 +239,7 @@ impl Students {
             let told = view
                 .told
                 .iter()
+                .filter(|told| order::is_visible(told))
                 .map(|(name, fields)| Told::of(name, fields.clone()).to_python(py));
             let told = told.collect::<PyResult<_>>()?;
             let shown = seen(py, peer, state.map(Bound::unbind), view.up, told)?;

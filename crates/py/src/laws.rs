@@ -127,6 +127,7 @@ impl Functions {
         let timeline = PyTuple::new(py, timeline.into_iter().map(|(_, emission)| emission))?;
         let world = world(py, peers)?;
         world.setattr(intern!(py, "_timed"), (view.now().as_secs_f64(), timeline))?;
+        world.setattr(intern!(py, "_asks"), view.config().ledger.outcome())?;
         Ok(world)
     }
 

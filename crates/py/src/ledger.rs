@@ -107,8 +107,22 @@ impl Ledger {
         })
     }
 
+    /// Notes that an ask begins at `peer`, or without one, that it ends.
+    pub(crate) fn note_order(&self, py: Python<'_>, ask: u32, peer: Option<u32>) -> PyResult<()> {
+        self.outcome.iter().try_for_each(|outcome| {
+            let noted = outcome.call_method1(py, intern!(py, "note"), (ask, peer));
+            noted.map(drop)
+        })
+    }
+
+    /// Returns the `Outcome` that laws take the history from.
+    pub(crate) fn outcome(&self) -> Option<&Py<PyAny>> {
+        self.outcome.as_ref()
+    }
+
     /// Notes the result of an ask. The first one counts.
     pub(crate) fn note_result(&self, py: Python<'_>, ask: u32, result: &Data) -> PyResult<()> {
+        self.note_order(py, ask, None)?;
         self.outcome.iter().try_for_each(|outcome| {
             let results = outcome.bind(py).getattr(intern!(py, "results"))?;
             let arguments = (ask, result.to_python(py)?);

@@ -15,6 +15,7 @@ mod error;
 mod experiment;
 mod files;
 mod found;
+mod history;
 mod laws;
 mod ledger;
 mod message;
@@ -60,6 +61,8 @@ mod _native {
     use super::experiment::{Comparison, Experiment, Rows};
     #[pymodule_export]
     use super::files::{ClosedError, Files, InvalidInputError, NotFoundError, open_files};
+    #[pymodule_export]
+    use super::history::History;
     #[pymodule_export]
     use super::message::Message;
     #[pymodule_export]

@@ -135,6 +135,9 @@ impl Student {
             context.is_watched = cx.watched();
             if let Input::Command(number, _) = input {
                 context.ask = Some(number);
+                if number != JOIN {
+                    class.ledger.note_order(py, number, Some(me))?;
+                }
             }
             let context = Bound::new(py, context)?;
             invoke(&object, &input, &context)?;

@@ -34,6 +34,13 @@ impl Replay {
         replay.map(Self).map_err(|why| raise(&doing, &*why))
     }
 
+    /// A copy that shows a checker's explanation, and marks the operations that it names.
+    fn with_violation(&self, explanation: &str) -> Self {
+        let mut replay = self.0.clone();
+        replay.add_violation(explanation);
+        Self(replay)
+    }
+
     /// The document, as JSON.
     fn json(&self, py: Python<'_>) -> String {
         py.detach(|| self.0.to_json())

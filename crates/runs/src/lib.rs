@@ -30,6 +30,7 @@
 //! | `summary.json` | the results: the [`Outcome`] |
 
 mod error;
+mod history;
 mod outcome;
 mod real;
 mod replay;
@@ -50,6 +51,9 @@ use peerglass_lab::{Findings, Scenario, memory};
 use peerglass_record::{Capture, Counting, Off, Recorder, RunHeader};
 
 pub use error::RunError;
+#[doc(hidden)]
+pub use history::{Ask, history_of, history_replay, recorded_asks};
+pub use history::{HistoryError, StoredHistory};
 pub use outcome::{Broken, Outcome};
 pub use real::{MOST as MOST_REAL, RealOutcome, run_real};
 #[doc(hidden)]

@@ -77,7 +77,7 @@ fn in_real_time(
     let earlier = earlier.find(|it| must_precede(it, next, Order::RealTime));
     vec![
         "Not linearizable: no order of the operations that respects real time explains".to_owned(),
-        format!("  {}", next.operation),
+        format!("✕ {}", next.operation),
         match results.is_empty() {
             true => "It cannot take effect at any moment between its start and its end.".to_owned(),
             false => format!("It could only have returned {}.", results.join(" or ")),
@@ -105,8 +105,12 @@ fn in_program_order(
     ];
     for (next, (_, result)) in stuck.iter().zip(&end.rejected) {
         lines.push(match result {
-            Some(result) => format!("  {} would return {} here", next.operation, shown(result)),
-            None => format!("  {} cannot take effect here", next.operation),
+            Some(result) => format!(
+                "✕ {}, but would return {} here",
+                next.operation,
+                shown(result)
+            ),
+            None => format!("✕ {}, but cannot take effect here", next.operation),
         });
     }
     lines

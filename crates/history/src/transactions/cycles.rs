@@ -57,8 +57,7 @@ pub(super) fn find(graph: &Graph<'_>, findings: &mut Findings<'_>) {
         if findings.anomalies.iter().all(|it| it.name != name) {
             let transactions: Vec<_> = cycle.iter().map(|edge| edge.from).collect();
             let why = explain(&cycle, findings.table);
-            let anomaly = findings.anomaly(&name, meaning, &transactions, &why);
-            findings.anomalies.push(anomaly);
+            findings.add((&name, meaning), &transactions, 0, &why);
         }
     }
 }

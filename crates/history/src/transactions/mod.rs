@@ -88,24 +88,35 @@ impl Findings<'_> {
         if self.requires(rule.level) && !self.anomalies.iter().any(|it| it.name == rule.name) {
             let key = self.table.keys[key].name;
             let why = format!("On key {}, {}.", shown(key), why());
-            let mut anomaly = self.anomaly(rule.name, rule.meaning, transactions, &why);
-            anomaly.key = key.clone();
-            anomaly.impossible = transactions.last().copied().into_iter().collect();
-            self.anomalies.push(anomaly);
+            let possible = transactions.len() - 1;
+            self.add((rule.name, rule.meaning), transactions, possible, &why)
+                .key = key.clone();
         }
     }
 
-    fn anomaly(&self, name: &str, meaning: &str, transactions: &[usize], why: &str) -> Anomaly {
-        let mut operations = transactions.to_vec();
+    /// Adds an anomaly in which all but the first `possible` transactions are impossible.
+    fn add(
+        &mut self,
+        (name, meaning): (&str, &str),
+        transactions: &[usize],
+        possible: usize,
+        why: &str,
+    ) -> &mut Anomaly {
+        let (mut operations, impossible) = (transactions.to_vec(), &transactions[possible..]);
         operations.dedup();
-        let each = operations.iter().map(|it| self.table.describe(*it));
-        let listed: String = each.map(|line| format!("  {line}\n")).collect();
-        Anomaly {
+        let mut lines = vec![format!("{name}: {meaning}.")];
+        for (at, transaction) in operations.iter().enumerate() {
+            let is_impossible = at + impossible.len() >= operations.len();
+            let mark = if is_impossible { '✕' } else { ' ' };
+            lines.push(format!("{mark} {}", self.table.describe(*transaction)));
+        }
+        lines.push(why.to_owned());
+        self.anomalies.push_mut(Anomaly {
             name: name.to_owned(),
             key: Value::Null,
-            impossible: operations.clone(),
             operations,
-            explanation: format!("{name}: {meaning}.\n{listed}{why}"),
-        }
+            impossible: impossible.to_vec(),
+            explanation: lines.join("\n"),
+        })
     }
 }

@@ -11,7 +11,7 @@ use peerglass_core::describe::Step;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-use super::{Students, probes};
+use super::{Students, order, probes};
 use crate::context::{Context, Deed, Dice, not_issued};
 use crate::data::Data;
 use crate::error::PeerglassError;
@@ -36,7 +36,7 @@ enum Input<'a> {
 }
 
 /// What a peer told, as a value that can be compared.
-type Said = (String, Vec<(String, Data)>);
+pub(super) type Said = (String, Vec<(String, Data)>);
 
 impl Students {
     /// Returns the outcomes of a call, after testing that they depend on nothing else.
@@ -386,6 +386,16 @@ impl System for Students {
             }
         }
         Ok(())
+    }
+
+    fn invocation(
+        &self,
+        peer: usize,
+        ask: usize,
+        told: &mut dyn Iterator<Item = &Said>,
+    ) -> Option<Said> {
+        let is_tracked = self.histories.is_some();
+        is_tracked.then(|| order::invocation(self.asks[peer][ask] + 1, told))
     }
 
     fn survivor(&self, peer: usize, state: &Data) -> PyResult<Option<Data>> {

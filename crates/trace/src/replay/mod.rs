@@ -5,6 +5,7 @@
 //! same as going forward. Renderers read only these tables. `docs/replay.md` documents them.
 
 mod build;
+mod history;
 mod html;
 mod json;
 mod picture;
@@ -15,6 +16,8 @@ use serde::Serialize;
 #[doc(hidden)]
 pub use build::LiveRows;
 pub use build::{Builder, ReplayError, Selection};
+#[doc(hidden)]
+pub use history::Bar;
 #[doc(hidden)]
 pub use html::player_source;
 pub use tables::Cursor;

@@ -95,6 +95,8 @@ struct Seen {
     states: bool,
     /// Whether a record passed the filter.
     passing: bool,
+    /// The text of the violation with which the run ended.
+    violation: Option<String>,
 }
 
 impl Builder {
@@ -167,6 +169,9 @@ impl Builder {
         let mut replay = self.store.finish(self.now.time)?;
         replay.protocol = self.seen.protocols.join(", ");
         replay.warnings = warnings;
+        if let Some(text) = &self.seen.violation {
+            replay.explain_violation(text);
+        }
         self.peers.finish(&mut replay, &self.selection);
         Ok(replay)
     }
@@ -274,6 +279,9 @@ impl Builder {
             let row = record.as_row();
             self.peers.learn(&row, store);
             self.faults.add(&row, now, &self.peers, store);
+        }
+        if note == Some(NoteKind::Violation) {
+            self.seen.violation = record.as_row().why.clone();
         }
         if kind == Kind::Fault && record.name() == Some(COUNTEREXAMPLE) {
             store.replay.source = Source::Counterexample;

@@ -23,7 +23,7 @@ pub(super) fn seconds(duration: Duration) -> f64 {
 
 impl<T> Row<T> {
     /// An open row that begins at `at`, and has that record's number as its id.
-    pub(super) fn open(at: Cursor, data: T) -> Self {
+    pub(in crate::replay) fn open(at: Cursor, data: T) -> Self {
         Self {
             id: at.record,
             start: at.time,
@@ -34,11 +34,11 @@ impl<T> Row<T> {
         }
     }
 
-    pub(super) fn close(&mut self, at: Cursor) {
+    pub(in crate::replay) fn close(&mut self, at: Cursor) {
         (self.end, self.end_record) = (Some(at.time), Some(at.record));
     }
 
-    pub(super) fn closed(mut self, at: Cursor) -> Self {
+    pub(in crate::replay) fn closed(mut self, at: Cursor) -> Self {
         self.close(at);
         self
     }

@@ -185,7 +185,7 @@ impl<'a> Diagram<'a> {
     fn operations(&self, svg: &mut Svg) {
         let mut lanes = BTreeMap::<u32, [f64; 3]>::new();
         for ask in &self.replay.operations {
-            let is_history = ask.name.starts_with("ask ") || ask.impossible;
+            let is_history = !ask.name.contains('#');
             let place = self.x(ask.peer).filter(|_| is_history).zip(self.span(ask));
             let Some((x, (top, bottom))) = place else {
                 continue;

@@ -1,0 +1,117 @@
+//! The order of asks in the model checker, for laws that read `world.history`.
+//!
+//! A state holds each peer's events, but no order across peers. So when an ask begins, its peer
+//! emits a hidden event that lists the asks which have ended. That tells states apart which are
+//! otherwise equal, so a search does it only once a law has asked for the history.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use peerglass_check::{Moment, View};
+use pyo3::prelude::*;
+
+use super::Students;
+use super::handlers::Said;
+use crate::data::Data;
+
+/// The name of the hidden event, which no protocol emits by accident.
+const INVOKED: &str = "\0invoked";
+
+const AMBIGUOUS: &str = "several peers end one ask with different results, and the search cannot \
+    tell which was first: let one peer call `cx.done`";
+
+/// Starts (with their peers) and ends of asks in order, and the results.
+type Asks = (Vec<(i64, Option<usize>)>, BTreeMap<i64, Data>);
+
+/// Each history as a `peerglass._outcome.Outcome`. Many states share each, and its verdicts.
+pub(super) type Histories = BTreeMap<Asks, Py<PyAny>>;
+
+/// Returns the hidden event of the ask `number`, given all events so far.
+pub(super) fn invocation(number: usize, told: &mut dyn Iterator<Item = &Said>) -> Said {
+    let ended: BTreeSet<_> = told.filter_map(end).map(|(ask, _)| ask).collect();
+    let ended = Data::Tuple(ended.into_iter().map(Data::Int).collect());
+    let fields = [("ask", Data::Int(number as i64)), ("after", ended)];
+    let fields = fields.map(|(name, value)| (name.to_owned(), value));
+    (INVOKED.to_owned(), fields.into())
+}
+
+pub(super) fn is_visible(told: &Said) -> bool {
+    told.0 != INVOKED
+}
+
+/// Removes the hidden events from a counterexample.
+pub(super) fn hide(path: &mut [Moment<Students>]) {
+    for moment in path {
+        moment.told.retain(is_visible);
+    }
+}
+
+/// Returns the ask that an event ends, and its result.
+fn end((name, fields): &Said) -> Option<(i64, &Data)> {
+    match &fields[..] {
+        [(first, Data::Int(ask)), (second, result)]
+            if name == "done" && first == "ask" && second == "result" =>
+        {
+            Some((*ask, result))
+        }
+        _ => None,
+    }
+}
+
+impl Students {
+    /// Returns the `Outcome` with the asks of a state, if the search tracks their order.
+    pub(super) fn history(
+        &self,
+        py: Python<'_>,
+        views: &[View<'_, Self>],
+    ) -> PyResult<Option<Py<PyAny>>> {
+        let Some(histories) = &self.histories else {
+            return Ok(None);
+        };
+        let asks = self.asks_in(views);
+        if let Some(known) = histories.borrow().get(&asks) {
+            return Ok(Some(known.clone_ref(py)));
+        }
+        let class = py.import("peerglass._outcome")?.getattr("Outcome")?;
+        let outcome = class.call1((&self.class.asks,))?;
+        outcome.setattr("order", &asks.0)?;
+        for (ask, result) in &asks.1 {
+            let results = outcome.getattr("results")?;
+            results.set_item(ask, result.to_python(py)?)?;
+        }
+        (histories.borrow_mut()).insert(asks, outcome.clone().unbind());
+        Ok(Some(outcome.unbind()))
+    }
+
+    fn asks_in(&self, views: &[View<'_, Self>]) -> Asks {
+        let (mut starts, mut results) = (Vec::new(), BTreeMap::new());
+        let mut ambiguous = BTreeSet::new();
+        for (peer, view) in views.iter().enumerate() {
+            let mut own = BTreeSet::new();
+            for told in view.told {
+                if let (false, [(_, Data::Int(ask)), (_, Data::Tuple(after))]) =
+                    (is_visible(told), &told.1[..])
+                {
+                    starts.push((after.len(), *ask, peer, after));
+                } else if let Some((ask, result)) = end(told).filter(|(ask, _)| own.insert(*ask))
+                    && results.entry(ask).or_insert_with(|| result.clone()) != result
+                {
+                    ambiguous.insert(ask);
+                }
+            }
+        }
+        if !ambiguous.is_empty() {
+            self.gaps.borrow_mut().insert(AMBIGUOUS.to_owned());
+            results.retain(|ask, _| !ambiguous.contains(ask));
+        }
+        // Asks that have ended stay so: of two starts, the later one lists all that the other does.
+        starts.sort_by_cached_key(|(ended, ask, ..)| (*ended, *ask));
+        let (mut order, mut open) = (Vec::new(), Vec::from_iter(results.keys().copied()));
+        for (_, ask, peer, after) in starts {
+            let ended = open.extract_if(.., |ask| after.contains(&Data::Int(*ask)));
+            order.extend(ended.map(|ask| (ask, None)));
+            order.push((ask, Some(peer)));
+        }
+        order.extend(open.into_iter().map(|ask| (ask, None)));
+        (order, results)
+    }
+}

@@ -1,0 +1,78 @@
+//! Histories on disk, for the consistency checkers: a Jepsen file, or the asks of a recorded run.
+
+mod asks;
+mod excerpt;
+mod literal;
+
+use std::error::Error;
+use std::path::Path;
+
+use peerglass_archive::Recorded;
+use peerglass_history::{Datatype, History, Verdict};
+use peerglass_trace::replay::{Replay, Selection};
+
+pub use asks::{Ask, history_of, recorded_asks};
+pub use excerpt::history_replay;
+
+type Cause = Box<dyn Error + Send + Sync>;
+
+/// A history that was read from a file or a run.
+pub struct StoredHistory {
+    history: History,
+    title: String,
+    run: Option<Recorded>,
+}
+
+/// Why a history cannot be read or replayed.
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+pub struct HistoryError(Cause);
+
+impl StoredHistory {
+    /// Reads a file in Jepsen's EDN or JSON, or a recorded run: a folder, or JSON Lines of records.
+    /// The operations of a run are its asks, read as commands of `datatype`.
+    ///
+    /// # Errors
+    ///
+    /// If the file is unreadable or malformed, or the run has no asks with their contents.
+    pub fn open(path: &Path, datatype: Datatype) -> Result<Self, HistoryError> {
+        let run = match Recorded::open(path) {
+            Err(why) if path.is_dir() => return Err(HistoryError(why.into())),
+            opened => opened.ok(),
+        };
+        let history = match &run {
+            Some(run) => recorded_asks(run).map(|asks| history_of(&asks, datatype)),
+            None => read(path),
+        };
+        let name = path.file_name().unwrap_or(path.as_os_str());
+        Ok(Self {
+            history: history.map_err(HistoryError)?,
+            title: name.to_string_lossy().into_owned(),
+            run,
+        })
+    }
+
+    /// Returns the operations.
+    #[must_use]
+    pub fn history(&self) -> &History {
+        &self.history
+    }
+
+    /// Returns a replay in which operations are bars, and those that `verdict` finds impossible are
+    /// marked. That of a run also has its messages, unless they are too many.
+    #[must_use]
+    pub fn replay(&self, verdict: &Verdict) -> Replay {
+        let whole = |run| crate::replay_of(run, Selection::default()).ok();
+        let Some(mut replay) = self.run.as_ref().and_then(whole) else {
+            return history_replay(&self.title, &self.history, verdict);
+        };
+        if let Some(anomaly) = verdict.anomalies().first() {
+            replay.add_violation(&anomaly.explanation);
+        }
+        replay
+    }
+}
+
+fn read(path: &Path) -> Result<History, Cause> {
+    Ok(History::parse(&std::fs::read(path)?)?)
+}
