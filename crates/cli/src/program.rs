@@ -50,7 +50,7 @@ pub(crate) enum Command {
                       ./peerglass-demo/ and exits within a minute."
     )]
     Demo(DemoArgs),
-    /// Share files or directories until Ctrl-C
+    /// Share files, directories or a text, and show who receives them
     #[command(
         after_help = "Files are served in place: only very small ones are copied, and any other \
                       file is no longer served once it changes. Prints a CID, a ticket (CID, \

@@ -220,6 +220,7 @@ impl Running {
             () = interruption => Ok(()),
             () = service.stop_requested() => Ok(()),
         };
+        service.end_temporary_shares().await;
         self.stop(result).await
     }
 

@@ -1,5 +1,7 @@
 //! [`Files`]: the handle.
 
+mod sending;
+
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -28,6 +30,7 @@ use crate::node::{
     with_timeout,
 };
 use crate::options::{GetOptions, Options, SearchOptions, ShareOptions};
+use crate::piped::Piped;
 use crate::repair::outcome::Repair;
 use crate::repair::passes::repair;
 use crate::report::{Meter, Progress};
@@ -71,6 +74,8 @@ struct State {
     service: Option<Arc<Service>>,
     /// Its socket and its tasks, which end when they are dropped.
     _background: Vec<Box<dyn Send>>,
+    /// The files of shared texts.
+    texts: Vec<Piped>,
 }
 
 impl Files {
@@ -167,11 +172,20 @@ impl Files {
         path: impl AsRef<Path>,
         options: ShareOptions,
     ) -> Result<Share, Error> {
+        self.submit(path.as_ref(), options, Ok).await
+    }
+
+    async fn submit(
+        &self,
+        path: &Path,
+        options: ShareOptions,
+        adapt: fn(Plan) -> Result<Plan, Error>,
+    ) -> Result<Share, Error> {
         if self.options.download_only {
             let why = "the handle is download-only: open one without that option";
             return Err(Error::new(Code::Usage, "share", why));
         }
-        let (path, node) = (path.as_ref().to_owned(), Arc::clone(&self.options));
+        let (path, node) = (path.to_owned(), Arc::clone(&self.options));
         self.blocking(move |dir| {
             // The process may have been replaced since the handle was opened.
             let status = dir.status()?.ok_or_else(|| none_runs(dir, "share"))?;
@@ -186,7 +200,7 @@ impl Files {
                 );
                 return Err(Error::new(Code::Usage, "share", why));
             }
-            let plan = Plan::new(dir, &[&path], &node, options)?;
+            let plan = adapt(Plan::new(dir, &[&path], &node, options)?)?;
             single(plan.submit(dir, Daemon::Existing, &mut |_| Ok(()))?)
         })
         .await
@@ -230,7 +244,7 @@ impl Files {
         match Query::of(source, &[])? {
             Query::Other(what) => fetcher.get(&what, Some(&target), emit).await?,
             Query::Code(code, path) => {
-                let redeemed = Redeemed::new(&fetcher, &code).await?;
+                let mut redeemed = Redeemed::new(&fetcher, &code).await?;
                 redeemed.fetch(&fetcher, &path, Some(&target), emit).await?;
             }
         }
@@ -505,11 +519,13 @@ impl Files {
     ///
     /// Fails if the node did not shut down cleanly.
     pub async fn close(&self) -> Result<(), Error> {
+        self.end_texts().await;
         let service = self.state().take().and_then(|state| state.service);
         let Some(service) = service else {
             return Ok(());
         };
         service.request_stop();
+        service.end_temporary_shares().await;
         stop_node(&service.node).await
     }
 
@@ -615,6 +631,7 @@ impl State {
         Self {
             service: Some(Arc::new(service)),
             _background: background,
+            texts: Vec::new(),
         }
     }
 }

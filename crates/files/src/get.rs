@@ -1,4 +1,7 @@
-//! Fetching by ticket or CID: resolve the path, receive and verify the blocks, write the target.
+//! Fetching by ticket or CID: resolve the path, receive and verify the blocks, write the target,
+//! and report the outcome to the ticket's peer.
+
+mod present;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -6,20 +9,21 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use peerglass_core::plain::one_line;
+use peerglass_node::reports::{Claim, Reporting, Stage as Outcome};
 use peerglass_node::{Get, GetError, Node};
 use peerglass_store::disk::RootKind;
 use peerglass_store::export::Found;
-use peerglass_store::import::{import_path, measure};
-use peerglass_store::{
-    BlockSink, Cid, DownloadError, HashKind, ImportOptions, Leaf, NodeBlock, StorageError,
-};
+use peerglass_store::{Cid, DownloadError};
 use serde::Serialize;
+use tokio::sync::Notify;
 
+use self::present::{flush, size_if_present};
 use crate::data_dir::DataDir;
 use crate::diagnosis::explain_fetch;
 use crate::error::{Code, Error, While};
 use crate::node::{Launcher, run_leased};
-use crate::report::{Emit, Reporter, Stage};
+use crate::piped::{MAX_TEXT, text_too_long};
+use crate::report::{Emit, Stage};
 use crate::share::outcome::LeftOut;
 use crate::source::Source;
 use crate::status::count_ways;
@@ -76,6 +80,40 @@ pub struct Fetcher<'a> {
     pub overwrite: bool,
 }
 
+/// One fetch.
+pub(crate) struct Job {
+    what: Source,
+    /// The operation, for errors.
+    doing: String,
+    /// The code through which the ticket came, if its sender waits for the outcome.
+    pub(crate) claim: Option<Claim>,
+    /// Whether the content is a text: one file of a limited size, which is not saved.
+    is_text: bool,
+}
+
+impl Job {
+    /// Parses a ticket or CID.
+    pub(crate) fn new(text: &str) -> Result<Self, Error> {
+        Ok(Self {
+            what: Source::parse(text)?,
+            doing: format!("get {}", abbreviate(text)),
+            claim: None,
+            is_text: false,
+        })
+    }
+
+    pub(crate) fn into_text(mut self) -> Self {
+        self.is_text = true;
+        self
+    }
+
+    /// Starts to report to the ticket's peer. A bare CID names no sender.
+    fn report(&self, node: &Node) -> Option<Reporting> {
+        let sender = self.what.sources().pop()?;
+        Some(node.report_to(sender, self.what.root, self.claim.clone()))
+    }
+}
+
 impl Fetcher<'_> {
     /// Fetches the ticket or CID `text` to `out`, by default under its own name. `-` stands for
     /// standard output. Fails after `emit` if entries were left out.
@@ -85,114 +123,96 @@ impl Fetcher<'_> {
         out: Option<&Path>,
         emit: Emit<'_, Delivery>,
     ) -> Result<(), Error> {
-        let what = Source::parse(text)?;
-        let (fetched, content) = match out {
-            Some(out) if out == Path::new("-") => self.spool(text, &what).await?,
-            Some(out) => (self.save(text, &what, out).await?, None),
-            None => (self.save(text, &what, &what.name()).await?, None),
-        };
-        emit((fetched.clone(), content))?;
-        self.check_complete(&fetched)
+        self.run(Job::new(text)?, out, emit).await.map(drop)
     }
 
-    async fn save(&self, text: &str, what: &Source, out: &Path) -> Result<Fetched, Error> {
-        let began = Instant::now();
+    /// As [`Fetcher::get`]. Returns `false` if the sender may still be waiting for the outcome.
+    pub(crate) async fn run(
+        &self,
+        job: Job,
+        out: Option<&Path>,
+        emit: Emit<'_, Delivery>,
+    ) -> Result<bool, Error> {
+        let (fetched, is_told) = match out {
+            _ if job.is_text => return self.spool(&job, emit).await,
+            Some(out) if out == Path::new("-") => return self.spool(&job, emit).await,
+            Some(out) => self.save(&job, out).await?,
+            None => self.save(&job, &job.what.name()).await?,
+        };
+        emit((fetched.clone(), None))?;
+        self.check_complete(&fetched).map(|()| is_told)
+    }
+
+    /// Sends an outcome without fetching. Returns `false` if the sender may still be waiting.
+    pub(crate) async fn tell(&self, job: &Job, outcome: Outcome) -> Result<bool, Error> {
+        let dir = self.dir.for_fetch(&format!("{}-report", job.what.id()));
+        let lease = self.launcher.launch(&dir, Some(self.timeout)).await?;
+        let telling = async { Ok(finish(job.report(lease.node()), outcome).await) };
+        let is_told = run_leased(&*lease, telling).await;
+        dir.release();
+        is_told
+    }
+
+    async fn save(&self, job: &Job, out: &Path) -> Result<(Fetched, bool), Error> {
+        let (began, what) = (Instant::now(), &job.what);
         // The CID at a path is only known once a peer was asked.
         if what.path.is_empty()
             && let Some(bytes) = size_if_present(what.root, out, &self.dir.reporter).await
         {
-            return Ok(Fetched {
+            let fetched = Fetched {
                 bytes,
                 bytes_found: bytes,
                 seconds: began.elapsed().as_secs_f64(),
                 was_present: true,
                 ..Fetched::new(what.root, out)
-            });
+            };
+            // This is how a lost receipt is repeated. A ticket needs no network here.
+            let is_told = job.claim.is_some()
+                && flush(out).await.is_ok()
+                && self.tell(job, Outcome::Received).await?;
+            return Ok((fetched, is_told));
         }
-        self.fetch(text, what, To::Place(out)).await
+        self.fetch(job, To::Place(out), &mut |_| Ok(())).await
     }
 
-    /// Fetches a file into the data directory, where a repeated command resumes it, and opens it
+    /// Fetches a file into the data directory, where a repeated command resumes it, and emits it
     /// once it is complete and verified.
-    async fn spool(&self, text: &str, what: &Source) -> Result<Delivery, Error> {
+    async fn spool(&self, job: &Job, emit: Emit<'_, Delivery>) -> Result<bool, Error> {
         let doing = || "write to standard output".to_owned();
         peerglass_store::private::directory(&self.dir.fetches()).while_doing(doing)?;
-        let path = self.dir.fetches().join(format!("{}.out", what.id()));
-        let fetched = self.fetch(text, what, To::Output(&path)).await?;
-        let file = fs::File::open(&path).while_doing(doing)?;
-        // Removed first, so that nothing stays if the pipe is killed.
-        fs::remove_file(&path).while_doing(doing)?;
-        Ok((fetched, Some(file)))
+        let path = self.dir.fetches().join(format!("{}.out", job.what.id()));
+        let deliver = &mut |fetched| {
+            let file = fs::File::open(&path).while_doing(doing)?;
+            // Removed first, so that nothing stays if the pipe is killed.
+            fs::remove_file(&path).while_doing(doing)?;
+            emit((fetched, Some(file)))
+        };
+        Ok(self.fetch(job, To::Output(&path), deliver).await?.1)
     }
 
-    async fn fetch(&self, text: &str, what: &Source, to: To<'_>) -> Result<Fetched, Error> {
-        let dir = self.dir.for_fetch(&what.id());
+    /// Downloads the content, calls `deliver`, and only then reports the outcome.
+    async fn fetch(
+        &self,
+        job: &Job,
+        to: To<'_>,
+        deliver: Emit<'_, Fetched>,
+    ) -> Result<(Fetched, bool), Error> {
+        let dir = self.dir.for_fetch(&job.what.id());
         let lease = self.launcher.launch(&dir, Some(self.timeout)).await?;
         let node = lease.node();
-        let meter = dir.reporter.meter(Stage::Fetching, 0);
         let fetching = async {
-            let mut senders = BTreeMap::new();
-            let progress = |progress: peerglass_node::Progress| {
-                // The received bytes include inner blocks, which the total does not.
-                let total = progress.download.total;
-                meter(progress.download.bytes.min(total), total);
-                if let Some(peer) = progress.from {
-                    *senders.entry(peer).or_default() += 1;
-                }
+            let reporting = job.report(node);
+            let fetched = self.download(node, job, to, reporting.as_ref()).await;
+            let fetched = fetched.and_then(|fetched| deliver(fetched.clone()).map(|()| fetched));
+            let outcome = match &fetched {
+                Ok(it) if it.left_out.is_empty() && job.what.path.is_empty() => Outcome::Received,
+                Ok(_) => Outcome::Partial,
+                Err(_) => Outcome::Failed,
             };
-            let doing = || format!("get {}", abbreviate(text));
-            let sources = what.sources();
-            let node = what.confine(node);
-            let find = async {
-                let root = node.resolve(what.root, &what.path, &sources).await?;
-                let found = match to.depends() || !what.path.is_empty() {
-                    true => Some(node.look(root, &sources).await?),
-                    false => None,
-                };
-                Ok((root, found))
-            };
-            let (root, found) = match find.await {
-                Ok(found) => found,
-                Err(error) => return Err(explain_fetch(&node, doing(), error).await),
-            };
-            let out = to.path(found.as_ref(), what).blaming_input(doing)?;
-            if found == Some(Found::File)
-                && let To::Place(folder) = to
-                && is_folder(folder)
-            {
-                make_folder(folder)?;
-            }
-            let get = Get {
-                sources,
-                overwrite: self.overwrite,
-                ..Get::new(root, &out)
-            };
-            match get_when_free(&node, get, progress, self.dir.service.is_some()).await {
-                Ok(fetched) => {
-                    // Blocks that were found in place are not reported one by one.
-                    let total = fetched.finished.progress.total;
-                    meter(total, total);
-                    let ways = node.status().await.map(|status| status.ways);
-                    let ways =
-                        ways.map(|ways| count_ways(&ways, |peer| senders.contains_key(peer)));
-                    let blocks = senders
-                        .iter()
-                        .map(|(peer, blocks)| (peer.to_string(), *blocks));
-                    Ok(Fetched {
-                        blocks_by_peer: blocks.collect(),
-                        ways: ways.unwrap_or_default(),
-                        ..Fetched::of(root, &fetched)
-                    })
-                }
-                Err(GetError::Download(DownloadError::OutputExists(path))) => {
-                    let why = output_exists(&path, self.overwrite);
-                    Err(Error::new(Code::Failed, doing(), why))
-                }
-                Err(error) => Err(explain_fetch(&node, doing(), error).await),
-            }
+            let is_told = finish(reporting, outcome).await;
+            fetched.map(|fetched| (fetched, is_told))
         };
         let fetched = run_leased(&*lease, fetching).await;
-        drop(meter);
         // An incomplete download is kept so that it can be resumed.
         if !node
             .store()
@@ -202,6 +222,89 @@ impl Fetcher<'_> {
             dir.release();
         }
         fetched
+    }
+
+    /// Returns once the content is verified and flushed to the disk.
+    async fn download(
+        &self,
+        node: &Node,
+        job: &Job,
+        to: To<'_>,
+        reporting: Option<&Reporting>,
+    ) -> Result<Fetched, Error> {
+        let meter = self.dir.reporter.meter(Stage::Fetching, 0);
+        let node = job.what.confine(node);
+        let get = self.locate(&node, job, to).await?;
+        let (root, mut senders, too_long) = (get.root, BTreeMap::new(), Notify::new());
+        let progress = |progress: peerglass_node::Progress| {
+            // The received bytes include inner blocks, which the total does not.
+            let total = progress.download.total;
+            let done = progress.download.bytes.min(total);
+            meter(done, total);
+            reporting.inspect(|reporting| reporting.set_progress(done));
+            if let Some(peer) = progress.from {
+                *senders.entry(peer).or_default() += 1;
+            }
+            // A text is fetched without confirmation, whatever size its sender has claimed.
+            if job.is_text && total > MAX_TEXT {
+                too_long.notify_one();
+            }
+        };
+        let fetched = tokio::select! {
+            fetched = get_when_free(&node, get, progress, self.dir.service.is_some()) => fetched,
+            () = too_long.notified() => return Err(text_too_long()),
+        };
+        let fetched = match fetched {
+            Ok(fetched) => fetched,
+            Err(GetError::Download(DownloadError::OutputExists(path))) => {
+                let why = output_exists(&path, self.overwrite);
+                return Err(Error::new(Code::Failed, &job.doing, why));
+            }
+            Err(error) => return Err(explain_fetch(&node, job.doing.clone(), error).await),
+        };
+        // Blocks that were found in place are not reported one by one.
+        let total = fetched.finished.progress.total;
+        meter(total, total);
+        let ways = node.status().await.map(|status| status.ways);
+        let ways = ways.map(|ways| count_ways(&ways, |peer| senders.contains_key(peer)));
+        let blocks = senders
+            .iter()
+            .map(|(peer, blocks)| (peer.to_string(), *blocks));
+        Ok(Fetched {
+            blocks_by_peer: blocks.collect(),
+            ways: ways.unwrap_or_default(),
+            ..Fetched::of(root, &fetched)
+        })
+    }
+
+    /// Resolves the path inside the share, and chooses the target.
+    async fn locate(&self, node: &Node, job: &Job, to: To<'_>) -> Result<Get, Error> {
+        let (what, sources) = (&job.what, job.what.sources());
+        let find = async {
+            let root = node.resolve(what.root, &what.path, &sources).await?;
+            let found = match to.depends() || !what.path.is_empty() {
+                true => Some(node.look(root, &sources).await?),
+                false => None,
+            };
+            Ok((root, found))
+        };
+        let (root, found) = match find.await {
+            Ok(found) => found,
+            Err(error) => return Err(explain_fetch(node, job.doing.clone(), error).await),
+        };
+        let out = to.path(found.as_ref(), what);
+        let out = out.blaming_input(|| job.doing.clone())?;
+        if found == Some(Found::File)
+            && let To::Place(folder) = to
+            && is_folder(folder)
+        {
+            make_folder(folder)?;
+        }
+        Ok(Get {
+            sources,
+            overwrite: self.overwrite,
+            ..Get::new(root, &out)
+        })
     }
 
     /// Warns of each entry that was left out, and fails if there is one.
@@ -229,6 +332,14 @@ impl Fetcher<'_> {
             format!("put all of it into {}", fetched.path),
             why,
         ))
+    }
+}
+
+/// Sends the outcome. Returns `false` if the sender may still be waiting for it.
+async fn finish(reporting: Option<Reporting>, outcome: Outcome) -> bool {
+    match reporting {
+        Some(reporting) => reporting.finish(outcome).await,
+        None => true,
     }
 }
 
@@ -354,44 +465,6 @@ pub(crate) fn make_folder(folder: &Path) -> Result<(), Error> {
         }
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error).while_doing(doing),
         _ => Ok(()),
-    }
-}
-
-/// Returns the size of `out` if it already is the content. This works offline. Content that other
-/// software chunked differently is only recognized later, by its blocks.
-async fn size_if_present(cid: Cid, out: &Path, reporter: &Reporter) -> Option<u64> {
-    let options = ImportOptions {
-        hash: HashKind::from_code(cid.hash().code())?,
-        hidden: true,
-        ..ImportOptions::default()
-    };
-    let (out, total) = (out.to_owned(), measure(out, &options).ok()?);
-    let (meter, reporter) = (reporter.meter(Stage::Comparing, total), reporter.clone());
-    let import = move || {
-        let progress = &mut |bytes| {
-            meter(bytes, total);
-            reporter.flow()
-        };
-        import_path(&out, &options, &mut Discard, progress)
-    };
-    let imported = tokio::task::spawn_blocking(import).await.ok()?.ok()?;
-    (imported.root == cid).then_some(imported.bytes)
-}
-
-/// A sink that discards all blocks.
-struct Discard;
-
-impl BlockSink for Discard {
-    fn wants_bytes(&self) -> bool {
-        false
-    }
-
-    fn leaf(&mut self, _: Leaf<'_>) -> Result<(), StorageError> {
-        Ok(())
-    }
-
-    fn node(&mut self, _: NodeBlock<'_>) -> Result<(), StorageError> {
-        Ok(())
     }
 }
 

@@ -22,7 +22,7 @@ pub use crate::node::{
     Configure, Launcher, Lease, Pending, blocking, report_notices, start_client, start_node,
     start_sharing, unix_seconds,
 };
-pub use crate::piped::{PIPED, Piped, forget_piped, temporary_store};
+pub use crate::piped::{PIPED, Piped, forget_piped, read_text, temporary_store};
 pub use crate::repair::passes::{OnRepair, repair};
 pub use crate::report::{Emit, Meter, Reporter};
 pub use crate::scratch::Scratch;
@@ -35,4 +35,5 @@ pub use crate::status::{describe_forwarding, status_of_all};
 pub use crate::stores::list;
 pub use crate::stores::remove::{Collection, remove};
 pub use crate::text::{count, name};
+pub use crate::transfers::watch::{Snapshot, Watch};
 pub use crate::verify::verify;

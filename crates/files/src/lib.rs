@@ -67,6 +67,7 @@ mod source;
 mod status;
 mod stores;
 mod text;
+mod transfers;
 mod verify;
 
 pub use peerglass_node::Network;
@@ -87,4 +88,5 @@ pub use crate::settings::{Setting, Settings};
 pub use crate::share::outcome::{LeftOut, Reach, Share, Suspect};
 pub use crate::status::{PeerStats, Status};
 pub use crate::stores::entry::{Audience, Entry, EntryKind, Visibility};
+pub use crate::transfers::{Transfer, TransferState};
 pub use crate::verify::{Damage, DamagedFile, ParityHealth, Verified};

@@ -60,7 +60,7 @@ impl Default for Options {
             download_only: false,
             earlier_shares: false,
             daemon: false,
-            timeout: Duration::from_secs(60),
+            timeout: Duration::from_secs(90),
             reporter: Reporter::default(),
         }
     }
@@ -175,7 +175,7 @@ impl Options {
         self
     }
 
-    /// Sets how long fetching, repairing and following wait without an answer. Default: 60 s.
+    /// Sets how long fetching, repairing and following wait without an answer. Default: 90 s.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
@@ -298,6 +298,8 @@ pub struct ShareOptions {
     pub(crate) findable: bool,
     pub(crate) code: bool,
     pub(crate) terms: Terms,
+    pub(crate) once: bool,
+    pub(crate) name: Option<String>,
 }
 
 impl Default for ShareOptions {
@@ -316,6 +318,8 @@ impl Default for ShareOptions {
                 words: 2,
                 people: 1,
             },
+            once: false,
+            name: None,
         }
     }
 }
@@ -402,6 +406,22 @@ impl ShareOptions {
     #[must_use]
     pub fn code_uses(mut self, uses: u32) -> Self {
         self.terms.people = uses;
+        self
+    }
+
+    /// Sets whether the share ends when each receiver of its code has everything or has declined.
+    /// It implies a code. Content that is also shared at this path without the option stays shared.
+    /// Default: no.
+    #[must_use]
+    pub fn once(mut self, enabled: bool) -> Self {
+        self.once = enabled;
+        self
+    }
+
+    /// Sets the file name that the code and the listing offer. Default: the last name of the path.
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> Self {
+        self.name = Some(name.into());
         self
     }
 }

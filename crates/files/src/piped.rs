@@ -6,17 +6,21 @@
 //! Piped input is often a secret, and must not outlive the command. A store copies small files into
 //! its index, so `share -` gets a temporary store too.
 
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use peerglass_store::disk::Root;
 use peerglass_store::{DiskStore, StorageError, make_directory};
 
 use crate::data_dir::DataDir;
-use crate::error::{Error, While};
+use crate::error::{Code, Error, While};
 use crate::scratch::{Scratch, is_scratch, sweep};
 
 /// The file name of piped input, which receivers see too.
 pub const PIPED: &str = "piped";
+
+/// The maximum size of a text in bytes.
+pub(crate) const MAX_TEXT: u64 = 1 << 20;
 
 /// What released versions called its directory. They did not lock it, so only a store can tell that
 /// it is a leftover.
@@ -53,6 +57,22 @@ pub fn forget_piped(store: &DiskStore) -> Result<(), StorageError> {
     Ok(())
 }
 
+/// Reads a text, up to the maximum size.
+pub fn read_text(from: impl Read) -> Result<String, Error> {
+    let (doing, mut bytes) = (|| "read the text".to_owned(), Vec::new());
+    let read = from.take(MAX_TEXT + 1).read_to_end(&mut bytes);
+    if read.while_doing(doing)? as u64 > MAX_TEXT {
+        return Err(text_too_long());
+    }
+    let why = "it is not valid UTF-8: convert it, or transfer it as a file";
+    String::from_utf8(bytes).map_err(|_| Error::new(Code::Usage, doing(), why))
+}
+
+pub(crate) fn text_too_long() -> Error {
+    let why = "it is longer than 1 MiB: transfer it as a file";
+    Error::new(Code::Usage, "read the text", why)
+}
+
 /// A temporary path, removed when this is dropped.
 #[derive(Debug)]
 pub struct Piped {
@@ -67,6 +87,16 @@ impl Piped {
         let directory = directory.while_doing(|| "make a place for what is piped".to_owned())?;
         let path = directory.path().join(PIPED);
         Ok(Self { directory, path })
+    }
+
+    /// Creates a file with `text`.
+    pub fn with_text(text: &str) -> Result<Self, Error> {
+        if text.len() as u64 > MAX_TEXT {
+            return Err(text_too_long());
+        }
+        let piped = Self::new()?;
+        std::fs::write(&piped.path, text).while_doing(|| "buffer the text".to_owned())?;
+        Ok(piped)
     }
 
     /// Returns the path.

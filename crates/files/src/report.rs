@@ -50,6 +50,8 @@ pub enum Stage {
     Fetching,
     /// Computing parity.
     Protecting,
+    /// Waiting for the receivers of a code, which report the bytes that they have verified.
+    Sending,
 }
 
 /// Receives the bytes done and the total of one stage. It is dropped when the stage ends.

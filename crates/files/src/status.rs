@@ -19,6 +19,7 @@ use crate::maintenance::LastCheck;
 use crate::node::blocking;
 use crate::stores::LOOKING;
 use crate::text::hex;
+use crate::transfers::Transfer;
 
 /// The status of a running node.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -53,6 +54,9 @@ pub struct Status {
     pub ways: BTreeMap<String, usize>,
     /// The traffic with each peer, the largest first.
     pub accounts: Vec<PeerStats>,
+    /// The receivers since the node started: those of codes, of tickets, and those that report
+    /// nothing. Only the latest 256 codes and receivers of tickets are kept.
+    pub transfers: Vec<Transfer>,
     limits: Value,
     /// The number of peers in the routing table.
     pub contacts: usize,
@@ -110,6 +114,7 @@ impl Status {
             shares,
             ways: count_ways(&status.ways, |_| true),
             accounts: PeerStats::all(&status),
+            transfers: service.all_transfers(&status),
             limits: rates_as_json(node.rates()),
             contacts: status.contacts,
             seconds: status.running_for.as_secs(),

@@ -22,6 +22,7 @@
 //! | `nat`, `interfaces` | relay problems and the relay budget; container bridges |
 //! | `within` | resolution of a path below a CID |
 //! | `proof` | proof that a peer knows a CID, without disclosing it |
+//! | `reports` | a receiver's progress and receipt, sent to the sender |
 //! | [`rate`] | upload and download rate limits |
 //! | [`run`] | running any other protocol on a node |
 //! | [`identity`], [`ticket`] | the node's key; tokens that name content and its provider |
@@ -64,6 +65,8 @@ mod proof;
 pub mod published;
 pub mod rate;
 pub mod reach;
+#[doc(hidden)]
+pub mod reports;
 pub mod run;
 pub mod scope;
 mod start;

@@ -15,7 +15,7 @@ use peerglass_stack::Tag;
 use peerglass_store::{Cid, DiskStore};
 use peerglass_trace::{Capture, Totals};
 use peerglass_transfer::Account;
-use tokio::sync::{broadcast, mpsc, oneshot, watch};
+use tokio::sync::{Semaphore, broadcast, mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 
 use crate::disk::Disk;
@@ -159,6 +159,8 @@ pub(crate) struct Inner {
     pub(crate) joined: Shared<BoxFuture<'static, JoinReport>>,
     pub(crate) task: Mutex<Option<JoinHandle<std::io::Result<()>>>>,
     pub(crate) tags: AtomicU64,
+    /// Limits the outbound streams of [reports](crate::reports).
+    pub(crate) report_streams: Arc<Semaphore>,
 }
 
 impl Node {

@@ -18,7 +18,7 @@ use libp2p::{Multiaddr, PeerId, Swarm};
 use peerglass_core::Key;
 use peerglass_store::DiskStore;
 use peerglass_trace::Off;
-use tokio::sync::{broadcast, mpsc, oneshot, watch};
+use tokio::sync::{Semaphore, broadcast, mpsc, oneshot, watch};
 
 use crate::disk::Disk;
 use crate::driver::requests::{Ask, Request, peer_id_of};
@@ -124,6 +124,7 @@ impl Node {
             nat,
             joined: report(joined),
             task: Mutex::new(Some(task)),
+            report_streams: Arc::new(Semaphore::new(crate::reports::MAX_STREAMS)),
             tags: AtomicU64::new(1),
         };
         let node = Node {

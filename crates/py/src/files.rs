@@ -105,6 +105,34 @@ impl Files {
         spawn(done, async move { files.share_with(path, options).await })
     }
 
+    fn share_text(
+        &self,
+        text: String,
+        words: u8,
+        uses: u32,
+        once: bool,
+        done: Done,
+    ) -> PyResult<Call> {
+        let options = ShareOptions::new().code_words(words).code_uses(uses);
+        let (files, options) = (self.handle()?, options.once(once));
+        spawn(done, async move { files.share_text(&text, options).await })
+    }
+
+    fn wait_for_receivers(&self, code: String, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.wait_for_receivers(&code).await })
+    }
+
+    fn get_text(&self, source: String, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.get_text(&source).await })
+    }
+
+    fn decline(&self, code: String, done: Done) -> PyResult<Call> {
+        let files = self.handle()?;
+        spawn(done, async move { files.decline(&code).await })
+    }
+
     fn get(&self, source: String, target: PathBuf, overwrite: bool, done: Done) -> PyResult<Call> {
         let (files, options) = (self.handle()?, GetOptions::new().overwrite(overwrite));
         spawn(done, async move {
@@ -372,6 +400,8 @@ struct ShareArguments {
     code: bool,
     code_words: u8,
     code_uses: u32,
+    once: bool,
+    name: Option<String>,
     listed: bool,
     publish: bool,
     findable: bool,
@@ -397,12 +427,14 @@ impl ShareArguments {
             .code(self.code)
             .code_words(self.code_words)
             .code_uses(self.code_uses)
+            .once(self.once)
             .listed(self.listed)
             .publish(self.publish)
             .findable(self.findable)
             .hidden(self.hidden)
             .permissions(self.permissions)
             .times(self.times);
+        let options = self.name.into_iter().fold(options, ShareOptions::name);
         Ok(match self.parity {
             Some(parity) => options.parity(parity),
             None => options,

@@ -33,6 +33,7 @@ from peerglass.files._results import (
     Status,
     Stored,
     Suspect,
+    Transfer,
     Verified,
 )
 from peerglass.files._settings import Setting, Settings, forget_relay
@@ -65,6 +66,7 @@ __all__ = [
     "Status",
     "Stored",
     "Suspect",
+    "Transfer",
     "Verified",
     "forget_relay",
     "open",

@@ -44,8 +44,12 @@ class BlockingFiles:
         return self._files.attached
 
     share = _blocking(Files.share)
+    share_text = _blocking(Files.share_text)
+    wait_for_receivers = _blocking(Files.wait_for_receivers)
     get = _blocking(Files.get)
+    get_text = _blocking(Files.get_text)
     redeem = _blocking(Files.redeem)
+    decline = _blocking(Files.decline)
     list = _blocking(Files.list)
     unshare = _blocking(Files.unshare)
     store = _blocking(Files.store)

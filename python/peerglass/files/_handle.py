@@ -23,6 +23,7 @@ from peerglass.files._results import (
     Share,
     Status,
     Stored,
+    Transfer,
     Verified,
     decode,
 )
@@ -60,6 +61,8 @@ class Files:
         code: bool = False,
         code_words: int = 2,
         code_uses: int = 1,
+        once: bool = False,
+        name: str | None = None,
         listed: bool = False,
         publish: bool = False,
         findable: bool = False,
@@ -77,6 +80,9 @@ class Files:
             code: Whether to make a short code, such as `417-ocean-violin`, besides the ticket.
             code_words: Number of words in the code, from 2 to 8.
             code_uses: Number of receivers that may use the code.
+            once: Whether to make a code, and end the share when each of its receivers has
+                everything or has declined.
+            name: The file name that the code and the listing offer, instead of the path's.
             listed: Whether to offer the share to every peer on the LAN.
             publish: Whether to show the share to followers.
             findable: Whether to publish the share and index its name in the DHT.
@@ -91,6 +97,8 @@ class Files:
             "code": code,
             "code_words": code_words,
             "code_uses": code_uses,
+            "once": once,
+            "name": name,
             "listed": listed,
             "publish": publish,
             "findable": findable,
@@ -101,6 +109,25 @@ class Files:
             "times": times,
         }
         return await self._call(Share, _native.Files.share, path, options, progress=progress)
+
+    async def share_text(
+        self, text: str, *, code_words: int = 2, code_uses: int = 1, once: bool = False
+    ) -> Share:
+        """Shares a text of up to 1 MiB under a code, until the handle is closed. The options are
+        those of `share`.
+        """
+        return await self._call(Share, _native.Files.share_text, text, code_words, code_uses, once)
+
+    async def wait_for_receivers(
+        self, code: str, *, progress: OnProgress = None
+    ) -> tuple[Transfer, ...]:
+        """Waits until each receiver of a code has everything or has declined, and returns them.
+
+        An interrupted receiver is waited for, because it can resume. A receiver of a release
+        without receipts never ends the wait. `status` has the states in between.
+        """
+        method = _native.Files.wait_for_receivers
+        return await self._call(tuple[Transfer, ...], method, code, progress=progress)
 
     async def get(
         self, source: str, target: StrPath, *, overwrite: bool = False, progress: OnProgress = None
@@ -118,6 +145,14 @@ class Files:
     async def redeem(self, code: str) -> tuple[Offer, ...]:
         """Returns what a code offers, without downloading it. `get` still accepts the code."""
         return await self._call(tuple[Offer, ...], _native.Files.redeem, code)
+
+    async def decline(self, code: str) -> None:
+        """Tells the sender of a code that its offers are not wanted."""
+        await self._call(object, _native.Files.decline, code)
+
+    async def get_text(self, source: str) -> str:
+        """Downloads a code or ticket as a text. It is untrusted: escape it before printing."""
+        return await self._call(str, _native.Files.get_text, source)
 
     async def list(self) -> tuple[Entry, ...]:
         """Returns the shares, downloads and stored copies of the data directory."""

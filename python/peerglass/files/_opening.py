@@ -32,7 +32,7 @@ def open(
     download_only: bool = False,
     earlier_shares: bool = False,
     daemon: bool = False,
-    timeout: float = 60,
+    timeout: float = 90,
 ) -> Opening:
     """Returns a context manager that starts a node in a data directory, or attaches to the process
     that already serves it.

@@ -16,8 +16,10 @@ T = TypeVar("T")
 class Progress:
     """The progress of an operation within its current stage."""
 
-    stage: Literal["reading", "remote_reading", "comparing", "fetching", "protecting"]
-    """`remote_reading`: the sender is still hashing. `protecting`: parity is being computed."""
+    stage: Literal["reading", "remote_reading", "comparing", "fetching", "protecting", "sending"]
+    """`remote_reading`: the sender is still hashing. `protecting`: parity is being computed.
+    `sending`: the receivers of a code are downloading.
+    """
     done: int
     """Bytes processed."""
     total: int
@@ -98,6 +100,11 @@ class Offer:
     name: str
     bytes: int
     ticket: str
+
+    @property
+    def is_text(self) -> bool:
+        """Whether it is a text for `get_text`."""
+        return self.name == "text/plain"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -273,6 +280,35 @@ class PeerStats:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Transfer:
+    """One receiver's download, as the sender sees it."""
+
+    peer: str
+    address: str | None = None
+    """The receiver's IP address, unless it is unknown or hidden by a relay."""
+    code: int | None = None
+    """The number of the code, without its words; `None` for a ticket."""
+    names: tuple[str, ...]
+    cids: tuple[str, ...]
+    state: Literal[
+        "waiting",
+        "fetching",
+        "received",
+        "declined",
+        "partial",
+        "failed",
+        "interrupted",
+        "unconfirmed",
+    ]
+    """Only `received` means that the receiver has verified and durably written everything.
+    `unconfirmed`: blocks were sent to a peer that reports nothing, such as an earlier release.
+    """
+    done: int
+    """Bytes that the receiver has reported as verified; if `unconfirmed`, bytes sent."""
+    total: int
+
+
+@dataclass(frozen=True, kw_only=True)
 class Status:
     """The state of the node."""
 
@@ -296,6 +332,8 @@ class Status:
     """Number of peers by connection type: `direct`, `punched` or `relayed`."""
     accounts: tuple[PeerStats, ...]
     """Statistics for each peer with which blocks were exchanged."""
+    transfers: tuple[Transfer, ...] = ()
+    """The receivers since the node started."""
     contacts: int
     """Number of peers in the routing table."""
     seconds: int

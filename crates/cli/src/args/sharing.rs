@@ -17,8 +17,20 @@ pub(crate) enum Hash {
 #[derive(Debug, Args)]
 pub(crate) struct ShareArgs {
     /// Files or directories, or - for standard input
-    #[arg(required_unless_present = "parity", value_name = "PATH")]
+    #[arg(required_unless_present_any = ["parity", "text"], value_name = "PATH")]
     pub(crate) paths: Vec<PathBuf>,
+    /// Share this text, which the receiver's `get` prints; - reads it from standard input, where
+    /// other users of this machine cannot see it
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    #[arg(conflicts_with_all = ["paths", "name", "keep", "parity", "listed", "publish", "findable"])]
+    pub(crate) text: Option<String>,
+    /// File name that the receiver sees. Default: the path's own, or `piped` for standard input
+    #[arg(long, value_name = "NAME")]
+    pub(crate) name: Option<String>,
+    /// Exit and forget the share when each receiver of the code has everything or has declined.
+    /// With --keep, return at once and let the daemon forget it
+    #[arg(long, conflicts_with_all = ["parity", "publish", "findable"])]
+    pub(crate) once: bool,
     /// Hash function for blocks. Default: blake3, or sha256 with --network ipfs
     #[arg(long, value_enum)]
     pub(crate) hash: Option<Hash>,
@@ -64,9 +76,10 @@ pub(crate) struct ShareArgs {
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct GetArgs {
-    /// Content to fetch: a code (417-ocean-violin), a ticket (pg1…) or a CID (bafy…, Qm…)
+    /// Content to fetch: a code (417-ocean-violin), a ticket (pg1…) or a CID (bafy…, Qm…). Default:
+    /// $PEERGLASS_CODE, or else ask. Other users of this machine can see an argument
     #[arg(value_name = "CODE|TICKET|CID")]
-    pub(crate) what: String,
+    pub(crate) what: Option<String>,
     /// Fetch only this file or directory of the share, such as `days/beach.jpg`
     #[arg(value_name = "PATH")]
     pub(crate) inside: Vec<String>,
@@ -80,7 +93,7 @@ pub(crate) struct GetArgs {
     pub(crate) overwrite: bool,
     /// Idle timeout: fail when no data has arrived for this long. Until then, newly discovered
     /// peers are tried
-    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 90, value_parser = value_parser!(u64).range(1..))]
     pub(crate) patience: u64,
     /// Fetch the content of a code without asking for confirmation
     #[arg(long)]

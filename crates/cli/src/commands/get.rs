@@ -1,13 +1,15 @@
 //! `peerglass get`: fetch by CID or ticket, verify, put in place, exit.
 
 use std::fmt::Display;
-use std::io;
+use std::fs::File;
+use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use indicatif::HumanBytes;
-use peerglass_core::plain::one_line;
-use peerglass_files::internal::{Delivery, Fetcher, Query, Redeemed};
+use peerglass_core::plain::{lines, one_line};
+use peerglass_files::internal::{Delivery, Fetcher, Query, Redeemed, read_text};
 use peerglass_files::{Fetched, Offer};
+use serde_json::json;
 
 use crate::args::GetArgs;
 use crate::commands::piped;
@@ -17,9 +19,17 @@ use crate::routers::in_words;
 use crate::running::Nodes;
 use crate::signals;
 
+/// The environment variable that replaces the argument.
+const VARIABLE: &str = "PEERGLASS_CODE";
+const CONFIRMING: &str = "fetch without confirmation";
+
 /// Runs the command.
 pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
-    let query = Query::of(&args.what, &args.inside)?;
+    let what = match &args.what {
+        Some(what) => what.clone(),
+        None => ask_for_code().await?,
+    };
+    let query = Query::of(&what, &args.inside)?;
     let nodes = Nodes::new(&args.node, output)?;
     let fetcher = Fetcher {
         dir: &nodes.dir,
@@ -36,8 +46,18 @@ pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
         Query::Other(what) => fetcher.get(&what, out, print).await,
         Query::Code(code, path) => {
             let mut redeemed = Redeemed::new(&fetcher, &code).await?;
+            if redeemed.is_text() && out.is_none() {
+                // Nothing is saved, so there is nothing to confirm.
+                let show = &mut |(fetched, content): Delivery| {
+                    content.map_or(Ok(()), |file| print_text(&fetched, file, output))
+                };
+                return redeemed.fetch(&fetcher, &path, None, show).await;
+            }
             if !redeemed.is_accepted() {
-                confirm(args, &code, redeemed.offers()).await?;
+                if !args.yes && !confirm(&code, redeemed.offers()).await? {
+                    redeemed.decline(&fetcher).await?;
+                    return Err(Failure::new(Code::Interrupted, CONFIRMING, "you said no"));
+                }
                 redeemed.accept()?;
             }
             redeemed.fetch(&fetcher, &path, out, print).await
@@ -45,36 +65,69 @@ pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
     }
 }
 
-/// Shows what would be fetched, and waits for a yes.
-async fn confirm(args: &GetArgs, code: &impl Display, offers: &[Offer]) -> Result<(), Failure> {
-    if args.yes {
-        return Ok(());
+/// Returns the code from the environment, or else from standard input.
+async fn ask_for_code() -> Result<String, Failure> {
+    let doing = || "read the code".to_owned();
+    let given = std::env::var_os(VARIABLE).unwrap_or_default();
+    let mut code = given.to_string_lossy().trim().to_owned();
+    if code.is_empty() {
+        eprint!("code or ticket: ");
+        let line = read_line().await?.blaming_input(doing);
+        // A terminal has echoed the end of the line.
+        if !io::stdin().is_terminal() || !matches!(line, Ok(Some(_))) {
+            eprintln!();
+        }
+        code = line?.unwrap_or_default();
     }
+    if code.is_empty() {
+        let why = format!("none was entered: type it, pass it as an argument, or set {VARIABLE}");
+        return Err(Failure::new(Code::Usage, doing(), why));
+    }
+    Ok(code)
+}
+
+/// Shows what would be fetched, and returns whether the user wants it.
+async fn confirm(code: &impl Display, offers: &[Offer]) -> Result<bool, Failure> {
     let lines: String = offers
         .iter()
         .map(|offer| format!("\n  {}  {}", one_line(&offer.name), HumanBytes(offer.bytes)))
         .collect();
     // Also for scripts: they have to answer.
     eprintln!("{code} is for:{lines}\nfetch it? [Y/n]");
-    let answer = tokio::task::spawn_blocking(|| {
-        let mut line = String::new();
-        io::stdin()
-            .read_line(&mut line)
-            .map(|length| (length > 0).then_some(line))
-    });
-    let answer = tokio::select! {
-        answer = answer => answer.map_err(io::Error::other).flatten(),
-        () = signals::interruption() => return Err(signals::interrupted()),
+    let Some(answer) = read_line().await?.while_doing(|| CONFIRMING.to_owned())? else {
+        let why = "standard input ended without an answer: --yes skips the confirmation";
+        return Err(Failure::new(Code::Usage, CONFIRMING, why));
     };
-    let doing = || "fetch without confirmation".to_owned();
-    match answer.while_doing(doing)?.as_deref().map(str::trim) {
-        Some("" | "y" | "Y" | "yes" | "Yes") => Ok(()),
-        Some(_) => Err(Failure::new(Code::Interrupted, doing(), "you said no")),
-        None => {
-            let why = "standard input ended without an answer: --yes skips the confirmation";
-            Err(Failure::new(Code::Usage, doing(), why))
-        }
+    Ok(["", "y", "yes"].contains(&answer.to_lowercase().as_str()))
+}
+
+/// Reads a line without the white space and byte order mark around it, or `None` at the end of
+/// standard input. The outer error is Ctrl-C.
+async fn read_line() -> Result<io::Result<Option<String>>, Failure> {
+    let line = tokio::task::spawn_blocking(|| {
+        let mut line = String::new();
+        let length = io::stdin().read_line(&mut line)?;
+        Ok((length > 0).then(|| line.trim_start_matches('\u{feff}').trim().to_owned()))
+    });
+    tokio::select! {
+        line = line => Ok(line.map_err(io::Error::other).flatten()),
+        () = signals::interruption() => Err(signals::interrupted()),
     }
+}
+
+/// Prints a text: escaped for a terminal, and exactly as it is for a program.
+fn print_text(fetched: &Fetched, file: File, output: Output) -> Result<(), Failure> {
+    if !output.json && !io::stdout().is_terminal() {
+        return piped::copy_to_output(file);
+    }
+    let text = read_text(file)?;
+    if output.json {
+        let result = json!({ "cid": fetched.cid, "bytes": fetched.bytes, "text": text });
+        return output.item(&result, "");
+    }
+    let text = text.replace("\r\n", "\n");
+    let text = lines(text.strip_suffix('\n').unwrap_or(&text));
+    writeln!(io::stdout(), "{text}").while_doing(|| "write to standard output".to_owned())
 }
 
 fn text(fetched: &Fetched) -> String {

@@ -1,12 +1,13 @@
 //! `-` in the place of a file: standard input and standard output.
 
 use std::fs::File;
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 
-use peerglass_files::internal::Piped;
+use peerglass_files::internal::{Piped, read_text};
 
 use crate::failure::{Code, Failure, While};
+use crate::output::Raw;
 use crate::signals::when_interrupted;
 
 /// Whether standard input or output is meant.
@@ -34,6 +35,12 @@ pub(crate) fn fill(path: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
+/// As [`fill`], but fails unless the input is a text that may be shared.
+pub(crate) fn fill_with_text(path: &Path) -> Result<(), Failure> {
+    let text = read_text(io::stdin().lock())?;
+    std::fs::write(path, text).while_doing(|| "buffer the text".to_owned())
+}
+
 /// Writes what is there to standard output.
 pub(crate) fn print(path: &Path) -> Result<(), Failure> {
     let doing = || "write to standard output".to_owned();
@@ -44,10 +51,26 @@ pub(crate) fn print(path: &Path) -> Result<(), Failure> {
     copy_to_output(File::open(path).while_doing(doing)?)
 }
 
-/// Writes `file` to standard output.
+/// Writes `file` to standard output. A terminal gets its control characters escaped.
 pub(crate) fn copy_to_output(mut file: File) -> Result<(), Failure> {
-    let mut out = io::stdout().lock();
     // Unlike a list that somebody has read enough of, this is wanted whole.
-    let written = io::copy(&mut file, &mut out).and_then(|_| out.flush());
+    let copied = match io::stdout().is_terminal() {
+        true => io::copy(&mut file, &mut Raw::new()),
+        false => io::copy(&mut file, &mut io::stdout().lock()),
+    };
+    let written = copied.and_then(|_| flush_output());
     written.while_doing(|| "write to standard output".to_owned())
+}
+
+/// Flushes standard output, to the disk if it is a file: a receipt may follow.
+fn flush_output() -> io::Result<()> {
+    io::stdout().flush()?;
+    #[cfg(unix)]
+    {
+        let out = File::from(std::os::fd::AsFd::as_fd(&io::stdout()).try_clone_to_owned()?);
+        if out.metadata()?.is_file() {
+            out.sync_all()?;
+        }
+    }
+    Ok(())
 }

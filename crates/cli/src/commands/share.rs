@@ -1,12 +1,19 @@
-//! `peerglass share`: share files and directories until Ctrl-C.
+//! `peerglass share`: share files and directories until Ctrl-C, or until they are received.
+
+mod once;
+mod receivers;
 
 use std::path::Path;
+use std::time::Duration;
 
 use peerglass_core::plain::one_line;
-use peerglass_files::internal::{self, DataDir, Piped, Plan, Step};
+use peerglass_files::internal::{self, DataDir, Piped, Plan, Service, Snapshot, Step, Watch};
 use peerglass_files::{Hash, LeftOut, Share, ShareOptions, Suspect};
 use peerglass_node::Node;
+use tokio::sync::watch;
 
+use self::receivers::Receivers;
+pub(crate) use self::receivers::describe;
 use crate::args::ShareArgs;
 use crate::commands::{parity, piped};
 use crate::failure::{Code, Failure};
@@ -18,10 +25,18 @@ use crate::{args, reach, signals};
 
 /// Reasons that are spelled out, with a path each. There may be as many as files.
 const MAX_NAMED: usize = 20;
+/// How long the last lines may wait for a reader.
+const LAST_LINES: Duration = Duration::from_secs(5);
 
 /// Runs the command.
 pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure> {
-    let mut paths = parity::all_paths(args.parity.as_ref(), &args.paths)?;
+    let (mut paths, piped_name) = match args.text {
+        Some(_) => (vec![Path::new("-")], "text"),
+        None => (
+            parity::all_paths(args.parity.as_ref(), &args.paths)?,
+            internal::PIPED,
+        ),
+    };
     let piped = match paths.iter().any(|path| piped::is_meant(path)) {
         true => Some(piped_in(args).await?),
         false => None,
@@ -30,16 +45,19 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
     for (path, name) in paths.iter_mut().zip(&mut names) {
         if piped::is_meant(path) {
             *path = piped.as_ref().map_or(*path, Piped::path);
-            *name = Path::new(internal::PIPED);
+            *name = Path::new(args.name.as_deref().unwrap_or(piped_name));
         }
     }
     let nodes = Nodes::new(&args.node, output)?;
-    let plan = Plan::new(&nodes.dir, &paths, &nodes.options, options(args))?;
-    if piped.is_none() && hand_over(args, &nodes, &plan, output)? {
-        output.say("the daemon serves it: `peerglass status` shows its state");
+    let mut plan = Plan::new(&nodes.dir, &paths, &nodes.options, options(args))?;
+    if args.text.is_some() {
+        plan = plan.into_text()?;
+    }
+    if piped.is_none() && hand_over(args, &nodes, &plan, output).await? {
         return Ok(());
     }
-    let scratch = match piped.is_some() && paths.len() == 1 {
+    // A temporary store leaves earlier shares as they are, and keeps nothing after `kill -9`.
+    let scratch = match args.once || piped.is_some() && paths.len() == 1 {
         true => Some(internal::temporary_store(&nodes.dir)?),
         false => None,
     };
@@ -51,15 +69,17 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
     }
     let service = node.service(false);
     let (mut shares, mut protected) = (Vec::new(), 0);
+    let issued = watch::Sender::new(None);
     let first = async {
         let on_step = &mut |step: Step<'_>| {
-            print_step(&step, &nodes, output)?;
+            print_step(&step, args, &nodes, output)?;
             match step {
                 Step::Shared(share) => {
                     tell_left_out(share, output);
                     // The same holds for all that is shared together.
                     if shares.is_empty() {
                         tell_reach(share, output);
+                        issued.send_replace(share.code.clone());
                     }
                     shares.push(share.clone());
                 }
@@ -76,9 +96,13 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
                  these shares when it is started again",
             );
         }
+        if args.once {
+            output.say(once::WAITING);
+        }
         Ok(())
     };
-    let served = node.serve(&service, &dir, first).await;
+    let serving = node.serve(&service, &dir, first);
+    let served = show_receivers(serving, (&service, &dir), &issued, args.once, output).await;
     if served.is_ok() && args.parity.is_some() && protected < paths.len() {
         output.warn("the parity was not finished: the same command makes it");
     }
@@ -86,9 +110,48 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
         // If this fails, the next command that opens the store does it.
         let _ = internal::forget_piped(node.store());
     }
-    served?;
-    tell_what_stays(&node, &shares, &paths, output);
+    match (served?, args.once) {
+        (last, true) => once::conclude(last.as_ref(), output)?,
+        (_, false) => tell_what_stays(&node, &shares, &paths, output),
+    }
     are_all_shared(&shares)
+}
+
+/// Shows the receivers of the code that is `issued`, until `serving` ends. With `once`, it stops
+/// the service when they are done. Returns the last snapshot.
+async fn show_receivers(
+    serving: impl Future<Output = Result<(), Failure>>,
+    (service, dir): (&Service, &DataDir),
+    issued: &watch::Sender<Option<String>>,
+    once: bool,
+    output: Output,
+) -> Result<Option<Snapshot>, Failure> {
+    let (receivers, mut followed) = (Receivers::new(output), Ok(()));
+    let watch = || {
+        let code = issued.borrow().clone()?;
+        Watch::new(dir, Some(service), &code).ok()
+    };
+    let following = async {
+        // The sender of the channel outlives this.
+        let _ = issued.subscribe().wait_for(Option::is_some).await;
+        if let Some(watch) = watch() {
+            let is_last = |snapshot: &Snapshot| once && snapshot.outcome().is_some();
+            followed = receivers.follow(&watch, is_last).await.map(drop);
+            service.request_stop();
+        }
+        std::future::pending().await
+    };
+    tokio::select! {
+        served = serving => served?,
+        () = following => {}
+    }
+    followed?;
+    let Some(watch) = watch() else {
+        return Ok(None);
+    };
+    let last = watch.now().await?;
+    let shown = tokio::time::timeout(LAST_LINES, receivers.show(&last, true));
+    shown.await.unwrap_or(Ok(())).map(|()| Some(last))
 }
 
 fn options(args: &ShareArgs) -> ShareOptions {
@@ -100,10 +163,14 @@ fn options(args: &ShareArgs) -> ShareOptions {
         .publish(args.publish)
         .findable(args.findable)
         .code(true)
+        .once(args.once)
         .code_words(args.words)
         .code_uses(args.people);
     if let Some(parity) = &args.parity {
         options = options.parity(parity.code().to_string());
+    }
+    if let Some(name) = &args.name {
+        options = options.name(name);
     }
     match args.hash {
         Some(args::Hash::Blake3) => options.hash(Hash::Blake3),
@@ -113,19 +180,22 @@ fn options(args: &ShareArgs) -> ShareOptions {
 }
 
 /// Has the daemon share it, if there is one or is to be one. Returns whether it did.
-fn hand_over(
+async fn hand_over(
     args: &ShareArgs,
     nodes: &Nodes<'_>,
     plan: &Plan,
     output: Output,
 ) -> Result<bool, Failure> {
-    let dir = &nodes.dir;
     let Some(daemon) = nodes.find_daemon(args.keep)? else {
         return Ok(false);
     };
+    let (dir, mut awaited) = (&nodes.dir, None);
     let shares = plan.submit(dir, daemon, &mut |step| {
-        print_step(&step, nodes, output)?;
+        print_step(&step, args, nodes, output)?;
         match step {
+            Step::Issued(code) if args.once && !args.keep => {
+                awaited = Some(once::InDaemon::new(dir, code)?);
+            }
             Step::Shared(share) => {
                 share
                     .left_out
@@ -140,6 +210,10 @@ fn hand_over(
         }
         Ok(())
     })?;
+    match awaited {
+        Some(share) => share.wait(output).await?,
+        None => output.say("the daemon serves it: `peerglass status` shows its receivers"),
+    }
     are_all_shared(&shares).map(|()| true)
 }
 
@@ -148,24 +222,43 @@ fn are_all_shared(shares: &[Share]) -> Result<(), Failure> {
     are_all_taken(failed, "share all of it", "shared")
 }
 
-fn print_step(step: &Step<'_>, nodes: &Nodes<'_>, output: Output) -> Result<(), Failure> {
+fn print_step(
+    step: &Step<'_>,
+    args: &ShareArgs,
+    nodes: &Nodes<'_>,
+    output: Output,
+) -> Result<(), Failure> {
     match step {
-        Step::Shared(share) => print_share(Share::clone(share), nodes, output)?,
+        Step::Shared(share) => print_share(Share::clone(share), args, nodes, output)?,
         Step::Protected(share, made) => parity::tell(made, share, output)?,
         Step::Published(share) => tell_of_following(&share.ticket, nodes, output),
         Step::Unannounced(ticket) => output.say(reach::unannounced(ticket)),
-        Step::Submitted => {}
+        Step::Issued(_) | Step::Submitted => {}
     }
     Ok(())
 }
 
-fn print_share(mut share: Share, nodes: &Nodes<'_>, output: Output) -> Result<(), Failure> {
-    share.command = nodes
-        .among(Hint::get(&share.ticket, share.path.as_ref()))
-        .to_string();
+fn print_share(
+    mut share: Share,
+    args: &ShareArgs,
+    nodes: &Nodes<'_>,
+    output: Output,
+) -> Result<(), Failure> {
+    let by_ticket = match args.text {
+        Some(_) => Hint::new("get").arg(&share.ticket).switch("-o -"),
+        None => Hint::get(
+            &share.ticket,
+            args.name.as_ref().unwrap_or(&share.path).as_ref(),
+        ),
+    };
+    share.command = nodes.among(by_ticket).to_string();
+    let mut by_code = nodes.get_by_code(&share, args.once);
+    // Only the receiver of the code ends the share, so the ticket is not suggested.
+    if let Some(command) = by_code.take_if(|_| args.once) {
+        share.command = command.to_string();
+    }
+    let by_code = by_code.map_or_else(String::new, |command| format!("{command}\n  or\n    "));
     let (path, command) = (one_line(&share.path), &share.command);
-    let by_code = nodes.get_by_code(&share);
-    let by_code = by_code.map_or_else(String::new, |get| format!("{get}\n  or\n    "));
     for cid in &share.earlier {
         output.warn(format_args!(
             "an earlier version of {path} stays shared as it was, with all that was in it: \
@@ -173,7 +266,9 @@ fn print_share(mut share: Share, nodes: &Nodes<'_>, output: Output) -> Result<()
         ));
     }
     tell_of_earlier_versions(&share, output);
-    crate::qr::show(&share.ticket, output);
+    if !args.once {
+        crate::qr::show(&share.ticket, output);
+    }
     output.result(
         &share,
         format_args!(
@@ -279,7 +374,7 @@ fn tell_of_following(ticket: &str, nodes: &Nodes<'_>, output: Output) {
     ));
 }
 
-/// Reads what is piped in, which is shared as long as this command runs.
+/// Reads the text or what is piped in, which is shared as long as this command runs.
 async fn piped_in(args: &ShareArgs) -> Result<Piped, Failure> {
     if args.keep {
         let why = "what is piped in is gone when this command ends: leave out --keep, or save it as a \
@@ -287,10 +382,17 @@ async fn piped_in(args: &ShareArgs) -> Result<Piped, Failure> {
         return Err(Failure::new(Code::Usage, "keep the share", why));
     }
     let interruption = signals::interruption();
-    let piped = Piped::new()?;
-    let path = piped.path().to_owned();
+    let piped = match args.text.as_deref() {
+        None | Some("-") => Piped::new()?,
+        Some(text) => return Piped::with_text(text),
+    };
+    let (path, is_text) = (piped.path().to_owned(), args.text.is_some());
+    let fill = move || match is_text {
+        true => piped::fill_with_text(&path),
+        false => piped::fill(&path),
+    };
     tokio::select! {
-        read = internal::blocking(move || piped::fill(&path)) => read.map(|()| piped),
+        read = internal::blocking(fill) => read.map(|()| piped),
         () = interruption => Err(signals::interrupted()),
     }
 }

@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use indicatif::{HumanBytes, HumanDuration};
 use peerglass_core::plain::one_line;
-use peerglass_files::PeerStats;
 use peerglass_files::internal::{self, LastCheck};
+use peerglass_files::{PeerStats, Transfer, TransferState};
 use serde_json::Value;
 
 use crate::args::DataArgs;
+use crate::commands::share::describe;
 use crate::failure::Failure;
 use crate::hint::Hint;
 use crate::limits;
@@ -16,6 +17,8 @@ use crate::output::{Output, count};
 
 /// The maximum number of shares, and of peers, that the text names.
 const NAMED: usize = 5;
+/// The same for receivers.
+const RECEIVERS: usize = 20;
 
 /// Runs `peerglass status`.
 pub(crate) fn status(args: &DataArgs, output: Output) -> Result<(), Failure> {
@@ -73,13 +76,14 @@ fn text(status: &Value) -> String {
     });
     let (look, relays) = (look.unwrap_or_default(), relay_lines(status));
     let shares = unless_empty("\nshares:", share_lines(status));
+    let receivers = unless_empty("\nreceivers:", receiver_lines(status));
     let ends = match status["background"] == true {
         true => "until `peerglass stop`",
         false => "until the command that shares ends",
     };
     format!(
         "peer {} on the network {}\n  {} connected{ways}, {} in the routing table\
-         {router}{relays}\n  {}\n  running for {} s, as process {}, {ends}\n  {checked}{look}{shares}\n\
+         {router}{relays}\n  {}\n  running for {} s, as process {}, {ends}\n  {checked}{look}{shares}{receivers}\n\
          addresses:{addresses}{accounts}",
         word("peer"),
         word("network"),
@@ -110,6 +114,24 @@ fn share_lines(status: &Value) -> String {
     if lines.len() > NAMED {
         let more = lines.split_off(NAMED).len();
         lines.push(format!("and {more} more: `peerglass list` shows all"));
+    }
+    lines.iter().map(|line| format!("\n  {line}")).collect()
+}
+
+/// Describes the running downloads, then the latest other ones, those that reported first.
+fn receiver_lines(status: &Value) -> String {
+    let transfers = serde_json::from_value::<Vec<Transfer>>(status["transfers"].clone());
+    let mut transfers = transfers.unwrap_or_default();
+    transfers.reverse();
+    transfers.sort_by_cached_key(|transfer| match transfer.state {
+        TransferState::Fetching => 0,
+        TransferState::Unconfirmed => 2,
+        _ => 1,
+    });
+    let mut lines: Vec<String> = transfers.iter().map(describe).collect();
+    if lines.len() > RECEIVERS {
+        let more = lines.split_off(RECEIVERS).len();
+        lines.push(format!("and {more} more: --json names all"));
     }
     lines.iter().map(|line| format!("\n  {line}")).collect()
 }

@@ -31,5 +31,5 @@ pub use peerglass_files::{
     Fetched, Files, GetOptions, Hash, LeftOut, Match, Message, Neighbor, Network, Offer, Options,
     ParityHealth, PeerStats, Progress, Publisher, Reach, Repair, RepairSource, RepairState,
     Retrieved, SearchOptions, Setting, Settings, Share, ShareOptions, Stage, Status, Stored,
-    Suspect, Verified, Visibility,
+    Suspect, Transfer, TransferState, Verified, Visibility,
 };

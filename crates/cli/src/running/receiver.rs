@@ -11,11 +11,11 @@ impl Nodes<'_> {
     /// Returns the command that fetches `share` by its code, if the receiver can find the sender.
     ///
     /// A code holds no address. It is looked for among the peers that the receiver knows, and on a
-    /// private network those must be named.
-    pub(crate) fn get_by_code(&self, share: &Share) -> Option<Hint> {
+    /// private network those must be named. If the code `is_required`, the sender is named.
+    pub(crate) fn get_by_code(&self, share: &Share, is_required: bool) -> Option<Hint> {
         let mut peers = self.options.connectivity();
         if peers.network == Network::Private && peers.relays.is_empty() {
-            let sender = own_address(&share.ticket).filter(|_| peers.upnp)?;
+            let sender = own_address(&share.ticket).filter(|_| peers.upnp || is_required)?;
             peers.bootstrap = vec![sender.to_string()];
         }
         let relays = peers.relays.iter().map(|relay| ("--relay", relay));

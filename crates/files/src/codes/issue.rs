@@ -7,12 +7,14 @@ use peerglass_node::codes::{Code, Event};
 use peerglass_node::{Codes, Node, RunError};
 use serde::{Deserialize, Serialize};
 use tokio::sync::broadcast::error::RecvError;
-use tokio::sync::{OnceCell, broadcast};
+use tokio::sync::{OnceCell, broadcast, watch};
 
 use crate::codes::{Offer, to_parcel};
 use crate::error::{Error, While};
 use crate::report::Reporter;
 use crate::text::count;
+use crate::transfers::reports::address_of;
+use crate::transfers::table::Table;
 
 /// The size from which hashing takes so long that the code is reported first.
 const LARGE: u64 = 256 << 20;
@@ -25,10 +27,19 @@ pub(crate) struct Terms {
 }
 
 /// The code protocol of a node, started when the first code is requested.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Issuer(Arc<OnceCell<Codes>>);
+#[derive(Clone)]
+pub(crate) struct Issuer {
+    codes: Arc<OnceCell<Codes>>,
+    transfers: watch::Sender<Table>,
+}
 
 impl Issuer {
+    /// Creates an issuer that enters its codes and their redemptions into `transfers`.
+    pub(crate) fn new(transfers: watch::Sender<Table>) -> Self {
+        let codes = Arc::default();
+        Self { codes, transfers }
+    }
+
     /// Creates a code, which can be entered before [`Issuer::fill`] says what it is for.
     pub(crate) async fn issue(
         &self,
@@ -38,7 +49,10 @@ impl Issuer {
     ) -> Result<(&Codes, Code), Error> {
         let codes = self.start(node, reporter).await.while_doing(making)?;
         let code = codes.give(terms.words.into(), terms.people).await;
-        Ok((codes, code.while_doing(making)?))
+        let code = code.while_doing(making)?;
+        self.transfers
+            .send_modify(|table| table.issue(code.clone(), terms.people));
+        Ok((codes, code))
     }
 
     /// Returns the protocol, which a node runs once for both sides.
@@ -46,20 +60,35 @@ impl Issuer {
         let start = async {
             let codes = node.codes().await?;
             tokio::spawn(report_uses(codes.news(), reporter.messages_only()));
+            tokio::spawn(enter_uses(
+                codes.news(),
+                node.clone(),
+                self.transfers.clone(),
+            ));
             Ok(codes)
         };
-        self.0.get_or_try_init(|| start).await
+        self.codes.get_or_try_init(|| start).await
     }
 
     /// Sets the offers for which a code is exchanged.
     pub(crate) async fn fill(&self, code: &str, offers: Vec<Offer>) -> Result<(), Error> {
         let code = code.parse().blaming_input(making)?;
-        match self.0.get() {
+        self.transfers
+            .send_modify(|table| table.fill(&code, &offers));
+        match self.codes.get() {
             Some(codes) => codes
                 .fill(&code, to_parcel(offers))
                 .await
                 .while_doing(making),
             None => Ok(()),
+        }
+    }
+
+    /// Closes a code.
+    pub(crate) async fn close(&self, code: &Code) {
+        if let Some(codes) = self.codes.get() {
+            // This only fails when the node has stopped, which closes all codes.
+            let _ = codes.close(code).await;
         }
     }
 }
@@ -84,6 +113,29 @@ pub(crate) fn name_of(path: &Path) -> String {
         .file_name()
         .map(|name| name.to_string_lossy().into_owned());
     name.unwrap_or_else(|| "shared".to_owned())
+}
+
+/// Enters redemptions and closed codes into `transfers`, until the codes are dropped.
+async fn enter_uses(
+    mut news: broadcast::Receiver<Event>,
+    node: Node,
+    transfers: watch::Sender<Table>,
+) {
+    loop {
+        match news.recv().await {
+            Ok(Event::Guessed { number, left: 0 }) => {
+                transfers.send_modify(|table| table.invalidated(number));
+            }
+            Ok(Event::Given { number, to, .. }) => {
+                if let Ok(Some(peer)) = node.peer(to).await {
+                    let address = address_of(&node, &peer.id).await;
+                    transfers.send_modify(|table| table.redeemed(number, peer.id, address));
+                }
+            }
+            Ok(_) | Err(RecvError::Lagged(_)) => {}
+            Err(RecvError::Closed) => return,
+        }
+    }
 }
 
 /// Reports redemptions and wrong guesses, until the node stops.

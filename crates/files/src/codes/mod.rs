@@ -25,7 +25,26 @@ pub struct Offer {
     pub ticket: String,
 }
 
+/// The name that marks an offer as a text. No file can have it, so a release that knows no texts
+/// saves it under a default name.
+pub(crate) const TEXT: &str = "text/plain";
+
 impl Offer {
+    /// Returns whether it is a text to be shown ([`Files::get_text`](crate::Files::get_text)).
+    #[must_use]
+    pub fn is_text(&self) -> bool {
+        self.name == TEXT
+    }
+
+    /// Returns the name under which it is saved, before that is sanitized.
+    pub(crate) fn file_name(&self) -> &str {
+        if self.is_text() {
+            "text.txt"
+        } else {
+            &self.name
+        }
+    }
+
     /// Returns whether the ticket is for `cid`.
     pub(crate) fn is(&self, cid: &Cid) -> bool {
         self.ticket

@@ -11,6 +11,7 @@ use peerglass_core::Key;
 use peerglass_core::plain::{is_obeyed, one_line};
 use peerglass_node::CodeError;
 use peerglass_node::codes::Code as ShortCode;
+use peerglass_node::reports::{Claim, Stage as Outcome};
 use peerglass_store::private;
 use peerglass_store::unixfs::safe_name;
 use serde::{Deserialize, Serialize};
@@ -18,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::codes::{Offer, from_parcel};
 use crate::diagnosis::unreachable_entry_points;
 use crate::error::{Code, Error, While};
-use crate::get::{Delivery, Fetcher, is_folder, make_folder};
+use crate::get::{Delivery, Fetcher, Job, is_folder, make_folder};
 use crate::node::run_leased;
 use crate::report::{Emit, Reporter, Stage};
 use crate::source::rejoin;
@@ -94,6 +95,32 @@ impl Redeemed {
         &self.known.things
     }
 
+    /// Returns whether the code is for a text, which [`Redeemed::fetch`] emits unless it is given
+    /// a target.
+    pub fn is_text(&self) -> bool {
+        matches!(self.offers(), [offer] if offer.is_text())
+    }
+
+    /// Tells the sender that the user does not want it.
+    pub async fn decline(&self, fetcher: &Fetcher<'_>) -> Result<(), Error> {
+        let Some(first) = self.offers().first().filter(|_| self.known.token.is_some()) else {
+            return Ok(());
+        };
+        let job = self.job(0, &first.ticket)?;
+        if !fetcher.tell(&job, Outcome::Declined).await? {
+            let reporter = &fetcher.dir.reporter;
+            reporter.warn("the sender could not be told that you declined");
+        }
+        Ok(())
+    }
+
+    fn job(&self, item: usize, what: &str) -> Result<Job, Error> {
+        let mut job = Job::new(what)?;
+        let token = self.known.token.clone();
+        job.claim = token.map(|token| Claim::new(token, item));
+        Ok(job)
+    }
+
     /// Returns whether the user has agreed to fetch it.
     pub fn is_accepted(&self) -> bool {
         self.known.agreed
@@ -108,7 +135,7 @@ impl Redeemed {
     /// Returns whether `out` is where the only offer goes, rather than a directory to put it into.
     /// That is saved, because a download of a directory turns a new path into an existing directory,
     /// and repeating it must not put a second copy inside.
-    fn is_own_target(&self, out: Option<&Path>) -> Result<bool, Error> {
+    fn is_own_target(&mut self, out: Option<&Path>) -> Result<bool, Error> {
         let (Some(out), [_]) = (out, &self.known.things[..]) else {
             return Ok(false);
         };
@@ -117,22 +144,52 @@ impl Redeemed {
         if is_folder(out) {
             return Ok(self.known.target == path);
         }
-        self.note.write(&Known {
-            target: path,
-            ..self.known.clone()
-        })?;
+        self.known.target = path;
+        self.note.write(&self.known)?;
         Ok(true)
     }
 
     /// Fetches all offers, or what is at `path` in the only one.
     pub async fn fetch(
-        &self,
+        &mut self,
         fetcher: &Fetcher<'_>,
         path: &str,
         out: Option<&Path>,
         emit: Emit<'_, Delivery>,
     ) -> Result<(), Error> {
+        let is_told = match self.offers() {
+            [offer] if offer.is_text() && out.is_none() => {
+                let job = self.job(0, &within(&offer.ticket, path))?;
+                fetcher.run(job.into_text(), None, emit).await?
+            }
+            _ => self.fetch_files(fetcher, path, out, emit).await?,
+        };
+        if self.known.token.is_none() || !path.is_empty() {
+            return Ok(());
+        }
+        if !is_told {
+            fetcher.dir.reporter.warn(
+                "the sender has not acknowledged the receipt: if it is still waiting, run the same \
+                 command again",
+            );
+            return Ok(());
+        }
+        self.known.token = None;
+        // The download is complete. At worst, the receipt is sent once more.
+        let _ = self.note.write(&self.known);
+        Ok(())
+    }
+
+    /// Returns `false` if the sender may still be waiting for an outcome.
+    async fn fetch_files(
+        &mut self,
+        fetcher: &Fetcher<'_>,
+        path: &str,
+        out: Option<&Path>,
+        emit: Emit<'_, Delivery>,
+    ) -> Result<bool, Error> {
         let reporter = &fetcher.dir.reporter;
+        let is_own_target = path.is_empty() && self.is_own_target(out)?;
         let offers = &self.known.things;
         if !path.is_empty() && offers.len() > 1 {
             let doing = format!("get {path} alone");
@@ -140,18 +197,21 @@ impl Redeemed {
             return Err(Error::new(Code::Usage, doing, why));
         }
         let targets = match path {
-            "" if self.is_own_target(out)? => vec![out.map(Path::to_owned)],
+            "" if is_own_target => vec![out.map(Path::to_owned)],
             "" => targets(out, offers)?.into_iter().map(Some).collect(),
             _ => vec![out.map(Path::to_owned)],
         };
-        let mut missing = 0;
-        for (offer, place) in offers.iter().zip(targets) {
+        let (mut missing, mut are_all_told) = (0, true);
+        for (item, (offer, place)) in offers.iter().zip(targets).enumerate() {
             if let Some(place) = &place {
                 warn_of_renaming(out, offer, place, reporter);
             }
-            let what = within(&offer.ticket, path);
-            match fetcher.get(&what, place.as_deref(), emit).await {
-                Ok(()) => {}
+            let fetched = match self.job(item, &within(&offer.ticket, path)) {
+                Ok(job) => fetcher.run(job, place.as_deref(), emit).await,
+                Err(why) => Err(why),
+            };
+            match fetched {
+                Ok(is_told) => are_all_told &= is_told,
                 // The other offers may still succeed.
                 Err(why) if offers.len() > 1 && why.code() != Code::Interrupted => {
                     reporter.warn(why);
@@ -161,7 +221,7 @@ impl Redeemed {
             }
         }
         match missing {
-            0 => Ok(()),
+            0 => Ok(are_all_told),
             _ => {
                 let all = count(offers.len() as u64, "thing");
                 let why =
@@ -215,6 +275,7 @@ async fn exchange(fetcher: &Fetcher<'_>, code: &ShortCode, note: &Note) -> Resul
             things: from_parcel(taken.parcel),
             agreed: false,
             target: None,
+            token: node.sign_code(code),
         };
         if known.things.is_empty() {
             let why = "the code is for nothing";
@@ -231,7 +292,7 @@ async fn exchange(fetcher: &Fetcher<'_>, code: &ShortCode, note: &Note) -> Resul
 /// Returns the target of each offer. Names from the sender are sanitized.
 fn targets(out: Option<&Path>, offers: &[Offer]) -> Result<Vec<PathBuf>, Error> {
     let named = |offer: &Offer| {
-        let name = offer.name.replace(is_obeyed, "_");
+        let name = offer.file_name().replace(is_obeyed, "_");
         match name.as_str() {
             // `-` would be standard output.
             "-" => PathBuf::from("./-"),
@@ -284,7 +345,7 @@ fn numbered(name: &Path, number: usize) -> PathBuf {
 /// Warns if an offer is not saved under its own name, unless the user chose another.
 fn warn_of_renaming(out: Option<&Path>, offer: &Offer, place: &Path, reporter: &Reporter) {
     let is_chosen = out.is_some_and(|out| !is_folder(out));
-    let is_same = place.file_name() == Some(offer.name.as_ref());
+    let is_same = place.file_name() == Some(offer.file_name().as_ref());
     // A name that is not UTF-8 arrives with replacement characters.
     let is_whole = !offer.name.contains(char::REPLACEMENT_CHARACTER);
     let (own, place) = (one_line(&offer.name), name(place));
@@ -310,13 +371,16 @@ fn id(code: &ShortCode) -> String {
 const PREFIX: &str = "code-";
 
 /// The offers of a redeemed code. The code is used up even if the user declines them.
-#[derive(Clone, Deserialize, Serialize)]
+#[derive(Deserialize, Serialize)]
 struct Known {
     things: Vec<Offer>,
     agreed: bool,
     /// The last new path that the only offer was downloaded to.
     #[serde(default)]
     target: Option<String>,
+    /// What ties reports to this redemption, until the sender has acknowledged the last receipt.
+    #[serde(default)]
+    token: Option<Vec<u8>>,
 }
 
 /// The file that holds a [`Known`].

@@ -35,20 +35,26 @@ use crate::codes::issue::Terms;
 use crate::daemon::service::Service;
 use crate::data_dir::DataDir;
 use crate::limits::{Quota, RateLimits};
+use crate::node::AbortOnDrop;
 use crate::share::ShareRequest;
 
-/// Answers other processes in `dir` until the result is dropped. If there is no socket, it warns.
+/// Answers other processes in `dir`, and follows the receivers of shares, until the result is
+/// dropped. If there is no socket, it warns.
 pub fn listen(service: &Service, dir: &DataDir) -> Box<dyn Send> {
+    let sender = service.clone();
+    let following = AbortOnDrop(tokio::spawn(async move {
+        tokio::join!(sender.read_reports(), sender.end_shares_when_due());
+    }));
     #[cfg(unix)]
     match server::Listener::start(service, dir) {
-        Ok(listener) => return Box::new(listener),
+        Ok(listener) => return Box::new((listener, following)),
         Err(why) => dir.reporter.warn(format_args!(
             "other commands cannot ask about what is shared here: {why}"
         )),
     }
     #[cfg(not(unix))]
-    let _ = (service, dir);
-    Box::new(())
+    let _ = dir;
+    Box::new(following)
 }
 
 /// A request to the process that uses a data directory. Names and fields are the wire format.
@@ -67,6 +73,12 @@ pub(crate) enum Request {
     Share(ShareRequest),
     /// Creates a code.
     Code(Terms),
+    /// Creates a code with which shares will end. A daemon that cannot end them rejects this.
+    OnceCode(Terms),
+    /// Returns a snapshot of the transfers of a code.
+    Transfers(String),
+    /// Closes a code, and ends the shares that exist only for it.
+    Withdraw(String),
     /// Sets the offers of a code.
     Fill(String, Vec<Offer>),
     /// Lists shares on the LAN.

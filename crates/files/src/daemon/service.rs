@@ -5,6 +5,7 @@
 
 use std::net::SocketAddr;
 
+use peerglass_node::codes::Code as ShortCode;
 use peerglass_node::{Network, Node};
 use peerglass_store::{Cid, parse_cid};
 use serde::Serialize;
@@ -15,7 +16,7 @@ use tokio::sync::watch;
 use crate::codes::Offer;
 use crate::codes::issue::Issuer;
 use crate::copies::execute_on_store;
-use crate::daemon::{RawPath, Request};
+use crate::daemon::Request;
 use crate::error::{Error, While};
 use crate::limits::rates_as_json;
 use crate::nearby::Listed;
@@ -27,6 +28,7 @@ use crate::share::{ShareRequest, import_share, protect, publish, republish};
 use crate::status::Status;
 use crate::stores::entry::{Entry, cids, entries};
 use crate::stores::remove::Collection;
+use crate::transfers::table::Table;
 use crate::verify::verify_store;
 
 /// How a node was started, as its [`Status`] reports it.
@@ -51,6 +53,7 @@ pub struct Service {
     pub(crate) role: Role,
     pub(crate) codes: Issuer,
     pub(crate) listed: Listed,
+    pub(crate) transfers: watch::Sender<Table>,
     /// Receives the messages that belong to no operation.
     pub(crate) reporter: Reporter,
     stop: watch::Sender<bool>,
@@ -65,10 +68,12 @@ impl Service {
 
     /// Wraps `node`. Must be called within the node's runtime.
     pub fn new(node: Node, role: Role, reporter: &Reporter) -> Self {
+        let transfers = watch::Sender::new(Table::default());
         Self {
             node,
             role,
-            codes: Issuer::default(),
+            codes: Issuer::new(transfers.clone()),
+            transfers,
             listed: Listed::default(),
             reporter: reporter.messages_only(),
             stop: watch::Sender::new(false),
@@ -82,7 +87,8 @@ impl Service {
         let _ = self.stop.subscribe().wait_for(|stop| *stop).await;
     }
 
-    pub(crate) fn request_stop(&self) {
+    /// Asks the node to stop.
+    pub fn request_stop(&self) {
         self.stop.send_replace(true);
     }
 
@@ -93,7 +99,10 @@ impl Service {
         reporter: &Reporter,
     ) -> Result<Vec<Value>, Error> {
         // These change what the node serves in several steps, and must not stop between them.
-        let must_finish = matches!(request, Request::Store(..) | Request::Unshare(_));
+        let must_finish = matches!(
+            request,
+            Request::Store(..) | Request::Unshare(_) | Request::Withdraw(_)
+        );
         let execute = self.execute(request, reporter);
         if must_finish {
             return self.runtime.block_on(execute);
@@ -124,14 +133,22 @@ impl Service {
                 };
                 values(blocking(discard).await?)
             }
-            Request::Unshare(what) => values(self.unshare(&what).await?),
+            Request::Unshare(what) => {
+                let remove = move || Collection::Shares.remove(Some(&store), &what.path());
+                values(self.unshare(remove).await?)
+            }
             Request::Share(request) => values([self.share(&request, reporter).await?]),
-            Request::Code(terms) => values([self
+            Request::Code(terms) | Request::OnceCode(terms) => values([self
                 .codes
                 .issue(node, terms, &self.reporter)
                 .await?
                 .1
                 .to_string()]),
+            Request::Transfers(code) => values([self.snapshot(&parse_code(&code)?).await?]),
+            Request::Withdraw(code) => {
+                self.withdraw(&parse_code(&code)?).await;
+                Ok(Vec::new())
+            }
             Request::Fill(code, offers) => self.codes.fill(&code, offers).await.map(nothing),
             Request::Offer(offers) => self.listed.add(node, offers).await.map(nothing),
             Request::Unlist(cid) => {
@@ -181,24 +198,39 @@ impl Service {
     }
 
     async fn share(&self, request: &ShareRequest, reporter: &Reporter) -> Result<Share, Error> {
-        let (share, ticket) =
-            import_share(self, &request.path.path(), request, reporter, |_| {}).await?;
+        let path = request.path.path();
+        let once = match &request.once {
+            Some(code) => Some((parse_code(code)?, self.lasting_shares(&path).await?)),
+            None => None,
+        };
+        let (share, ticket) = import_share(self, &path, request, reporter, |_| {}).await?;
         let (node, root) = (self.node.clone(), ticket.cid);
+        self.update(|table| match &once {
+            Some((code, lasting)) => table.shared_once(code, (path, root), lasting.contains(&root)),
+            None => table.shared(&(path, root)),
+        });
         // Sharing again without listing unlists.
         self.listed.remove(|offer| offer.is(&root)).await?;
         // The ticket works without the announcement.
         tokio::spawn(async move { node.announce(root).await });
         Ok(share)
     }
-    async fn unshare(&self, what: &RawPath) -> Result<Vec<Entry>, Error> {
-        let (store, what) = (self.node.store().clone(), what.path());
-        let doing = || "unshare".to_owned();
+
+    /// Ends the shares that `remove` takes out of the store, and returns them.
+    pub(crate) async fn unshare(
+        &self,
+        remove: impl FnOnce() -> Result<Vec<Entry>, Error> + Send + 'static,
+    ) -> Result<Vec<Entry>, Error> {
+        let (store, doing) = (self.node.store().clone(), || "unshare".to_owned());
         let forget = move || {
-            let gone = Collection::Shares.remove(Some(&store), &what)?;
+            let gone = remove()?;
             store.collect().while_doing(doing)?;
-            Ok(gone)
+            Ok((gone, store.roots().while_doing(doing)?))
         };
-        let gone = blocking(forget).await?;
+        let (gone, left) = blocking(forget).await?;
+        for cid in cids(&gone).filter(|cid| left.iter().all(|root| root.cid != *cid)) {
+            self.update(|table| table.unshared(&cid));
+        }
         let looked = self.node.look_at_audiences().await;
         looked.while_doing(doing)?;
         // The same content may be shared under another name too.
@@ -211,6 +243,10 @@ impl Service {
         republish(&self.node, &self.reporter);
         Ok(gone)
     }
+}
+
+fn parse_code(code: &str) -> Result<ShortCode, Error> {
+    code.parse().blaming_input(|| "read the code".to_owned())
 }
 
 fn values(items: impl IntoIterator<Item = impl Serialize>) -> Result<Vec<Value>, Error> {

@@ -30,6 +30,9 @@ pub(crate) struct ShareRequest {
     /// The expected size, for progress.
     #[serde(default)]
     bytes: u64,
+    /// The code with which the share ends.
+    #[serde(default)]
+    pub(crate) once: Option<String>,
 }
 
 impl ShareRequest {
@@ -42,6 +45,7 @@ impl ShareRequest {
             permissions: options.permissions,
             times: options.times,
             bytes: 0,
+            once: None,
         };
         let bytes = measure(path, &request.import_options(network)).blaming_input(sharing)?;
         Ok(Self { bytes, ..request })

@@ -144,9 +144,9 @@ impl Share {
     }
 
     /// Returns the share as a code or a listing describes it.
-    pub(super) fn offer(&self) -> Offer {
+    pub(super) fn offer(&self, name: Option<&String>) -> Offer {
         Offer {
-            name: name_of(self.path.as_ref()),
+            name: name.map_or_else(|| name_of(self.path.as_ref()), String::clone),
             bytes: self.bytes,
             ticket: self.ticket.clone(),
         }

@@ -10,10 +10,11 @@ use std::time::Duration;
 
 use peerglass_core::plain::one_line;
 use peerglass_node::{Node, Ticket};
+use peerglass_store::unixfs::safe_name;
 
 use super::others::{reconcile, warn_of_damage};
-use crate::codes::Offer;
 use crate::codes::issue::report_early;
+use crate::codes::{Offer, TEXT};
 use crate::daemon::Request;
 use crate::daemon::control::Daemon;
 use crate::daemon::service::Service;
@@ -31,6 +32,8 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A completed step.
 pub enum Step<'a> {
+    /// A daemon has issued this code, and is about to read the files.
+    Issued(&'a str),
     /// A path is being served.
     Shared(&'a Share),
     /// A daemon serves all paths.
@@ -60,10 +63,7 @@ impl Plan {
         node: &Options,
         options: ShareOptions,
     ) -> Result<Self, Error> {
-        if let Some(code) = &options.parity {
-            code.parse::<peerglass_store::parity::Code>()
-                .blaming_input(|| "make parity".to_owned())?;
-        }
+        check(&options, paths.len())?;
         let mut requests = Vec::new();
         for path in paths {
             requests.push((
@@ -79,6 +79,16 @@ impl Plan {
         })
     }
 
+    /// Marks the only path as a text, which receivers print.
+    pub fn into_text(mut self) -> Result<Self, Error> {
+        if self.options.name.is_some() || self.options.listed || self.publishes() {
+            let why = "a text has no name, and cannot be listed or published: share a file";
+            return Err(Error::new(Code::Usage, "share the text", why));
+        }
+        self.options = self.options.name(TEXT).code(true);
+        Ok(self)
+    }
+
     /// Hands the shares to the node in `dir`. It blocks.
     pub fn submit(
         &self,
@@ -86,18 +96,50 @@ impl Plan {
         daemon: Daemon,
         on_step: OnStep<'_>,
     ) -> Result<Vec<Share>, Error> {
-        let options = &self.options;
         // It can be entered while the files are still being read.
-        let code: Option<String> = match options.code {
-            true => dir.query(&Request::Code(options.terms))?.pop(),
-            false => None,
+        let code = self.request_code(dir)?;
+        let submitted = self.submit_with(code.clone(), dir, daemon, on_step);
+        if let Some(code) = code.filter(|_| submitted.is_err() && self.options.once) {
+            // The first error is the one to report.
+            let _ = dir.ask(&Request::Withdraw(code));
+        }
+        submitted
+    }
+
+    fn request_code(&self, dir: &DataDir) -> Result<Option<String>, Error> {
+        let request = match &self.options {
+            options if options.once => Request::OnceCode(options.terms),
+            options if options.code => Request::Code(options.terms),
+            _ => return Ok(None),
         };
+        match dir.query(&request) {
+            Err(why) if why.code() == Code::Usage && self.options.once => {
+                let why = "the daemon is of an earlier release: end it with `peerglass stop`, \
+                           then try again";
+                Err(Error::new(Code::Usage, "share once", why))
+            }
+            codes => Ok(codes?.pop()),
+        }
+    }
+
+    fn submit_with(
+        &self,
+        code: Option<String>,
+        dir: &DataDir,
+        daemon: Daemon,
+        on_step: OnStep<'_>,
+    ) -> Result<Vec<Share>, Error> {
+        let options = &self.options;
         if let Some(code) = &code {
+            on_step(Step::Issued(code))?;
             report_early(code, self.bytes(), &dir.reporter);
         }
         let mut shares = Vec::new();
         for (_, request) in &self.paths {
-            let reply = dir.ask(&Request::Share(request.clone()));
+            let reply = dir.ask(&Request::Share(ShareRequest {
+                once: code.clone().filter(|_| options.once),
+                ..request.clone()
+            }));
             if reply.is_err() && daemon == Daemon::Started && shares.is_empty() {
                 dir.ask(&Request::Stop)?;
             }
@@ -111,7 +153,7 @@ impl Plan {
             shares.push(share);
         }
         on_step(Step::Submitted)?;
-        let offers: Vec<Offer> = shares.iter().map(Share::offer).collect();
+        let offers: Vec<Offer> = shares.iter().map(|share| self.offer(share)).collect();
         if options.listed {
             dir.ask(&Request::Offer(offers.clone()))?;
         }
@@ -159,7 +201,7 @@ impl Plan {
                 on_step(Step::Shared(&share))?;
                 all.push((share, ticket));
             }
-            let offers: Vec<Offer> = all.iter().map(|(share, _)| share.offer()).collect();
+            let offers: Vec<Offer> = all.iter().map(|(share, _)| self.offer(share)).collect();
             if self.options.listed {
                 service.listed.add(node, offers.clone()).await?;
             }
@@ -202,9 +244,34 @@ impl Plan {
         self.options.publish || self.options.findable
     }
 
+    fn offer(&self, share: &Share) -> Offer {
+        share.offer(self.options.name.as_ref())
+    }
+
     fn bytes(&self) -> u64 {
         self.paths.iter().map(|(_, request)| request.bytes).sum()
     }
+}
+
+/// Checks the options for this number of paths.
+fn check(options: &ShareOptions, paths: usize) -> Result<(), Error> {
+    if let Some(code) = &options.parity {
+        code.parse::<peerglass_store::parity::Code>()
+            .blaming_input(|| "make parity".to_owned())?;
+    }
+    if options.once && (options.publish || options.findable || options.parity.is_some()) {
+        let why = "parity and publishing are for shares that last: leave them out";
+        return Err(Error::new(Code::Usage, "share once", why));
+    }
+    let why = match &options.name {
+        Some(_) if paths > 1 => "a name is for one path: share the others separately",
+        Some(name) if !safe_name(name.as_bytes()) => {
+            "it is not a file name: give 1 to 255 bytes without a slash, and not `.` or `..`"
+        }
+        _ => return Ok(()),
+    };
+    let doing = format!("use the name {:?}", options.name.as_deref().unwrap_or(""));
+    Err(Error::new(Code::Usage, doing, why))
 }
 
 /// Announces shares in the DHT. The first peer of a network reaches no other; its tickets work

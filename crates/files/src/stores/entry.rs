@@ -78,7 +78,7 @@ pub enum Visibility {
 const DAMAGED: &str = "the disk has damaged it: `peerglass repair` repairs it";
 
 impl Entry {
-    pub(super) fn of(root: &Root, problem: Option<String>) -> Self {
+    pub(crate) fn of(root: &Root, problem: Option<String>) -> Self {
         let kind = match root.kind {
             RootKind::Shared => EntryKind::Shared,
             RootKind::Downloaded => EntryKind::Downloaded,

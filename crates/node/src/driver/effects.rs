@@ -117,6 +117,7 @@ impl Driver {
         if self.stack.kad().mode() == peerglass_kad::Mode::Server {
             protocols.push(self.network.kad_protocol());
         }
+        protocols.extend(self.reports.as_ref().map(|_| crate::reports::PROTOCOL));
         protocols.extend(self.guests.protocols());
         Streams::serve(&mut self.swarm.behaviour_mut().streams, protocols);
     }

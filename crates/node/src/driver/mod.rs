@@ -160,6 +160,8 @@ pub(crate) struct Driver {
     connections: Connections,
     reaching: Reaching,
     proofs: Proofs,
+    /// The queue for inbound streams of reports, if the application reads them.
+    reports: Option<mpsc::Sender<crate::reports::Incoming>>,
     surveys: BTreeMap<peerglass_stack::Tag, Survey>,
     relays: Relays,
     gateway: Gateway,
@@ -242,6 +244,7 @@ impl Driver {
             connections: Connections::default(),
             reaching: Reaching::new(adapts),
             proofs: Proofs::default(),
+            reports: None,
             surveys: BTreeMap::new(),
             relays: Relays::new(relays),
             gateway: Gateway::new(told, asks, network, &inputs.0, &nat),

@@ -20,6 +20,7 @@ use super::tries::Over;
 use crate::book::{Source, is_loopback};
 use crate::notice::Notice;
 use crate::profile::BITSWAP;
+use crate::reports::{self, Incoming};
 use crate::streams::{bitswap_in, guest, kad_in, proof};
 use crate::swarm::{BaseEvent, OpenError, StreamEvent, Substream, Token};
 use crate::way::Way;
@@ -395,6 +396,11 @@ impl Driver {
             ));
         } else if *stream.protocol() == proof::PROTOCOL {
             self.serve_proof(peer, id, stream);
+        } else if let Some(queue) = &self.reports
+            && *stream.protocol() == reports::PROTOCOL
+        {
+            // The receiver replaces a stream that is dropped.
+            let _ = queue.try_send(Incoming { peer: id, stream });
         } else if let Some(name) = self.guests.of(stream.protocol()) {
             self.tasks.spawn(guest::receive(stream, link, name));
         } else {

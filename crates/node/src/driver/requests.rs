@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use libp2p::multiaddr::Protocol;
-use libp2p::{Multiaddr, PeerId};
+use libp2p::{Multiaddr, PeerId, StreamProtocol};
 use peerglass_core::Peer;
 use peerglass_kad::Target;
 use peerglass_stack::{Command, Privacy, Rejection, Tag};
@@ -17,6 +17,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::Driver;
 use super::attempts::{Attempt, Role};
+use super::connections::Opening;
 use super::guests::{Guest, Occasion};
 use super::proofs::Fetch;
 use super::watchers::Watched;
@@ -24,6 +25,8 @@ use crate::book::Source;
 use crate::error::{Ended, RunError};
 use crate::node::{ConnectionInfo, ContactInfo, JoinReport, PeerInfo, Status};
 use crate::profile::Network;
+use crate::reports::Incoming;
+use crate::swarm::{OpenError, Substream};
 
 /// Something that the API asks.
 #[derive(Debug)]
@@ -94,6 +97,14 @@ pub(crate) enum Request {
         peer: Peer,
         reply: oneshot::Sender<Option<PeerInfo>>,
     },
+    /// Opens a stream to a peer, dialling it if necessary.
+    Open {
+        peer: PeerInfo,
+        protocol: StreamProtocol,
+        reply: oneshot::Sender<Result<Substream, OpenError>>,
+    },
+    /// Passes inbound streams of reports to this queue.
+    AcceptReports(mpsc::Sender<Incoming>),
     /// Stop.
     Shutdown,
 }
@@ -382,6 +393,15 @@ impl Driver {
             }
             Request::Meet { peer, reply } => drop(reply.send(self.book.meet(&peer))),
             Request::Who { peer, reply } => drop(reply.send(self.book.info(peer))),
+            Request::Open {
+                peer,
+                protocol,
+                reply,
+            } => self.open_to(&peer, Opening::new(protocol, reply)),
+            Request::AcceptReports(queue) => {
+                self.reports = Some(queue);
+                self.serve();
+            }
             // The loop sees to it.
             Request::Shutdown => {}
         }
@@ -449,6 +469,16 @@ impl Driver {
         if is_fetch {
             self.ask_neighbours();
         }
+    }
+
+    fn open_to(&mut self, info: &PeerInfo, opening: Opening) {
+        let Some(peer) = self.book.peer(info.id) else {
+            return opening.answer(Err(OpenError::Closed));
+        };
+        for address in &info.addresses {
+            self.book.learn(peer, address, Source::User);
+        }
+        self.open(peer, opening);
     }
 
     pub(super) fn introduce_all(&mut self, sources: &[PeerInfo]) -> Vec<Peer> {

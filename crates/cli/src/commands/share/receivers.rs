@@ -1,0 +1,208 @@
+//! Shows the receivers of a share: a line for each change of state, and a bar for each download.
+//!
+//! Lines go to standard error, or with `--json` to standard output as `{"transfer": …}`.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use indicatif::{HumanBytes, MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use peerglass_core::plain::one_line;
+use peerglass_files::internal::{self, Snapshot, Watch};
+use peerglass_files::{Transfer, TransferState};
+use serde_json::json;
+
+use crate::failure::Failure;
+use crate::output::{Output, count};
+
+/// How long a peer may take to report before it is shown as unconfirmed, and how long its blocks
+/// must pause before their sum is printed.
+const QUIET: Duration = Duration::from_secs(2);
+/// The interval between lines about one download where no bar is drawn: for scripts, and for logs.
+const JSON_INTERVAL: Duration = Duration::from_secs(1);
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The display. Clones share it.
+#[derive(Clone)]
+pub(super) struct Receivers(Arc<Mutex<Rows>>);
+
+struct Rows {
+    output: Output,
+    bars: MultiProgress,
+    rows: BTreeMap<Key, Row>,
+}
+
+/// The peer, the code and the CIDs of a transfer.
+type Key = (String, Option<u32>, Vec<String>);
+
+struct Row {
+    first_seen: Instant,
+    /// The bytes done, and since when.
+    progress: (u64, Instant),
+    /// The state and bytes in the last line, and its time.
+    printed: Option<(TransferState, u64, Instant)>,
+    bar: Option<ProgressBar>,
+}
+
+impl Receivers {
+    pub(super) fn new(output: Output) -> Self {
+        let target = match output.json {
+            true => ProgressDrawTarget::hidden(),
+            false => ProgressDrawTarget::stderr(),
+        };
+        Self(Arc::new(Mutex::new(Rows {
+            output,
+            bars: MultiProgress::with_draw_target(target),
+            rows: BTreeMap::new(),
+        })))
+    }
+
+    /// Keeps quiet about the earlier transfers of a daemon, until they change.
+    pub(super) fn skip(&self, earlier: &Snapshot) {
+        let mut rows = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = Instant::now();
+        for transfer in earlier.transfers.iter().filter(|it| it.code.is_none()) {
+            let mut row = Row::new(transfer, now);
+            row.printed = Some((transfer.state, transfer.done, now));
+            rows.rows.insert(key(transfer), row);
+        }
+    }
+
+    /// Shows snapshots until one `is_last`, and returns that.
+    pub(super) async fn follow(
+        &self,
+        watch: &Watch,
+        is_last: impl Fn(&Snapshot) -> bool,
+    ) -> Result<Snapshot, Failure> {
+        loop {
+            let snapshot = watch.next().await?;
+            let is_last = is_last(&snapshot);
+            self.show(&snapshot, is_last).await?;
+            if is_last {
+                return Ok(snapshot);
+            }
+        }
+    }
+
+    /// Shows what has changed. A script may have stopped reading, and a full pipe must not keep
+    /// Ctrl-C from working, so another thread writes.
+    pub(super) async fn show(&self, snapshot: &Snapshot, is_last: bool) -> Result<(), Failure> {
+        let (rows, transfers) = (Arc::clone(&self.0), snapshot.transfers.clone());
+        internal::blocking(move || {
+            let mut rows = rows.lock().unwrap_or_else(PoisonError::into_inner);
+            rows.show(&transfers, is_last)
+        })
+        .await
+    }
+}
+
+impl Rows {
+    fn show(&mut self, transfers: &[Transfer], is_last: bool) -> Result<(), Failure> {
+        let (mut earlier, now) = (std::mem::take(&mut self.rows), Instant::now());
+        let interval = match self.output.json {
+            true => Some(JSON_INTERVAL),
+            false => self.bars.is_hidden().then_some(LOG_INTERVAL),
+        };
+        for transfer in transfers {
+            let row = earlier.remove(&key(transfer));
+            let mut row = row.unwrap_or_else(|| Row::new(transfer, now));
+            if row.progress.0 != transfer.done {
+                row.progress = (transfer.done, now);
+            }
+            let is_unconfirmed = transfer.state == TransferState::Unconfirmed;
+            let is_moving = !is_last
+                && match is_unconfirmed {
+                    true => now - row.progress.1 < QUIET,
+                    false => transfer.state == TransferState::Fetching,
+                };
+            let is_held_back = is_moving && is_unconfirmed && now - row.first_seen < QUIET;
+            let is_due = match row.printed {
+                Some((state, done, at)) if state == transfer.state => {
+                    let is_time = interval.is_some_and(|interval| now - at >= interval);
+                    done != transfer.done && (is_time || !is_moving)
+                }
+                _ => !is_held_back,
+            };
+            if is_due {
+                self.bars.suspend(|| print(transfer, self.output))?;
+                row.printed = Some((transfer.state, transfer.done, now));
+            }
+            row.draw(transfer, (is_moving && !is_held_back).then_some(&self.bars));
+            self.rows.insert(key(transfer), row);
+        }
+        Ok(())
+    }
+}
+
+impl Row {
+    fn new(transfer: &Transfer, now: Instant) -> Self {
+        Self {
+            first_seen: now,
+            progress: (transfer.done, now),
+            printed: None,
+            bar: None,
+        }
+    }
+
+    /// Draws the bar among `bars`, or removes it.
+    fn draw(&mut self, transfer: &Transfer, bars: Option<&MultiProgress>) {
+        let Some(bars) = bars else {
+            self.bar = None;
+            return;
+        };
+        let bar = self.bar.get_or_insert_with(|| {
+            let template = match transfer.state {
+                TransferState::Unconfirmed => "{msg}: sent {bytes} {bytes_per_sec}",
+                _ => "{msg} [{bar:20}] {bytes}/{total_bytes} {bytes_per_sec} {eta}",
+            };
+            // By default a bar clears itself when it is dropped.
+            let bar = bars.add(ProgressBar::new(transfer.total).with_position(transfer.done));
+            if let Ok(style) = ProgressStyle::with_template(template) {
+                bar.set_style(style);
+            }
+            let name = transfer.address.as_deref().unwrap_or(short_id(transfer));
+            bar.with_message(one_line(name).to_string())
+        });
+        bar.set_position(transfer.done);
+    }
+}
+
+fn key(transfer: &Transfer) -> Key {
+    (transfer.peer.clone(), transfer.code, transfer.cids.clone())
+}
+
+fn print(transfer: &Transfer, output: Output) -> Result<(), Failure> {
+    if output.json {
+        return output.result(&json!({ "transfer": transfer }), "");
+    }
+    output.say(describe(transfer));
+    Ok(())
+}
+
+/// Describes a transfer in one line.
+pub(crate) fn describe(transfer: &Transfer) -> String {
+    let (done, total) = (HumanBytes(transfer.done), HumanBytes(transfer.total));
+    let what = match &transfer.names[..] {
+        [name] => name.clone(),
+        names => count(names.len() as u64, "item"),
+    };
+    let details = match transfer.state {
+        TransferState::Waiting | TransferState::Declined => what,
+        TransferState::Received => format!("{what}, {total}"),
+        TransferState::Unconfirmed => format!(
+            "{done} sent; earlier releases, other IPFS programs and fetches by CID send no receipt"
+        ),
+        _ => format!("{what}, {done} of {total}"),
+    };
+    let who = match &transfer.address {
+        Some(address) => format!("{address} (peer …{})", short_id(transfer)),
+        None => format!("peer …{}", short_id(transfer)),
+    };
+    one_line(format_args!("{who}: {} ({details})", transfer.state)).to_string()
+}
+
+/// Returns the end of the peer id. All ids begin alike.
+fn short_id(transfer: &Transfer) -> &str {
+    let id = &transfer.peer;
+    id.get(id.len().saturating_sub(6)..).unwrap_or(id)
+}

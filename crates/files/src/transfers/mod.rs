@@ -1,0 +1,81 @@
+//! What the sender knows about its receivers.
+//!
+//! ```text
+//!   code redeemed ──────────▶ table ──▶ snapshot ──▶ status, watch
+//!   reports of receivers ───▶   │          ▲
+//!                               ▼          └── bytes sent to peers that report nothing
+//!                             once: ends a share whose receivers are done
+//! ```
+//!
+//! Only a receiver can know that it has everything, so [`TransferState::Received`] comes from its
+//! receipt ([`peerglass_node::reports`]) and never from counting bytes.
+
+pub(crate) mod once;
+pub(crate) mod reports;
+pub(crate) mod table;
+pub(crate) mod watch;
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// One receiver's download, as the sender sees it.
+#[derive(Clone, Debug, Deserialize, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Transfer {
+    /// The receiver's peer id. With a code, it is the id that redeemed the code.
+    pub peer: String,
+    /// The receiver's IP address, unless it is unknown or hidden by a relay.
+    pub address: Option<String>,
+    /// The number of the code, without its words. `None` for a ticket.
+    pub code: Option<u32>,
+    /// The names of the shares: all those of a code, or the one of a ticket.
+    pub names: Vec<String>,
+    /// Their CIDs.
+    pub cids: Vec<String>,
+    /// How far the receiver is.
+    pub state: TransferState,
+    /// Bytes that the receiver has reported as verified.
+    pub done: u64,
+    /// The size of the shares in bytes.
+    pub total: u64,
+}
+
+/// How far a receiver is.
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum TransferState {
+    /// It has redeemed the code and reported nothing yet.
+    Waiting,
+    /// It is downloading.
+    Fetching,
+    /// It has stated that everything is verified and durably written.
+    Received,
+    /// It has declined the offer.
+    Declined,
+    /// It has fetched only a part, or could not write some entries.
+    Partial,
+    /// Its download ended with an error, such as a full disk.
+    Failed,
+    /// Its reports ended without an outcome. It may resume.
+    Interrupted,
+    /// Blocks were sent to a peer that reports nothing: an earlier release, another IPFS program or
+    /// a fetch by bare CID. [`Transfer::done`] is the bytes sent, and the shares are unknown.
+    Unconfirmed,
+}
+
+impl fmt::Display for TransferState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Waiting => "entered the code",
+            Self::Fetching => "fetching",
+            Self::Received => "received and verified",
+            Self::Declined => "declined",
+            Self::Partial => "fetched only a part",
+            Self::Failed => "download failed",
+            Self::Interrupted => "interrupted",
+            Self::Unconfirmed => "not confirmed",
+        })
+    }
+}

@@ -1,0 +1,112 @@
+//! The sender's task that reads the reports of receivers into the table.
+
+use std::time::{Duration, Instant};
+
+use peerglass_node::reports::{Incoming, PeerId, Report, Stage};
+use peerglass_node::way::is_relayed;
+use peerglass_node::{Node, Status};
+use peerglass_store::Cid;
+use peerglass_store::disk::{Root, RootKind};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::table::{Item, Table};
+use crate::codes::issue::name_of;
+use crate::daemon::service::Service;
+
+/// The maximum number of streams that are read at once. Further ones are dropped.
+const MAX_STREAMS: usize = 1024;
+/// How long the first report of a stream may take.
+const FIRST_REPORT: Duration = Duration::from_secs(10);
+/// How long a stream may be silent after that.
+const IDLE: Duration = Duration::from_secs(30);
+/// How long a claim waits for its redemption, which another task enters.
+const REDEMPTION: Duration = Duration::from_secs(1);
+
+impl Service {
+    /// Reads reports until the node stops.
+    pub(crate) async fn read_reports(&self) {
+        let Ok(mut accepted) = self.node.accept_reports().await else {
+            return;
+        };
+        let mut streams = JoinSet::new();
+        while let Some(incoming) = accepted.recv().await {
+            while streams.try_join_next().is_some() {}
+            if streams.len() < MAX_STREAMS {
+                streams.spawn(self.clone().read_stream(incoming));
+            }
+        }
+    }
+
+    async fn read_stream(self, mut incoming: Incoming) {
+        let Some(mut report) = incoming.next(FIRST_REPORT).await else {
+            return;
+        };
+        let Some(stream) = self.open_stream(incoming.peer(), &report).await else {
+            // Otherwise the receiver would repeat it.
+            if report.stage != Stage::Fetching {
+                incoming.acknowledge().await;
+            }
+            return;
+        };
+        loop {
+            self.update(|table| table.report(stream, &report));
+            if report.stage != Stage::Fetching {
+                incoming.acknowledge().await;
+                break;
+            }
+            match incoming.next(IDLE).await {
+                Some(next) => report = next,
+                None => break,
+            }
+        }
+        self.update(|table| table.close(stream, Instant::now()));
+    }
+
+    /// Returns the number of a new stream, or `None` if `first` is about nothing that is shared.
+    async fn open_stream(&self, peer: PeerId, first: &Report) -> Option<u64> {
+        if first.claim.is_some() {
+            let mut table = self.transfers.subscribe();
+            let is_known = table.wait_for(|table| table.knows_claim(first));
+            // The code may be from before a restart. Its ticket still works then.
+            if timeout(REDEMPTION, is_known).await.is_ok() {
+                return self.update(|table| table.open_for_code(peer, first));
+            }
+        }
+        let item = self.served_item(first.root).await?;
+        let address = address_of(&self.node, &peer).await;
+        Some(self.update(|table| table.open_for_ticket(peer, address, item)))
+    }
+
+    async fn served_item(&self, cid: Cid) -> Option<Item> {
+        let store = self.node.store().clone();
+        let roots = tokio::task::spawn_blocking(move || store.roots());
+        let roots = roots.await.ok()?.ok()?;
+        let is_share = |root: &&Root| matches!(root.kind, RootKind::Shared | RootKind::Downloaded);
+        let root = roots.iter().filter(is_share).find(|root| root.cid == cid)?;
+        // A code knows the name that the user chose.
+        let name = self.transfers.borrow().name_of(&cid);
+        let name = name.unwrap_or_else(|| name_of(&root.path));
+        self.serves(&cid).then(|| Item::new(name, cid, root.size))
+    }
+
+    /// Changes the table, and wakes the tasks that wait for it.
+    pub(crate) fn update<T: Default>(&self, change: impl FnOnce(&mut Table) -> T) -> T {
+        let mut result = T::default();
+        self.transfers.send_modify(|table| result = change(table));
+        result
+    }
+}
+
+/// Returns the IP address of a peer that is connected without a relay.
+pub(crate) async fn address_of(node: &Node, peer: &PeerId) -> Option<String> {
+    address_in(&node.status().await.ok()?, peer)
+}
+
+pub(super) fn address_in(status: &Status, peer: &PeerId) -> Option<String> {
+    let (_, connections) = status.peers.iter().find(|(id, _)| id == peer)?;
+    let direct = connections.iter().find(|it| !is_relayed(&it.address))?;
+    // As in `/ip4/192.168.1.7/tcp/4001`.
+    let address = direct.address.to_string();
+    address.split('/').nth(2).map(str::to_owned)
+}

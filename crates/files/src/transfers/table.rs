@@ -1,0 +1,364 @@
+//! [`Table`]: the codes that a node has issued, and the receivers that it has heard from.
+//!
+//! It performs no I/O, and is kept in memory only.
+
+use std::collections::VecDeque;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use peerglass_node::Ticket;
+use peerglass_node::codes::Code;
+use peerglass_node::reports::{PeerId, Report, Stage};
+use peerglass_store::Cid;
+use serde::{Deserialize, Serialize};
+
+use super::{Transfer, TransferState};
+use crate::codes::Offer;
+
+/// The maximum number of codes, and of receivers of tickets. The oldest is dropped.
+const MAX_ROWS: usize = 256;
+/// The maximum number of peers that are remembered for having reported.
+const MAX_REPORTERS: usize = 4096;
+/// How long a receiver may be without a stream before it counts as interrupted. It replaces its
+/// stream when the connection changes, and between the items of a code.
+const GRACE: Duration = Duration::from_secs(3);
+
+/// All that the sender knows.
+#[derive(Default)]
+pub(crate) struct Table {
+    pub(super) codes: Vec<Issued>,
+    by_ticket: VecDeque<Receiver>,
+    reporters: VecDeque<PeerId>,
+    /// The number of streams so far, which identifies the latest.
+    streams: u64,
+}
+
+/// A code.
+pub(super) struct Issued {
+    pub(super) code: Code,
+    uses: u32,
+    items: Vec<Item>,
+    /// One for each use, at most.
+    receivers: Vec<Receiver>,
+    /// Whether wrong guesses have invalidated it.
+    is_invalidated: bool,
+    /// Whether its shares were ended before its receivers were done.
+    pub(super) is_withdrawn: bool,
+    /// The shares that exist only for this code.
+    pub(super) temporary: Vec<(PathBuf, Cid)>,
+    /// Whether one of its shares is also an ordinary share.
+    pub(super) has_lasting: bool,
+}
+
+/// Why nothing more is expected of a code.
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Ending {
+    /// Each of its receivers has everything or has declined.
+    Settled,
+    /// So has each that came before wrong guesses invalidated it.
+    Invalidated,
+    /// Its shares were ended.
+    Withdrawn,
+}
+
+struct Receiver {
+    peer: PeerId,
+    address: Option<String>,
+    items: Vec<Item>,
+    /// When its last stream ended.
+    silent_since: Option<Instant>,
+}
+
+/// One share, and what a receiver has said about it.
+#[derive(Clone)]
+pub(super) struct Item {
+    name: String,
+    cid: Cid,
+    bytes: u64,
+    stage: Option<Stage>,
+    done: u64,
+    /// The stream that reports on it.
+    stream: Option<u64>,
+}
+
+impl Item {
+    pub(super) fn new(name: String, cid: Cid, bytes: u64) -> Self {
+        Self {
+            name,
+            cid,
+            bytes,
+            stage: None,
+            done: 0,
+            stream: None,
+        }
+    }
+}
+
+impl Table {
+    /// Adds a code for `uses` receivers.
+    pub(crate) fn issue(&mut self, code: Code, uses: u32) {
+        // A code with temporary shares stays, because it must still end them.
+        let oldest = self.codes.iter().position(|it| it.temporary.is_empty());
+        if let Some(oldest) = oldest.filter(|_| self.codes.len() >= MAX_ROWS) {
+            self.codes.remove(oldest);
+        }
+        self.codes.push(Issued {
+            code,
+            uses,
+            items: Vec::new(),
+            receivers: Vec::new(),
+            is_invalidated: false,
+            is_withdrawn: false,
+            temporary: Vec::new(),
+            has_lasting: false,
+        });
+    }
+
+    /// Sets what a code is for.
+    pub(crate) fn fill(&mut self, code: &Code, offers: &[Offer]) {
+        let item = |offer: &Offer| {
+            let ticket: Ticket = offer.ticket.parse().ok()?;
+            Some(Item::new(
+                offer.file_name().to_owned(),
+                ticket.cid,
+                offer.bytes,
+            ))
+        };
+        if let Some(issued) = self.issued(code) {
+            issued.items = offers.iter().filter_map(item).collect();
+        }
+    }
+
+    /// Notes that `peer` has redeemed the open code with this number.
+    pub(crate) fn redeemed(&mut self, number: u32, peer: PeerId, address: Option<String>) {
+        if let Some(issued) = self.newest(number) {
+            let receiver = Receiver::new(peer, address, issued.items.clone());
+            issued.receivers.push(receiver);
+        }
+    }
+
+    /// Notes that wrong guesses have closed the open code with this number.
+    pub(crate) fn invalidated(&mut self, number: u32) {
+        if let Some(issued) = self.newest(number) {
+            issued.is_invalidated = true;
+        }
+    }
+
+    /// Notes that `cid` is no longer shared.
+    pub(crate) fn unshared(&mut self, cid: &Cid) {
+        for issued in &mut self.codes {
+            issued.is_withdrawn |= issued.offers(cid) && issued.ending().is_none();
+        }
+    }
+
+    /// Returns whether the claim of `report` is that of a receiver of a code.
+    pub(super) fn knows_claim(&self, report: &Report) -> bool {
+        self.claimed(report).is_some()
+    }
+
+    /// Begins a stream of reports with a known claim, and returns its number.
+    pub(super) fn open_for_code(&mut self, peer: PeerId, report: &Report) -> Option<u64> {
+        let ((code, receiver, item), stream) = (self.claimed(report)?, self.next_stream(peer));
+        let receiver = &mut self.codes[code].receivers[receiver];
+        // Declining is about all items, and so is a change of mind.
+        for item in &mut receiver.items {
+            item.stage.take_if(|stage| *stage == Stage::Declined);
+        }
+        receiver.items[item].stream = Some(stream);
+        Some(stream)
+    }
+
+    /// Begins a stream of reports about the share of a ticket, and returns its number.
+    pub(super) fn open_for_ticket(
+        &mut self,
+        peer: PeerId,
+        address: Option<String>,
+        mut item: Item,
+    ) -> u64 {
+        let stream = self.next_stream(peer);
+        item.stream = Some(stream);
+        self.by_ticket
+            .retain(|old| old.peer != peer || old.items[0].cid != item.cid);
+        if self.by_ticket.len() >= MAX_ROWS {
+            self.by_ticket.pop_front();
+        }
+        self.by_ticket
+            .push_back(Receiver::new(peer, address, vec![item]));
+        stream
+    }
+
+    /// Applies a report, unless a later stream has replaced its own.
+    pub(super) fn report(&mut self, stream: u64, report: &Report) {
+        let Some((receiver, index)) = self.reported_by(stream) else {
+            return;
+        };
+        let item = &mut receiver.items[index];
+        // A receipt stands, whatever becomes of a second download.
+        if item.cid == report.root && item.stage != Some(Stage::Received) {
+            item.stage = Some(report.stage);
+            item.done = match report.stage {
+                Stage::Received => item.bytes,
+                _ => report.done.min(item.bytes),
+            };
+        }
+    }
+
+    /// Ends a stream.
+    pub(super) fn close(&mut self, stream: u64, now: Instant) {
+        if let Some((receiver, index)) = self.reported_by(stream) {
+            receiver.items[index].stream = None;
+            receiver.silent_since = Some(now);
+        }
+    }
+
+    /// Returns all transfers, or those of the shares of one code.
+    pub(super) fn transfers(&self, of: Option<&Issued>, now: Instant) -> Vec<Transfer> {
+        let mut all = Vec::new();
+        for issued in &self.codes {
+            if of.is_none_or(|of| of.code == issued.code) {
+                let number = Some(issued.code.number());
+                all.extend(issued.receivers.iter().map(|it| it.transfer(number, now)));
+            }
+        }
+        let is_wanted = |it: &&Receiver| of.is_none_or(|of| of.offers(&it.items[0].cid));
+        let by_ticket = self.by_ticket.iter().filter(is_wanted);
+        all.extend(by_ticket.map(|it| it.transfer(None, now)));
+        all
+    }
+
+    /// Returns the name under which a code last offered `cid`.
+    pub(super) fn name_of(&self, cid: &Cid) -> Option<String> {
+        let mut items = self.codes.iter().flat_map(|issued| &issued.items);
+        Some(items.rfind(|item| item.cid == *cid)?.name.clone())
+    }
+
+    pub(super) fn has_reported(&self, peer: &PeerId) -> bool {
+        self.reporters.contains(peer)
+    }
+
+    pub(super) fn issued(&mut self, code: &Code) -> Option<&mut Issued> {
+        self.codes.iter_mut().find(|issued| issued.code == *code)
+    }
+
+    /// A number is reused only after its code is closed, so the newest is the open one.
+    fn newest(&mut self, number: u32) -> Option<&mut Issued> {
+        let mut codes = self.codes.iter_mut();
+        codes.rfind(|issued| issued.code.number() == number)
+    }
+
+    /// Returns the positions of the code, the receiver and the item that a report claims.
+    fn claimed(&self, report: &Report) -> Option<(usize, usize, usize)> {
+        let claim = report.claim.as_ref()?;
+        self.codes.iter().enumerate().find_map(|(code, issued)| {
+            let item = issued.items.get(claim.item);
+            item.filter(|item| item.cid == report.root)?;
+            let is_signer = |it: &Receiver| claim.is_signed_by(&it.peer, &issued.code);
+            let receiver = issued.receivers.iter().position(is_signer)?;
+            Some((code, receiver, claim.item))
+        })
+    }
+
+    fn next_stream(&mut self, peer: PeerId) -> u64 {
+        if !self.has_reported(&peer) {
+            self.reporters.truncate(MAX_REPORTERS - 1);
+            self.reporters.push_front(peer);
+        }
+        self.streams += 1;
+        self.streams
+    }
+
+    fn reported_by(&mut self, stream: u64) -> Option<(&mut Receiver, usize)> {
+        let by_code = self.codes.iter_mut().flat_map(|it| &mut it.receivers);
+        by_code.chain(&mut self.by_ticket).find_map(|receiver| {
+            let mut items = receiver.items.iter();
+            let index = items.position(|item| item.stream == Some(stream))?;
+            Some((receiver, index))
+        })
+    }
+}
+
+impl Issued {
+    /// Returns why nothing more is expected, if that is so.
+    pub(super) fn ending(&self) -> Option<Ending> {
+        if self.is_withdrawn {
+            Some(Ending::Withdrawn)
+        } else if !self.receivers.iter().all(Receiver::is_settled) {
+            None
+        } else if self.receivers.len() >= self.uses as usize {
+            Some(Ending::Settled)
+        } else {
+            self.is_invalidated.then_some(Ending::Invalidated)
+        }
+    }
+
+    fn offers(&self, cid: &Cid) -> bool {
+        self.items.iter().any(|item| item.cid == *cid)
+    }
+}
+
+impl Receiver {
+    fn new(peer: PeerId, address: Option<String>, items: Vec<Item>) -> Self {
+        Self {
+            peer,
+            address,
+            items,
+            silent_since: None,
+        }
+    }
+
+    fn transfer(&self, code: Option<u32>, now: Instant) -> Transfer {
+        let items = self.items.iter();
+        Transfer {
+            peer: self.peer.to_string(),
+            address: self.address.clone(),
+            code,
+            names: items.clone().map(|item| item.name.clone()).collect(),
+            cids: items.clone().map(|item| item.cid.to_string()).collect(),
+            state: self.state(now),
+            done: items.clone().map(|item| item.done).sum(),
+            total: items.map(|item| item.bytes).sum(),
+        }
+    }
+
+    fn state(&self, now: Instant) -> TransferState {
+        let is_fetching =
+            |item: &Item| item.stream.is_some() && item.stage == Some(Stage::Fetching);
+        let is_late = |since| now.saturating_duration_since(since) >= GRACE;
+        if self.has_everything() {
+            TransferState::Received
+        } else if self.items.iter().any(is_fetching) {
+            TransferState::Fetching
+        } else if self.any(Stage::Declined) {
+            TransferState::Declined
+        } else if self.any(Stage::Failed) {
+            TransferState::Failed
+        } else if self.any(Stage::Partial) {
+            TransferState::Partial
+        } else if self.items.iter().all(|item| item.stage.is_none()) {
+            TransferState::Waiting
+        } else if !self.has_stream() && self.silent_since.is_some_and(is_late) {
+            TransferState::Interrupted
+        } else {
+            TransferState::Fetching
+        }
+    }
+
+    /// Returns whether it needs nothing more, not even an acknowledgement.
+    fn is_settled(&self) -> bool {
+        (self.has_everything() || self.any(Stage::Declined)) && !self.has_stream()
+    }
+
+    fn has_everything(&self) -> bool {
+        let is_received = |item: &Item| item.stage == Some(Stage::Received);
+        !self.items.is_empty() && self.items.iter().all(is_received)
+    }
+
+    fn has_stream(&self) -> bool {
+        self.items.iter().any(|item| item.stream.is_some())
+    }
+
+    fn any(&self, stage: Stage) -> bool {
+        self.items.iter().any(|item| item.stage == Some(stage))
+    }
+}

@@ -1,0 +1,138 @@
+//! Snapshots of the transfers, and [`Watch`], which polls them in this process or in the daemon.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use peerglass_node::Status;
+use peerglass_node::codes::Code as ShortCode;
+use serde::{Deserialize, Serialize};
+
+use super::reports::address_in;
+use super::table::{Ending, Table};
+use super::{Transfer, TransferState};
+use crate::daemon::Request;
+use crate::daemon::service::Service;
+use crate::data_dir::DataDir;
+use crate::error::{Code, Error, While};
+use crate::node::blocking;
+
+/// The interval between snapshots.
+const INTERVAL: Duration = Duration::from_millis(100);
+
+const WAITING: &str = "wait for the receivers";
+
+/// The transfers that concern the shares of one code.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[non_exhaustive]
+pub struct Snapshot {
+    /// The receivers of the code and of its tickets, and all peers that report nothing.
+    pub transfers: Vec<Transfer>,
+    /// Whether a share outlasts the code, although it was to end with it.
+    pub has_lasting: bool,
+    ending: Option<Ending>,
+}
+
+impl Snapshot {
+    /// Returns the receivers of the code.
+    pub fn receivers(&self) -> impl Iterator<Item = &Transfer> {
+        self.transfers.iter().filter(|it| it.code.is_some())
+    }
+
+    /// Returns `None` while receivers are expected, and an error if some can no longer come.
+    pub fn outcome(&self) -> Option<Result<(), Error>> {
+        let why = match self.ending? {
+            Ending::Settled => return Some(Ok(())),
+            Ending::Invalidated => "wrong guesses have closed the code: share again for a new one",
+            Ending::Withdrawn => "the share was ended before they had everything",
+        };
+        Some(Err(Error::new(Code::Failed, WAITING, why)))
+    }
+}
+
+impl Service {
+    /// Returns the transfers of all shares.
+    pub(crate) fn all_transfers(&self, status: &Status) -> Vec<Transfer> {
+        let table = self.transfers.borrow();
+        let mut all = table.transfers(None, Instant::now());
+        all.extend(unconfirmed(&table, status));
+        all
+    }
+
+    pub(crate) async fn snapshot(&self, code: &ShortCode) -> Result<Snapshot, Error> {
+        // The table outlives the node, and is read once more after the node has stopped.
+        let status = self.node.status().await;
+        let table = self.transfers.borrow();
+        let Some(issued) = table.codes.iter().find(|issued| issued.code == *code) else {
+            let why = "the node did not issue this code, or has been restarted since: share again";
+            return Err(Error::new(Code::NotFound, WAITING, why));
+        };
+        let mut transfers = table.transfers(Some(issued), Instant::now());
+        transfers.extend(status.iter().flat_map(|status| unconfirmed(&table, status)));
+        Ok(Snapshot {
+            transfers,
+            has_lasting: issued.has_lasting,
+            // A share that is to end with the code has ended by then.
+            ending: issued.ending().filter(|_| issued.temporary.is_empty()),
+        })
+    }
+}
+
+/// Returns a transfer for each peer that was sent blocks and has reported nothing.
+fn unconfirmed(table: &Table, status: &Status) -> Vec<Transfer> {
+    let accounts = status.accounts.iter();
+    let silent = accounts.filter(|(peer, it)| it.bytes_sent > 0 && !table.has_reported(peer));
+    let transfers = silent.map(|(peer, account)| Transfer {
+        peer: peer.to_string(),
+        address: address_in(status, peer),
+        code: None,
+        names: Vec::new(),
+        cids: Vec::new(),
+        state: TransferState::Unconfirmed,
+        done: account.bytes_sent,
+        total: 0,
+    });
+    transfers.collect()
+}
+
+/// Follows the transfers of one code.
+#[derive(Clone)]
+pub struct Watch {
+    dir: DataDir,
+    code: ShortCode,
+}
+
+impl Watch {
+    /// Follows a code of `service`, or else of the process that serves `dir`.
+    pub fn new(dir: &DataDir, service: Option<&Service>, code: &str) -> Result<Self, Error> {
+        let mut dir = dir.clone();
+        dir.service = service.cloned().map(Arc::new).or(dir.service);
+        let code = code.parse().blaming_input(|| "read the code".to_owned())?;
+        Ok(Self { dir, code })
+    }
+
+    /// Returns a snapshot after a short pause.
+    pub async fn next(&self) -> Result<Snapshot, Error> {
+        tokio::time::sleep(INTERVAL).await;
+        self.now().await
+    }
+
+    /// Returns a snapshot.
+    pub async fn now(&self) -> Result<Snapshot, Error> {
+        if let Some(service) = &self.dir.service {
+            return service.snapshot(&self.code).await;
+        }
+        let (dir, request) = (self.dir.clone(), Request::Transfers(self.code.to_string()));
+        let reply = blocking(move || dir.ask(&request)).await?;
+        let Some(snapshot) = reply.and_then(|mut items| items.pop()) else {
+            let why = "the daemon has exited, and the code with it: share again";
+            return Err(Error::new(Code::Failed, WAITING, why));
+        };
+        serde_json::from_value(snapshot).while_doing(|| WAITING.to_owned())
+    }
+
+    /// Closes the code, and ends the shares that exist only for it. It blocks.
+    pub fn withdraw(&self) -> Result<(), Error> {
+        let request = Request::Withdraw(self.code.to_string());
+        self.dir.ask(&request).map(drop)
+    }
+}

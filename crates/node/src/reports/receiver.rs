@@ -1,0 +1,169 @@
+//! The receiver's side: sends progress in the background, and repeats the outcome until it is
+//! acknowledged.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use futures::{AsyncReadExt, AsyncWriteExt};
+use peerglass_store::Cid;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
+
+use super::{Claim, PROTOCOL, Report, Stage};
+use crate::driver::requests::Request;
+use crate::node::{Node, PeerInfo};
+use crate::swarm::{OpenError, Substream};
+
+/// The maximum number of open streams of a node. A peer refuses more than 32 per connection.
+pub(crate) const MAX_STREAMS: usize = 24;
+/// How many of those are kept free for outcomes.
+const RESERVED: usize = 8;
+/// The interval between progress reports.
+const INTERVAL: Duration = Duration::from_millis(200);
+/// The pause before a broken stream is replaced.
+const RETRY: Duration = Duration::from_millis(500);
+/// How long an outcome is repeated.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The reports about one fetch. Dropping it ends them without an outcome.
+#[derive(Debug)]
+pub struct Reporting {
+    done: Arc<AtomicU64>,
+    outcome: oneshot::Sender<Stage>,
+    task: JoinHandle<bool>,
+}
+
+impl Node {
+    /// Starts to report to `sender` about its share `root`.
+    #[must_use]
+    pub fn report_to(&self, sender: PeerInfo, root: Cid, claim: Option<Claim>) -> Reporting {
+        let (done, (outcome, ended)) = (Arc::default(), oneshot::channel());
+        let task = Task {
+            node: self.clone(),
+            sender,
+            report: Report {
+                root,
+                stage: Stage::Fetching,
+                done: 0,
+                claim,
+            },
+            done: Arc::clone(&done),
+            stream: None,
+        };
+        Reporting {
+            done,
+            outcome,
+            task: tokio::spawn(task.run(ended)),
+        }
+    }
+}
+
+impl Reporting {
+    /// Sets the number of verified bytes.
+    pub fn set_progress(&self, done: u64) {
+        self.done.store(done, Ordering::Relaxed);
+    }
+
+    /// Sends the outcome. Returns `false` if the sender may still be waiting for it.
+    pub async fn finish(self, outcome: Stage) -> bool {
+        // The task has ended already if the sender lacks the protocol.
+        let _ = self.outcome.send(outcome);
+        self.task.await.unwrap_or(false)
+    }
+}
+
+struct Task {
+    node: Node,
+    sender: PeerInfo,
+    report: Report,
+    done: Arc<AtomicU64>,
+    stream: Option<(Substream, OwnedSemaphorePermit)>,
+}
+
+impl Task {
+    async fn run(mut self, ended: oneshot::Receiver<Stage>) -> bool {
+        let outcome = tokio::select! {
+            biased;
+            outcome = ended => outcome,
+            () = self.send_progress() => return true,
+        };
+        let Ok(outcome) = outcome else { return false };
+        self.report.stage = outcome;
+        timeout(TIMEOUT, self.send_outcome()).await == Ok(true)
+    }
+
+    /// Returns only if the sender lacks the protocol. It leaves dialling to the fetch.
+    async fn send_progress(&mut self) {
+        loop {
+            sleep(INTERVAL).await;
+            let has_room = self.node.inner.report_streams.available_permits() > RESERVED;
+            if self.stream.is_some() || has_room && self.is_connected().await {
+                match self.write().await {
+                    Ok(()) => {}
+                    Err(OpenError::Unsupported) => return,
+                    Err(_) => sleep(RETRY).await,
+                }
+            }
+        }
+    }
+
+    async fn send_outcome(&mut self) -> bool {
+        // Only the sender of a code waits. The peer of a ticket may have left long ago.
+        let may_dial = self.report.claim.is_some() && self.report.stage != Stage::Failed;
+        while may_dial || self.is_connected().await {
+            match self.write().await {
+                Ok(()) if self.is_acknowledged().await => return true,
+                Err(OpenError::Unsupported) => return true,
+                Err(OpenError::Unreachable(_)) => return false,
+                _ => sleep(RETRY).await,
+            }
+        }
+        false
+    }
+
+    /// Writes the report. If this fails or is cancelled, the next one uses a new stream.
+    async fn write(&mut self) -> Result<(), OpenError> {
+        let (mut stream, permit) = match self.stream.take() {
+            Some(open) => open,
+            None => self.open().await?,
+        };
+        self.report.done = self.done.load(Ordering::Relaxed);
+        let closed = |_| OpenError::Closed;
+        stream
+            .write_all(&self.report.frame())
+            .await
+            .map_err(closed)?;
+        stream.flush().await.map_err(closed)?;
+        self.stream = Some((stream, permit));
+        Ok(())
+    }
+
+    async fn is_acknowledged(&mut self) -> bool {
+        let Some((mut stream, _permit)) = self.stream.take() else {
+            return false;
+        };
+        let is_read = stream.read_exact(&mut [0]).await.is_ok();
+        // The sender stops waiting for this by itself.
+        let _ = timeout(RETRY, stream.close()).await;
+        is_read
+    }
+
+    async fn open(&mut self) -> Result<(Substream, OwnedSemaphorePermit), OpenError> {
+        let permit = Arc::clone(&self.node.inner.report_streams).acquire_owned();
+        let permit = permit.await.map_err(|_| OpenError::Closed)?;
+        let peer = self.sender.clone();
+        let opened = self.node.request(|reply| Request::Open {
+            peer,
+            protocol: PROTOCOL,
+            reply,
+        });
+        Ok((opened.await.map_err(|_| OpenError::Closed)??, permit))
+    }
+
+    async fn is_connected(&mut self) -> bool {
+        let status = self.node.status().await;
+        status.is_ok_and(|status| status.ways.contains_key(&self.sender.id))
+    }
+}
