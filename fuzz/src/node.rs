@@ -1,6 +1,7 @@
-//! Tickets.
+//! Tickets and reports.
 
 use data_encoding::BASE32_NOPAD;
+use peerglass_node::reports::{PeerId, Report};
 use peerglass_node::ticket::Ticket;
 use sha2::{Digest, Sha256};
 
@@ -20,5 +21,16 @@ fn parsed(text: &str) {
     if let Ok(ticket) = text.parse::<Ticket>() {
         let letters = text.replace(|c: char| !c.is_ascii_alphanumeric(), "");
         assert_eq!(ticket.to_string(), letters.to_ascii_lowercase());
+    }
+}
+
+/// A receiver's report, and the key and signature in its claim.
+pub(crate) fn report(bytes: &[u8]) {
+    let Ok(report) = Report::decode(bytes) else {
+        return;
+    };
+    assert_eq!(Report::decode(&report.encode()).as_ref(), Ok(&report));
+    if let (Some(claim), Ok(code)) = (report.claim, "417-ocean-violin".parse()) {
+        assert!(!claim.is_signed_by(&PeerId::random(), &code));
     }
 }

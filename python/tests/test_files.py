@@ -279,3 +279,31 @@ asyncio.run(main())
 """
     ended = subprocess.run([sys.executable, "-c", program], cwd=tmp_path, capture_output=True)
     assert (ended.returncode, ended.stdout) == (0, b"returned\n"), ended.stderr
+
+
+def test_the_sender_learns_what_became_of_a_code(
+    a: files.BlockingFiles, b: files.BlockingFiles
+) -> None:
+    share = a.share("x.bin", once=True, name="film.mp4")
+    assert share.code is not None
+    [offer] = b.redeem(share.code)
+    assert (offer.name, offer.is_text) == ("film.mp4", False)
+    with pytest.raises(files.InvalidInputError, match="is for files"):
+        b.get_text(share.code)
+    b.get(share.code, "y.bin")
+    reports: list[files.Progress] = []
+    [transfer] = a.wait_for_receivers(share.code, progress=reports.append)
+    assert (transfer.state, transfer.peer) == ("received", b.status().peer)
+    assert reports[-1] == files.Progress(stage="sending", done=len(CONTENT), total=len(CONTENT))
+    assert a.status().transfers == (transfer,)
+    assert a.list() == ()
+
+
+def test_a_text_is_declined_and_then_read(a: files.BlockingFiles, b: files.BlockingFiles) -> None:
+    code = a.share_text("Grüße\n").code
+    assert code is not None
+    assert b.redeem(code)[0].is_text
+    b.decline(code)
+    assert [transfer.state for transfer in a.wait_for_receivers(code)] == ["declined"]
+    assert b.get_text(code) == "Grüße\n"
+    assert [transfer.state for transfer in a.wait_for_receivers(code)] == ["received"]

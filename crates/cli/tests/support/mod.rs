@@ -105,6 +105,7 @@ impl Home {
             .env("XDG_DATA_HOME", self.path("data"))
             .env("XDG_CONFIG_HOME", self.path("config"))
             .env_remove("PEERGLASS_DATA_DIR")
+            .env_remove("PEERGLASS_CODE")
             .stdin(Stdio::null());
         command
     }

@@ -24,8 +24,11 @@ const RESERVED: usize = 8;
 const INTERVAL: Duration = Duration::from_millis(200);
 /// The pause before a broken stream is replaced.
 const RETRY: Duration = Duration::from_millis(500);
+/// How long the stream of the progress reports may take to acknowledge the outcome. Its connection
+/// may be dead, and replaced already.
+const STALE: Duration = Duration::from_secs(3);
 /// How long an outcome is repeated.
-const TIMEOUT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The reports about one fetch. Dropping it ends them without an outcome.
 #[derive(Debug)]
@@ -110,6 +113,12 @@ impl Task {
     }
 
     async fn send_outcome(&mut self) -> bool {
+        if self.stream.is_some() {
+            let attempt = async { self.write().await.is_ok() && self.is_acknowledged().await };
+            if timeout(STALE, attempt).await == Ok(true) {
+                return true;
+            }
+        }
         // Only the sender of a code waits. The peer of a ticket may have left long ago.
         let may_dial = self.report.claim.is_some() && self.report.stage != Stage::Failed;
         while may_dial || self.is_connected().await {
