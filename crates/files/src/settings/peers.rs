@@ -46,8 +46,8 @@ impl Address {
         };
         parsed.map_err(|why| {
             format!(
-                "{why}; expected HOST:PORT, such as relay.example.org:4001, or a multiaddr, such as \
-                 /ip4/192.0.2.1/tcp/4001/p2p/12D3…"
+                "{why}; expected HOST:PORT, such as relay.example.org:4001, or a multiaddr, such \
+                 as /ip4/192.0.2.1/tcp/4001/p2p/12D3…"
             )
         })
     }
