@@ -86,7 +86,7 @@ class OralMessages(General):
     def decide_if_complete(self, cx: pg.Context) -> None:
         if self._ask and len(self.heard) == sum(len(self.paths(k)) for k in range(self.m + 1)):
             votes = self.votes((0,))
-            self.decide(majority(votes), f"the majority of {votes}, where 1 is attack", cx)
+            self.decide(majority(votes), f"I count {votes}, where 1 is attack", cx)
 
     def votes(self, path: tuple[int, ...]) -> list[int]:
         """Step 3: what it heard itself, and the result of each other lieutenant's OM(m-1)."""

@@ -1,7 +1,7 @@
 """A replica of PBFT: the normal case (section 4.2) and view changes (sections 4.4 and 4.5.2).
 
-Castro and Liskov, "Practical Byzantine Fault Tolerance", 1999. The last peer is the client. There
-are no checkpoints, and no signatures: a faulty replica may lie, but is assumed not to forge.
+Castro and Liskov, "Practical Byzantine Fault Tolerance", 1999. The client is in the lesson's file.
+There are no checkpoints, and no signatures: a faulty replica may lie, but is assumed not to forge.
 """
 
 from collections import defaultdict
@@ -53,9 +53,8 @@ class Replica(pg.Protocol):
         self.f = (len(self.replicas) - 1) // 3
         self.v, self.role, self.timer = 0, "primary" if cx.me == 0 else "backup", None
         self.log: defaultdict[object, list[pg.Peer]] = defaultdict(list)  # senders, by message
-        self.accepted: dict[int, str] = {}  # the pre-prepares of this view
+        self.accepted, self.committed = {}, {}  # by number: pre-prepared in this view, and final
         self.prepared: set[tuple[int, int, str]] = set()
-        self.committed: dict[int, str] = {}
         self.executed: list[str] = []
 
     def on_message(self, sender: pg.Peer, message: object, cx: pg.Context) -> None:
@@ -145,5 +144,6 @@ class Replica(pg.Protocol):
     def show(self, show: pg.Show) -> None:
         show.role("role", self.role)
         show.value("view", self.v)
-        row = [self.accepted.get(n) for n in range(1, max(self.accepted, default=0) + 1)]
+        order = self.accepted | self.committed
+        row = [order.get(n) for n in range(1, max(order, default=0) + 1)]
         show.cells("order", row, solid=len(self.executed), first=1)

@@ -7,7 +7,7 @@ can then decide from its own state: commit if it is prepared, and abort if not. 
 that are never wrong. In a partition each side takes the other for crashed.
 
 Watch the roles. In `blocking` the coordinator crashes just after its decision, and all its
-announcements are lost. In `backup` three-phase commit meets a crash at the same point.
+announcements are lost. In `backup` three-phase commit meets a crash at the same moment.
 
 In `blocking`, all participants are up and can reach each other. For how long do they stay in doubt,
 and what would have gone wrong if they had agreed to abort?
@@ -70,7 +70,9 @@ def blocking(peers: int = 4) -> pg.Scenario:
 def backup(peers: int = 4) -> pg.Scenario:
     """Only p1 receives the pre-commit."""
     faults = [pg.partition([0], range(2, peers), at=0.19), pg.crash(0, at=0.21)]
-    return three_phase(peers).but(title="A backup ends three-phase commit", faults=faults)
+    return three_phase(peers).but(
+        title="Three-phase commit with backup coordinators", faults=faults
+    )
 
 
 def any_votes(scenario: pg.Scenario) -> pg.Scenario:

@@ -46,7 +46,7 @@ def termination(world: pg.World) -> None:
 
 
 def progress(world: pg.World) -> None:
-    """No process needs more than 20 rounds. Fair coins fail this once in 2^19 runs."""
+    """No process needs more than 20 rounds. In this schedule, fair coins do once in 2^19 runs."""
     for peer in world.peers:
         assert not peer.up or peer.state.r <= 20, f"{peer} is undecided after 20 rounds"
 
@@ -65,7 +65,7 @@ def consensus(title: str, inputs: list[int]) -> pg.Scenario:
 
 def mixed_inputs(peers: int = 5) -> pg.Scenario:
     scenario = consensus("Ben-Or's consensus", [peer % 2 for peer in range(peers)])
-    return scenario.but(network={"jitter": "100 ms"}, duration="300 s")
+    return scenario.but(network={"jitter": "100 ms"}, duration="300 s", seed=7)
 
 
 def crashes(peers: int = 5) -> pg.Scenario:
@@ -76,7 +76,7 @@ def crashes(peers: int = 5) -> pg.Scenario:
 
 def adversary() -> pg.Scenario:
     scenario = consensus("Ben-Or's consensus against a scheduler", [0, 1, 1])
-    return scenario.but(laws=[agreement, validity, progress])
+    return scenario.but(laws=[agreement, validity, progress], seed=2)
 
 
 def delay(packet: Intercepted) -> Action | None:

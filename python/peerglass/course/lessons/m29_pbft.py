@@ -22,7 +22,10 @@ from peerglass.course.pbft import Commit, Prepare, PrePrepare, Replica, Reply, R
 
 
 class Client(pg.Protocol):
-    """Section 4.1. It stands for several clients, so its requests may overlap."""
+    """Section 4.1. It stands for several clients, so its requests may overlap, but must differ.
+
+    Its retransmissions reach the primary too, so the backups do not relay them as in the paper.
+    """
 
     timeout = 0.5
 

@@ -1,0 +1,239 @@
+"""Raft keeps one log on several servers. Each term has at most one leader, because a server votes
+once per term. The leader copies its log to the followers, and commits an entry of its own term once
+a majority has it. A server refuses its vote to a candidate whose log is behind its own, so every
+later leader has that entry. The committed commands drive a key-value store.
+
+Watch `log`: a cell shows its entry's term, and is dashed until it is committed. In the first
+demonstration the leader p0 is cut off with p1, and still takes commands. `figure-8` is the run from
+the paper in which an entry reaches a majority and is overwritten nevertheless. `random-faults`
+draws commands, crashes and partitions from its seed.
+
+During the partition, p0 is asked to put 2 and p1 to get the value. Why does neither answer, and
+what becomes of their entries when the partition heals?
+"""
+
+import random
+from collections.abc import Iterator
+from itertools import combinations
+from typing import Any
+
+import peerglass as pg
+from peerglass import history
+from peerglass.course import Bug, Check, Demo, Figure, Hunt, Module, Script
+from peerglass.course.raft_store import Request, Store
+
+
+def emitted(world: pg.World, name: str) -> Iterator[tuple[pg.SeenPeer, pg.Event]]:
+    return ((peer, event) for peer in world.peers for event in peer.events if event.name == name)
+
+
+def election_safety(world: pg.World) -> None:
+    """At most one leader is elected in a term."""
+    leaders: dict[int, pg.SeenPeer] = {}
+    for peer, event in emitted(world, "elected"):
+        other = leaders.setdefault(event.term, peer)
+        assert other == peer, f"{other} and {peer} both lead term {event.term}"
+
+
+def log_matching(world: pg.World) -> None:
+    """If two logs have an entry with the same index and term, they are equal up to there."""
+    for a, b in combinations([peer for peer in world.peers if peer.up], 2):
+        have_parted = False
+        for index, (x, y) in enumerate(zip(a.state.log, b.state.log, strict=False)):
+            have_parted = have_parted or x != y
+            assert not (have_parted and x[0] == y[0]), f"{a} and {b} differ up to index {index}"
+
+
+def leader_completeness(world: pg.World) -> None:
+    """An entry that is committed in a term is in the logs of the leaders of all later terms."""
+    for leader in world.peers:
+        if leader.up and leader.state.role == "leader":
+            term, log = leader.state.term, leader.state.log
+            for peer, it in emitted(world, "apply"):
+                assert it.term >= term or log[it.index : it.index + 1] == [it.entry], (
+                    f"{leader} leads term {term} without entry {it.index}, which {peer} has applied"
+                )
+
+
+def state_machine_safety(world: pg.World) -> None:
+    """No two servers apply different entries at the same index."""
+    first: dict[int, tuple[pg.SeenPeer, Any]] = {}
+    for peer, event in emitted(world, "apply"):
+        other, entry = first.setdefault(event.index, (peer, event.entry))
+        assert entry == event.entry, f"{other} and {peer} apply different entries {event.index}"
+
+
+SAFETY = [election_safety, log_matching, leader_completeness, state_machine_safety]
+
+
+def cluster(title: str, peers: int, *asks: tuple[int, Any, float], **keys: Any) -> pg.Scenario:
+    """Heartbeats never stop, so the run ends 1.5 s after the last command."""
+    linearizable = history.linearizable(
+        "kv", translate=lambda call: None if call.call == "campaign" else call
+    )
+    linearizable.__doc__ = "Each put and get takes effect at one instant while it is pending."
+    return pg.Scenario(
+        Store,
+        title=title,
+        peers=peers,
+        asks=[pg.ask(*ask) for ask in asks],
+        laws=[*SAFETY, linearizable],
+        duration=f"{round(1000 * max(at for _, _, at in asks)) + 1500} ms",
+        **keys,
+    )
+
+
+def untimed(title: str, peers: int, *asks: tuple[int, Any, float], **keys: Any) -> pg.Scenario:
+    """Only commands start elections. That and FIFO links leave the model checker few states."""
+    return cluster(title, peers, *asks, parameters={"timeout": 0}, model={"fifo": True}, **keys)
+
+
+def partition(peers: int = 5) -> pg.Scenario:
+    return cluster(
+        "A key-value store on Raft, through a partition",
+        peers,
+        (0, "campaign", 0.1),
+        (0, ("put", "x", 1), 0.4),
+        (0, ("put", "x", 2), 1.0),
+        (1, ("get", "x"), 1.2),
+        (peers - 1, ("put", "x", 3), 2.4),
+        (1, ("get", "x"), 3.5),
+        faults=[pg.partition([0, 1], at=0.9, until=3)],
+    )
+
+
+def figure_8() -> pg.Scenario:
+    """The servers S1 to S5 are p0 to p4. One that restarts needs two attempts for a new term."""
+    return untimed(
+        "Figure 8 of the Raft paper",
+        5,
+        (1, "campaign", 0.1),
+        (1, ("put", "x", 1), 0.4),
+        # (a) p0 leads term 2, and replicates entry 2 only to p1.
+        (0, "campaign", 0.6),
+        (0, ("put", "x", 2), 0.9),
+        # (b) p0 crashes. p4 leads term 3, and appends another entry 2.
+        (4, "campaign", 1.2),
+        (4, ("put", "x", 3), 1.5),
+        # (c) p4 crashes. p0 leads term 4, and its entry 2 reaches a majority.
+        (0, "campaign", 1.8),
+        (0, "campaign", 2.0),
+        # (d) p0 crashes. p4 leads term 5, and overwrites that entry.
+        (4, "campaign", 2.7),
+        (4, "campaign", 2.9),
+        (4, ("get", "x"), 3.4),
+        faults=[
+            pg.partition([0, 1], at=0.85, until=1.1),
+            pg.crash(0, at=1.1, back=1.7),
+            pg.partition([4], at=1.29, until=1.6),
+            pg.crash(4, at=1.6, back=2.6),
+            pg.partition([3], at=2.09, until=2.5),
+            pg.crash(0, at=2.5),
+        ],
+    )
+
+
+def random_faults(peers: int = 3, seed: int = 1, commands: int = 12) -> pg.Scenario:
+    rng, end = random.Random(seed), 1 + commands / 4
+    asks = [
+        (rng.randrange(peers), rng.choice([("put", "x", i), ("get", "x")]), 1 + i / 4)
+        for i in range(commands)
+    ]
+    cut, down = (round(rng.uniform(1, end - 1), 2) for _ in range(2))
+    faults = [
+        pg.loss(0.05),
+        pg.copies(0.05),
+        pg.partition([rng.randrange(peers)], at=cut, until=cut + 1),
+        pg.crash(rng.randrange(peers), at=down, back=down + 0.5),
+    ]
+    keys = {"faults": faults, "network": {"jitter": "40 ms"}, "seed": seed}
+    return cluster("Raft under random faults", peers, *asks, **keys)
+
+
+def two_candidates(peers: int = 3) -> pg.Scenario:
+    asks = (0, "campaign", 0.1), (1, "campaign", 0.1)
+    return untimed("Two candidates", peers, *asks).but(laws=SAFETY)
+
+
+def successor(peers: int = 3) -> pg.Scenario:
+    asks = (0, "campaign", 0.1), (0, ("put", "x", 1), 0.4), (1, "campaign", 0.7)
+    return untimed("A write and a second election", peers, *asks).but(laws=SAFETY)
+
+
+def deposed(peers: int = 3) -> pg.Scenario:
+    """p0 does not hear of its successor."""
+    asks = (0, "campaign", 0.1), (1, "campaign", 0.5), (1, ("put", "x", 1), 0.8)
+    faults = [pg.partition([0], at=0.4)]
+    return untimed("A deposed leader", peers, *asks, (0, ("get", "x"), 1.1), faults=faults)
+
+
+def cost(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    n, asks = scenario["peers"], [pg.ask(0, "campaign", 0.1), pg.ask(0, ("put", "x", 1), 0.5)]
+    quiet = scenario.but(asks=asks, faults=[], parameters={"timeout": 0}).simulate()
+    _, put = (row["seq"] for row in quiet.rows("kind == command"))
+    votes = quiet.count("kind == sent && (type == RequestVote || type == Vote)")
+    yield Figure("messages of an uncontested election", votes, 2 * (n - 1), "2(n-1)")
+    appends = quiet.count(f"kind == sent && seq > {put}")
+    yield Figure("messages to commit an entry", appends, 2 * (n - 1), "2(n-1)")
+
+
+class NoLogCheck(Store):
+    def is_up_to_date(self, last: tuple[int, int]) -> bool:
+        return True
+
+
+class CountsOldTerms(Store):
+    def may_commit(self, n: int) -> bool:
+        return True
+
+
+class ForgetsVote(Store):
+    survives = ("term", "log")
+
+
+class LocalReads(Store):
+    def propose(self, request: Request, cx: pg.Context) -> None:
+        if request.command[0] == "get":
+            cx.done(request.ask, self.data.get(request.command[1]))
+        else:
+            super().propose(request, cx)
+
+
+MODULE = Module(
+    27,
+    "raft",
+    title="Raft, and a key-value store",
+    paper="Ongaro and Ousterhout 2014",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(partition, figures=cost, check=Hunt(random_faults)),
+        Demo(figure_8),
+        Demo(random_faults, check=Hunt(random_faults)),
+    ],
+    bugs=[
+        Bug(
+            "no-log-check",
+            "a server votes for a candidate whose log is behind its own",
+            change={"protocol": NoLogCheck},
+            search=Check(successor),
+        ),
+        Bug(
+            "old-term-commit",
+            "a leader commits an entry of an earlier term by counting its replicas",
+            change={"protocol": CountsOldTerms},
+            search=Script(figure_8),
+        ),
+        Bug(
+            "vote-not-saved",
+            "a server forgets its vote in a crash",
+            change={"protocol": ForgetsVote},
+            search=Check(two_candidates, surprises=1, kinds=["crash"]),
+        ),
+        Bug(
+            "local-reads",
+            "a leader answers reads from its own state, although it may have been deposed",
+            change={"protocol": LocalReads},
+            search=Script(deposed),
+        ),
+    ],
+)
