@@ -24,21 +24,17 @@ mod zone;
 
 use std::collections::VecDeque;
 
-use peerglass_core::{Cx, Describe, Message, Operation, Peer, Protocol, Show, Value};
+use peerglass_core::{Cx, Describe, Message, Peer, Protocol, Show, Value};
 use peerglass_lab::units::Span;
 use serde::Deserialize;
 
 use self::zone::Zone;
+use crate::explain;
 
 /// Maximum number of lookups that a node remembers, or has pending.
 const MAX_LOOKUPS: usize = 256;
 /// The lookups of joining nodes have numbers from here on.
 const JOINS: u64 = 1 << 32;
-/// The operation under which a node's steps are recorded.
-const DECISIONS: Operation = Operation {
-    protocol: "can",
-    number: 1,
-};
 
 /// The keys of `[can]`. `docs/scenarios.md` lists them.
 #[derive(Clone, Deserialize)]
@@ -267,11 +263,8 @@ impl Node {
         cx: &mut Cx<'_, Self>,
     ) {
         if self.routed.contains(&(origin, number)) || hops > cx.config().peers {
-            let why = "it has passed here before";
-            return cx.step(DECISIONS, |step| {
-                let step = step.named("drops_lookup").with("origin", origin);
-                step.with("why", why)
-            });
+            let why = format_args!("this lookup of {origin} has passed here before");
+            return explain(cx, "drops_lookup", why);
         }
         if self.routed.len() == MAX_LOOKUPS {
             self.routed.pop_front();

@@ -31,6 +31,8 @@ use self::choker::{Account, ROUND, Slot};
 const SEED: Peer = Peer(0);
 /// Maximum number of a peer's neighbours.
 const MAX_NEIGHBOURS: usize = 200;
+/// Maximum number of pieces of a file whose bitfield is shown.
+const MAX_SHOWN: usize = 200;
 /// Number of rounds after which a request counts as lost.
 const REQUEST_ROUNDS: u64 = 3;
 
@@ -198,6 +200,19 @@ impl Protocol for Client {
         };
         show.role("role", role);
         show.value("pieces", self.pieces.len());
+        if config.pieces <= MAX_SHOWN {
+            show.when_changed("blocks", &self.pieces.0, |show| {
+                let label = |piece| {
+                    if self.pieces.contains(piece) {
+                        "✓"
+                    } else {
+                        ""
+                    }
+                };
+                let cells = (0..config.pieces as u32).map(|it| (label(it).to_owned(), true));
+                show.cells("blocks", 0, cells);
+            });
+        }
         for (name, slot) in [
             ("unchoked", Slot::Regular),
             ("optimistic", Slot::Optimistic),

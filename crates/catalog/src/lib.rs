@@ -26,9 +26,11 @@ mod mix;
 mod pow;
 pub mod radio;
 
+use std::fmt::Display;
 use std::sync::LazyLock;
 
 use peerglass_core::layout::Format;
+use peerglass_core::{Cx, Operation, Protocol};
 use peerglass_lab::laws::{Laws, ParseLawsError};
 use peerglass_lab::registry;
 use peerglass_lab::runner::AnyProtocol;
@@ -79,6 +81,14 @@ fn measures<const N: usize>(rows: [(&'static str, Amount, &'static str); N]) -> 
 fn first_unmet(rows: &[(&'static str, bool, &str)]) -> Option<(&'static str, String)> {
     let (key, _, requirement) = rows.iter().find(|(_, is_valid, _)| !is_valid)?;
     Some((key, format!("`{key}` must be {requirement}")))
+}
+
+/// Records a decision with its reason, at which replays stop.
+fn explain<P: Protocol>(cx: &mut Cx<'_, P>, decision: &'static str, why: impl Display) {
+    let (protocol, number) = ("decisions", 1);
+    cx.step(Operation { protocol, number }, |step| {
+        step.named(decision).with("why", why.to_string())
+    });
 }
 
 fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {

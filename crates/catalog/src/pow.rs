@@ -29,6 +29,7 @@ use serde::Deserialize;
 
 use self::attack::{Attack, Attacker};
 use self::tree::{Block, Spend, Tree};
+use crate::explain;
 
 const ATTACKER: Peer = Peer(0);
 const MERCHANT: Peer = Peer(1);
@@ -183,7 +184,7 @@ impl Protocol for Miner {
         self.tree.peers(visit);
     }
 
-    /// A block is labelled with its miner, and with `$` if it pays the merchant or `!` if it spends
+    /// A block is labelled with its miner, or with `$` if it pays the merchant or `!` if it spends
     /// that coin otherwise.
     fn show(&self, config: &Config, show: &mut Show<'_>) {
         let role = match (show.me(), config.attack) {
@@ -195,8 +196,8 @@ impl Protocol for Miner {
         show.value("height", self.tip.height);
         let label = |block: &Block| match block.spend.map(|spend| spend.to) {
             _ if block.height == 0 => "genesis".to_owned(),
-            Some(MERCHANT) => format!("{}$", block.miner),
-            Some(_) => format!("{}!", block.miner),
+            Some(MERCHANT) => "$".to_owned(),
+            Some(_) => "!".to_owned(),
             None => block.miner.to_string(),
         };
         let length = self.tip.height.min(SHOWN as u64);
@@ -230,12 +231,19 @@ impl Miner {
         let fork = self.tree.fork_height(self.tip, tip);
         let depth = self.tip.height - fork;
         if depth > 0 {
+            let why = format_args!("the chain of {} replaces {depth} of its blocks", tip.miner);
+            explain(cx, "reorganises", why);
             cx.emit(Event::Reorganised { depth });
         }
         self.tip = tip;
         let adopted = self.tree.chain(tip).take_while(|block| block.height > fork);
         for Spend { coin, to } in adopted.filter_map(|block| block.spend) {
             if to != MERCHANT && self.accepted.remove(&coin) {
+                explain(
+                    cx,
+                    "loses_payment",
+                    "its chain now spends the coin otherwise",
+                );
                 cx.emit(Event::DoubleSpent { coin });
             }
         }
@@ -258,6 +266,8 @@ impl Miner {
                 self.accepted.pop_first();
             }
             self.accepted.insert(coin);
+            let why = format_args!("the payment has {confirmations} confirmations");
+            explain(cx, "delivers", why);
             cx.emit(Event::Accepted {
                 coin,
                 confirmations,

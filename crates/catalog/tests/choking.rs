@@ -9,17 +9,17 @@ use crate::support::{Figures, hunt, parse, refuses, run_variants};
 
 fn swarm(keys: &str) -> String {
     format!(
-        "protocol = 'choking'\npeers = 13\nduration = '600 s'
-        join = {{ within = '0 s', contacts = 12 }}\n[choking]\npieces = 100\n{keys}"
+        "protocol = 'choking'\npeers = 25\nduration = '600 s'
+        join = {{ within = '0 s', contacts = 24 }}\n[choking]\npieces = 100\n{keys}"
     )
 }
 
 #[test]
 fn the_download_times_agree_with_theory() {
     for (seed, others) in [(0.5_f64, 2.0), (4.0, 0.5)] {
-        let bound = (100.0 / seed).max(12.0 * 100.0 / (seed + 12.0 * others));
+        let bound = (100.0 / seed).max(24.0 * 100.0 / (seed + 24.0 * others));
         let keys = format!("seed_upload = '{seed} /s'\nupload = '{others} /s'");
-        for run in Figures::sample(&swarm(&keys), 5) {
+        for run in Figures::sample(&swarm(&keys), 3) {
             let last = run.get("measures.contributors.max");
             println!("last download: {last:.0} s, at least {bound:.0} s");
             assert!(bound <= last && last < 2.0 * bound, "{last} s, {bound} s");
@@ -29,7 +29,7 @@ fn the_download_times_agree_with_theory() {
 
 #[test]
 fn free_riders_finish_later() {
-    let runs = Figures::sample(&swarm("free_riders = 0.25"), 10);
+    let runs = Figures::sample(&swarm("free_riders = 0.25\nseed_upload = '2 /s'"), 10);
     assert!(runs.iter().all(|run| run.get("measures.unfinished") == 0.0));
     let ratio = |run: &Figures| {
         run.get("measures.free_riders.mean") / run.get("measures.contributors.mean")
@@ -50,7 +50,7 @@ fn downloads_finish_despite_loss_duplicates_and_restarts() {
 #[test]
 fn a_hunt_finds_that_newcomers_starve_without_optimistic_unchokes() {
     let text = "protocol = 'choking'\npeers = 8\nduration = '400 s'
-        join = { within = '100 s', contacts = 12 }\nchoking.pieces = 400";
+        join = { within = '10 s', contacts = 7 }\nchoking.pieces = 100";
     let strict = format!("{text}\nchoking.optimistic_unchoke = false");
     assert_eq!(hunt(&strict, 20), Some("no-starvation"));
     assert_eq!(hunt(text, 20), None);

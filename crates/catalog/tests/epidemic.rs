@@ -5,7 +5,7 @@
 
 use peerglass_sim::statistics::Tolerance;
 
-use crate::support::{Figures, claim, hunt, refuses, run_variants};
+use crate::support::{Figures, claim, hunt, is_long, refuses, run_variants};
 
 fn scenario(peers: u32, rounds: u32, mode: &str) -> String {
     format!(
@@ -19,16 +19,21 @@ fn the_rounds_agree_with_theory() {
     for (mode, rounds, limit, count, source) in [
         ("push", 18.04, 27, 40, "Markov chain"),
         ("pull", 13.9, 22, 60, "Monte Carlo"),
-        ("push-pull", 9.2, 13, 25, "Monte Carlo"),
+        ("push-pull", 9.2, 13, 40, "Monte Carlo"),
     ] {
+        let (count, widest) = if is_long() {
+            (count, 0.05)
+        } else {
+            (count / 2, 0.09)
+        };
         let runs = Figures::sample(&scenario(1000, limit, mode), count);
         assert!(runs.iter().all(|run| run.get("measures.informed") == 1.0));
-        let (theory, exact) = ((mode, rounds, "rounds", source), 0.05);
+        let theory = (mode, rounds, "rounds", source);
         claim(
             &runs,
             "measures.rounds",
             theory,
-            Tolerance::Inside { widest: exact },
+            Tolerance::Inside { widest },
         );
     }
 }

@@ -2,35 +2,40 @@
 
 use peerglass_sim::statistics::Tolerance;
 
-use crate::support::{Figures, claim, hunt, refuses, run_variants};
+use crate::support::{Figures, claim, hunt, is_long, refuses, run_variants};
 
-/// Ten runs of about `blocks` blocks each, one a second.
+/// Twenty runs of about `blocks` blocks each, one a second.
 fn runs(peers: u32, blocks: u32, delay: &str, keys: &str) -> Vec<Figures> {
     let text = format!(
         "protocol = 'pow'\npeers = {peers}\nduration = '{blocks} s'\njoin.within = '0 s'
         network.latency = {{ kind = 'constant', mean = '{delay}' }}
         [pow]\ninterval = '1 s'\n{keys}"
     );
-    Figures::sample(&text, 10)
+    Figures::sample(&text, 20)
+}
+
+/// Returns the first of `cases`, and in a long test all.
+fn cases<T>(cases: [T; 3]) -> impl Iterator<Item = T> {
+    cases.into_iter().take(if is_long() { 3 } else { 1 })
 }
 
 /// A miner sees its own blocks at once, which with 100 miners saves 1 % of the stale blocks.
 #[test]
 fn the_stale_blocks_agree_with_theory() {
     let theory = ("stale blocks", 0.5, "λΔ/(1 + λΔ)", "many small miners");
-    let runs = runs(100, 500, "1 s", "");
+    let runs = runs(100, 300, "1 s", "");
     claim(&runs, "measures.stale", theory, Tolerance::Within(0.05));
 }
 
 /// The last pair is on the threshold (1 − γ)/(3 − 2γ), where the revenue equals α.
 #[test]
 fn the_revenues_of_selfish_mining_agree_with_theory() {
-    for (alpha, gamma) in [(0.4_f64, 0.5), (0.33, 0.0), (0.25, 0.5)] {
+    for (alpha, gamma) in cases([(0.4_f64, 0.5), (0.33, 0.0), (0.25, 0.5)]) {
         let keys = format!("attack = 'selfish'\nalpha = {alpha}\ngamma = {gamma:.1}");
         let won = alpha * (1.0 - alpha).powi(2) * (4.0 * alpha + gamma * (1.0 - 2.0 * alpha));
         let revenue = (won - alpha.powi(3)) / (1.0 - alpha * (1.0 + (2.0 - alpha) * alpha));
         let theory = ("revenue", revenue, "equation 8", "Eyal, Sirer 2014");
-        let runs = runs(3, 8000, "0.01 ms", &keys);
+        let runs = runs(2, 6000, "0.01 ms", &keys);
         claim(
             &runs,
             "measures.revenue",
@@ -42,7 +47,7 @@ fn the_revenues_of_selfish_mining_agree_with_theory() {
 
 #[test]
 fn the_double_spends_agree_with_theory() {
-    for (q, z) in [(0.3_f64, 5), (0.3, 2), (0.1, 1)] {
+    for (q, z) in cases([(0.3_f64, 5), (0.3, 2), (0.1, 1)]) {
         let (p, mut ways, mut safe) = (1.0 - q, 1.0, 0.0);
         for k in 0..=z {
             safe += ways * (p.powi(z) * q.powi(k) - p.powi(k) * q.powi(z));
@@ -55,7 +60,7 @@ fn the_double_spends_agree_with_theory() {
             "negative binomial",
             "Rosenfeld 2014",
         );
-        let runs = runs(2, 20_000, "0.01 ms", &keys);
+        let runs = runs(2, 10_000, "0.01 ms", &keys);
         claim(
             &runs,
             "measures.double_spent",

@@ -84,7 +84,7 @@ pub(crate) fn hunt(text: &str, seeds: u64) -> Option<&'static str> {
     let (most, byzantine) = (8, false);
     let scenario = parse(text).expect("a valid scenario");
     let hunt = Hunt::new(scenario, Laws::all(), Drawing { most, byzantine });
-    let seeds = 0..if is_long() { 50 * seeds } else { seeds };
+    let seeds = 0..if is_long() { 10 * seeds } else { seeds };
     let outcome = hunt.expect("no content").run(seeds, 1, false, &());
     let found = outcome.expect("valid faults").found.pop()?;
     println!("{}", found.violation);

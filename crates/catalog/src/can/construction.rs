@@ -6,7 +6,8 @@
 
 use peerglass_core::{Cx, Peer};
 
-use super::{DECISIONS, Entry, JOINS, Node, Packet, Zone};
+use super::{Entry, JOINS, Node, Packet, Zone};
+use crate::explain;
 
 /// Zones of this volume are not split, which also bounds the number of a node's splits.
 const SMALLEST_ZONE: f64 = 1.0 / (1_u64 << 48) as f64;
@@ -63,10 +64,8 @@ impl Node {
             return;
         };
         let (given, kept) = zone.split(point);
-        cx.step(DECISIONS, |step| {
-            let why = format!("{newcomer} joins at a point in {given}");
-            step.named("splits_zone").with("why", why)
-        });
+        let why = format_args!("{newcomer} joins at a point in {given}");
+        explain(cx, "splits_zone", why);
         let entry = |peer, zone| Entry { peer, zone };
         let (half, mut inherited) = (entry(newcomer, given), self.neighbours.clone());
         inherited.retain(|entry| entry.zone.abuts(&half.zone));

@@ -2,18 +2,20 @@
 //!
 //! Every ten seconds, a peer unchokes the four interested neighbours from which it has downloaded
 //! the most in the last twenty. A seed downloads nothing, and prefers those to which it has
-//! uploaded the most. A neighbour that has sent nothing for a minute gets no such slot.
+//! uploaded the most. Other peers give no such slot to a neighbour that has sent nothing in the
+//! last minute.
 //!
-//! A newcomer has nothing to offer, so by those rules it would starve. One more slot, the
-//! *optimistic unchoke*, therefore rotates every thirty seconds, whatever the neighbours give. The
-//! classic mistake is to leave it out. It is also what free riders live on.
+//! By those rules no peer would give first, and a newcomer, which has nothing to offer, would
+//! starve. One more slot, the *optimistic unchoke*, therefore rotates every thirty seconds, whatever
+//! the neighbours give. Free riders live on it, and the classic mistake is to leave it out.
 
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use peerglass_core::{Cx, Operation, Peer};
+use peerglass_core::{Cx, Peer};
 
 use super::{Client, Packet};
+use crate::explain;
 
 /// Length of a choking round.
 pub(super) const ROUND: Duration = Duration::from_secs(10);
@@ -40,8 +42,8 @@ pub(super) struct Account {
     received: [u32; 2],
     /// Pieces to it, likewise.
     sent: [u32; 2],
-    /// Rounds since its last piece, or since it connected.
-    silent: u64,
+    /// Rounds until it counts as snubbing this peer. A new neighbour has none.
+    credit: u64,
     /// Consecutive rounds in which it was interested and stayed choked.
     pub(super) waited: u64,
 }
@@ -49,7 +51,7 @@ pub(super) struct Account {
 impl Account {
     pub(super) fn count_received(&mut self) {
         self.received[0] += 1;
-        self.silent = 0;
+        self.credit = SNUBBING;
     }
 
     pub(super) fn count_sent(&mut self) {
@@ -62,7 +64,7 @@ impl Account {
             slot,
             received: [0, self.received[0]],
             sent: [0, self.sent[0]],
-            silent: self.silent + 1,
+            credit: self.credit.saturating_sub(1),
             waited: if waits { self.waited + 1 } else { 0 },
         };
     }
@@ -80,11 +82,11 @@ impl Client {
             };
             let account = &mut neighbour.account;
             if slot == Slot::Optimistic && account.slot != slot {
-                let (protocol, number) = ("choking", 1);
-                cx.step(Operation { protocol, number }, |step| {
-                    let why = format!("it is the turn of {peer}, after {} rounds", account.waited);
-                    step.named("optimistic_unchoke").with("why", why)
-                });
+                explain(
+                    cx,
+                    "optimistic_unchoke",
+                    format_args!("{peer} has waited longest"),
+                );
             }
             if slot != Slot::Choked {
                 cx.send(*peer, Packet::Unchoke);
@@ -106,7 +108,7 @@ impl Client {
 
         let is_seed = self.pieces.len() == cx.config().pieces;
         let mut regular = interested.clone();
-        regular.retain(|peer| is_seed || account(peer).silent < SNUBBING);
+        regular.retain(|peer| is_seed || account(peer).credit > 0);
         regular.sort_by_cached_key(|peer| {
             let Account { sent, received, .. } = account(peer);
             Reverse(if is_seed { sent } else { received }.iter().sum::<u32>())

@@ -11,10 +11,11 @@
 use std::cmp::Ordering;
 use std::collections::VecDeque;
 
-use peerglass_core::{Cx, Operation};
+use peerglass_core::Cx;
 use serde::Deserialize;
 
 use super::{ATTACKER, Block, Miner, Packet, Spend, broadcast};
+use crate::explain;
 
 /// A double spender gives up when it is this many blocks behind, beyond the confirmations. With
 /// 30 % of the hash power, it would catch up from there less than once in 20,000 times.
@@ -64,7 +65,7 @@ impl Attacker {
         self.withheld.push_back(block);
         if let Some(Spend { coin, .. }) = block.spend {
             (self.coin, self.has_goods) = (coin, false);
-            explain("pays", "its private block takes the same coin back", cx);
+            explain(cx, "pays", "its private block takes the same coin back");
             broadcast(&Packet::Payment { coin }, cx);
         } else if self.is_racing {
             self.is_racing = false;
@@ -88,7 +89,7 @@ impl Attacker {
         };
         if block.height > tip.height + tolerated {
             if !self.withheld.is_empty() {
-                explain("gives_up", "its fork is too far behind", cx);
+                explain(cx, "gives_up", "its fork is too far behind");
             }
             self.withheld.clear();
             return true;
@@ -119,17 +120,10 @@ impl Attacker {
 
     /// Broadcasts the withheld blocks up to `height`.
     fn publish(&mut self, height: u64, why: &str, cx: &mut Cx<'_, Miner>) {
-        explain("publishes", why, cx);
+        explain(cx, "publishes", why);
         while let Some(block) = self.withheld.pop_front_if(|block| block.height <= height) {
             broadcast(&Packet::Block(block), cx);
         }
         self.public = self.public.max(height);
     }
-}
-
-fn explain(decision: &'static str, why: &str, cx: &mut Cx<'_, Miner>) {
-    let (protocol, number) = ("pow", 1);
-    cx.step(Operation { protocol, number }, |step| {
-        step.named(decision).with("why", why)
-    });
 }
