@@ -47,6 +47,7 @@ function explanations({ model, operation, progress }) {
   const has = (kind) => model.faults.where("kind", kind).rows.length > 0;
   const [countdown] = model.countdowns.rows;
   const [strip] = model.strips.rows;
+  const shows = (field) => model.isPlane && model.states.where("field", field).rows.length > 0;
   const texts = [
     ...FAULT_MARKS.map(([kind, text]) => has(kind) && text),
     operation && "thick ring: runs the operation",
@@ -56,8 +57,9 @@ function explanations({ model, operation, progress }) {
       !model.isCrowd &&
       model.links.rows.some((link) => link.kind !== "transfer") &&
       "grey lines: links",
-    model.isPlane && "grey lines: radio links",
-    model.isPlane && "red halo: airtime",
+    shows("links") && "grey lines: radio links",
+    shows("airtime") && "red halo: airtime",
+    shows("zone") && "rectangles: zones",
     !operation &&
       model.states.where("kind", "buckets").rows.length > 0 &&
       "click a peer to see its tables",

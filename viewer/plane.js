@@ -35,12 +35,13 @@ export class PlanePlacement extends Placement {
   }
 }
 
-/** Draws the square, the selected peer's range, and the airtime and links of all that are up. */
+/** Draws the square, zones, the selected peer's range, and the airtime and links of those up. */
 export function drawPlane(surface, view, places) {
   const { model, cursor } = view;
   const corner = places.point([0, 0]);
   surface.path([]).pen.rect(corner.x, corner.y, places.side, places.side);
   surface.stroke(FAINT);
+  drawZones(surface, view, places);
   for (const { value } of model.positions.where("peer", view.peer).at(cursor)) {
     const range = () => surface.shape(places.of(view.peer), value.range * places.side);
     surface.faded(0.12, () => range().fill(ACCENT));
@@ -62,4 +63,15 @@ export function drawPlane(surface, view, places) {
     }
   }
   surface.faded(0.45, () => surface.stroke(MUTED, 0.75));
+}
+
+/** Outlines each field `zone`, such as `[0, 0.5) × [0.25, 0.5)`, by its first two intervals. */
+function drawZones(surface, { model, cursor }, places) {
+  surface.path([]);
+  for (const { value } of model.states.where("field", "zone").at(cursor)) {
+    const [left, right, top = 0, bottom = 1] = (String(value).match(/[\d.]+/g) ?? []).map(Number);
+    const { x, y } = places.point([left, top]);
+    surface.pen.rect(x, y, (right - left) * places.side, (bottom - top) * places.side);
+  }
+  surface.stroke(MUTED, 0.75);
 }
