@@ -6,8 +6,10 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-/// Rounds for which a maximum is remembered.
+/// Rounds for which a peak is remembered.
 const ROUNDS: usize = 6;
+/// Rounds for which a queue has to last to count as standing. With one, the window oscillates.
+const QUEUE_ROUNDS: usize = 4;
 /// Marks made in a round trip, and kept, at most.
 const MARKS_PER_RTT: u32 = 16;
 const MARKS: usize = 64;
@@ -26,11 +28,9 @@ pub(super) struct Path {
     newly_acked: u64,
     newest_sent: Option<Instant>,
     min_rtt: Option<Duration>,
-    /// The shortest round trip of the previous round.
-    recent_rtt: Duration,
     round: Round,
     round_start: Instant,
-    /// The maxima of the latest rounds, this one first.
+    /// The best samples of the latest rounds, this one first.
     peaks: [Peak; ROUNDS],
 }
 
@@ -47,16 +47,16 @@ struct Mark {
 struct Peak {
     rate: f64,
     burst: f64,
+    min_rtt: Option<Duration>,
 }
 
-/// The bytes and the shortest round trip of one round.
+/// The bytes of one round.
 #[derive(Clone, Default)]
 pub(super) struct Round {
     acked: u64,
     /// The part of `acked` that arrived while there was nothing to send.
     app_limited: u64,
     lost: u64,
-    min_rtt: Option<Duration>,
 }
 
 impl Round {
@@ -81,7 +81,6 @@ impl Path {
             newly_acked: 0,
             newest_sent: None,
             min_rtt: None,
-            recent_rtt: Duration::ZERO,
             round: Round::default(),
             round_start: now,
             peaks: Default::default(),
@@ -104,9 +103,11 @@ impl Path {
         self.peaks.iter().map(|peak| peak.burst).fold(0.0, f64::max)
     }
 
-    /// The standing queue: the delay that every packet of the previous round had, in our bytes.
+    /// The standing queue: the delay that every recent packet had, in our bytes.
     pub(super) fn queue(&self) -> f64 {
-        (self.rate() * self.recent_rtt.as_secs_f64() - self.bdp()).max(0.0)
+        let recent = &self.peaks[..QUEUE_ROUNDS];
+        let recent_rtt = recent.iter().filter_map(|peak| peak.min_rtt).min();
+        (self.rate() * recent_rtt.unwrap_or_default().as_secs_f64() - self.bdp()).max(0.0)
     }
 
     /// Drops the allowance for bursts, because the queue has no room for them.
@@ -134,8 +135,8 @@ impl Path {
         let sent = self.newest_sent.take()?;
         let rtt = now.saturating_duration_since(sent);
         self.min_rtt = Some(self.min_rtt.map_or(rtt, |min| min.min(rtt)));
-        self.round.min_rtt = Some(self.round.min_rtt.map_or(rtt, |min| min.min(rtt)));
         let ended = (sent >= self.round_start).then(|| self.next_round(now));
+        self.peaks[0].min_rtt = Some(self.peaks[0].min_rtt.map_or(rtt, |min| min.min(rtt)));
         self.sample_rate(now, sent);
         self.sample_burst(now);
         ended
@@ -147,7 +148,6 @@ impl Path {
             self.peaks.rotate_right(1);
             self.peaks[0] = Peak::default();
         }
-        self.recent_rtt = self.round.min_rtt.unwrap_or_default();
         self.round_start = now;
         std::mem::take(&mut self.round)
     }
