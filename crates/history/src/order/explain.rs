@@ -73,6 +73,8 @@ fn in_real_time(
     let results = end.rejected.iter().filter_map(|it| it.1.as_ref());
     let mut results: Vec<_> = results.map(shown).collect();
     results.extend((results.len() == MAX_REJECTED).then(|| "…".to_owned()));
+    let is_long = results.iter().map(String::len).sum::<usize>() > 60;
+    let results = results.join(if is_long { "\n  or " } else { " or " });
     let mut earlier = placed.iter().rev();
     let earlier = earlier.find(|it| must_precede(it, next, Order::RealTime));
     vec![
@@ -80,7 +82,7 @@ fn in_real_time(
         format!("✕ {}", next.operation),
         match results.is_empty() {
             true => "It cannot take effect at any moment between its start and its end.".to_owned(),
-            false => format!("It could only have returned {}.", results.join(" or ")),
+            false => format!("It could only have returned {results}."),
         },
         listing("A valid order of what came before it:", placed, context),
         earlier.map_or(String::new(), |earlier| {

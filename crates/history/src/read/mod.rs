@@ -158,6 +158,10 @@ impl Reader {
         let process = event.get("process").cloned().map(canonical);
         let number = match process.ok_or("`process` is missing: say which client this is")? {
             Value::String(name) if name.trim_start_matches(':') == "nemesis" => return Ok(None),
+            Value::String(digits) if let Ok(number) = digits.parse() => {
+                self.has_numbers = true;
+                number
+            }
             Value::String(name) => {
                 let count = self.names.len() as u64;
                 *self.names.entry(name).or_insert(count)

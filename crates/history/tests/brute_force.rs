@@ -1,0 +1,158 @@
+//! Random histories of up to seven operations, against a search of all their orders.
+
+use peerglass_core::Rng;
+use peerglass_history::Consistency::{Linearizable, ReadYourWrites, Sequential};
+use peerglass_history::Datatype::{self, Counter, Kv, Lock, Queue, Register};
+use peerglass_history::{Checker, History, Operation, Outcome, Verdict};
+use serde_json::{Value, json};
+
+use crate::{check, has_order};
+
+/// Two objects, each a list of numbers. A register, a counter or a lock holds at most one.
+type State = [Vec<u64>; 2];
+
+/// Returns what an operation returns, and changes the state, unless the operation must wait.
+fn execute(datatype: Datatype, state: &mut State, operation: &Operation) -> Option<Value> {
+    let object = &mut state[usize::from(operation.key == 1)];
+    let number = operation.value.as_u64();
+    match (datatype, &*operation.f) {
+        (Counter, "read") => return Some(json!(object.iter().sum::<u64>())),
+        (Kv, "read") => return Some(json!(object)),
+        (_, "read") => return Some(json!(object.first())),
+        (Kv, "write") => *object = vec![operation.value[0].as_u64()?],
+        (_, "write") => *object = vec![number?],
+        (_, "cas") if object.first().copied() != operation.value[0].as_u64() => {
+            return Some(json!(false));
+        }
+        (_, "cas") => *object = vec![operation.value[1].as_u64()?],
+        (_, "dequeue") => return Some(json!((!object.is_empty()).then(|| object.remove(0)))),
+        (_, "acquire") => object.is_empty().then(|| object.push(1))?,
+        (_, "release") => drop(object.pop()?),
+        _ => object.push(number?),
+    }
+    Some(json!(true))
+}
+
+fn request(datatype: Datatype, rng: &mut Rng) -> (&'static str, Value) {
+    let (one, other) = (rng.below(3), rng.below(3));
+    match (datatype, rng.below(4)) {
+        (Lock, 0 | 1) => ("acquire", Value::Null),
+        (Lock, _) => ("release", Value::Null),
+        (Queue, 0 | 1) => ("dequeue", Value::Null),
+        (Queue, _) => ("enqueue", json!(one)),
+        (_, 0 | 1) => ("read", Value::Null),
+        (Counter, _) => ("add", json!(one)),
+        (Kv, 2) => ("append", json!(one)),
+        (Kv, _) => ("write", json!([one])),
+        (_, 2) => ("cas", json!([one, other])),
+        _ => ("write", json!(one)),
+    }
+}
+
+/// Three clients use a store that sometimes answers from an old state.
+fn generate(datatype: Datatype, seed: u64) -> History {
+    let (mut rng, mut history) = (Rng::new(seed), History::new());
+    let (mut open, mut states) = ([None; 3], vec![State::default()]);
+    let keys = 1 + seed % 2;
+    for _ in 0..16 {
+        let process = rng.index(3);
+        let Some(index) = open[process].take() else {
+            if history.operations().len() < 7 {
+                let ((f, value), key) = (request(datatype, &mut rng), json!(rng.below(keys)));
+                open[process] = Some(history.invoke(process as u64, f, key, value));
+            }
+            continue;
+        };
+        let stale = rng.index(states.len());
+        let mut state = states[if rng.chance(0.5) {
+            stale
+        } else {
+            states.len() - 1
+        }]
+        .clone();
+        let result = execute(datatype, &mut state, &history.operations()[index]);
+        states.push(state);
+        let outcome = match rng.below(12) {
+            0 => Outcome::Info,
+            1 => Outcome::Fail,
+            _ => result.map_or(Outcome::Fail, Outcome::Ok),
+        };
+        history.complete(index, outcome);
+    }
+    history
+}
+
+fn oracle(datatype: Datatype, history: &History, is_real_time: bool) -> bool {
+    let operations = history.operations().iter();
+    let operations: Vec<_> = operations
+        .filter(|it| it.outcome != Outcome::Fail)
+        .collect();
+    let must_precede = |first: &Operation, second: &Operation| {
+        first.end.is_some_and(|end| end < second.start)
+            && (is_real_time || first.process == second.process)
+    };
+    let apply = |state: &State, operation: &Operation| {
+        let mut state = state.clone();
+        let result = execute(datatype, &mut state, operation)?;
+        (operation.result().is_none_or(|it| *it == result)).then_some(state)
+    };
+    has_order(&operations, &State::default(), &must_precede, &apply)
+}
+
+#[test]
+fn verdicts_agree_with_a_search_of_all_orders() {
+    for datatype in [Register, Kv, Counter, Queue, Lock] {
+        // Histories that are neither, only sequential, and linearizable.
+        let mut counts = [0; 3];
+        for seed in 0..2000 {
+            let history = generate(datatype, seed);
+            let mut holding = 0;
+            for consistency in [Linearizable, Sequential] {
+                let verdict = check(&history, datatype, consistency);
+                let is_valid = oracle(datatype, &history, consistency == Linearizable);
+                let expected = if is_valid { "valid" } else { "violated" };
+                assert_eq!(verdict.name(), expected, "{consistency} {history:#?}");
+                assert!(
+                    verdict
+                        .anomalies()
+                        .iter()
+                        .all(|it| !it.impossible.is_empty())
+                );
+                holding += usize::from(is_valid);
+            }
+            counts[holding] += 1;
+        }
+        assert!(counts.iter().all(|it| *it > 20), "{datatype}: {counts:?}");
+    }
+}
+
+#[test]
+fn sequential_histories_read_their_writes_and_some_others_do_not() {
+    for datatype in [Register, Kv] {
+        let mut violated = 0;
+        for seed in 0..2000 {
+            let history = generate(datatype, seed);
+            if !check(&history, datatype, ReadYourWrites).is_valid() {
+                assert!(!oracle(datatype, &history, false), "{history:#?}");
+                violated += 1;
+            }
+        }
+        assert!(violated > 20, "{datatype}: {violated}");
+    }
+}
+
+#[test]
+fn a_small_budget_gives_the_right_verdict_or_none() {
+    let mut undecided = 0;
+    for seed in 0..300 {
+        let history = generate(Register, seed);
+        for consistency in Register.consistencies() {
+            let whole = check(&history, Register, *consistency);
+            let checker = Checker::new(Register).consistency(*consistency);
+            let verdict = checker.steps(seed % 30).check(&history).unwrap();
+            undecided += usize::from(verdict == Verdict::Undecided);
+            assert!([whole.name(), "undecided"].contains(&verdict.name()));
+        }
+    }
+    assert!(undecided > 50, "{undecided}");
+}

@@ -1,0 +1,123 @@
+//! Jepsen's files, well-formed and not.
+
+use peerglass_history::{History, Outcome};
+use serde_json::{Value, json};
+
+const EDN: &str = "\
+{:process 0, :type :invoke, :f :cas, :value [1 2]}
+{:process :nemesis, :type :info, :f :start, :value [:isolated {\"n1\" #{\"n2\"}}]}
+{:process 1, :type :invoke, :f :read, :value nil}
+{:process 0, :type :info, :f :cas, :value [1 2], :error [:timeout #object[Foo 0x1f \"x\"]]}
+{:process 1, :type :ok, :f :read, :value 2, :time 12N}
+";
+
+const JSON: &str = r#"{"process":0,"type":"invoke","f":"cas","value":[1,2]}
+{"process":"nemesis","type":"info","f":"start"}
+{"process":1,"type":"invoke","f":"read"}
+{"process":0,"type":"info","f":"cas","value":[1,2]}
+{"process":1,"type":"ok","f":"read","value":2.0}
+"#;
+
+fn parse(text: &str) -> History {
+    History::parse(text.as_bytes()).unwrap()
+}
+
+#[test]
+fn every_form_of_a_history_reads_the_same() {
+    let expected = parse(EDN);
+    let lines: Vec<_> = expected
+        .operations()
+        .iter()
+        .map(|it| it.to_string())
+        .collect();
+    assert_eq!(
+        lines,
+        ["line 1: p0 cas([1,2]) → unknown", "line 3: p1 read() → 2"]
+    );
+    for text in [
+        JSON.to_owned(),
+        format!("[{}]", JSON.trim_end().replace('\n', ",\n")),
+        JSON.replace(":0,", ":\"a\",").replace(":1,", ":\"b\","),
+        JSON.replace(":0,", ":\"0\","),
+        format!("[{EDN}]"),
+        format!("({EDN}) ; the end"),
+        EDN.replace("{:process", "#jepsen.history.Op{#_ :ignored :process"),
+    ] {
+        let wide = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let windows = format!("\u{feff}{}", text.trim_end().replace('\n', "\r\n"));
+        for bytes in [wide, windows.into_bytes(), text.clone().into_bytes()] {
+            assert_eq!(History::parse(&bytes).unwrap(), expected, "{text}");
+        }
+    }
+}
+
+#[test]
+fn edn_values_become_json() {
+    let value = r#"[nil true -3 +4 1.5 2M 99999999999999999999N 1/2 :a/b c \d "\"\u00e9\n" #{2 1}
+        {1 (2)} #inst "2020" ##Inf]"#;
+    let history = parse(&format!("{{:process 0 :type :invoke :value {value}}}"));
+    let big = "99999999999999999999";
+    let expected = json!([
+        null, true, -3, 4, 1.5, 2, big, "1/2", "a/b", "c", "d", "\"é\n", [1, 2], {"1": [2]},
+        "2020", "Inf"
+    ]);
+    assert_eq!(history.operations()[0].value, expected);
+}
+
+#[test]
+fn independent_keys_are_told_from_registers_that_hold_pairs() {
+    let read = |argument: &str| {
+        let history = parse(&format!(
+            "{{:process 0 :type :invoke :f :write :value [7 1]}}
+             {{:process 1 :type :invoke :f :read :value {argument}}}
+             {{:process 1 :type :ok :f :read :value [7 1]}}"
+        ));
+        let read = &history.operations()[1];
+        (read.key.clone(), read.outcome.clone())
+    };
+    assert_eq!(read("[7 nil]"), (json!(7), Outcome::Ok(json!(1))));
+    assert_eq!(read("nil"), (Value::Null, Outcome::Ok(json!([7, 1]))));
+}
+
+#[test]
+fn a_malformed_history_names_its_line() {
+    let deep = "[".repeat(1_000_000);
+    let cases = [
+        (EDN, "{:process 2, :type :ok}", "has not invoked"),
+        (EDN, "{:process 2, :type :okay}", "`type` is `okay`"),
+        (EDN, "{:type :invoke}", "`process` is missing"),
+        (EDN, "{:process -1}", "`process` is -1"),
+        (EDN, "{:process :c1}", "names and others numbers"),
+        (
+            EDN,
+            "{:process 2 :type :invoke} {:process 2 :type :invoke}",
+            "that of line 6",
+        ),
+        (
+            EDN,
+            "{:process 2 :type :invoke} {:process 2 :type :ok :f :x}",
+            "differs",
+        ),
+        (EDN, "{:process 2\n\n", "a `}` is missing"),
+        (EDN, "{:process}", "without a value"),
+        (EDN, "{:value \"a\n\n", "no closing"),
+        (EDN, "{:value 1x}", "`1x` is no number"),
+        (EDN, "{:value [1}", "unexpected `}`"),
+        (EDN, "INFO jepsen.util", "expected a map"),
+        (EDN, &deep, "nested"),
+        (EDN, &"#_".repeat(1_000_000), "nested"),
+        (EDN, &"#a ".repeat(1_000_000), "nested"),
+        (JSON, "{\"process\":2,\n{\"process\":3}", "invalid JSON"),
+        (JSON, &deep, "recursion limit"),
+    ];
+    for (start, rest, expected) in cases {
+        let error = History::parse(format!("{start}{rest}").as_bytes()).unwrap_err();
+        assert_eq!(error.line(), 6, "{error}");
+        assert!(error.to_string().contains(expected), "{error}");
+    }
+    let latin = History::parse(&[EDN.as_bytes(), b"\xe9"].concat()).unwrap_err();
+    assert_eq!(latin.line(), 6);
+    for empty in ["", "[]", "{:process :nemesis}"] {
+        assert!(History::parse(empty.as_bytes()).is_err());
+    }
+}
