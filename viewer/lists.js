@@ -18,7 +18,7 @@ export class NotesPanel extends Panel {
       const lines = notes.map((note) => {
         const isAlarm = note.kind === "violation" || note.kind === "fault";
         const time = element("span.time", view.model.clock.moment(note.start));
-        const text = element(isAlarm ? "span.alarm" : "span", note.text);
+        const text = element(isAlarm ? "span.alarm" : "span", note.text.split("\n")[0]);
         text.title = note.text;
         return button("button.line", () => view.visit(startOf(note)), time, text);
       });

@@ -124,10 +124,16 @@ function drawOperations({ surface, view, from, to, gap, ys, span }) {
     surface.box(left, y, Math.max(right - left, 2), row.impossible ? 5 : 3, colour);
     surface.target({ operation: row }, 4, { x: left, y }, { x: right, y });
     const call = row.result === null ? row.call : `${row.call} → ${row.result}`;
-    const room = row.impossible ? surface.width - left : right - left;
-    const look = { size: 9.5, align: "left", colour, halo: true, bold: row.impossible, room };
-    if (row.impossible) surface.text(`✕ impossible: ${call}`, left, y + 11, look);
-    else if (gap >= 24) surface.text(call, left, y + 9, { ...look, optional: true });
+    const look = { size: 9.5, align: "left", colour, halo: true, room: right - left };
+    if (row.impossible) {
+      // A replay opens at the end of this bar, and what lies after the cursor is pale.
+      const place =
+        right > surface.width / 4
+          ? { align: "right", room: right - LEFT }
+          : { room: surface.width - left };
+      const x = place.align ? right - 4 : left;
+      surface.text(`✕ impossible: ${call}`, x, y + 11, { ...look, ...place, bold: true });
+    } else if (gap >= 24) surface.text(call, left, y + 9, { ...look, optional: true });
   }
 }
 
