@@ -8,6 +8,7 @@
 //! | [`files`] | share, download, store and repair files |
 //! | [`net`] | send end-to-end encrypted messages between programs |
 //! | [`lab`] | run scenarios and experiments in the simulator |
+//! | [`history`] | check histories for linearizability and transaction isolation |
 //! | [`protocol`] | write a protocol of your own |
 //!
 //! [`files`], [`net`] and [`protocol::node`] need a Tokio runtime. Use your own, or the
@@ -16,6 +17,8 @@
 // The other files in this directory are modules of the binary.
 #[path = "library/files.rs"]
 pub mod files;
+#[path = "library/history.rs"]
+pub mod history;
 #[path = "library/lab.rs"]
 pub mod lab;
 #[path = "library/net.rs"]
