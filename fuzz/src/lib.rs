@@ -23,6 +23,7 @@ mod connect;
 mod core;
 mod covert;
 mod credits;
+mod files;
 mod gateways;
 mod kad;
 mod lab;
@@ -49,6 +50,7 @@ pub const TARGETS: &[Target] = &[
     ("core_derived", codec::derived),
     ("core_fields", core::fields),
     ("core_frames", core::frames),
+    ("files_settings", files::settings),
     ("kad_message", kad::message),
     ("lab_scenario", lab::scenario),
     ("mail_bundle", bundles::bundle),
