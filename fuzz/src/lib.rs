@@ -25,6 +25,7 @@ mod covert;
 mod credits;
 mod files;
 mod gateways;
+mod history;
 mod kad;
 mod lab;
 mod mail;
@@ -51,6 +52,8 @@ pub const TARGETS: &[Target] = &[
     ("core_fields", core::fields),
     ("core_frames", core::frames),
     ("files_settings", files::settings),
+    ("history_edn", history::file),
+    ("history_json", history::file),
     ("kad_message", kad::message),
     ("lab_scenario", lab::scenario),
     ("mail_bundle", bundles::bundle),
@@ -74,6 +77,7 @@ pub const TARGETS: &[Target] = &[
     ("net_covert_upgrade", covert::upgrade),
     ("net_payload", payload::payload),
     ("net_tor", tor::replies),
+    ("node_report", node::report),
     ("node_ticket", node::ticket),
     ("overlay_discovery", codec::discovery),
     ("overlay_swim", codec::swim),

@@ -32,9 +32,9 @@ The project's own tasks. Run them from anywhere inside the repository.
       Installs cargo-llvm-cov below the target folder, and builds everything anew there.
   cargo xtask fuzz [TARGET] [--seconds N]
       Feeds every decoder (or one) with mutated bytes, 30 seconds each. `--list` names them.
-  cargo xtask bench [sim|glass|transfer]
-      Benchmarks of the simulator, of what it costs to watch it, and of file transfer between two
-      processes.
+  cargo xtask bench [sim|glass|transfer|links]
+      Benchmarks of the simulator, of recording, and of file transfer on loopback and over long,
+      lossy links. `links` needs Linux, root, ip, cc and micromamba.
   cargo xtask compat
       Whether the releases' stored data opens, no library breaks its released API, and new public
       types can grow. Takes minutes; installs cargo-semver-checks below the target folder.

@@ -1,15 +1,15 @@
 //! Who may lean on whom. The table is the drawing of ARCHITECTURE.md as data.
 //!
 //! ```text
-//! 6  cli  py                          -> runs, net, files, catalog       fuzz -> catalog, files, net   mobile -> net
-//! 5  runs                             -> lab, node, archive
-//!    files -> node, archive              catalog -> lab
+//! 6  cli  py -> runs, net, files, catalog       cli -> maelstrom       fuzz -> catalog, files, net   mobile -> net
+//! 5  runs -> lab, node, archive, history        maelstrom -> sim, archive, history
+//!    files -> node, archive              catalog -> lab, history
 //!    net -> node, ble, sim, and tokio
 //! 4  lab -> sim, stack, trace, wired, check     node -> stack, trace, store, wired, offers, and tokio, libp2p     archive -> trace
 //!    ble -> mesh
 //! 3  sim -> core, record                 stack -> every protocol crate
 //! 2  transfer -> core, store             chat -> core      trace, wired -> core, record
-//! 1  kad overlay gossip agree mesh mix mail offers -> core        store, record -> core
+//! 1  kad overlay gossip agree mesh mix mail offers -> core        store, record, history -> core
 //! 0  core                             -> derive, which only runs at compile time (rank -1)
 //! ```
 //!
