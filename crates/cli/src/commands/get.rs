@@ -80,7 +80,10 @@ async fn ask_for_code() -> Result<String, Failure> {
         code = line?.unwrap_or_default();
     }
     if code.is_empty() {
-        let why = format!("none was entered: type it, pass it as an argument, or set {VARIABLE}");
+        let why = format!(
+            "none was entered: type it, set {VARIABLE}, or give CODE|TICKET|CID as an argument \
+             (see --help)"
+        );
         return Err(Failure::new(Code::Usage, doing(), why));
     }
     Ok(code)

@@ -362,3 +362,44 @@ impl Receiver {
         self.items.iter().any(|item| item.stage == Some(stage))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use peerglass_store::{HashKind, cid_of};
+
+    use super::*;
+
+    fn code(number: usize) -> Code {
+        format!("{number}-ocean-violin").parse().unwrap()
+    }
+
+    #[test]
+    fn wrong_guesses_end_a_code_unless_a_receiver_is_still_expected() {
+        let mut table = Table::default();
+        for number in [100, 200] {
+            table.issue(code(number), 2);
+        }
+        table.redeemed(200, PeerId::random(), None);
+        for number in [100, 200] {
+            table.invalidated(number);
+        }
+        let endings: Vec<_> = table.codes.iter().map(Issued::ending).collect();
+        assert_eq!(endings, [Some(Ending::Invalidated), None]);
+    }
+
+    #[test]
+    fn the_table_is_bounded_and_keeps_a_code_that_must_end_a_share() {
+        let (mut table, cid) = (Table::default(), cid_of(0x55, HashKind::Blake3, b"x"));
+        table.issue(code(100), 1);
+        table.shared_once(&code(100), ("x".into(), cid), false);
+        for number in 101..=100 + MAX_ROWS {
+            table.issue(code(number), 1);
+        }
+        for _ in 0..=MAX_ROWS {
+            table.open_for_ticket(PeerId::random(), None, Item::new("x".into(), cid, 1));
+        }
+        let sizes = [table.codes.len(), table.by_ticket.len()];
+        assert_eq!(sizes, [MAX_ROWS; 2]);
+        assert!(table.issued(&code(100)).is_some() && table.issued(&code(101)).is_none());
+    }
+}

@@ -94,7 +94,13 @@ impl Task {
         };
         let Ok(outcome) = outcome else { return false };
         self.report.stage = outcome;
-        timeout(TIMEOUT, self.send_outcome()).await == Ok(true)
+        // A silent sender is a likely cause of a failure, and the user has waited long enough.
+        let limit = if outcome == Stage::Failed {
+            STALE
+        } else {
+            TIMEOUT
+        };
+        timeout(limit, self.send_outcome()).await == Ok(true)
     }
 
     /// Returns only if the sender lacks the protocol. It leaves dialling to the fetch.
