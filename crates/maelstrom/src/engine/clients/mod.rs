@@ -1,0 +1,319 @@
+//! [`Clients`]: the workers that invoke operations, and the history of those.
+//!
+//! Worker i uses node i mod n and has one request open at a time. After an `info` its request may
+//! still take effect, so it continues as a new process with a new client name.
+
+mod reply;
+mod setup;
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
+
+use peerglass_core::{Rng, Time};
+use peerglass_record::What;
+
+use self::setup::Setup;
+use super::{Engine, Event, Phase, Stop, Stream};
+use crate::message::Address;
+use crate::records::{Seq, named};
+use crate::results::OperationCounts;
+use crate::workloads::{Moment, Operation, Outcome, Problem, Reply, Request, Rpc, Rules};
+use crate::{Test, Workload};
+
+/// The number of operations after which no more are generated.
+const MAX_OPERATIONS: u64 = 1_000_000;
+
+/// The maximum size of the replies that a checker keeps, beyond `ORDINARY_REPLY` bytes of each.
+const MAX_KEPT: usize = 64 << 20;
+const ORDINARY_REPLY: usize = 256;
+
+/// The pause between two final reads of a worker, and the time after which it makes no more.
+const FINAL_INTERVAL: Duration = Duration::from_millis(200);
+const FINAL_LIMIT: Duration = Duration::from_secs(10);
+
+pub(super) struct Clients {
+    pub(super) rules: Box<dyn Rules>,
+    pub(super) counts: OperationCounts,
+    /// The number of requests so far.
+    pub(super) requests: u64,
+    workers: Vec<Worker>,
+    /// The workers without an open operation.
+    free: Vec<usize>,
+    /// The worker of each client name that is in use.
+    by_client: HashMap<usize, usize>,
+    /// By node.
+    setups: BTreeMap<usize, Setup>,
+    gaps: Rng,
+    contents: Rng,
+    choices: Rng,
+    /// The number and the time of the planned request.
+    planned: (u64, Time),
+    /// Whether that request is due and waits for a free worker.
+    is_overdue: bool,
+    /// Whether it must be an update.
+    wants_update: bool,
+    operations: u64,
+    entries: u64,
+    kept: usize,
+    /// The number of workers that have not ended their final reads, and the time limit for those.
+    finishing: (usize, Time),
+    /// The number of malformed replies, and the first.
+    malformed: Option<(u64, String)>,
+}
+
+#[derive(Debug, Default)]
+struct Worker {
+    process: u64,
+    /// Its client's number, from its first request on.
+    client: Option<usize>,
+    msg_id: i64,
+    open: Option<Open>,
+    final_reads: u32,
+}
+
+#[derive(Debug)]
+struct Open {
+    operation: Operation,
+    rpc: Rpc,
+    is_read_only: bool,
+    /// The record of its latest input.
+    cause: Seq,
+}
+
+impl Clients {
+    pub(super) fn new(test: &Test) -> Self {
+        let worker = |number| Worker {
+            process: number as u64,
+            ..Worker::default()
+        };
+        Self {
+            rules: test.workload.rules(test),
+            counts: OperationCounts::new(),
+            requests: 0,
+            workers: (0..test.workers()).map(worker).collect(),
+            free: (0..test.workers()).collect(),
+            by_client: HashMap::new(),
+            setups: BTreeMap::new(),
+            gaps: Stream::Gaps.rng(test, 0),
+            contents: Stream::Requests.rng(test, 0),
+            choices: Stream::Workers.rng(test, 0),
+            planned: (0, Time::ZERO),
+            is_overdue: false,
+            wants_update: false,
+            operations: 0,
+            entries: 0,
+            kept: 0,
+            finishing: (0, Time::ZERO),
+            malformed: None,
+        }
+    }
+
+    pub(super) fn are_idle(&self) -> bool {
+        self.setups.is_empty() && self.free.len() == self.workers.len() && self.finishing.0 == 0
+    }
+
+    /// Returns the position of a new entry in the history.
+    pub(super) fn next_entry(&mut self, time: Time) -> Moment {
+        self.entries += 1;
+        let index = self.entries - 1;
+        Moment { index, time }
+    }
+
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let malformed = self.malformed.as_ref().map(|(count, first)| {
+            format!("malformed replies count as `info`; the first of {count}: {first}")
+        });
+        let capped = (self.operations >= MAX_OPERATIONS)
+            .then(|| format!("the load ended early, at the limit of {MAX_OPERATIONS} operations"));
+        malformed.into_iter().chain(capped).collect()
+    }
+
+    fn renew(&mut self, worker: usize) {
+        let count = self.workers.len() as u64;
+        let worker = &mut self.workers[worker];
+        if let Some(client) = worker.client.take() {
+            self.by_client.remove(&client);
+            (worker.process, worker.msg_id) = (worker.process + count, 0);
+        }
+    }
+}
+
+impl Engine<'_> {
+    /// Plans the next request, in place of any that was planned.
+    pub(super) fn plan_request(&mut self, at: Time) {
+        if self.test.rate > 0.0 && self.clients.operations < MAX_OPERATIONS {
+            let number = self.clients.planned.0 + 1;
+            (self.clients.planned, self.clients.is_overdue) = ((number, at), false);
+            self.queue.push(at, Event::Request(number));
+        }
+    }
+
+    /// Makes the next request an update, and makes it now.
+    pub(super) fn plan_update(&mut self) {
+        self.clients.wants_update = true;
+        self.plan_request(self.now);
+    }
+
+    pub(super) fn request_is_due(&mut self, number: u64) {
+        if number == self.clients.planned.0 {
+            self.generate(self.clients.planned.1);
+        }
+    }
+
+    /// Invokes an operation if a worker is free, and plans the next for a gap after `since`.
+    fn generate(&mut self, since: Time) {
+        let clients = &mut self.clients;
+        clients.is_overdue = clients.free.is_empty();
+        if clients.is_overdue || self.phase != Phase::Load {
+            return;
+        }
+        let choice = clients.choices.index(clients.free.len());
+        let (worker, rules) = (clients.free.swap_remove(choice), &mut clients.rules);
+        let wants_update = std::mem::take(&mut clients.wants_update);
+        let request = match wants_update.then(|| rules.update()) {
+            Some(Some(update)) => update,
+            _ => rules.request(worker, self.now, &mut clients.contents),
+        };
+        let gap = clients.gaps.unit() * 2.0 / self.test.rate;
+        let gap = Duration::from_secs_f64(gap.min(self.test.time_limit.as_secs_f64()));
+        self.invoke(worker, request);
+        self.plan_request(since + gap);
+    }
+
+    pub(super) fn begin_final_reads(&mut self) {
+        let count = self.clients.workers.len();
+        self.clients.finishing = (count, self.now + FINAL_LIMIT);
+        (0..count).for_each(|worker| self.final_read(worker));
+    }
+
+    pub(super) fn final_read(&mut self, worker: usize) {
+        let clients = &mut self.clients;
+        let round = clients.workers[worker].final_reads;
+        clients.workers[worker].final_reads += 1;
+        let is_in_time = self.now < clients.finishing.1;
+        match is_in_time.then(|| clients.rules.final_request(worker, round)) {
+            Some(Some(request)) => {
+                clients.free.retain(|free| *free != worker);
+                self.invoke(worker, request);
+            }
+            _ => clients.finishing.0 -= 1,
+        }
+    }
+
+    fn invoke(&mut self, worker: usize, request: Request) {
+        if request.renews_client {
+            self.clients.renew(worker);
+        }
+        let operation = Operation {
+            f: request.f,
+            value: request.value,
+            worker,
+            process: self.clients.workers[worker].process,
+            invoked: self.clients.next_entry(self.now),
+            is_final: self.phase == Phase::Final,
+        };
+        self.clients.operations += 1;
+        self.clients.rules.invoked(&operation);
+        if let Some(store) = &mut self.store {
+            store.invoked(&operation);
+        }
+        let (at, command) = (Address::Client(0), What::Command(named(request.f)));
+        let cause = self.records.add(self.now, at, None, command);
+        self.call(Open {
+            operation,
+            rpc: request.rpc,
+            is_read_only: request.is_read_only,
+            cause,
+        });
+    }
+
+    /// Sends the request of an open operation.
+    fn call(&mut self, open: Open) {
+        let number = open.operation.worker;
+        let (worker, node) = (&mut self.clients.workers[number], number % self.nodes.len());
+        let client = *worker.client.get_or_insert_with(|| self.names.add_client());
+        worker.msg_id += 1;
+        let (msg_id, cause) = (worker.msg_id, open.cause);
+        let body = reply::request_body(&open.rpc, msg_id);
+        self.records.request(self.now, cause, &open.operation, node);
+        worker.open = Some(open);
+        self.clients.by_client.insert(client, number);
+        self.clients.requests += 1;
+        self.send([Address::Client(client), Address::Node(node)], &body, cause);
+        let timeout = match self.test.workload {
+            Workload::LinKv => Duration::from_secs(1).max(10 * self.test.latency),
+            _ => Duration::from_secs(5),
+        };
+        self.after(timeout, Event::Timeout { client, msg_id });
+    }
+
+    /// Ends the wait for a reply, if the client is still waiting for this one.
+    fn take_open(&mut self, client: usize, msg_id: Option<i64>) -> Option<Open> {
+        let worker = &mut self.clients.workers[*self.clients.by_client.get(&client)?];
+        worker.open.take_if(|_| Some(worker.msg_id) == msg_id)
+    }
+
+    pub(super) fn time_out(&mut self, client: usize, msg_id: i64) {
+        if let Some(open) = self.take_open(client, Some(msg_id)) {
+            let (at, timer) = (Address::Client(client), What::Timer(named("timeout")));
+            let cause = self.records.add(self.now, at, Some(open.cause), timer);
+            self.complete(&Open { cause, ..open }, Err(Problem::Timeout));
+        }
+    }
+
+    /// Handles a message to a client. One that answers no open request is ignored.
+    pub(super) fn take_reply(&mut self, client: usize, body: &str, cause: Seq) -> Result<(), Stop> {
+        let msg_id = reply::answered_id(body);
+        let Some(open) = self.take_open(client, msg_id) else {
+            return self.take_setup_reply(client, msg_id, body, cause);
+        };
+        let (open, clients) = (Open { cause, ..open }, &mut self.clients);
+        if self.test.workload.keeps_replies() {
+            clients.kept += body.len().saturating_sub(ORDINARY_REPLY);
+        }
+        if clients.kept > MAX_KEPT {
+            let (node, limit) = (open.operation.worker % self.nodes.len(), MAX_KEPT >> 20);
+            let problem = format!("floods its output: the replies exceed {limit} MiB");
+            return Err(self.nodes[node].blame_line(problem).into());
+        }
+        let reply = reply::check(&open.rpc, body).and_then(|fields| {
+            let reply = clients.rules.reply(&open.operation, fields);
+            reply.map_err(|how| reply::malformed(&how, body))
+        });
+        match reply {
+            Ok(Reply::Continue(rpc)) => self.call(Open { rpc, ..open }),
+            Ok(Reply::Done(value)) => self.complete(&open, Ok(value)),
+            Err(problem) => self.complete(&open, Err(problem)),
+        }
+        Ok(())
+    }
+
+    fn complete(&mut self, open: &Open, result: Result<serde_json::Value, Problem>) {
+        let (operation, clients) = (&open.operation, &mut self.clients);
+        let outcome = match result {
+            Ok(value) => Outcome::Ok(value),
+            Err(Problem::Malformed(how)) => {
+                clients.malformed.get_or_insert_with(|| (0, how.clone())).0 += 1;
+                Outcome::Info(Problem::Malformed(how))
+            }
+            Err(problem) if open.is_read_only || problem.is_definite() => Outcome::Fail(problem),
+            Err(problem) => Outcome::Info(problem),
+        };
+        let (at, cause) = (clients.next_entry(self.now), open.cause);
+        clients.counts.entry(operation.f).or_default()[outcome.index()] += 1;
+        clients.rules.completed(operation, &outcome, at);
+        self.records.completed(self.now, cause, operation, &outcome);
+        if let Some(store) = &mut self.store {
+            store.completed(operation, &outcome, at);
+        }
+        if matches!(outcome, Outcome::Info(_)) {
+            clients.renew(operation.worker);
+        }
+        clients.free.push(operation.worker);
+        if operation.is_final {
+            self.after(FINAL_INTERVAL, Event::FinalRead(operation.worker));
+        } else if clients.is_overdue {
+            self.generate(self.now);
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! [`Setup`]: the requests that a node gets after each start, `init` and for broadcast `topology`.
+
+use peerglass_core::Time;
+use serde_json::json;
+
+use super::{Clients, reply};
+use crate::Workload;
+use crate::engine::{Engine, Stop};
+use crate::message::Address;
+use crate::records::Seq;
+use crate::workloads::Rpc;
+
+/// A request of the setup that is not answered yet.
+#[derive(Debug)]
+pub(super) struct Setup {
+    client: usize,
+    msg_id: i64,
+    rpc: Rpc,
+    deadline: Time,
+}
+
+impl Clients {
+    pub(in crate::engine) fn is_setting_up(&self, node: usize) -> bool {
+        self.setups.contains_key(&node)
+    }
+
+    /// Whether `sender` is the client that sets up the node's current process.
+    pub(in crate::engine) fn sets_up(&self, node: usize, sender: Address) -> bool {
+        let setup = self.setups.get(&node);
+        setup.is_some_and(|setup| Address::Client(setup.client) == sender)
+    }
+
+    pub(in crate::engine) fn cancel_setup(&mut self, node: usize) {
+        self.setups.remove(&node);
+    }
+}
+
+impl Engine<'_> {
+    /// Sends `init` to a node whose process has just started.
+    pub(in crate::engine) fn set_up(&mut self, node: usize) {
+        let name = &self.test.nodes[node];
+        let up = self.records.up(self.now, Address::Node(node), name);
+        let fields = json!({"node_id": name, "node_ids": self.test.nodes});
+        let client = self.names.add_client();
+        self.call_for_setup(node, client, 1, Rpc::new("init", fields, &[]), up);
+    }
+
+    fn call_for_setup(&mut self, node: usize, client: usize, msg_id: i64, rpc: Rpc, cause: Seq) {
+        let body = reply::request_body(&rpc, msg_id);
+        let setup = Setup {
+            client,
+            msg_id,
+            rpc,
+            deadline: self.now + self.test.node_timeout,
+        };
+        self.clients.setups.insert(node, setup);
+        self.send([Address::Client(client), Address::Node(node)], &body, cause);
+    }
+
+    pub(super) fn take_setup_reply(
+        &mut self,
+        client: usize,
+        msg_id: Option<i64>,
+        body: &str,
+        cause: Seq,
+    ) -> Result<(), Stop> {
+        let is_answered =
+            |_: &usize, setup: &mut Setup| (setup.client, Some(setup.msg_id)) == (client, msg_id);
+        let Some((node, setup)) = self.clients.setups.extract_if(.., is_answered).next() else {
+            return Ok(());
+        };
+        let kind = setup.rpc.kind;
+        if let Err(problem) = reply::check(&setup.rpc, body) {
+            let problem = format!("did not accept `{kind}`: {problem}");
+            return Err(self.nodes[node].blame_line(problem).into());
+        }
+        if kind == "init" && self.test.workload == Workload::Broadcast {
+            let fields = json!({"topology": self.test.topology.of(&self.test.nodes)});
+            self.call_for_setup(node, client, 2, Rpc::new("topology", fields, &[]), cause);
+        }
+        Ok(())
+    }
+
+    /// Names a node that is overdue with its answer. A paused node gets more time.
+    pub(in crate::engine) fn check_setups(&mut self) -> Result<(), Stop> {
+        let timeout = self.test.node_timeout;
+        for (node, setup) in &mut self.clients.setups {
+            if self.states[*node].is_paused {
+                setup.deadline = self.now + timeout;
+            } else if setup.deadline <= self.now {
+                let (kind, client, msg_id) = (setup.rpc.kind, setup.client, setup.msg_id);
+                let problem = format!(
+                    "did not answer `{kind}` within {timeout:?}: send `{kind}_ok` to c{client} \
+                     with `in_reply_to` {msg_id}, end the line, and flush standard output"
+                );
+                return Err(self.nodes[*node].blame(problem).into());
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,232 @@
+//! [`Node`]: a node's process, the lines that it reads and writes, and its log.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::process::ExitStatus;
+use std::time::{Duration, Instant};
+
+use peerglass_core::Time;
+use peerglass_core::plain::one_line;
+
+use crate::Error;
+use crate::message::clipped;
+use crate::process::Process;
+use crate::store::CappedFile;
+
+/// The maximum length of a line of output, in bytes.
+pub(crate) const MAX_LINE: usize = 8 << 20;
+
+/// How much of the end of a log a failure shows: bytes, and at most this many lines.
+const TAIL: usize = 4096;
+const TAIL_LINES: usize = 20;
+
+/// How much of a line a failure shows, in bytes.
+const SHOWN: usize = 400;
+
+/// The size of a pipe's buffer.
+pub(crate) const CHUNK: usize = 1 << 16;
+
+/// How a node broke the protocol, which ends the test.
+#[derive(Clone, Debug)]
+pub(crate) struct Misbehaviour {
+    pub(crate) node: String,
+    /// Completes "node n0".
+    pub(crate) problem: String,
+    /// The offending line, or else the last one that the node wrote.
+    pub(crate) line: Option<String>,
+    /// The last lines of its log.
+    pub(crate) log: Vec<String>,
+}
+
+impl fmt::Display for Misbehaviour {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "Node {} {}.", self.node, one_line(&self.problem))?;
+        match &self.line {
+            Some(line) => writeln!(f, "Its last line of output:\n    {}", one_line(line))?,
+            None => writeln!(f, "It wrote no output.")?,
+        }
+        if self.log.is_empty() {
+            return writeln!(f, "Its log (standard error) is empty.");
+        }
+        writeln!(f, "The end of its log (standard error):")?;
+        let mut lines = self.log.iter();
+        lines.try_for_each(|line| writeln!(f, "    {}", one_line(line)))
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Node {
+    pub(crate) name: String,
+    /// `None` while it is killed.
+    pub(crate) process: Option<Process>,
+    /// Output that has been read; the lines before `consumed` have been handled.
+    output: Vec<u8>,
+    consumed: usize,
+    /// Up to where `output` has no further line break.
+    searched: usize,
+    /// The beginning of the last line that was handled.
+    last_line: Option<Vec<u8>>,
+    tail: VecDeque<u8>,
+    /// The copies of its standard error and standard input.
+    pub(crate) files: Option<[CappedFile; 2]>,
+    /// How much input it had read when it last had some waiting, and since when.
+    behind: Option<(u64, Time)>,
+}
+
+impl Node {
+    pub(crate) fn new(name: &str, process: Process) -> Self {
+        Self {
+            name: name.to_owned(),
+            process: Some(process),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn is_killed(&self) -> bool {
+        self.process.is_none()
+    }
+
+    /// Kills the process, and forgets what it has not finished writing.
+    pub(crate) fn kill(&mut self) {
+        self.drain_log();
+        self.process = None;
+        self.output = Vec::new();
+        (self.consumed, self.searched, self.behind) = (0, 0, None);
+    }
+
+    pub(crate) fn send(&mut self, mut line: String) {
+        line.push('\n');
+        if let Some(process) = &mut self.process {
+            process.send(line.as_bytes());
+        }
+        if let Some([_, input]) = &mut self.files {
+            input.write(line.as_bytes());
+        }
+    }
+
+    pub(crate) fn flush(&mut self) -> Result<(), Error> {
+        let process = self.process.as_mut();
+        process.map_or(Ok(()), Process::flush).map_err(Error::Pipe)
+    }
+
+    pub(crate) fn backlog(&self) -> usize {
+        self.process.as_ref().map_or(0, Process::backlog)
+    }
+
+    /// Reads what is waiting on standard output, and returns whether that is still open.
+    pub(crate) fn read_output(&mut self, buffer: &mut [u8]) -> Result<bool, Error> {
+        let Some(process) = &mut self.process else {
+            return Ok(true);
+        };
+        let count = process.read_stdout(buffer).map_err(Error::Pipe)?;
+        self.output.drain(..self.consumed);
+        self.searched -= self.consumed;
+        self.consumed = 0;
+        self.output.extend(&buffer[..count.unwrap_or_default()]);
+        Ok(count != Some(0))
+    }
+
+    /// Copies the next complete line of output to `line`, and returns whether there was one.
+    pub(crate) fn next_line(&mut self, line: &mut Vec<u8>) -> bool {
+        let mut unsearched = self.output[self.searched..].iter();
+        let Some(length) = unsearched.position(|byte| *byte == b'\n') else {
+            self.searched = self.output.len();
+            return false;
+        };
+        let end = self.searched + length;
+        line.clear();
+        line.extend(&self.output[self.consumed..end]);
+        (self.consumed, self.searched) = (end + 1, end + 1);
+        let last = self.last_line.get_or_insert_default();
+        last.clear();
+        last.extend(&line[..line.len().min(SHOWN + 1)]);
+        true
+    }
+
+    /// Returns the output after the last line that was handled.
+    pub(crate) fn unhandled(&self) -> &[u8] {
+        &self.output[self.consumed..]
+    }
+
+    /// Reads what is waiting on standard error, and returns it.
+    pub(crate) fn read_log<'a>(&mut self, buffer: &'a mut [u8]) -> &'a [u8] {
+        let count = self.process.as_mut().map_or(0, |it| it.read_stderr(buffer));
+        let bytes = &buffer[..count];
+        self.tail.extend(&bytes[count.saturating_sub(TAIL)..]);
+        self.tail.drain(..self.tail.len().saturating_sub(TAIL));
+        if let Some([log, _]) = &mut self.files {
+            log.write(bytes);
+        }
+        bytes
+    }
+
+    fn drain_log(&mut self) {
+        let mut buffer = vec![0; CHUNK];
+        // A node that floods its log would never let this end.
+        for _ in 0..16 {
+            if self.read_log(&mut buffer).is_empty() {
+                break;
+            }
+        }
+    }
+
+    /// Returns for how long the node has had input waiting without reading any.
+    pub(crate) fn stalled_for(&mut self, now: Time) -> Duration {
+        let position = self.process.as_ref().and_then(Process::position_if_behind);
+        if position != self.behind.map(|(position, _)| position) {
+            self.behind = position.map(|position| (position, now));
+        }
+        self.behind.map_or(Duration::ZERO, |(_, at)| now.since(at))
+    }
+
+    pub(crate) fn set_paused(&mut self, is_paused: bool) {
+        self.behind = None;
+        if let Some(process) = &self.process {
+            process.set_paused(is_paused);
+        }
+    }
+
+    pub(crate) fn status(&mut self) -> Option<ExitStatus> {
+        self.process.as_mut()?.status()
+    }
+
+    /// Describes the end of the node's output or process.
+    pub(crate) fn ended(&mut self) -> Misbehaviour {
+        // Pipes close shortly before the status is there.
+        let start = Instant::now();
+        while self.status().is_none() && start.elapsed() < Duration::from_secs(2) {
+            self.drain_log();
+            std::thread::sleep(Duration::from_millis(2));
+        }
+        let how = match self.status() {
+            Some(status) => format!("exited ({status})"),
+            None => "closed its standard output".to_owned(),
+        };
+        self.blame(format!("{how} before the end of the test"))
+    }
+
+    /// Describes a problem that is not about one line. An unfinished line may explain it.
+    pub(crate) fn blame(&mut self, mut problem: String) -> Misbehaviour {
+        let rest = self.unhandled();
+        if !rest.is_empty() && !rest.contains(&b'\n') {
+            self.last_line = Some(rest[..rest.len().min(SHOWN + 1)].to_vec());
+            problem.push_str("; its last line has no line break");
+        }
+        self.blame_line(problem)
+    }
+
+    /// Describes a problem with the last line that was handled.
+    pub(crate) fn blame_line(&mut self, problem: String) -> Misbehaviour {
+        self.drain_log();
+        let shown = |line: &str| clipped(line, SHOWN).replace('\t', "    ");
+        let log = String::from_utf8_lossy(self.tail.make_contiguous());
+        let skipped = log.lines().count().saturating_sub(TAIL_LINES);
+        let line = self.last_line.as_deref().map(String::from_utf8_lossy);
+        Misbehaviour {
+            node: self.name.clone(),
+            problem,
+            line: line.as_deref().map(shown),
+            log: log.lines().skip(skipped).map(shown).collect(),
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! [`Program`]: the command that starts a node, with its directory and environment.
+//!
+//! The launchers for virtual time are loaded through the environment (`PYTHONPATH` and
+//! `NODE_OPTIONS`), so they also reach a program that a shell script starts.
+
+use std::ffi::{OsStr, OsString};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, fs, io};
+
+use peerglass_core::Time;
+use tempfile::TempDir;
+
+use crate::process::Process;
+use crate::{Error, Test};
+
+const PYTHON_LAUNCHER: &str = include_str!("../launchers/sitecustomize.py");
+const NODE_LAUNCHER: &str = include_str!("../launchers/launcher.cjs");
+
+#[derive(Debug)]
+pub(crate) struct Program {
+    executable: PathBuf,
+    args: Vec<OsString>,
+    environment: Vec<(&'static str, OsString)>,
+    /// The nodes' working directory. It is new, so that no run sees the files of another.
+    directory: TempDir,
+    is_virtual: bool,
+}
+
+impl Program {
+    pub(crate) fn new(test: &Test) -> Result<Self, Error> {
+        let directory = tempfile::Builder::new().prefix("maelstrom").tempdir();
+        let directory = directory.map_err(Error::writing(&env::temp_dir()))?;
+        let mut environment = Vec::new();
+        if test.virtual_time && test.launchers {
+            let launchers = directory.path().join(".launchers");
+            environment = install_launchers(&launchers).map_err(Error::writing(&launchers))?;
+        }
+        let mut words = command_of(&test.bin).into_iter();
+        Ok(Self {
+            executable: words.next().unwrap_or_default().into(),
+            args: words
+                .chain(test.args.iter().map(|it| located(it)))
+                .collect(),
+            environment,
+            directory,
+            is_virtual: test.virtual_time,
+        })
+    }
+
+    /// Starts a node at the time `now`. Its `seed` is its own.
+    pub(crate) fn start(&self, now: Time, seed: u32) -> Result<Process, Error> {
+        let mut command = Command::new(&self.executable);
+        command.args(&self.args).current_dir(self.directory.path());
+        command.envs(self.environment.iter().cloned());
+        if self.is_virtual {
+            command.env("PEERGLASS_NOW", (now.as_nanos() / 1000).to_string());
+            command.env("PEERGLASS_SEED", seed.to_string());
+            // The same at every node, which may assign keys to owners by their hashes.
+            command.env("PYTHONHASHSEED", "0");
+        }
+        Process::spawn(command).map_err(|reason| Error::Start {
+            program: self.executable.clone(),
+            reason,
+        })
+    }
+}
+
+/// Returns the words that run `bin` from another directory.
+fn command_of(bin: &Path) -> Vec<OsString> {
+    let class = bin.to_str().and_then(|bin| bin.rsplit_once(':'));
+    if let Some((file, class)) = class.filter(|(file, _)| file.ends_with(".py")) {
+        let words = ["python3", "-m", "peerglass.maelstrom"].map(OsString::from);
+        return [&words[..], &[absolute(file.as_ref()), class.into()]].concat();
+    }
+    // A bare name that is not here is looked up in `PATH`.
+    if !bin.is_file() && bin.components().count() == 1 {
+        return vec![bin.into()];
+    }
+    let mut words = interpreter_of(bin);
+    words.push(absolute(bin));
+    words
+}
+
+/// Returns the interpreter of a script. Reading `#!` here makes scripts work that are not
+/// executable, or were saved with a byte order mark or CRLF.
+fn interpreter_of(script: &Path) -> Vec<OsString> {
+    let mut head = Vec::new();
+    if fs::File::open(script).is_ok_and(|file| file.take(512).read_to_end(&mut head).is_ok()) {
+        let head = String::from_utf8_lossy(&head);
+        let line = head.trim_start_matches('\u{feff}').lines().next();
+        if let Some(line) = line.and_then(|line| line.strip_prefix("#!")) {
+            return line.split_whitespace().map(OsString::from).collect();
+        }
+        match script.extension().and_then(OsStr::to_str) {
+            Some("py") => return vec!["python3".into()],
+            Some("js" | "cjs" | "mjs") => return vec!["node".into()],
+            _ => {}
+        }
+    }
+    Vec::new()
+}
+
+/// Makes an argument absolute if it looks like a file's name and is one.
+fn located(argument: &OsStr) -> OsString {
+    let path = Path::new(argument);
+    if argument.to_string_lossy().contains(['.', '/']) && path.is_file() {
+        absolute(path)
+    } else {
+        argument.to_owned()
+    }
+}
+
+fn absolute(path: &Path) -> OsString {
+    std::path::absolute(path).map_or_else(|_| path.into(), Into::into)
+}
+
+/// Writes the launchers to `directory`, and returns the environment that loads them.
+fn install_launchers(directory: &Path) -> io::Result<Vec<(&'static str, OsString)>> {
+    let script = directory.join("launcher.cjs");
+    fs::create_dir(directory)?;
+    fs::write(directory.join("sitecustomize.py"), PYTHON_LAUNCHER)?;
+    fs::write(&script, NODE_LAUNCHER)?;
+    let before = |name: &'static str, mut value: OsString, separator: &str| {
+        if let Some(old) = env::var_os(name).filter(|old| !old.is_empty()) {
+            value.extend([separator.into(), old]);
+        }
+        (name, value)
+    };
+    let quoted = serde_json::Value::from(script.to_string_lossy());
+    Ok(vec![
+        before("PYTHONPATH", directory.into(), ":"),
+        before("NODE_OPTIONS", format!("--require {quoted}").into(), " "),
+    ])
+}

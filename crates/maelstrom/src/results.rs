@@ -1,0 +1,214 @@
+//! Turns the [`Observations`] of a run into verdicts, and into results with Maelstrom's keys.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use crate::challenge::Measures;
+use crate::engine::Lateness;
+use crate::network::Counts;
+use crate::node::Misbehaviour;
+use crate::report::Judgement;
+use crate::workloads::Findings;
+use crate::{Report, Test, Verdict};
+
+/// The version of `results.json`.
+const VERSION: u32 = 1;
+
+/// The numbers of `ok`, `fail` and `info` of each kind of operation.
+pub(crate) type OperationCounts = BTreeMap<&'static str, [u64; 3]>;
+
+#[derive(Debug)]
+pub(crate) struct Observations {
+    /// `None` if a node's misbehaviour ended the run.
+    pub(crate) findings: Option<Findings>,
+    pub(crate) misbehaviour: Option<Misbehaviour>,
+    pub(crate) counts: OperationCounts,
+    /// Those of clients, and those between servers.
+    pub(crate) messages: [Counts; 2],
+    pub(crate) lateness: Lateness,
+    pub(crate) digest: u64,
+    pub(crate) warnings: Vec<String>,
+}
+
+impl Observations {
+    pub(crate) fn report(mut self, test: &Test) -> Report {
+        let mut results = json!({"version": VERSION, "seed": test.seed, "net": self.net()});
+        let mut maelstrom = Judgement::default();
+        if let Some(it) = &self.misbehaviour {
+            maelstrom.reject(format!("node {} {}", it.node, it.problem));
+            results["node_failure"] =
+                json!({"node": it.node, "problem": it.problem, "line": it.line, "log": it.log});
+        }
+        let mut findings = self.findings.take().unwrap_or_default();
+        if self.misbehaviour.is_none() {
+            results["workload"] = findings.details.take();
+            results["workload"]["valid"] = findings.maelstrom.verdict.to_json();
+            maelstrom.include(&findings.maelstrom);
+            results["stats"] = self.stats(&mut maelstrom);
+            results["availability"] = self.availability(test, &mut maelstrom);
+            self.warnings.extend(findings.note.map(str::to_owned));
+        }
+        self.add_timing(test, &mut results);
+        let strict = findings.strict.on_top_of(&maelstrom);
+        let challenge = test.challenge.map(|challenge| {
+            let thresholds = challenge.judge(test, self.measures(&results));
+            (challenge, thresholds.on_top_of(&maelstrom))
+        });
+        let mut outcome = if test.strict { &strict } else { &maelstrom }.verdict;
+        // Scripts search results.edn for `:valid?`, so the further verdicts have another key.
+        let passed =
+            |it: &Judgement| json!({"passed": it.verdict.to_json(), "problems": it.problems});
+        results["strict"] = passed(&strict);
+        if let Some((challenge, judgement)) = &challenge {
+            results["challenge"] = passed(judgement);
+            results["challenge"]["name"] = challenge.to_string().into();
+            outcome = outcome.max(judgement.verdict);
+        }
+        results["valid"] = maelstrom.verdict.to_json();
+        results["problems"] = json!(maelstrom.problems);
+        results["notes"] = json!(self.warnings);
+        Report {
+            maelstrom,
+            strict,
+            challenge,
+            outcome,
+            misbehaviour: self.misbehaviour,
+            warnings: self.warnings,
+            results,
+            seed: test.seed,
+            directory: None,
+            is_repeated: None,
+        }
+    }
+
+    fn totals(&self) -> [u64; 3] {
+        [0, 1, 2].map(|outcome| self.counts.values().map(|it| it[outcome]).sum())
+    }
+
+    fn per_operation(&self, messages: u64) -> f64 {
+        match self.totals().iter().sum::<u64>() {
+            0 => 0.0,
+            operations => messages as f64 / operations as f64,
+        }
+    }
+
+    fn stats(&self, maelstrom: &mut Judgement) -> Value {
+        let entry = |[ok, fail, info]: [u64; 3], verdict: Verdict| {
+            json!({"count": ok + fail + info, "ok_count": ok, "fail_count": fail,
+                   "info_count": info, "valid": verdict.to_json()})
+        };
+        let (mut judgement, mut by_f) = (Judgement::default(), json!({}));
+        for (f, counts @ [ok, fail, info]) in &self.counts {
+            let mut verdict = Verdict::Valid;
+            if *ok == 0 {
+                verdict = Verdict::Invalid;
+                judgement.reject(format!("no `{f}` succeeded: {fail} fail, {info} info"));
+            }
+            by_f[f] = entry(*counts, verdict);
+        }
+        if self.counts.is_empty() {
+            judgement.doubt("there were no operations: raise the rate".to_owned());
+        }
+        maelstrom.include(&judgement);
+        let mut stats = entry(self.totals(), judgement.verdict);
+        stats["by_f"] = by_f;
+        stats
+    }
+
+    fn availability(&self, test: &Test, maelstrom: &mut Judgement) -> Value {
+        let [ok, fail, info] = self.totals();
+        let all = ok + fail + info;
+        let fraction = if all == 0 {
+            1.0
+        } else {
+            ok as f64 / all as f64
+        };
+        let missed = test.availability.filter(|required| fraction < *required);
+        if let Some(required) = missed {
+            let problem =
+                format!("{ok} of {all} operations succeeded, a fraction below {required}");
+            maelstrom.reject(problem);
+        }
+        json!({"ok_fraction": fraction, "valid": missed.is_none()})
+    }
+
+    fn net(&self) -> Value {
+        let [clients, servers] = self.messages;
+        let all = Counts {
+            sent: clients.sent + servers.sent,
+            received: clients.received + servers.received,
+        };
+        let mut net = json!({"valid": true});
+        for (name, Counts { sent, received }) in
+            [("all", all), ("clients", clients), ("servers", servers)]
+        {
+            net[name] = json!({"send_count": sent, "recv_count": received, "msg_count": sent});
+            if name != "clients" {
+                net[name]["msgs_per_op"] = self.per_operation(sent).into();
+            }
+        }
+        net
+    }
+
+    fn add_timing(&mut self, test: &Test, results: &mut Value) {
+        if test.virtual_time {
+            results["digest"] = format!("{:016x}", self.digest).into();
+            return;
+        }
+        let [median, p99, max] = [50, 99, 100].map(|percent| self.lateness.percentile(percent));
+        let too_slow = self.lateness.is_high();
+        results["lateness"] =
+            json!({"median_ms": median, "p99_ms": p99, "max_ms": max, "too_slow": too_slow});
+        if too_slow && self.misbehaviour.is_none() {
+            self.warnings.push(format!(
+                "this machine was too slow to judge latency: 1 % of events were {p99} ms late or \
+                 more, and the latest {max} ms; use an idle machine, or --virtual-time"
+            ));
+        }
+    }
+
+    fn measures(&self, results: &Value) -> Measures {
+        let latency = |quantile: &str| results["workload"]["stable_latencies"][quantile].as_u64();
+        Measures {
+            messages_per_operation: self.per_operation(self.messages[1].sent),
+            latencies: latency("0.5").zip(latency("1")).map(Into::into),
+            is_late: self.lateness.is_high(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Challenge;
+
+    /// The report of a valid run of challenge 3d with 100 operations.
+    fn report(messages: u64, median: u64) -> Report {
+        let findings = Findings {
+            details: json!({"stable_latencies": {"0.5": median, "1": 599}}),
+            ..Findings::default()
+        };
+        let counts = |sent| Counts { sent, received: 0 };
+        let observations = Observations {
+            findings: Some(findings),
+            misbehaviour: None,
+            counts: [("broadcast", [50, 0, 0]), ("read", [49, 1, 0])].into(),
+            messages: [counts(200), counts(messages)],
+            lateness: Lateness::default(),
+            digest: 0,
+            warnings: Vec::new(),
+        };
+        observations.report(&"3d".parse::<Challenge>().unwrap().test(""))
+    }
+
+    #[test]
+    fn a_missed_threshold_changes_the_outcome_but_not_the_verdict() {
+        assert_eq!(report(2999, 399).outcome(), Verdict::Valid);
+        for missed in [report(3000, 399), report(2999, 400)] {
+            assert_eq!(missed.verdict(), Verdict::Valid);
+            assert_eq!(missed.outcome(), Verdict::Invalid);
+            assert!(!missed.to_string().contains(":valid? false"));
+        }
+    }
+}

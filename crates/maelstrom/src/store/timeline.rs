@@ -1,0 +1,63 @@
+//! [`Timeline`]: a page with one column per worker, in which concurrent operations overlap.
+
+use peerglass_core::Time;
+
+use crate::workloads::{Moment, Operation, Outcome, shown};
+
+/// The maximum number of operations on the page.
+const MAX_OPERATIONS: usize = 10_000;
+
+const HEAD: &str = "<!doctype html>
+<meta charset=utf-8>
+<title>Timeline</title>
+<style>
+body { font: 12px sans-serif }
+main { position: relative }
+div { position: absolute; width: 170px; padding: 0 4px; border-radius: 3px; overflow: hidden }
+.ok { background: #b8dcf5 } .fail { background: #f7c4c4 } .info { background: #fbe0a6 }
+</style>
+";
+
+#[derive(Debug, Default)]
+pub(super) struct Timeline {
+    boxes: String,
+    count: usize,
+}
+
+impl Timeline {
+    pub(super) fn add(&mut self, operation: &Operation, outcome: &Outcome, at: Moment) {
+        self.count += 1;
+        if self.count > MAX_OPERATIONS {
+            return;
+        }
+        let result = match outcome {
+            Outcome::Ok(value) => shown(value),
+            Outcome::Fail(problem) | Outcome::Info(problem) => {
+                format!("{}: {problem}", shown(&operation.value))
+            }
+        };
+        let text = escaped(&format!("{} {} {result}", operation.process, operation.f));
+        let (class, index) = (Outcome::NAMES[outcome.index()], operation.invoked.index);
+        let (left, top) = (184 * operation.worker, 16 * index);
+        let height = 16 * (at.index - index + 1) - 2;
+        let [start, end] = [operation.invoked.time, at.time].map(Time::as_secs_f64);
+        self.boxes += &format!(
+            "<div class={class} style='left:{left}px;top:{top}px;height:{height}px' \
+             title='operation {index}, {start:.4} s to {end:.4} s, {class}: {text}'>{text}</div>\n"
+        );
+    }
+
+    pub(super) fn html(&self) -> String {
+        let (all, listed) = (self.count, self.count.min(MAX_OPERATIONS));
+        format!(
+            "{HEAD}<p>{listed} of {all} operations in the order of the history, each with its \
+             process. Blue is ok, red is fail, and yellow is info.</p>\n<main>\n{}</main>\n",
+            self.boxes
+        )
+    }
+}
+
+fn escaped(text: &str) -> String {
+    let text = text.replace('&', "&amp;").replace('<', "&lt;");
+    text.replace('\'', "&#39;")
+}

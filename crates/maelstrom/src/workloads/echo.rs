@@ -1,0 +1,42 @@
+//! `echo`: every request must get its value back.
+
+use peerglass_core::{Rng, Time};
+use serde_json::{Value, json};
+
+use super::{Body, Findings, Moment, Operation, Outcome, Reply, Request, Rpc, Rules, shown, take};
+use crate::report::Judgement;
+
+#[derive(Debug, Default)]
+pub(super) struct Echo {
+    judgement: Judgement,
+}
+
+impl Rules for Echo {
+    fn request(&mut self, _: usize, _: Time, rng: &mut Rng) -> Request {
+        let value = Value::from(format!("Please echo {}", rng.below(128)));
+        let rpc = Rpc::new("echo", json!({"echo": value}), &["echo"]);
+        Request::new(value, rpc)
+    }
+
+    fn reply(&mut self, _: &Operation, body: Body) -> Result<Reply, String> {
+        Ok(Reply::Done(take(body, "echo")))
+    }
+
+    fn completed(&mut self, operation: &Operation, outcome: &Outcome, _: Moment) {
+        let got = match outcome {
+            Outcome::Ok(value) if *value == operation.value => return,
+            Outcome::Ok(value) => shown(value),
+            Outcome::Fail(problem) | Outcome::Info(problem) => problem.to_string(),
+        };
+        let problem = format!("expected the echo {}, but got {got}", operation.value);
+        self.judgement.reject(problem);
+    }
+
+    fn check(&self) -> Findings {
+        Findings {
+            maelstrom: self.judgement.clone(),
+            details: json!({"errors": self.judgement.problems}),
+            ..Findings::default()
+        }
+    }
+}

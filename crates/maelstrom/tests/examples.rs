@@ -1,0 +1,68 @@
+//! The examples of the crate `maelstrom-node`, unchanged and in real time.
+
+use std::fs::File;
+use std::io::Write;
+use std::path::Path;
+use std::time::Duration;
+
+use peerglass_maelstrom::{Nemesis, Test, Verdict, Workload};
+
+use crate::passes;
+
+/// Returns a short test of an example, or reports that the test is skipped.
+fn example(name: &str, workload: Workload) -> Option<Test> {
+    let beds = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../beds");
+    let bin = beds.join("maelstrom-node/bin").join(name);
+    if !bin.exists() {
+        let skip = format!("maelstrom {name}: `cargo xtask test` installs maelstrom-node");
+        println!("skipped {skip}");
+        if let Some(path) = std::env::var_os("PEERGLASS_SKIPS") {
+            let file = File::options().append(true).create(true).open(path);
+            writeln!(file.unwrap(), "{skip}").unwrap();
+        }
+        return None;
+    }
+    let mut test = Test::new(workload, bin);
+    test.set_node_count(3);
+    (test.time_limit, test.rate) = (Duration::from_secs(2), 50.0);
+    (test.node_timeout, test.store) = (Duration::from_secs(120), None);
+    Some(test)
+}
+
+#[test]
+fn echo_passes_also_when_it_is_paused() {
+    if let Some(mut test) = example("echo", Workload::Echo) {
+        test.nemesis = vec![Nemesis::Pause];
+        test.nemesis_interval = Duration::from_millis(200);
+        assert!(passes(&test).results()["lateness"]["p99_ms"].is_u64());
+    }
+}
+
+#[test]
+fn lin_kv_passes() {
+    if let Some(mut test) = example("lin_kv", Workload::LinKv) {
+        // Enough operations that some compare-and-set succeeds.
+        (test.time_limit, test.rate) = (Duration::from_secs(3), 200.0);
+        let report = test.run().unwrap();
+        assert_eq!(report.verdict(), Verdict::Valid, "{report}");
+    }
+}
+
+#[test]
+fn g_set_passes_under_partitions() {
+    if let Some(mut test) = example("g_set", Workload::GSet) {
+        test.nemesis = vec![Nemesis::Partition];
+        passes(&test);
+    }
+}
+
+#[test]
+fn broadcast_passes_but_not_under_partitions() {
+    if let Some(mut test) = example("broadcast", Workload::Broadcast) {
+        (test.recovery_time, test.rate) = (Duration::from_secs(3), 100.0);
+        passes(&test);
+        test.nemesis = vec![Nemesis::Partition];
+        let report = test.run().unwrap();
+        assert_eq!(report.verdict(), Verdict::Invalid, "{report}");
+    }
+}
