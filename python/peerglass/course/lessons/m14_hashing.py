@@ -1,0 +1,145 @@
+"""The obvious way to spread keys over n machines is the hash modulo n. But when one machine joins,
+n/(n+1) of all keys change their owner. Consistent hashing puts machines and keys on a circle, and
+gives each key to the next machine. A newcomer takes only its own share, 1/(n+1) on average.
+
+Random arcs are uneven: with one point each, the busiest of n machines has H(n) times the mean load,
+or 5.19 times among 100. With v virtual nodes each, loads deviate by about 1/√v. Rendezvous hashing
+needs no circle and is even, but computes n hashes for each key.
+
+Watch `keys`, which has a column for each key, while two machines join. A key only ever moves into
+the newcomer's row.
+
+From how many machines does the first newcomer get its keys, and how many could it be at most with
+`virtual=1`?
+"""
+
+import math
+import statistics
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Module
+from peerglass.course.hashing import ConsistentHashing, Members, RendezvousHashing, circle, point
+from peerglass.course.lessons._replication import events
+
+TRIALS = 100
+
+
+def monotonicity(world: pg.World) -> None:
+    """When a machine joins, keys move only to that machine."""
+    for move in events(world, "moved"):
+        assert move.to == move.newcomer, f"p{move.newcomer} joins, and {move.keys} go to p{move.to}"
+
+
+def fully_replicated(world: pg.World) -> None:
+    """In the end, each key is on as many different machines as it has copies."""
+    first = world.peers[0].state
+    for key in range(first.keys):
+        holders = [peer for peer in world.peers if key in peer.state.held]
+        assert len(holders) == first.copies, f"key {key} is on {holders}"
+
+
+def ring(peers: int = 5, founders: int = 3, virtual: int = 8, copies: int = 1) -> pg.Scenario:
+    return pg.Scenario(
+        ConsistentHashing,
+        title="Consistent hashing",
+        peers=peers,
+        parameters={"founders": founders, "virtual": virtual, "copies": copies},
+        asks=[pg.ask(peer, "join", 0.3 * (peer - founders + 1)) for peer in range(founders, peers)],
+        laws=[monotonicity],
+        at_rest=[fully_replicated],
+    )
+
+
+def rendezvous(peers: int = 5, founders: int = 3, copies: int = 1) -> pg.Scenario:
+    scenario = ring(peers, founders, copies=copies)
+    return scenario.but(protocol=RendezvousHashing, title="Rendezvous hashing")
+
+
+def one_join(peers: int = 4, copies: int = 2) -> pg.Scenario:
+    return ring(peers, peers - 1, copies=copies)
+
+
+class Modulo(ConsistentHashing):
+    def ranking(self, key: int, members: Members) -> list[int]:
+        first = int(point(key) * 2**48) % len(members)
+        return [*members[first:], *members[:first]]
+
+
+class SameMachine(ConsistentHashing):
+    def owners(self, key: int, members: Members) -> list[int]:
+        return self.ranking(key, members)[: self.copies]
+
+
+def clusters(n: int, count: int) -> list[Members]:
+    """Returns sets of n machines with different names, and so with independent hashes."""
+    return [tuple(range(n * trial, n * (trial + 1))) for trial in range(count)]
+
+
+def moved(scheme: ConsistentHashing, n: int) -> float:
+    """Returns the share of keys whose first owner changes when one machine joins n others."""
+    return statistics.fmean(
+        scheme.ranking(key, members[:-1])[0] != scheme.ranking(key, members)[0]
+        for members in clusters(n + 1, 10 * TRIALS)
+        for key in members[:1]
+    )
+
+
+def loads(members: Members, virtual: int) -> list[float]:
+    """Returns each machine's part of the circle, as a multiple of the mean."""
+    nodes, arcs = circle(members, virtual), dict.fromkeys(members, 0.0)
+    for index, (end, machine) in enumerate(nodes):
+        arcs[machine] += (end - nodes[index - 1][0]) % 1 * len(members)
+    return list(arcs.values())
+
+
+def movement(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    n = scenario["parameters.founders"]
+    error = 4 * math.sqrt(n / (10 * TRIALS)) / (n + 1)
+    share, by_modulo = moved(run.states[0], n), moved(Modulo(), n)
+    yield Figure("share of keys that a join moves", share, 1 / (n + 1), "1/(n+1)", tolerance=error)
+    yield Figure("the same with modulo", by_modulo, n / (n + 1), "n/(n+1)", tolerance=error)
+
+
+def balance(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    yield from movement(scenario, run)
+    largest = statistics.fmean(max(loads(members, 1)) for members in clusters(100, TRIALS))
+    harmonic = sum(1 / k for k in range(1, 101))
+    error = 4 * math.pi / math.sqrt(6 * TRIALS)  # the largest arc has a Gumbel distribution
+    yield Figure("largest of 100 loads, one point each", largest, harmonic, "H(n)", tolerance=error)
+    v = scenario["parameters.virtual"]
+    deviation = statistics.pstdev(load for it in clusters(100, 10) for load in loads(it, v))
+    yield Figure(
+        "deviation with v virtual nodes", deviation, v**-0.5, "1/√v", tolerance=0.15 * v**-0.5
+    )
+
+
+MODULE = Module(
+    14,
+    "hashing",
+    title="Consistent hashing and rendezvous hashing",
+    paper="Karger et al. 1997; Thaler and Ravishankar 1998",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(ring, figures=balance, check=Check(one_join)),
+        Demo(
+            rendezvous,
+            figures=movement,
+            check=Check(lambda peers=4: rendezvous(peers, peers - 1, copies=2)),
+        ),
+    ],
+    bugs=[
+        Bug(
+            "modulo",
+            "the owner of a key is its hash modulo the number of machines",
+            change={"protocol": Modulo},
+            search=Check(one_join),
+        ),
+        Bug(
+            "same-machine",
+            "copies go to the next virtual nodes, even if those are on one machine",
+            change={"protocol": SameMachine},
+            search=Check(one_join),
+        ),
+    ],
+)

@@ -1,0 +1,148 @@
+"""A primary orders the writes, and acknowledges each only when all backups have it. That costs a
+round trip, and lets any backup take over. In `failover`, watch `log`: an entry is dashed at the
+primary until the last backup has answered. The client repeats the write that the crash interrupted.
+
+A timeout cannot tell a crashed primary from a slow one. A lease makes the doubt harmless: the right
+to act ends by itself, and the holder's countdown ends before the grantor's. But a process can be
+paused between checking its lease and acting on it. So each lease has a larger fencing token than
+the last, and the storage rejects older ones.
+
+In `paused-holder`, p2 is frozen while it holds the lease, and writes when it wakes up. At no moment
+are two leases in force. Who stops that write, and by comparing which two numbers?
+"""
+
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Hunt, Module
+from peerglass.course.leases import GRANTOR, STORAGE, Grant, Grantor, Holder, Storage
+from peerglass.course.lessons._replication import events, latency
+from peerglass.course.primary_backup import Client, Server
+
+
+def no_acknowledged_write_lost(world: pg.World) -> None:
+    """The primary of the newest view has every write that was acknowledged."""
+    for event in events(world, "acknowledged"):
+        primary = world.peers[int(world.peers[-1].state.view[0])]
+        assert not primary.up or event.entry in primary.state.log, (
+            f"{event.entry[1]!r} was acknowledged, but the primary {primary} does not have it"
+        )
+
+
+def all_acknowledged(world: pg.World) -> None:
+    """In the end, every write is acknowledged."""
+    assert not world.peers[-1].state.pending, "a write still waits"
+
+
+def one_holder(world: pg.World) -> None:
+    """At most one peer has a lease that has not expired."""
+    holders = [peer for peer in world.peers[2:] if peer.up and peer.state.expiry > world.now]
+    assert len(holders) <= 1, f"{holders} all hold the lease"
+
+
+def no_stale_write(world: pg.World) -> None:
+    """No holder overwrites what a later holder has written."""
+    tokens = [write.token for write in getattr(world.peers[STORAGE].state, "writes", ())]
+    assert tokens == sorted(tokens), f"the storage has accepted the tokens {tokens}"
+
+
+def small(peers: int = 4) -> pg.Scenario:
+    """Two writes, and a failover. The checker tries it at every moment."""
+    client = peers - 1
+    asks = [pg.ask(client, ("write", "a"), 0.1), pg.ask(client, ("write", "b"), 0.4)]
+    return pg.Scenario(
+        Server,
+        title="Primary-backup replication",
+        peers=peers,
+        classes={client: Client},
+        asks=[*asks, pg.ask(client, ("failed", 0), 0.8)],
+        laws=[no_acknowledged_write_lost],
+        at_rest=[all_acknowledged],
+        model={"fifo": True, "permanent_crashes": True},
+    )
+
+
+def failover(peers: int = 4) -> pg.Scenario:
+    """The primary crashes before it hears that the backups have the second write."""
+    return small(peers).but(faults=[pg.crash(0, at=0.52)])
+
+
+def leases(peers: int = 4) -> pg.Scenario:
+    return pg.Scenario(
+        Holder,
+        title="Leases and fencing tokens",
+        peers=peers,
+        classes={GRANTOR: Grantor, STORAGE: Storage},
+        asks=[pg.ask(peer, f"p{peer}", 0.1 * peer) for peer in range(2, peers)],
+        laws=[one_holder, no_stale_write],
+    )
+
+
+def paused_holder(peers: int = 4, pause: float = 2) -> pg.Scenario:
+    freeze = {"kind": "freeze", "at": 0.5, "until": 0.5 + pause, "who": {"peers": [2]}}
+    return leases(peers).but(faults=[freeze])
+
+
+def any_pause(peers: int = 4, seed: int = 1) -> pg.Scenario:
+    return paused_holder(peers, 0.4 * seed)
+
+
+def contended(peers: int = 6) -> pg.Scenario:
+    return leases(peers).but(network=latency("1 ms", "300 ms"))
+
+
+def per_write(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    client = scenario["peers"] - 1
+    one = scenario.but(asks=[pg.ask(client, ("write", "a"))], faults=[]).simulate()
+    published = 2 + 2 * (client - 1)
+    yield Figure("messages per write", one.count("kind == sent"), published, "2 + 2 * backups")
+
+
+class AcknowledgesAtOnce(Server):
+    def stable(self) -> int:
+        return len(self.log)
+
+
+class NoFence(Storage):
+    def is_fenced(self, token: int) -> bool:
+        return False
+
+
+class CountsFromReceipt(Holder):
+    def expiry_of(self, grant: Grant, cx: pg.Context) -> float:
+        return cx.now + grant.term
+
+
+PAUSES = Hunt(any_pause, seeds=6)
+
+MODULE = Module(
+    19,
+    "primary-backup",
+    title="Primary-backup replication and leases",
+    paper="Alsberg and Day 1976; Gray and Cheriton 1989",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(failover, figures=per_write, check=Check(small)),
+        Demo(paused_holder, check=PAUSES),
+    ],
+    bugs=[
+        Bug(
+            "early-ack",
+            "the primary acknowledges a write before the backups have it",
+            change={"protocol": AcknowledgesAtOnce},
+            search=Check(small),
+        ),
+        Bug(
+            "no-fencing",
+            "the storage ignores the token, and so accepts the write of a holder that was paused",
+            change={"classes": {GRANTOR: Grantor, STORAGE: NoFence}},
+            search=PAUSES,
+        ),
+        Bug(
+            "term-from-receipt",
+            "a holder counts the term from when the grant arrives",
+            change={"protocol": CountsFromReceipt},
+            search=Hunt(contended, seeds=5),
+        ),
+    ],
+)

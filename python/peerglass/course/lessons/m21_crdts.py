@@ -1,0 +1,132 @@
+"""A conflict-free replicated data type accepts updates at every replica, even in a partition, and
+needs no agreement. Replicas that have seen the same updates have the same state, because merging is
+commutative, associative and idempotent. The price is that the type itself must say what concurrent
+updates mean.
+
+The counter keeps each replica's increments in `P` and its decrements in `N`, and merges by maximum.
+The set gives each addition a unique tag, and a removal covers only the tags that it has observed.
+
+Watch `value` while p0 is cut off: the sides disagree, and both keep working. When the partition
+heals, one exchange of states brings them together.
+
+In `shopping-cart`, p0 adds milk again during the partition, and p1 removes milk later than that. Is
+milk in the cart at the end, and which tag decides it?
+"""
+
+from collections.abc import Iterator
+from itertools import combinations, product
+from typing import Any
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Module
+from peerglass.course.crdts import Counts, ORSet, PNCounter, Replica, Tagged
+
+
+def strong_convergence(world: pg.World) -> None:
+    """Replicas that have seen the same updates have the same state."""
+    for a, b in combinations([peer for peer in world.peers if peer.state], 2):
+        assert a.state.updates != b.state.updates or a.state.payload == b.state.payload, (
+            f"{a} and {b} have seen the same updates, but their states differ: "
+            f"they read {a.state.value()} and {b.state.value()}"
+        )
+
+
+def eventual_delivery(world: pg.World) -> None:
+    """In the end, every replica has seen every update."""
+    every = frozenset().union(*(peer.state.updates for peer in world.peers))
+    for peer in world.peers:
+        assert peer.state.updates == every, f"{peer} lacks an update"
+
+
+def replicas(protocol: type[Replica], peers: int, asks: list[pg.Ask]) -> pg.Scenario:
+    return pg.Scenario(
+        protocol, peers=peers, asks=asks, laws=[strong_convergence], at_rest=[eventual_delivery]
+    )
+
+
+def partitioned(protocol: type[Replica], peers: int, updates: list[tuple[int, Any]]) -> pg.Scenario:
+    """p0 is cut off after the first update, and all replicas send their states after the last."""
+    asks = [pg.ask(peer, update, 0.1 + 0.2 * turn) for turn, (peer, update) in enumerate(updates)]
+    healed = 0.1 + 0.2 * len(updates)
+    asks += [pg.ask(peer, "sync", healed + 0.1) for peer in range(peers)]
+    return replicas(protocol, peers, asks).but(faults=[pg.partition([0], at=0.2, until=healed)])
+
+
+def counter(peers: int = 3) -> pg.Scenario:
+    updates = [(0, ("add", 5)), (1, ("add", 2)), (0, ("add", -1)), (peers - 1, ("add", -3))]
+    return partitioned(PNCounter, peers, updates).but(title="A counter in a partition")
+
+
+def shopping_cart(peers: int = 3) -> pg.Scenario:
+    updates = [(0, ("add", "milk")), (0, ("add", "milk")), (1, ("remove", "milk"))]
+    updates += [(peers - 1, ("add", "tea"))]
+    return partitioned(ORSet, peers, updates).but(title="An observed-remove set in a partition")
+
+
+def small_counter(peers: int = 2) -> pg.Scenario:
+    asks = [pg.ask(0, ("add", 1)), pg.ask(0, ("add", 1), 2), pg.ask(1, ("add", -1))]
+    return replicas(PNCounter, peers, asks)
+
+
+def small_set(peers: int = 2) -> pg.Scenario:
+    asks = [pg.ask(0, ("add", "milk")), pg.ask(0, ("remove", "milk"), 2)]
+    return replicas(ORSet, peers, [*asks, pg.ask(1, ("add", "milk"))])
+
+
+def semilattice(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    """Tries the three properties on all payloads that occur in the run."""
+    seen: set[Any] = set()
+    collect = [lambda world: seen.update(it.state.payload for it in world.peers if it.state)]
+    scenario.but(laws=collect).simulate(capture="off")
+    merge = run.states[0].merge
+    holds = {
+        "commutative": [merge(x, y) == merge(y, x) for x, y in product(seen, repeat=2)],
+        "associative": [
+            merge(merge(x, y), z) == merge(x, merge(y, z)) for x, y, z in product(seen, repeat=3)
+        ],
+        "idempotent": [merge(x, x) == x for x in seen],
+    }
+    for name, cases in holds.items():
+        yield Figure(f"cases in which merge is {name}", sum(cases), len(cases), "all")
+
+
+class MergesBySum(PNCounter):
+    def merge(self, x: Counts, y: Counts) -> Counts:
+        return tuple(map(int.__add__, x[0], y[0])), tuple(map(int.__add__, x[1], y[1]))
+
+
+class NoTags(ORSet):
+    def update(self, operation: str, argument: str, me: int) -> tuple[Tagged, Tagged]:
+        added, removed = self.payload
+        untagged = {(argument, 0, 0)}
+        return (added | untagged if operation == "add" else added - untagged), removed
+
+
+COUNTER = Check(small_counter, surprises=1, kinds=["copied"])
+SET = Check(small_set, surprises=1, kinds=["copied"])
+
+MODULE = Module(
+    21,
+    "crdts",
+    title="Conflict-free replicated data types",
+    paper="Shapiro, Preguiça, Baquero and Zawirski 2011",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(counter, figures=semilattice, check=COUNTER),
+        Demo(shopping_cart, figures=semilattice, check=SET),
+    ],
+    bugs=[
+        Bug(
+            "merge-by-sum",
+            "the counter adds the entries of two states instead of taking their maximum",
+            change={"protocol": MergesBySum},
+            search=COUNTER,
+        ),
+        Bug(
+            "no-tags",
+            "the set has no tags: a removal deletes the element, and merge is the union",
+            change={"protocol": NoTags},
+            search=SET,
+        ),
+    ],
+)

@@ -1,0 +1,115 @@
+"""Replicas drift apart when they miss writes. Anti-entropy repairs them in the background: two
+replicas find their differences, and each keeps the newer version. To avoid sending all data, they
+compare Merkle trees from the root down. Equal hashes rule out a whole subtree, so one difference
+among 2^h leaves costs 2h + 1 comparisons.
+
+A deletion must be a write too. Its tombstone, shown as †, has a version, and so wins against the
+old value at another replica.
+
+Watch `tree`. The first exchange copies all keys to p1. Then p1 deletes one key, which changes one
+path of hashes, and the second exchange follows that path down. The third finds equal roots.
+
+Which nodes does the second exchange compare, and how many keys does it never look at?
+"""
+
+import math
+import random
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Module
+from peerglass.course.anti_entropy import Replica
+from peerglass.course.lessons._replication import seed_of
+
+TRIALS = 10
+SYNC = ("sync", pg.Peer(1))
+
+
+def deletions_last(world: pg.World) -> None:
+    """A replica that has deleted a key never holds an older value of it again."""
+    for peer in world.peers:
+        for event in peer.events:
+            if event.name == "delete" and event.key in peer.state.store:
+                version, value = peer.state.store[event.key]
+                assert version >= event.version, f"{event.key}={value} is back at {peer}"
+
+
+def convergence(world: pg.World) -> None:
+    """After the last exchange, the replicas hold the same entries."""
+    first, second = (peer.state.store for peer in world.peers)
+    assert first == second, f"p0 has {first}, and p1 has {second}"
+
+
+def pair(asks: list[pg.Ask], height: int) -> pg.Scenario:
+    return pg.Scenario(
+        Replica,
+        title="Anti-entropy with Merkle trees",
+        peers=2,
+        asks=asks,
+        parameters={"height": height},
+        laws=[deletions_last],
+        at_rest=[convergence],
+    )
+
+
+def repair(height: int = 3) -> pg.Scenario:
+    asks = [
+        pg.ask(0, ("put", key, value), 0.01 * (key + 1)) for key, value in enumerate("abcdefgh")
+    ]
+    asks += [pg.ask(0, SYNC, 0.1), pg.ask(1, ("delete", 5), 1)]
+    return pair([*asks, pg.ask(0, SYNC, 1.1), pg.ask(0, SYNC, 2)], height)
+
+
+def small(height: int = 1) -> pg.Scenario:
+    commands = [("put", 0, "a"), SYNC, ("delete", 0), SYNC]
+    return pair([pg.ask(0, command, turn + 1) for turn, command in enumerate(commands)], height)
+
+
+def comparisons(scenario: pg.Scenario, height: int, rounds: list[list[int]]) -> float:
+    """Returns the mean cost of an exchange. Before each, p0 writes the keys of one round."""
+    asks: list[pg.Ask] = []
+    for turn, keys in enumerate(rounds):
+        asks += [pg.ask(0, ("put", key, turn), 2 * turn + 1) for key in keys]
+        asks.append(pg.ask(0, SYNC, 2 * turn + 1.5))
+    many = scenario.but(asks=asks, laws=[], parameters={"height": height})
+    replicas = many.simulate(capture="off").states.values()
+    return sum(replica.comparisons for replica in replicas) / len(rounds)
+
+
+def expected(height: int, differences: int) -> float:
+    """The root is compared, and both children of every inner node with a difference below it."""
+    return 1 + 2 * sum(2**level * (1 - (1 - 2**-level) ** differences) for level in range(height))
+
+
+def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    h = scenario["parameters.height"]
+    yield Figure(
+        "comparisons for one difference", comparisons(scenario, h, [[0]]), 2 * h + 1, "2h+1"
+    )
+    rng = random.Random(seed_of(run))
+    measured = comparisons(scenario, 10, [rng.choices(range(1024), k=10) for _ in range(TRIALS)])
+    error = 4 * 8 / math.sqrt(TRIALS)  # one exchange has a standard deviation of about 8
+    yield Figure("for 10 random ones in 1,024 leaves", measured, expected(10, 10), tolerance=error)
+
+
+class NoTombstone(Replica):
+    def delete(self, key: int, version: tuple[int, int]) -> None:
+        self.store.pop(key, None)
+
+
+MODULE = Module(
+    22,
+    "anti-entropy",
+    title="Anti-entropy and Merkle trees",
+    paper="DeCandia et al. 2007",
+    lesson=__doc__ or "",
+    demos=[Demo(repair, figures=figures, check=Check(small))],
+    bugs=[
+        Bug(
+            "no-tombstone",
+            "a deletion removes the entry, and the next exchange brings it back",
+            change={"protocol": NoTombstone},
+            search=Check(small),
+        )
+    ],
+)

@@ -1,0 +1,106 @@
+"""An erasure code turns a block into n fragments, of which any k restore it. Five fragments with
+k = 3 survive two failures, as three whole copies do, in 5/3 of the block's space instead of three
+times. If each holder is up with probability a, the block is unavailable when fewer than k of the n
+are: a binomial tail.
+
+Redundancy only buys time. Holders leave for good, so lost fragments must be replaced before more
+than n - k are gone. Here coding has its price: the repair of one fragment downloads k.
+
+Watch `holders` at p0 while the first holders crash one by one. After each crash the owner decodes
+the block, computes the missing fragment again, and gives it to a spare peer.
+
+More than n - k holders crash in this run, and the last read still succeeds. What is the smallest
+number of fragments that exist at any moment after the first write?
+"""
+
+import math
+import random
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Demo, Figure, Hunt, Module
+from peerglass.course.erasure import Holder, Owner
+from peerglass.course.lessons._replication import events, final
+
+TRIALS = 300
+
+
+def any_k_suffice(world: pg.World) -> None:
+    """Whichever k fragments answer, they decode to the block that was stored."""
+    for read in events(world, "decoded"):
+        if read.fragments >= world.peers[0].state.k:
+            assert read.block == events(world, "put")[0].block, f"a read gives {read.block!r}"
+
+
+def durability(world: pg.World) -> None:
+    """Once the block is stored, at least k different fragments are on peers that are up."""
+    holders = [peer for peer in world.peers[1:] if getattr(peer.state, "fragment", None)]
+    left = {peer.state.fragment.index for peer in holders if peer.up}
+    if holders and len(holders) >= (owner := world.peers[0].state).n:
+        assert len(left) >= owner.k, f"only the fragments {sorted(left)} are left"
+
+
+def stored(k: int, n: int, spares: int, asks: list[pg.Ask]) -> pg.Scenario:
+    block = bytes(ord("a") + index % 26 for index in range(k))
+    return pg.Scenario(
+        Holder,
+        title="Erasure coding with repair",
+        peers=1 + n + spares,
+        classes={0: Owner},
+        parameters={"k": k, "n": n},
+        asks=[pg.ask(0, ("put", block), 0.1), *asks],
+        laws=[any_k_suffice, durability],
+    )
+
+
+def repair(k: int = 3, n: int = 5, seed: int = 1) -> pg.Scenario:
+    """One holder more than the code tolerates crashes, with a repair after each crash."""
+    victims = random.Random(seed).sample(range(1, n + 1), n - k + 1)
+    times = [0.3 + 0.5 * turn for turn in range(len(victims))]
+    asks = [*(pg.ask(0, "repair", at + 0.1) for at in times), pg.ask(0, "get", times[-1] + 0.5)]
+    crashes = [pg.crash(victim, at=at) for victim, at in zip(victims, times, strict=True)]
+    return stored(k, n, len(victims), asks).but(faults=crashes, seed=seed)
+
+
+def unavailability(k: int, n: int, a: float) -> float:
+    return sum(math.comb(n, up) * a**up * (1 - a) ** (n - up) for up in range(k))
+
+
+def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    """A holder that is down is one that a request does not reach."""
+    many = stored(10, 16, 0, [pg.ask(0, "get", 1 + trial) for trial in range(TRIALS)])
+    down = pg.loss(0.3, at=0.5) | {"from": {"peers": [0]}}
+    reads = events(final(many.but(faults=[down]), run), "decoded")
+    p = unavailability(10, 16, 0.7)
+    yield Figure(
+        "failed reads with 10 of 16 fragments, each up with 0.7",
+        sum(read.block is None for read in reads) / TRIALS,
+        p,
+        "P(fewer than k are up)",
+        tolerance=4 * math.sqrt(p * (1 - p) / TRIALS),
+    )
+
+
+class NoRepair(Owner):
+    def repair(self, block: bytes, missing: list[int], cx: pg.Context) -> None:
+        pass
+
+
+CRASHES = Hunt(repair, seeds=5)
+
+MODULE = Module(
+    32,
+    "erasure",
+    title="Erasure coding and repair",
+    paper="Rodrigues and Liskov 2005; Reed and Solomon 1960",
+    lesson=__doc__ or "",
+    demos=[Demo(repair, figures=figures, check=CRASHES)],
+    bugs=[
+        Bug(
+            "no-repair",
+            "lost fragments are not replaced as long as the block can still be read",
+            change={"classes": {0: NoRepair}},
+            search=CRASHES,
+        )
+    ],
+)

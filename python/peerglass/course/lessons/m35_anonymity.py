@@ -1,0 +1,152 @@
+"""Encryption hides what is said, but not who talks to whom. A mix collects a batch of messages,
+removes one layer of encryption from each, and sends them on in an unrelated order. An eavesdropper
+on all links can then only guess within the batch. In a cascade no single mix sees both a sender and
+its recipient.
+
+Crowds needs no layers and no waiting, and does not resist such an eavesdropper. Each member passes
+a request to a random member with probability p, or else submits it. A collaborator on the path sees
+its predecessor, but cannot tell whether that is the initiator. With n members and c collaborators,
+the first one's predecessor is the initiator with probability 1 - p(n-c-1)/n.
+
+In `mixes`, watch `batch` fill at p0, and compare its order with that of the outputs. In `crowds`,
+follow one request from p0 to the web server, and its response back.
+
+The first sender's message waits longest at p0. What is it waiting for, and what would an
+eavesdropper learn if it left at once?
+"""
+
+import math
+import random
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Demo, Figure, Hunt, Module
+from peerglass.course.anonymity import Collaborator, Jondo, Mix, Sealed, User, WebServer
+from peerglass.course.lessons._replication import events, final
+
+PATHS = 600
+
+
+def no_mix_sees_both_ends(world: pg.World) -> None:
+    """No mix gets an item from a user and sends it to a user."""
+    users = [peer for peer in world.peers if isinstance(peer.state, User)]
+    for item in events(world, "input"):
+        assert not (item.source in users and item.to in users), (
+            f"a mix sees that {item.source} writes to {item.to}"
+        )
+
+
+def guesses(world: pg.World) -> list[bool]:
+    """An eavesdropper pairs the cascade's i-th input with its i-th output. Which are right?"""
+    mixes = [peer for peer in world.peers if isinstance(peer.state, Mix)]
+    posts = [(it.to for it in peer.events if it.name == "posted") for peer in world.peers]
+    truth = [next(posts[int(it.source)]) for it in mixes[0].events if it.name == "input"]
+    outputs = [it.to for it in mixes[-1].events if it.name == "output"]
+    return [to == guess for to, guess in zip(truth, outputs, strict=False)]
+
+
+def unlinkability(world: pg.World) -> None:
+    """Pairing inputs and outputs by their order is not significantly better than chance."""
+    tries = guesses(world)
+    # A random permutation leaves one item in place on average, with a variance of 1.
+    batches = len(tries) / world.peers[0].state.batch
+    assert sum(tries) <= batches + 5 * math.sqrt(batches), (
+        f"an eavesdropper links {sum(tries)} of {len(tries)} messages; chance gives {batches:.0f}"
+    )
+
+
+def all_answered(world: pg.World) -> None:
+    """In the end, every response has found its way back to the initiator."""
+    assert not any(peer.state.back for peer in world.peers[:-1]), "a request has no response"
+
+
+def mixes(cascade: int = 2, batch: int = 4, rounds: int = 6) -> pg.Scenario:
+    """In each round, every user writes to one user, and no two to the same."""
+    users, rng = range(cascade, cascade + batch), random.Random(0)
+    asks = [
+        pg.ask(user, (pg.Peer(to), f"letter {turn}"), 0.1 + 0.1 * (turn * (batch + 2) + place))
+        for turn in range(rounds)
+        for place, (user, to) in enumerate(zip(users, rng.sample(users, batch), strict=True))
+    ]
+    return pg.Scenario(
+        User,
+        title="A cascade of mixes",
+        peers=cascade + batch,
+        classes={tuple(range(cascade)): Mix},
+        parameters={"mixes": cascade, "batch": batch},
+        asks=asks,
+        laws=[no_mix_sees_both_ends],
+        at_rest=[unlinkability],
+        model={"fifo": True},
+    )
+
+
+def crowds(n: int = 20, c: int = 2, p: float = 0.75, paths: int = 4) -> pg.Scenario:
+    """p0 initiates all requests, and the last c members collaborate."""
+    return pg.Scenario(
+        Jondo,
+        title="Crowds",
+        peers=n + 1,
+        classes={tuple(range(n - c, n)): Collaborator, n: WebServer},
+        parameters={"p_forward": p},
+        asks=[pg.ask(0, f"/page/{path}", 0.1 + path) for path in range(paths)],
+        at_rest=[all_answered],
+    )
+
+
+def linked(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    b, rounds = scenario["parameters.batch"], 100
+    tries = guesses(final(mixes(scenario["parameters.mixes"], b, rounds), run))
+    share, error = sum(tries) / len(tries), 4 / b / math.sqrt(rounds)
+    yield Figure("messages linked by their order", share, 1 / b, "1/batch", tolerance=error)
+
+
+def exposure(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    n, p = scenario["peers"] - 1, scenario["parameters.p_forward"]
+    c = sum(isinstance(state, Collaborator) for state in run.states.values())
+    first: dict[str, pg.Peer] = {}
+    for _, _, event in final(crowds(n, c, p, PATHS), run).timeline:
+        if event.name == "observed":
+            first.setdefault(event.url, event.predecessor)
+    published = 1 - p * (n - c - 1) / n
+    yield Figure(
+        "the first collaborator's predecessor is the initiator",
+        sum(peer == 0 for peer in first.values()) / len(first),
+        published,
+        "1 - p(n-c-1)/n",
+        tolerance=4 * math.sqrt(published * (1 - published) / len(first)),
+    )
+
+
+class KeepsOrder(Mix):
+    def output_order(self) -> list[tuple[pg.Peer, Sealed]]:
+        return self.items
+
+
+BATCHES = Hunt(mixes, seeds=3)
+
+MODULE = Module(
+    35,
+    "anonymity",
+    title="Anonymity: mixes and Crowds",
+    paper="Chaum 1981; Reiter and Rubin 1998",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(mixes, figures=linked, check=BATCHES),
+        Demo(crowds, figures=exposure, check=Hunt(crowds)),
+    ],
+    bugs=[
+        Bug(
+            "keeps-order",
+            "the mixes decrypt and batch, but send in the order of arrival",
+            change={"classes": {(0, 1): KeepsOrder}},
+            search=BATCHES,
+        ),
+        Bug(
+            "single-mix",
+            "the cascade has only one mix, which must then be trusted",
+            change={"cascade": 1},
+            search=BATCHES,
+        ),
+    ],
+)
