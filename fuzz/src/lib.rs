@@ -28,6 +28,7 @@ mod gateways;
 mod history;
 mod kad;
 mod lab;
+mod maelstrom;
 mod mail;
 mod mesh;
 mod mix;
@@ -56,6 +57,7 @@ pub const TARGETS: &[Target] = &[
     ("history_json", history::file),
     ("kad_message", kad::message),
     ("lab_scenario", lab::scenario),
+    ("maelstrom_line", maelstrom::line),
     ("mail_bundle", bundles::bundle),
     ("mail_detached", bundles::detached),
     ("mail_frame", mail::frame),

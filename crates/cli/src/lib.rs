@@ -9,6 +9,7 @@
 //! | [`net`] | send end-to-end encrypted messages between programs |
 //! | [`lab`] | run scenarios and experiments in the simulator |
 //! | [`history`] | check histories for linearizability and transaction isolation |
+//! | [`maelstrom`] | test node programs written in any language |
 //! | [`protocol`] | write a protocol of your own |
 //!
 //! [`files`], [`net`] and [`protocol::node`] need a Tokio runtime. Use your own, or the
@@ -21,6 +22,8 @@ pub mod files;
 pub mod history;
 #[path = "library/lab.rs"]
 pub mod lab;
+#[path = "library/maelstrom.rs"]
+pub mod maelstrom;
 #[path = "library/net.rs"]
 pub mod net;
 #[path = "library/protocol.rs"]

@@ -1,7 +1,7 @@
 //! Who may lean on whom. The table is the drawing of ARCHITECTURE.md as data.
 //!
 //! ```text
-//! 6  cli  py -> runs, net, files, catalog       cli -> maelstrom       fuzz -> catalog, files, net   mobile -> net
+//! 6  cli  py -> runs, net, files, catalog       cli -> maelstrom       fuzz -> catalog, files, maelstrom, net   mobile -> net
 //! 5  runs -> lab, node, archive, history        maelstrom -> sim, archive, history
 //!    files -> node, archive              catalog -> lab, history
 //!    net -> node, ble, sim, and tokio
@@ -77,7 +77,7 @@ const TABLE: [Place; 33] = [
     place("py", 6, &["runs", "net", "files", "catalog"]),
     place("mobile", 6, &["net"]),
     place("check", 1, &["core"]),
-    place("fuzz", 6, &["catalog", "files", "net"]),
+    place("fuzz", 6, &["catalog", "files", "maelstrom", "net"]),
 ];
 
 /// The first rank that may know the real world.
