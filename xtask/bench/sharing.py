@@ -82,6 +82,7 @@ def code_of_a_large_file() -> None:
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as folder, chdir(folder):
+        os.environ["XDG_CONFIG_HOME"] = folder  # the user's settings must not apply
         small_files()
         code_of_a_large_file()
         four_senders(*[1_000_000] * 4)

@@ -131,6 +131,39 @@ fn blocks_may_be_accepted_by_several_threads() {
 }
 
 #[test]
+fn small_files_from_several_threads_arrive_and_one_changed_meanwhile_is_fetched_again() {
+    let world = World::new();
+    let folder = world.dir.path().join("many");
+    fs::create_dir(&folder).unwrap();
+    for number in 0..200 {
+        // Some are equal, and one is nothing but zeroes.
+        fs::write(folder.join(number.to_string()), [number % 150; 10]).unwrap();
+    }
+    let made = import::import_path(&folder, &small(), &mut &world.source, &mut quiet).unwrap();
+    let download = world.begin(made.root).unwrap();
+    download.accept(&world.block(made.root)).unwrap();
+    let leaves = download.missing(usize::MAX);
+    std::thread::scope(|scope| {
+        for _ in 0..3 {
+            scope.spawn(|| {
+                for cid in &leaves {
+                    download.accept(&world.block(*cid)).unwrap();
+                }
+            });
+        }
+    });
+    fs::write(world.part().join("99"), "edited").unwrap();
+    assert!(matches!(
+        download.finish(),
+        Err(DownloadError::Incomplete { missing: 1 })
+    ));
+    download.fill(&world.source).unwrap();
+    download.finish().unwrap();
+    assert!(snapshot(&world.out()) == snapshot(&folder));
+    assert!(leaves.iter().all(|cid| world.store.read(cid).is_ok()));
+}
+
+#[test]
 fn a_block_that_two_peers_send_at_once_is_in_place_when_either_is_accepted() {
     let bytes = noise("twice", 3000);
     for _ in 0..50 {

@@ -2,6 +2,7 @@
 //! a small network.
 
 mod fetching;
+mod links;
 mod net;
 mod networks;
 mod serving;

@@ -66,6 +66,15 @@ fn a_source_that_falls_silent_is_late_soon_and_wholly() {
 }
 
 #[test]
+fn blocks_that_come_twice_keep_a_slow_source_from_being_late() {
+    let config = Config::default();
+    let mut link = Link::new(Time::ZERO, &config);
+    link.ask(leaf(0), Time::ZERO, &config);
+    assert!(!link.delivered(&leaf(1), MIB, Time::from_secs(170), &config));
+    assert!(link.receiving(Time::from_secs(200)));
+}
+
+#[test]
 fn a_block_that_trickles_in_is_not_late_until_it_stops_or_never_ends() {
     let config = Config::default();
     let mut link = Link::new(Time::ZERO, &config);

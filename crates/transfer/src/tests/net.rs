@@ -57,6 +57,8 @@ enum What {
     Command(Command),
     Unreachable(Peer),
     Fault(Fault),
+    Rate(u64),
+    Receiving(Peer),
 }
 
 pub(super) struct Net {
@@ -68,6 +70,8 @@ pub(super) struct Net {
     seq: u64,
     /// What a search for sources finds.
     pub(super) providers: Vec<Peer>,
+    /// Whether receivers hear of blocks that are slow to arrive, as from a real driver.
+    pub(super) reports_receiving: bool,
 }
 
 impl Net {
@@ -80,6 +84,7 @@ impl Net {
             queue: BTreeMap::new(),
             seq: 0,
             providers: Vec::new(),
+            reports_receiving: false,
         }
     }
 
@@ -132,6 +137,11 @@ impl Net {
         self.push(time, peer, What::Fault(fault));
     }
 
+    /// Changes the rate of what `peer` sends from `time` on.
+    pub(super) fn rate_at(&mut self, time: Time, peer: Peer, rate: u64) {
+        self.push(time, peer, What::Rate(rate));
+    }
+
     /// Runs until nothing is left to happen, or until `limit`.
     pub(super) fn run(&mut self, limit: Duration) {
         let end = self.now + limit;
@@ -156,6 +166,10 @@ impl Net {
                 host.fault = fault;
                 return;
             }
+            What::Rate(rate) => {
+                host.rate = rate;
+                return;
+            }
             What::Reached(from, message) => return self.queue_down(from, peer, message),
             what => what,
         };
@@ -177,7 +191,8 @@ impl Net {
             What::Timer(timer) => host.transfer.on_timer(timer, &mut cx),
             What::Command(command) => host.transfer.on_command(command, &mut cx),
             What::Unreachable(other) => host.transfer.on_unreachable(other, &mut cx),
-            What::Fault(_) | What::Reached(..) => unreachable!(),
+            What::Receiving(from) => host.transfer.on_receiving(from, &mut cx),
+            What::Fault(_) | What::Rate(_) | What::Reached(..) => unreachable!(),
         }
         host.watch(peer, &effects);
         for effect in effects {
@@ -213,8 +228,8 @@ impl Net {
             }
             _ => false,
         };
-        sender.up_free =
-            sender.up_free.max(now) + Duration::from_nanos(size * 1_000_000_000 / sender.rate);
+        let begins = sender.up_free.max(now);
+        sender.up_free = begins + Duration::from_nanos(size * 1_000_000_000 / sender.rate);
         let (sent, latency) = (sender.up_free, sender.latency);
         if bytes > 0 && self.config.outstanding_bytes.is_some() {
             self.push(
@@ -229,6 +244,10 @@ impl Net {
         }
         if lost {
             return;
+        }
+        let seconds = sent.since(begins).as_secs() * u64::from(self.reports_receiving);
+        for after in (1..seconds).map(Duration::from_secs) {
+            self.push(begins + latency + after, to, What::Receiving(from));
         }
         self.push(sent + latency, to, What::Reached(from, message));
     }
