@@ -6,6 +6,7 @@
 //! cannot be created.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use super::given::{give, hide};
 use super::names::may_be_changed;
@@ -37,11 +38,12 @@ impl Download {
         content: &[u8],
         metadata: &Metadata,
     ) -> Result<Option<Whole>, DownloadError> {
-        let (below, path) = {
+        let (below, path, ahead) = {
             let state = self.lock();
             match state.plan.roles(block) {
                 [Role::Entry(role)] if content.len() <= LARGEST && state.output.is_fresh() => {
-                    (role.path.clone(), under(&state.output.part, &role.path))
+                    let path = under(&state.output.part, &role.path);
+                    (role.path.clone(), path, Arc::clone(&state.output.ahead))
                 }
                 _ => return Ok(None),
             }
@@ -56,6 +58,7 @@ impl Download {
         write_all_at(&file, content, 0).doing("write", &path)?;
         let keeps_mode = give(metadata, &file);
         let seal = Seal::of(&file.metadata().doing("read", &path)?);
+        ahead.wrote_small(&file);
         Ok(Some(Whole {
             below,
             seal,
