@@ -156,6 +156,9 @@ fn with_disk(cli: &Cli, output: Output) -> Result<(), Failure> {
 
 /// Commands that run real nodes.
 fn run_nodes(cli: &Cli, output: Output) -> Result<(), Failure> {
+    // Huge pages add 20 to 30 MiB to each side of a transfer. A refusal only costs that memory.
+    #[cfg(target_os = "linux")]
+    let _ = nix::sys::prctl::set_thp_disable(true);
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
