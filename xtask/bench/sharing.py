@@ -2,7 +2,6 @@
 
 import json
 import os
-import shutil
 import statistics
 import subprocess
 import sys
@@ -38,7 +37,8 @@ def seconds(*command: str | Path) -> float:
         began = time.perf_counter()
         subprocess.run(command, check=True, capture_output=True)
         took.append(time.perf_counter() - began)
-        shutil.rmtree("got")
+        # Not deleted yet: ext4 creates files several times slower just after a mass deletion.
+        Path("got").rename(Path(tempfile.mkdtemp(dir=".")) / "got")
     return statistics.median(took)
 
 
