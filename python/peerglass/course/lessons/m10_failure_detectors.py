@@ -5,7 +5,8 @@ when a heartbeat proves it wrong, and waits longer next time.
 
 In the demonstration p1 is cut off twice for the same time, and then the last peer crashes. Watch
 `silence` count up to `timeout`. The demonstration `phi-accrual` reports a level of suspicion
-instead, and leaves the threshold to the application.
+instead, and leaves the threshold to the application. In `swim` each peer probes only one other per
+period, so its load does not grow with the group, and a suspect has time to refute.
 
 Why is p1 suspected in its first outage but not in its second, and what does p1 pay for that when
 the real crash comes?
@@ -100,6 +101,40 @@ def accrual(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     yield Figure(name, state.phi[crashed], published, "t/(mean ln 10)", tolerance=0.03 * published)
 
 
+def none_evicted(world: pg.World) -> None:
+    """No running peer is declared dead."""
+    up = [peer for peer in world.peers if peer.up]
+    for peer in up:
+        for dead in getattr(peer.state, "dead", {}).get("", ()):
+            assert dead not in up, f"{peer} declares {dead} dead, which is running"
+
+
+def all_confirmed(run: pg.Run) -> None:
+    """In the end the members that each running peer lists are exactly the running ones."""
+    up = sum(node["up"] for node in run.topology().nodes)
+    right = run.summary["measures"]["right_views"]
+    assert right == up, f"only {right} of {up} peers list the right members"
+
+
+def swim(peers: int = 8, loss: float = 0.15) -> pg.Scenario:
+    """The built-in SWIM of crates/overlay/src/swim.rs."""
+    return pg.Scenario(
+        "SWIM detects a crash despite lost messages",
+        protocol="swim",
+        peers=peers,
+        duration="30 s",
+        join={"within": "2 s"},
+        laws=[none_evicted],
+        faults=[pg.loss(loss, at=5), pg.crash(peers - 1, at=12)],
+    )
+
+
+def load(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    quiet = scenario.but(faults=[], laws=[]).simulate(capture="summary")
+    each = quiet.count("kind == sent && time >= 20s && time < 30s") / 10 / scenario["peers"]
+    yield Figure("messages per peer and period, without faults", each, 2)
+
+
 class NeverWithdraws(EventuallyPerfect):
     def withdraw(self, peer: pg.Peer, cx: pg.Context) -> None:
         pass
@@ -109,15 +144,18 @@ def jittery(peers: int = 3) -> pg.Scenario:
     return heartbeats(peers).but(network={"jitter": "100 ms"})
 
 
+PROBES = Hunt(swim, seeds=5, after=[all_confirmed])
+
 MODULE = Module(
     10,
     "failure-detectors",
-    title="Failure detectors: heartbeats and phi accrual",
-    paper="Chandra and Toueg 1996; Hayashibara et al. 2004",
+    title="Failure detectors: heartbeats, phi accrual and SWIM",
+    paper="Chandra and Toueg 1996; Hayashibara et al. 2004; Das, Gupta, Motivala 2002",
     lesson=__doc__ or "",
     demos=[
         Demo(heartbeats, figures=mistakes, check=Hunt(jittery, seeds=5)),
         Demo(phi_accrual, figures=accrual),
+        Demo(swim, figures=load, after=[all_confirmed], check=PROBES),
     ],
     bugs=[
         Bug(
@@ -125,6 +163,12 @@ MODULE = Module(
             "a suspicion is never withdrawn",
             change={"protocol": NeverWithdraws},
             search=Script(heartbeats),
-        )
+        ),
+        Bug(
+            "no-suspicion",
+            "SWIM declares a peer dead after one failed probe, without time to refute",
+            change={"swim.suspicion": 0},
+            search=PROBES,
+        ),
     ],
 )

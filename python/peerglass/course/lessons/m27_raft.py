@@ -6,7 +6,8 @@ later leader has that entry. The committed commands drive a key-value store.
 Watch `log`: a cell shows its entry's term, and is dashed until it is committed. In the first
 demonstration the leader p0 is cut off with p1, and still takes commands. `figure-8` is the run from
 the paper in which an entry reaches a majority and is overwritten nevertheless. `random-faults`
-draws commands, crashes and partitions from its seed.
+draws commands, crashes and partitions from its seed. `built-in` runs the Raft of crates/agree,
+which also compacts its log into snapshots.
 
 During the partition, p0 is asked to put 2 and p1 to get the value. Why does neither answer, and
 what becomes of their entries when the partition heals?
@@ -150,6 +151,20 @@ def random_faults(peers: int = 3, seed: int = 1, commands: int = 12) -> pg.Scena
     return cluster("Raft under random faults", peers, *asks, **keys)
 
 
+def built_in(peers: int = 5) -> pg.Scenario:
+    """p0 is cut off for so long that it needs a snapshot to catch up."""
+    return pg.Scenario(
+        "The built-in Raft, with log compaction",
+        protocol="raft",
+        peers=peers,
+        duration="8 s",
+        join={"within": "0 s"},
+        raft={"heartbeat": "200 ms", "snapshot": 5},
+        workload=[{"kind": "propose", "every": "300 ms", "from": "1.5 s", "until": "7 s"}],
+        faults=[pg.partition([0], at=2, until=6)],
+    )
+
+
 def two_candidates(peers: int = 3) -> pg.Scenario:
     asks = (0, "campaign", 0.1), (1, "campaign", 0.1)
     return untimed("Two candidates", peers, *asks).but(laws=SAFETY)
@@ -209,6 +224,7 @@ MODULE = Module(
         Demo(partition, figures=cost, check=Hunt(random_faults)),
         Demo(figure_8),
         Demo(random_faults, check=Hunt(random_faults)),
+        Demo(built_in, check=Hunt(built_in)),
     ],
     bugs=[
         Bug(

@@ -1,0 +1,114 @@
+"""A failure model says what may go wrong, and a protocol is correct only within its model:
+
+    crash-stop      a process halts for good
+    crash-recovery  it halts, and returns with what it wrote to its disk
+    omission        messages are lost
+    timing          a process or a message is arbitrarily slow
+    Byzantine       a process does anything, such as lying
+
+Here five servers keep the same log of commands. Treat their protocol, Raft, as a black box until
+module 27. There is a demonstration for each of the first four models, which Raft tolerates. It
+needs a majority to make progress, but stays safe without one. The two bugs change no line of it:
+they only let a failure happen that its model excludes.
+
+Watch `log`, in which a cell is dashed until it is committed, and `role`. Compare `crash-stop` with
+`timing`, where the same leader only pauses: the others cannot tell the difference.
+
+In `timing`, how many servers call themselves the leader at 4 s, and why does that do no harm?
+"""
+
+import math
+from collections.abc import Iterator
+from typing import Any
+
+import peerglass as pg
+from peerglass.course import Bug, Demo, Figure, Hunt, Module, Script
+from peerglass.course.lessons._overlays import summary, workload
+
+SEED = 6
+"""With this seed, p0 is the first leader of five servers."""
+
+
+def _servers(title: str, peers: int, *faults: dict[str, Any]) -> pg.Scenario:
+    return pg.Scenario(
+        title,
+        protocol="raft",
+        peers=peers,
+        seed=SEED,
+        duration="7 s",
+        join={"within": "0 s"},
+        raft={"heartbeat": "200 ms"},
+        workload=[workload("propose", 8, 1.5, 6)],
+        faults=faults,
+    )
+
+
+def _of_p0(kind: str, **keys: str) -> dict[str, Any]:
+    return {"kind": kind, "who": {"peers": [0]}, "at": "2.5 s", **keys}
+
+
+def crash_stop(peers: int = 5) -> pg.Scenario:
+    return _servers("Crash-stop: the leader halts", peers, pg.crash(0, at=2.5))
+
+
+def crash_recovery(peers: int = 5, keep_state: bool = True) -> pg.Scenario:
+    """The minority is cut off meanwhile, so only the disks remember what was committed."""
+    majority = range(peers // 2 + 1)
+    crash = pg.crash(*majority, at=2.5, back=3) | {"keep_state": keep_state}
+    cut = pg.partition(majority, at=2.5, until=5)
+    return _servers("Crash-recovery: a majority restarts", peers, crash, cut)
+
+
+def omission(peers: int = 5, loss: float = 0.2) -> pg.Scenario:
+    return _servers("Omission: messages are lost", peers, pg.loss(loss))
+
+
+def timing(peers: int = 5) -> pg.Scenario:
+    return _servers("Timing: the leader pauses", peers, _of_p0("freeze", **{"for": "2 s"}))
+
+
+def tolerated(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    def commits(crashes: int) -> bool:
+        crashed = scenario.but(faults=[pg.crash(*range(crashes), at=0.1)])
+        return summary(crashed)["measures"]["committed"] > 0
+
+    n = scenario["peers"]
+    most = sum(commits(crashes) for crashes in range(1, n))
+    yield Figure("most crashes with which commands commit", most, (n - 1) // 2, "floor((n-1)/2)")
+
+
+def round_trips(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    long = scenario.but(duration="60 s").simulate(capture="summary")
+    requests = long.count("kind == sent && type == APPEND")
+    answered = long.count("kind == received && type == APPENDED") / requests
+    published, error = (1 - scenario["fault.0.share"]) ** 2, 2 / math.sqrt(requests)
+    yield Figure("requests that are answered", answered, published, "(1-p)^2", tolerance=error)
+
+
+MODULE = Module(
+    1,
+    "failure-models",
+    title="Failure models: crash, omission, timing and Byzantine",
+    paper="Schneider 1993; Hadzilacos and Toueg 1994",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(crash_stop, figures=tolerated, check=Hunt(crash_stop)),
+        Demo(crash_recovery, check=Hunt(crash_recovery)),
+        Demo(omission, figures=round_trips, check=Hunt(omission)),
+        Demo(timing, check=Hunt(timing)),
+    ],
+    bugs=[
+        Bug(
+            "amnesia",
+            "servers restart without their disks, and carry on as if nothing had happened",
+            change={"keep_state": False},
+            search=Script(crash_recovery),
+        ),
+        Bug(
+            "byzantine-leader",
+            "a protocol for crashes is trusted with a leader that lies",
+            change={"faults": [_of_p0("byzantine", behaviour="equivocate")]},
+            search=Script(crash_stop),
+        ),
+    ],
+)

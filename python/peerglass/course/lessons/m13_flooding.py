@@ -1,0 +1,127 @@
+"""Without an index, a search must ask around. A flood asks everybody: each peer forwards a new
+query to all its other neighbours, until the time to live runs out. It takes the shortest paths, but
+most of its messages are duplicates. In `random-walk` the query goes to one neighbour at a
+time, which is cheap for popular items and slow for rare ones.
+
+How far a flood gets depends on the graph. If peers link only to those near them, their neighbours
+know each other (high clustering) and paths are long. In `small-world` one link in five is random.
+Clustering stays high, but paths become short enough for seven hops to reach everybody. These two
+demonstrations run the protocols in crates/overlay/src.
+
+In the first demonstration, watch the two fronts of the flood run around the ring, and the
+duplicates that are dropped behind them.
+
+How many of the messages bring a peer something new, and which peers are reached last?
+"""
+
+import statistics
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Hunt, Module
+from peerglass.course.flooding import Query, Servent, all_reached, handled_once
+from peerglass.course.lessons._overlays import all_found, summary, workload
+
+
+def flood(peers: int = 12) -> pg.Scenario:
+    return pg.Scenario(
+        Servent,
+        title="A flood on a ring lattice",
+        peers=peers,
+        asks=[pg.ask(0, "search", 0.1)],
+        laws=[handled_once],
+        at_rest=[all_reached],
+    )
+
+
+def small_flood(peers: int = 4) -> pg.Scenario:
+    return flood(peers).but(parameters={"degree": 2})
+
+
+def random_walk(peers: int = 30, walkers: int = 2) -> pg.Scenario:
+    return pg.Scenario(
+        "Random walkers search for an item",
+        protocol="walk",
+        peers=peers,
+        duration="40 s",
+        join={"within": "3 s"},
+        walk={"walkers": walkers},
+        workload=[workload("announce", 30, 4, 5), workload("find", 3, 6, 18)],
+    )
+
+
+def small_world(peers: int = 100, random: float = 0.2) -> pg.Scenario:
+    """A newcomer links to the four peers before it, or with the chance `random` to any."""
+    return pg.Scenario(
+        "Floods in a small world",
+        protocol="flood",
+        peers=peers,
+        duration="21 s",
+        join={"within": "12 s", "contacts": 4, "random": random},
+        watch={"load": False},
+        workload=[workload("announce", 10, 13, 14), workload("find", 4, 15, 17)],
+    )
+
+
+def cost(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    """The formula assumes that the time to live does not run out."""
+    n, ends = scenario["peers"], sum(len(it.neighbours) for it in run.states.values())
+    yield Figure("messages over E links", run.count("kind == sent"), ends - (n - 1), "2E - (n-1)")
+
+
+def hitting_time(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    """The formula is for large random graphs in which all peers have d neighbours."""
+    searches = [workload("announce", 100, 4, 5), workload("find", 300, 6, 18)]
+    alone = scenario.but({"walk.walkers": 1, "walk.timeout": "60 s"}, duration="80 s")
+    hops = summary(alone.but(workload=searches))["measures"]["hops"]
+    n, d = scenario["peers"], statistics.mean(it["contacts"] for it in run.topology().nodes)
+    published = n * (d - 1) / (d - 2)
+    yield Figure("hops of one walker", hops, published, "n(d-1)/(d-2)", tolerance=published / 4)
+
+
+def graph_metrics(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    """Without random links, the peers form a line in which each has k neighbours."""
+    n, k = scenario["peers"], 2 * scenario["join.contacts"]
+    lattice = summary(scenario.but({"join.random": 0.0}))["watched"]["graph"]
+    clustering = 3 * (k - 2) / (4 * (k - 1))
+    name = "clustering without random links"
+    yield Figure(name, lattice["clustering"], clustering, "3(k-2)/(4(k-1))", tolerance=3 / n)
+    path = 2 * n / (3 * k) + 0.5
+    yield Figure("mean path without them", lattice["path"], path, "2n/(3k) + 1/2", tolerance=0.3)
+    shortened = run.summary["watched"]["graph"]["path"]
+    yield Figure("mean path with them", shortened, path, "2n/(3k) + 1/2", relation="<=")
+
+
+class Forgetful(Servent):
+    def is_new(self, query: Query) -> bool:
+        return True
+
+
+SEARCHES = Hunt(small_world, seeds=2, after=[all_found])
+
+MODULE = Module(
+    13,
+    "flooding",
+    title="Flooding, random walks and small worlds",
+    paper="Gnutella 0.4, 2000; Lv et al. 2002; Watts and Strogatz 1998",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(flood, figures=cost, check=Check(small_flood)),
+        Demo(random_walk, figures=hitting_time, after=[all_found]),
+        Demo(small_world, figures=graph_metrics, after=[all_found], check=SEARCHES),
+    ],
+    bugs=[
+        Bug(
+            "no-duplicate-suppression",
+            "a peer forwards every copy of a query, and relies on the time to live alone",
+            change={"protocol": Forgetful},
+            search=Check(small_flood),
+        ),
+        Bug(
+            "no-long-links",
+            "peers link only to those near them, so most items are beyond the flood's horizon",
+            change={"random": 0.0},
+            search=SEARCHES,
+        ),
+    ],
+)

@@ -1,0 +1,107 @@
+"""Replication assumes that different peers fail independently. Where identities are free, one
+attacker can be many peers: a Sybil attack. Here Kademlia stores the address of a file's publisher
+on the k peers closest to the file's key. The attacker's peers route correctly, but lie about who
+has the file.
+
+One honest replica is enough. If the attacker has a fraction f of all identities and they are
+random, it owns all k replicas of a key with a probability of only f^k. In the first demonstration
+it has a third of the network, and gains nothing. An attacker that can choose its identifiers needs
+just k of them, next to the key, however large the network is: an eclipse attack. The defences are
+to make identifiers costly to choose, and to spread a record more widely. In `eclipse`, the attacker
+is one identity short.
+
+Watch where on the ring the attackers join at 8 s, and who gets ADD_PROVIDER at 15 s.
+
+How many of the record's eight replicas are honest in each of the two demonstrations?
+"""
+
+import statistics
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass.course import Bug, Demo, Figure, Hunt, Module
+from peerglass.course.lessons._overlays import workload
+
+RUNS = 4
+"""The number of networks behind a figure. The attacker's luck differs much between small ones."""
+
+
+def available(run: pg.Run) -> None:
+    """Every honest peer that asks for the file gets it."""
+    for content in run.summary["contents"]:
+        whole, fetchers = content["whole"], content["fetchers"]
+        assert whole == fetchers, f"only {whole} of {fetchers} peers get the file"
+
+
+def sybil(peers: int = 24, attackers: int = 12, k: int = 8, chosen: bool = False) -> pg.Scenario:
+    """`peers` counts the honest ones. The attackers' identifiers are random unless `chosen`."""
+    attack = {"kind": "eclipse", "content": "file"} if chosen else {"kind": "sybil", "bits": 0}
+    lies = {
+        "count": attackers,
+        "behaviour": "lie",
+        "lie": "providers",
+        "at": "8 s",
+        "within": "2 s",
+    }
+    times = {"publish_at": "15 s", "fetch_at": "18 s", "fetch_within": "3 s"}
+    return pg.Scenario(
+        f"{attackers} attackers with {'chosen' if chosen else 'random'} identifiers",
+        peers=peers,
+        duration="30 s",
+        join={"within": "5 s"},
+        kademlia={"k": k},
+        content=[{"name": "file", "size": "1 KiB", "publishers": 1, "fetchers": 4, **times}],
+        faults=[attack | lies],
+    )
+
+
+def eclipse(peers: int = 24, attackers: int = 7, k: int = 8) -> pg.Scenario:
+    return sybil(peers, attackers, k, chosen=True)
+
+
+def captured(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    """Looks up random keys with a k so small that the attacker often succeeds."""
+    honest, attackers, k = scenario["peers"], scenario["fault.0.count"], 2
+    lookups = workload("lookup", 50, 15, 20, who={"range": f"0..{honest}"})
+    probed = scenario.but(content=[], workload=[lookups], builtin_laws=False)
+    runs = (probed.simulate(seed) for seed in range(RUNS))
+    results = (row for it in runs for row in it.rows("kind == event && type == nodes"))
+    share = statistics.mean(min(row["fields"]["closest"]["peers"][:k]) >= honest for row in results)
+    published = (attackers / (honest + attackers)) ** k
+    name = f"keys whose k = {k} closest peers are all attackers"
+    yield Figure(name, share, published, "f^k", tolerance=0.08)
+
+
+def honest_replicas(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    replicas = {row["peer"] for row in run.rows("kind == received && type == ADD_PROVIDER")}
+    honest = sum(peer < scenario["peers"] for peer in replicas)
+    published = max(scenario["kademlia.k"] - scenario["fault.0.count"], 0)
+    yield Figure("honest replicas against a attackers", honest, published, "k - a")
+
+
+def _attack(run: pg.Run) -> pg.Replay:
+    """Without the file transfers, the player orders the peers by their identifiers."""
+    return run.replay(7, filter="proto == kad || kind == step")
+
+
+FETCHES = Hunt(sybil, seeds=3, after=[available], view=_attack)
+
+MODULE = Module(
+    34,
+    "sybil",
+    title="Sybil and eclipse attacks",
+    paper="Douceur 2002; Castro et al. 2002; Baumgart and Mies 2007",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(sybil, figures=captured, after=[available], view=_attack, check=FETCHES),
+        Demo(eclipse, figures=honest_replicas, after=[available], view=_attack),
+    ],
+    bugs=[
+        Bug(
+            "chosen-identifiers",
+            "peers may choose their identifiers, so the same attackers surround the key",
+            change={"chosen": True},
+            search=FETCHES,
+        )
+    ],
+)
