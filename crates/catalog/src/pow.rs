@@ -130,8 +130,10 @@ impl Protocol for Miner {
         self.start(cx);
         let (coin, to) = (self.payment, MERCHANT);
         let spend = match &self.attacker {
-            Some(attacker) => attacker.spend(),
-            None => (coin > 0 && self.can_spend(coin)).then_some(Spend { coin, to }),
+            Some(attacker) => attacker.spend(self.tree.last_coin(self.tip)),
+            None => {
+                (coin > 0 && coin > self.tree.last_coin(self.tip)).then_some(Spend { coin, to })
+            }
         };
         let block = Block {
             id: cx.rng().bits(),
@@ -256,9 +258,9 @@ impl Miner {
         if cx.me() != MERCHANT || coin == 0 || self.accepted.contains(&coin) {
             return;
         }
-        let confirmations = match self.last_spend() {
+        let confirmations = match self.tree.last_spend(self.tip) {
             Some((spend, height)) if spend == (Spend { coin, to }) => self.tip.height + 1 - height,
-            _ if self.can_spend(coin) => 0,
+            _ if coin > self.tree.last_coin(self.tip) => 0,
             _ => return,
         };
         if confirmations >= cx.config().confirmations {
@@ -274,16 +276,6 @@ impl Miner {
             });
             cx.send(ATTACKER, Packet::Goods { coin });
         }
-    }
-
-    fn can_spend(&self, coin: u64) -> bool {
-        self.last_spend().is_none_or(|(last, _)| last.coin < coin)
-    }
-
-    /// Returns the chain's last transaction, and the height of its block.
-    fn last_spend(&self) -> Option<(Spend, u64)> {
-        let mut chain = self.tree.chain(self.tip);
-        chain.find_map(|block| Some((block.spend?, block.height)))
     }
 }
 

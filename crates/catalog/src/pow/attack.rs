@@ -54,9 +54,10 @@ impl Attacker {
         }
     }
 
-    /// Returns the transaction for its next block. The first block of a fork takes the next coin.
-    pub(super) fn spend(&self) -> Option<Spend> {
-        let (coin, to) = (self.coin + 1, ATTACKER);
+    /// Returns the transaction for its next block. The first block of a fork takes a new coin,
+    /// which follows `last_coin`, the last that its chain spends.
+    pub(super) fn spend(&self, last_coin: u64) -> Option<Spend> {
+        let (coin, to) = (self.coin.max(last_coin).saturating_add(1), ATTACKER);
         let starts_fork = self.attack == Attack::DoubleSpend && self.withheld.is_empty();
         starts_fork.then_some(Spend { coin, to })
     }

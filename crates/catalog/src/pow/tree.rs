@@ -67,6 +67,17 @@ impl Tree {
         std::iter::successors(Some(tip), |block| self.get(block.parent).copied())
     }
 
+    /// Returns the last transaction of the chain that ends in `tip`, and the height of its block.
+    pub(super) fn last_spend(&self, tip: Block) -> Option<(Spend, u64)> {
+        let mut chain = self.chain(tip);
+        chain.find_map(|block| Some((block.spend?, block.height)))
+    }
+
+    /// Returns the coin of that transaction, or 0.
+    pub(super) fn last_coin(&self, tip: Block) -> u64 {
+        self.last_spend(tip).map_or(0, |(spend, _)| spend.coin)
+    }
+
     /// Returns the height of the last block that two chains share.
     pub(super) fn fork_height(&self, mut one: Block, mut other: Block) -> u64 {
         while one.id != other.id {
@@ -99,9 +110,12 @@ impl Tree {
         }
         let (before, mut ready) = (self.blocks.len(), vec![block]);
         while let Some(block) = ready.pop() {
-            let height = self.get(block.parent).map(|parent| parent.height + 1);
+            let is_valid = self.get(block.parent).is_some_and(|parent| {
+                let is_unspent = |spend: Spend| spend.coin > self.last_coin(*parent);
+                block.height == parent.height + 1 && block.spend.is_none_or(is_unspent)
+            });
             let is_new = !self.places.contains_key(&block.id);
-            if is_new && height == Some(block.height) && self.blocks.len() < MAX_BLOCKS {
+            if is_new && is_valid && self.blocks.len() < MAX_BLOCKS {
                 self.places.insert(block.id, self.blocks.len());
                 self.blocks.push(block);
                 ready.extend(self.orphans.extract_if(.., |it| it.parent == block.id));
@@ -141,6 +155,23 @@ mod tests {
         assert_eq!(insert(&mut tree, 1, 0, 1), Ok(vec![1, 2, 3]));
         assert_eq!(insert(&mut tree, 4, 1, 2), Ok(vec![4]));
         assert_eq!(tree.fork_height(tree.blocks[3], tree.blocks[4]), 1);
+    }
+
+    #[test]
+    fn a_chain_spends_a_coin_only_once() {
+        let mut tree = Tree::new();
+        let linked = [(1, 0, 1), (2, 1, 2), (3, 0, 1)].map(|(id, parent, height)| {
+            let (coin, to) = (1, Peer(id as u32));
+            let block = Block {
+                id,
+                parent,
+                height,
+                miner: to,
+                spend: Some(Spend { coin, to }),
+            };
+            tree.insert(block).map(|added| added.len())
+        });
+        assert_eq!(linked, [Ok(1), Ok(0), Ok(1)]);
     }
 
     #[test]
