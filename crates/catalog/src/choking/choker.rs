@@ -6,8 +6,8 @@
 //! last minute.
 //!
 //! By those rules no peer would give first, and a newcomer, which has nothing to offer, would
-//! starve. One more slot, the *optimistic unchoke*, therefore rotates every thirty seconds, whatever
-//! the neighbours give. Free riders live on it, and the classic mistake is to leave it out.
+//! starve. One more slot, the *optimistic unchoke*, therefore rotates every thirty seconds,
+//! whatever the neighbours give. Free riders live on it, and the classic mistake is to omit it.
 
 use std::cmp::Reverse;
 use std::time::Duration;

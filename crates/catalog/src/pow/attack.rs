@@ -5,8 +5,8 @@
 //! hash power if α > (1 − γ)/(3 − 2γ).
 //!
 //! **Double spending** follows Rosenfeld, *Analysis of Hashrate-Based Double Spending* (2014). The
-//! attacker mines one private block that gives a coin to itself, and then pays the merchant with the
-//! same coin. Once it has the goods and the longer chain, it publishes that chain.
+//! attacker mines one private block that gives a coin to itself, and then pays the merchant with
+//! the same coin. Once it has the goods and the longer chain, it publishes that chain.
 
 use std::cmp::Ordering;
 use std::collections::VecDeque;
