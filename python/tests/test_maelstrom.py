@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -11,6 +12,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+
+ROOT = Path(__file__).parents[2]
 
 SOURCE = """
 import collections, enum, math
@@ -130,3 +133,27 @@ def test_a_mistake_ends_the_node_with_its_cause(tmp_path: Path, code: str, error
 def test_a_missing_file_or_class_is_named(tmp_path: Path, file: str, name: str, error: str) -> None:
     ended = subprocess.run(command(tmp_path, file, name), capture_output=True, text=True, input="")
     assert error in ended.stderr
+
+
+def test_the_example_of_the_manual_takes_turns_in_virtual_time(tmp_path: Path) -> None:
+    manual = (ROOT / "docs/maelstrom.md").read_text()
+    (tmp_path / "gossip.py").write_text(manual.split("```python")[1].split("```")[0])
+    paths = [str(ROOT / "crates/maelstrom/launchers"), *sys.path]
+    variables = {"PYTHONPATH": os.pathsep.join(paths), "PEERGLASS_NOW": "0", "PEERGLASS_SEED": "1"}
+    init = {"type": "init", "msg_id": 1, "node_id": "n0", "node_ids": ["n0"]}
+    turns = [
+        {"now": 0, "src": "c0", "body": init},
+        {"now": 250_000, "src": "c1", "body": {"type": "broadcast", "msg_id": 1, "message": 7}},
+        {"now": 500_000, "wake": 1},
+    ]
+    ended = subprocess.run(
+        command(tmp_path, "gossip.py", "Gossip"),
+        input="".join(json.dumps(turn, separators=(",", ":")) + "\n" for turn in turns),
+        env={**os.environ, **variables, "PYTHONDONTWRITEBYTECODE": "1"},
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+    )
+    lines = [json.loads(line) for line in ended.stdout.splitlines()]
+    assert [line["idle"] for line in lines[1::2]] == [500_000, 500_000, 1_000_000], ended.stderr
+    assert lines[4]["body"] == {"type": "set", "value": {"set": [7]}}

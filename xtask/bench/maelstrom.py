@@ -65,7 +65,9 @@ def first_request(program: str) -> bool:
     start = time.perf_counter()
     with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as test:
         times = [time.perf_counter() - start for line in test.stderr or () if b'"msg_id"' in line]
-    print(f"init after {times[0] * 1e3:.0f} ms, first operation after {times[1] * 1e3:.0f} ms (200)")
+    print(
+        f"init after {times[0] * 1e3:.0f} ms, first operation after {times[1] * 1e3:.0f} ms (200)"
+    )
     return times[1] < 0.2
 
 

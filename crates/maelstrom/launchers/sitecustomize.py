@@ -100,7 +100,8 @@ def sleep(seconds: float) -> None:
 def wait_for_input(readers: Any, writers: Any, errors: Any, timeout: float | None = None) -> Any:
     """Stands in for `select.select`. Only standard input ever becomes readable."""
     stdin = [file for file in readers if (file if isinstance(file, int) else file.fileno()) == 0]
-    deadline = deadline_in(timeout)
+    # A loop that polls without sleeping would otherwise stop the clock.
+    deadline = deadline_in(0.001 if timeout == 0 else timeout)
     while not (stdin and inbox) and not writers and (deadline is None or now < deadline):
         take_turn(deadline)
     return stdin if inbox else [], list(writers), []

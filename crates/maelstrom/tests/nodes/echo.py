@@ -30,7 +30,7 @@ if style == "executor":
 while style == "polling":
     if select.select([sys.stdin], [], [], 0)[0]:
         answer(sys.stdin.readline())
-    time.sleep(0.05)
+        time.sleep(0.05)
 if style == "threads":
     threading.Thread(target=print).start()
 for line in sys.stdin:
