@@ -150,7 +150,7 @@ Search = Check | Hunt | Script
 
 
 def _counterexample(found: Found) -> str:
-    lines = [f"{found.broken}", *in_lines(found.path)]
+    lines = [*str(found.broken).splitlines(), *in_lines(found.path)]
     if found.cycle is not None:
         lines.append(f"The events from {found.cycle + 1} on repeat for ever.")
     return "\n".join(textwrap.fill(line, WIDTH, subsequent_indent=" " * 9) for line in lines)

@@ -39,7 +39,7 @@ def loyal(world: pg.World) -> list[pg.SeenPeer]:
 
 
 def agreement(world: pg.World) -> None:
-    """IC1: all loyal generals decide on the same plan."""
+    """Condition A: all loyal generals decide on the same plan."""
     attack, retreat = (
         [peer for peer in loyal(world) if peer.state.role == role] for role in ("attack", "retreat")
     )
