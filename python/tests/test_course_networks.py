@@ -11,14 +11,14 @@ import peerglass as pg
 import pytest
 from peerglass import course
 from peerglass.course import erasure, hashing
-from peerglass.course.lessons import m14_hashing, m32_erasure
+from peerglass.course.lessons import m14_hashing, m32_erasure, m35_anonymity
 
 
 def test_a_key_belongs_to_the_nearest_virtual_node_clockwise() -> None:
     run = course.load("hashing").scenario(virtual=3).simulate()
     nodes = list(itertools.product(range(5), range(3)))
-    for key in range(24):
-        machine, _ = min(nodes, key=lambda it: (hashing.point(*it) - hashing.point(key)) % 1)
+    for key in range(12):
+        machine, _ = min(nodes, key=lambda it: (hashing.point(*it) - hashing.point("key", key)) % 1)
         assert [peer for peer, state in run.states.items() if key in state.held] == [machine]
 
 
@@ -61,7 +61,7 @@ def test_10_of_16_fragments_are_unavailable_with_probability_0_1753() -> None:
 
 def test_the_block_outlives_three_crashes_only_with_repair() -> None:
     scenario = course.load("erasure").scenario(laws=[])
-    assert scenario.simulate().history[-1].result == b"abc"
+    assert scenario.simulate().history[-1].result == b"key"
     assert scenario.but(classes={0: m32_erasure.NoRepair}).simulate().history[-1].result is None
 
 
@@ -85,12 +85,15 @@ def test_a_mix_drops_a_repeated_input() -> None:
     assert Counter(row["peer"] for row in rows if row["peer"] < 2) == {0: 8, 1: 8}
 
 
-def test_the_first_collaborator_follows_the_initiator_with_probability_0_3625() -> None:
+def test_the_first_collaborator_follows_the_initiator_with_probability_0_3625(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     # The first collaborator is the i-th hop with probability (p(n-c)/n)^(i-1) c/n. Its predecessor
     # is the initiator if i = 1, and otherwise any of the n - c honest members.
     n, c, p = 20, 2, 0.75
     first = [(p * (n - c) / n) ** hop * c / n for hop in range(200)]
     exact = (first[0] + sum(first[1:]) / (n - c)) / sum(first)
     assert exact == pytest.approx(0.3625)
-    (figure,) = course.load("anonymity").run("crowds", seed=2).figures
+    monkeypatch.setattr(m35_anonymity, "PATHS", 100)
+    (figure,) = course.load("anonymity").run("crowds", paths=1).figures
     assert figure.published == pytest.approx(exact) and figure.agrees

@@ -53,8 +53,10 @@ class Mix(pg.Protocol):
         cx.emit("input", source=sender, to=message.address)
         self.items.append((message.address, message.content))
         if len(self.items) == self.batch:
-            cx.step("flush", why=f"I have a batch of {self.batch}")
-            for address, item in self.output_order():
+            outputs = self.output_order()
+            order = [self.items.index(output) + 1 for output in outputs]
+            cx.step("flush", why=f"the batch is full; its items leave in the order {order}")
+            for address, item in outputs:
                 cx.emit("output", to=address)
                 cx.send(address, item)
             self.items = []
@@ -65,7 +67,7 @@ class Mix(pg.Protocol):
 
     @pg.shows
     def show(self, show: pg.Show) -> None:
-        show.cells("batch", [f"{item.r:08x}"[:3] for _, item in self.items], first=1)
+        show.cells("batch", [f"{item.r:08x}"[:2] for _, item in self.items], first=1)
 
 
 @pg.message

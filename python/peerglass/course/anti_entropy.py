@@ -74,7 +74,8 @@ class Replica(pg.Protocol):
         """The two replicas take turns, one level of the tree each."""
         self.comparisons += len(theirs)
         differ = tuple(node for node in theirs if theirs[node] != self.hash(node))
-        cx.step("compare", why=f"of the nodes {list(theirs)}, these differ: {list(differ)}")
+        why = f"the hashes of {list(differ)} differ" if differ else "the hashes are equal"
+        cx.step("descend" if differ else "stop", why=why, compared=list(theirs))
         if differ and differ[0] >= 2**self.height:
             cx.send(peer, Entries(self.entries(differ), differ))
         elif differ:
@@ -101,7 +102,8 @@ class Replica(pg.Protocol):
 
     @pg.shows
     def show(self, show: pg.Show) -> None:
-        entries = sorted(self.store.items())
-        show.cells("store", [f"{k}={'†' if value is None else value}" for k, (_, value) in entries])
+        values = {key: "†" if value is None else value for key, (_, value) in self.store.items()}
+        show.value("root", self.hash(1)[:3] or "-")
+        show.cells("store", map(values.get, range(min(max(values, default=0) + 1, 12))))
         for node in range(1, min(2 ** (self.height + 1), 16)):
             show.tree_node("tree", node, node // 2 or None, self.hash(node)[:3] or "-")

@@ -43,8 +43,8 @@ class ConsistentHashing(pg.Protocol):
     """A key belongs to the next virtual node clockwise, and its copies to the machines after it."""
 
     founders = 3  # the first members, which hold the keys from the start
-    keys = 24
-    virtual = 8  # points on the circle for each machine
+    keys = 12
+    virtual = 10  # points on the circle for each machine
     copies = 1
 
     def start(self, cx: pg.Context) -> None:
@@ -57,7 +57,7 @@ class ConsistentHashing(pg.Protocol):
 
     def ranking(self, key: int, members: Members) -> list[int]:
         nodes = circle(members, self.virtual)
-        first = bisect_left(nodes, (point(key), 0))
+        first = bisect_left(nodes, (point("key", key), 0))
         return [machine for _, machine in nodes[first:] + nodes[:first]]
 
     def on_command(self, command: str, cx: pg.Context) -> None:

@@ -53,7 +53,10 @@ class Grantor(pg.Protocol):
 
 
 class Holder(pg.Protocol):
-    """A command is a value. The peer gets the lease, works for a while, and writes the value."""
+    """A command is a value. The peer gets the lease, works for a while, and sends the value.
+
+    The command returns the token that was used. The storage may still reject it.
+    """
 
     retry, work = 0.2, 0.3
 
@@ -113,4 +116,4 @@ class Storage(pg.Protocol):
 
     @pg.shows
     def show(self, show: pg.Show) -> None:
-        show.cells("writes", [f"{write.value} #{write.token}" for write in self.writes], first=1)
+        show.cells("accepted", [write.token for write in self.writes], first=1)

@@ -39,7 +39,7 @@ def fully_replicated(world: pg.World) -> None:
         assert len(holders) == first.copies, f"key {key} is on {holders}"
 
 
-def ring(peers: int = 5, founders: int = 3, virtual: int = 8, copies: int = 1) -> pg.Scenario:
+def ring(peers: int = 5, founders: int = 3, virtual: int = 10, copies: int = 1) -> pg.Scenario:
     return pg.Scenario(
         ConsistentHashing,
         title="Consistent hashing",
@@ -62,7 +62,7 @@ def one_join(peers: int = 4, copies: int = 2) -> pg.Scenario:
 
 class Modulo(ConsistentHashing):
     def ranking(self, key: int, members: Members) -> list[int]:
-        first = int(point(key) * 2**48) % len(members)
+        first = int(point("key", key) * 2**48) % len(members)
         return [*members[first:], *members[:first]]
 
 

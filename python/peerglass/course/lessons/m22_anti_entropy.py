@@ -6,8 +6,9 @@ among 2^h leaves costs 2h + 1 comparisons.
 A deletion must be a write too. Its tombstone, shown as †, has a version, and so wins against the
 old value at another replica.
 
-Watch `tree`. The first exchange copies all keys to p1. Then p1 deletes one key, which changes one
-path of hashes, and the second exchange follows that path down. The third finds equal roots.
+Watch `root`, and click on a peer to see its tree. The first exchange copies all keys to p1. Then p1
+deletes one key, which changes one path of hashes, and the second exchange follows that path down.
+The third finds equal roots.
 
 Which nodes does the second exchange compare, and how many keys does it never look at?
 """

@@ -41,7 +41,7 @@ def durability(world: pg.World) -> None:
 
 
 def stored(k: int, n: int, spares: int, asks: list[pg.Ask]) -> pg.Scenario:
-    block = bytes(ord("a") + index % 26 for index in range(k))
+    block = (b"keys and values " * k)[:k]
     return pg.Scenario(
         Holder,
         title="Erasure coding with repair",

@@ -45,7 +45,7 @@ def punch(a: str = "port-restricted", b: str = "port-restricted") -> pg.Scenario
 
     return pg.Scenario(
         Client,
-        title=f"Hole punching between a {a} and a {b} NAT",
+        title=f"Hole punching: {a} NAT to {b} NAT",
         peers=3,
         classes={S: Server},
         nat=[{"kind": a, "who": {"peers": [1]}}, {"kind": b, "who": {"peers": [2]}}],

@@ -24,7 +24,7 @@ from peerglass.course import Bug, Demo, Figure, Hunt, Module
 from peerglass.course.anonymity import Collaborator, Jondo, Mix, Sealed, User, WebServer
 from peerglass.course.lessons._replication import events, final
 
-PATHS = 600
+PATHS = 1000
 
 
 def no_mix_sees_both_ends(world: pg.World) -> None:
@@ -91,6 +91,7 @@ def crowds(n: int = 20, c: int = 2, p: float = 0.75, paths: int = 4) -> pg.Scena
         parameters={"p_forward": p},
         asks=[pg.ask(0, f"/page/{path}", 0.1 + path) for path in range(paths)],
         at_rest=[all_answered],
+        seed=2,
     )
 
 
@@ -123,7 +124,7 @@ class KeepsOrder(Mix):
         return self.items
 
 
-BATCHES = Hunt(mixes, seeds=3)
+BATCHES = Hunt(mixes, seeds=2)
 
 MODULE = Module(
     35,

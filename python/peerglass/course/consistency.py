@@ -1,0 +1,112 @@
+"""One replicated key-value store with three consistency models.
+
+Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent Objects", 1990; Attiya
+and Welch, "Sequential Consistency versus Linearizability", 1994; Terry et al., "Session Guarantees
+for Weakly Consistent Replicated Data", 1994.
+
+Each peer is a replica, and serves one client. The leader, p0, orders all writes, and FIFO links
+bring them to every follower in that order. The stores differ only in what a client waits for.
+Commands are ("put", key, value) and ("get", key).
+"""
+
+from typing import Any
+
+import peerglass as pg
+
+LEADER = 0
+
+
+@pg.message
+class Put:
+    ask: int
+    origin: pg.Peer
+    key: str
+    value: Any
+
+
+@pg.message
+class Get:
+    ask: int
+    key: str
+
+
+@pg.message
+class Value:
+    ask: int
+    value: Any
+
+
+class Linearizable(pg.Protocol):
+    """Reads and writes both take effect at the leader, at one instant."""
+
+    def start(self, cx: pg.Context) -> None:
+        self.role = "leader" if cx.me == LEADER else "follower"
+        self.data: dict[str, Any] = {}
+
+    def on_command(self, command: tuple[Any, ...], cx: pg.Context) -> None:
+        match command:
+            case ("put", key, value):
+                self.put(Put(cx.ask, cx.me, key, value), cx)
+            case ("get", key):
+                self.get(key, cx)
+
+    def put(self, put: Put, cx: pg.Context) -> None:
+        cx.send(LEADER, put)
+
+    def get(self, key: str, cx: pg.Context) -> None:
+        cx.send(LEADER, Get(cx.ask, key))
+
+    def on_message(self, sender: pg.Peer, message: Put | Get | Value, cx: pg.Context) -> None:
+        match message:
+            case Put():
+                if cx.me == LEADER:
+                    for follower in cx.peers[1:]:
+                        cx.send(follower, message)
+                self.data[message.key] = message.value
+                if message.origin == cx.me:
+                    self.on_own_write(message, cx)
+            case Get(ask, key):
+                cx.send(sender, Value(ask, self.data.get(key)))
+            case Value(ask, value):
+                cx.done(ask, value)
+
+    def on_own_write(self, put: Put, cx: pg.Context) -> None:
+        """A write returns once it has come back to its origin in the leader's order."""
+        cx.done(put.ask)
+
+    @pg.shows
+    def show(self, show: pg.Show) -> None:
+        show.role("role", self.role)
+        for key, value in sorted(self.data.items()):
+            show.value(f"key {key}", value)
+
+
+class Sequential(Linearizable):
+    """Attiya and Welch's fast reads: a replica may lag, but all see the same order of writes."""
+
+    def get(self, key: str, cx: pg.Context) -> None:
+        cx.step("read", why=f"my own copy has {key} = {self.data.get(key)}")
+        cx.done(cx.ask, self.data.get(key))
+
+
+class ReadYourWrites(Sequential):
+    """Nothing waits. A client sees its own writes before the leader has ordered them."""
+
+    def start(self, cx: pg.Context) -> None:
+        super().start(cx)
+        self.tentative: list[Put] = []
+
+    def put(self, put: Put, cx: pg.Context) -> None:
+        super().put(put, cx)
+        self.tentative.append(put)
+        cx.done(put.ask)
+
+    def get(self, key: str, cx: pg.Context) -> None:
+        if own := [put.value for put in self.tentative if put.key == key]:
+            cx.step("read", why=f"my own write of {key} is still tentative")
+            cx.done(cx.ask, own[-1])
+        else:
+            super().get(key, cx)
+
+    def on_own_write(self, put: Put, cx: pg.Context) -> None:
+        self.tentative.remove(put)

@@ -1,0 +1,126 @@
+"""Snapshot isolation and serializability in a multi-version database.
+
+Berenson et al., "A Critique of ANSI SQL Isolation Levels", 1995; Kung and Robinson, "On Optimistic
+Methods for Concurrency Control", 1981. Adya, "Weak Consistency", 1999, defines each level by the
+cycles that it forbids among the dependencies of transactions.
+
+Values are lists, so that a read reveals the order of all writes before it. A client's command is
+("txn", [("r", key, None), ("append", key, item), …]). It returns that list with the reads filled
+in, or False if the transaction aborts.
+"""
+
+from typing import Any
+
+import peerglass as pg
+
+DATABASE = 0
+Operation = tuple[str, str, Any]
+Items = tuple[Any, ...]
+
+
+@pg.message
+class Execute:
+    txn: int
+    operation: Operation
+
+
+@pg.message
+class Result:
+    txn: int
+    operation: Operation
+
+
+@pg.message
+class Commit:
+    txn: int
+
+
+@pg.message
+class Outcome:
+    txn: int
+    committed: bool
+
+
+class SnapshotIsolation(pg.Protocol):
+    """A transaction reads the versions as of its start, and keeps its writes until it commits."""
+
+    def start(self, cx: pg.Context) -> None:
+        self.clock = 0  # the last commit timestamp
+        self.versions: dict[str, list[tuple[int, Items]]] = {}
+        # For each active transaction: its start timestamp, the keys it has read, and its writes.
+        self.active: dict[int, tuple[int, set[str], dict[str, Items]]] = {}
+
+    def on_message(self, sender: pg.Peer, message: Execute | Commit, cx: pg.Context) -> None:
+        start, reads, writes = self.active.setdefault(message.txn, (self.clock, set(), {}))
+        if isinstance(message, Execute):
+            kind, key, item = message.operation
+            items = writes.get(key, self.as_of(key, start))
+            if kind == "r":
+                reads.add(key)
+                item = list(items)
+            else:
+                writes[key] = (*items, item)
+            cx.send(sender, Result(message.txn, (kind, key, item)))
+            return
+        del self.active[message.txn]
+        keys = sorted(self.must_be_unchanged(reads, set(writes)))
+        changed = [key for key in keys if self.as_of(key, start) != self.as_of(key, self.clock)]
+        if changed:
+            cx.step("abort", why=f"{changed[0]} has changed since the snapshot of {sender}")
+        else:
+            cx.step("commit", why=f"{sender} has no conflict on {keys}")
+            self.clock += 1
+            for key, items in writes.items():
+                self.versions.setdefault(key, []).append((self.clock, items))
+        cx.send(sender, Outcome(message.txn, not changed))
+
+    def as_of(self, key: str, timestamp: int) -> Items:
+        visible = [items for written, items in self.versions.get(key, []) if written <= timestamp]
+        return visible[-1] if visible else ()
+
+    def must_be_unchanged(self, reads: set[str], writes: set[str]) -> set[str]:
+        """First committer wins: of concurrent transactions that write a key, only one commits."""
+        return writes
+
+    @pg.shows
+    def show(self, show: pg.Show) -> None:
+        show.value("timestamp", self.clock)
+        for key, versions in sorted(self.versions.items()):
+            show.value(f"key {key}", list(versions[-1][1]))
+
+
+class Serializable(SnapshotIsolation):
+    def must_be_unchanged(self, reads: set[str], writes: set[str]) -> set[str]:
+        """Validates reads too. A read-only transaction is serialized at its snapshot."""
+        return reads | writes if writes else set()
+
+
+class Client(pg.Protocol):
+    """Sends the operations of a transaction one at a time."""
+
+    def start(self, cx: pg.Context) -> None:
+        self.role = "idle"
+        self.todo: dict[int, list[Operation]] = {}
+        self.results: dict[int, list[Operation]] = {}
+
+    def on_command(self, command: tuple[str, list[Operation]], cx: pg.Context) -> None:
+        self.role, self.todo[cx.ask], self.results[cx.ask] = "active", list(command[1]), []
+        self.proceed(cx.ask, cx)
+
+    def proceed(self, txn: int, cx: pg.Context) -> None:
+        todo = self.todo[txn]
+        cx.send(DATABASE, Execute(txn, todo.pop(0)) if todo else Commit(txn))
+
+    def on_message(self, sender: pg.Peer, message: Result | Outcome, cx: pg.Context) -> None:
+        if isinstance(message, Result):
+            self.results[message.txn].append(message.operation)
+            self.proceed(message.txn, cx)
+        else:
+            self.role = "committed" if message.committed else "aborted"
+            del self.todo[message.txn]
+            results = self.results.pop(message.txn)
+            cx.done(message.txn, results if message.committed else False)
+
+    @pg.shows
+    def show(self, show: pg.Show) -> None:
+        show.role("role", self.role)

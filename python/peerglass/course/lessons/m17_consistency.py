@@ -1,0 +1,113 @@
+"""A consistency model says which histories a store may show its clients. In a linearizable store
+each operation takes effect at one instant between its call and its return. Sequential consistency
+also demands one order of all operations, but it need not respect real time between clients.
+Read-your-writes only promises each client its own writes. The weaker the promise, the less a client
+waits.
+
+The three demonstrations run the same program, with a slow link from the leader to p2. First p1
+writes x, and p2 reads it afterwards. Then each writes a key of its own, and reads the other's key
+as soon as its write has returned. Watch the bars of the operations: their lengths are the price,
+and their results are what it buys.
+
+In `read-your-writes`, what do the last two reads return, and why can no single order of the last
+four operations explain that?
+"""
+
+from collections.abc import Iterator
+
+import peerglass as pg
+from peerglass import history
+from peerglass.course import Bug, Check, Demo, Figure, Module
+from peerglass.course.consistency import Linearizable, ReadYourWrites, Sequential
+from peerglass.course.lessons._replication import promise
+
+LEVELS = {
+    Linearizable: "linearizable",
+    Sequential: "sequential",
+    ReadYourWrites: "read-your-writes",
+}
+
+
+def store(protocol: type[Linearizable], peers: int, write_time: float) -> pg.Scenario:
+    """`write_time` is how long the slower client waits for a write."""
+    asks = [pg.ask(1, ("put", "x", 1), 0.1), pg.ask(2, ("get", "x"), 0.25)]
+    asks += [pg.ask(1, ("put", "y", 1), 0.8), pg.ask(2, ("put", "z", 1), 0.8)]
+    asks += [pg.ask(1, ("get", "z"), 0.82 + write_time), pg.ask(2, ("get", "y"), 0.82 + write_time)]
+    slow = pg.delay("200 ms") | {"from": {"peers": [0]}, "to": {"peers": [2]}}
+    return pg.Scenario(
+        protocol,
+        title=f"A {LEVELS[protocol]} store",
+        peers=peers,
+        asks=asks,
+        laws=[promise("kv", LEVELS[protocol])],
+        faults=[slow],
+        model={"fifo": True},
+    )
+
+
+def linearizable(peers: int = 3) -> pg.Scenario:
+    return store(Linearizable, peers, 0.3)
+
+
+def sequential(peers: int = 3) -> pg.Scenario:
+    return store(Sequential, peers, 0.3)
+
+
+def read_your_writes(peers: int = 3) -> pg.Scenario:
+    return store(ReadYourWrites, peers, 0)
+
+
+def small(protocol: type[Linearizable]) -> Check:
+    """Each client writes one key, and reads one: the other's, or for read-your-writes its own."""
+    first, second = "xy" if protocol is ReadYourWrites else "yx"
+    asks = [pg.ask(1, ("put", "x", 1)), pg.ask(2, ("put", "y", 1))]
+    asks += [pg.ask(1, ("get", first), 2), pg.ask(2, ("get", second), 2)]
+    return Check(lambda peers=3: store(protocol, peers, 0).but(asks=asks, faults=[]))
+
+
+def verdicts(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    """Each model implies the next, and this program tells them apart."""
+    own = [protocol for protocol in LEVELS if isinstance(run.states[0], protocol)][-1]
+    for protocol, level in LEVELS.items():
+        is_promised = issubclass(protocol, own)
+        is_valid = history.check(run, "kv", level).valid
+        yield Figure(f"the history is {level} (1: yes)", int(is_valid), int(is_promised))
+
+
+class ForgetsTentative(ReadYourWrites):
+    def get(self, key: str, cx: pg.Context) -> None:
+        Sequential.get(self, key, cx)
+
+
+MODULE = Module(
+    17,
+    "consistency",
+    title="Consistency models: linearizable, sequential, read-your-writes",
+    paper="Herlihy and Wing 1990; Attiya and Welch 1994; Terry et al. 1994",
+    lesson=__doc__ or "",
+    demos=[
+        Demo(linearizable, figures=verdicts, check=small(Linearizable)),
+        Demo(sequential, figures=verdicts, check=small(Sequential)),
+        Demo(read_your_writes, figures=verdicts, check=small(ReadYourWrites)),
+    ],
+    bugs=[
+        Bug(
+            "follower-read",
+            "a store that promises linearizability reads from a follower",
+            change={"protocol": Sequential},
+            search=small(Linearizable),
+        ),
+        Bug(
+            "early-return",
+            "a store that promises sequential consistency does not wait for its writes",
+            change={"protocol": ReadYourWrites},
+            search=small(Sequential),
+        ),
+        Bug(
+            "own-write-missed",
+            "a write returns at once, but reads see it only when it is back from the leader",
+            change={"protocol": ForgetsTentative},
+            search=small(ReadYourWrites),
+        ),
+    ],
+)

@@ -1,0 +1,112 @@
+"""The servers form a chain. An update enters at the head and travels to the tail, which replies.
+The tail also answers all queries. Whatever it has, every server has, so one server's answer is
+linearizable and no failure can take it back.
+
+Each server's history is a prefix of its predecessor's, which makes recovery simple. If the head or
+the tail fails, its neighbour takes the role. If a middle server fails, its predecessor sends the
+successor what went missing between them.
+
+Watch `hist`. An update is dashed until the tail's acknowledgement has come back up the chain: these
+updates are the paper's list Sent. Then p1 crashes, and the dashed part grows at the head.
+
+The read during the outage returns an old value, although the head has newer ones. Which updates
+does p0 send again afterwards, and why would it have been wrong to show them to that reader?
+"""
+
+import random
+from collections.abc import Iterator
+from itertools import pairwise
+
+import peerglass as pg
+from peerglass.course import Bug, Check, Demo, Figure, Hunt, Module
+from peerglass.course.chain import Client, Server
+from peerglass.course.lessons._replication import latency, promise
+
+
+def update_propagation(world: pg.World) -> None:
+    """Each server's history is a prefix of its predecessor's."""
+    chain = [world.peers[int(server)] for server in getattr(world.peers[-1].state, "chain", ())]
+    for before, after in pairwise(server for server in chain if server.up):
+        longer, shorter = ([update.value for update in it.state.hist] for it in (before, after))
+        assert longer[: len(shorter)] == shorter, f"{before} has {longer}, and {after} {shorter}"
+
+
+def chain(peers: int, commands: list[tuple[float, object]]) -> pg.Scenario:
+    linearizable = promise(
+        "register", "linearizable", translate=lambda it: None if it.call[0] == "failed" else it
+    )
+    return pg.Scenario(
+        Server,
+        title="Chain replication",
+        peers=peers,
+        classes={peers - 1: Client},
+        asks=[pg.ask(peers - 1, command, at) for at, command in commands],
+        laws=[update_propagation, linearizable],
+        model={"fifo": True, "permanent_crashes": True},
+    )
+
+
+def middle_crash(peers: int = 5) -> pg.Scenario:
+    writes = [(0.1, ("write", "a")), (0.5, ("write", "b")), (0.65, ("write", "c"))]
+    rest = [(0.8, "read"), (1, ("failed", 1)), (1.5, "read")]
+    return chain(peers, [*writes, *rest]).but(faults=[pg.crash(1, at=0.57)])
+
+
+def any_crash(peers: int = 5, seed: int = 1) -> pg.Scenario:
+    """The servers take turns to crash, seed by seed, amid writes and reads."""
+    server, at = seed % (peers - 1), random.Random(seed).randrange(300, 600) / 1000
+    commands: list[tuple[float, object]] = [(at + 0.25, ("failed", server))]
+    for turn in range(1, 7):
+        commands += [(turn / 5, ("write", turn)), (turn / 5 + 0.1, "read")]
+    return chain(peers, sorted(commands, key=lambda it: it[0])).but(
+        faults=[pg.crash(server, at=at)], network=latency("10 ms", "90 ms")
+    )
+
+
+def head_fails(peers: int = 3) -> pg.Scenario:
+    return chain(peers, [(1, ("write", "a")), (2, "read"), (3, ("failed", 0)), (4, "read")])
+
+
+def middle_fails(peers: int = 4) -> pg.Scenario:
+    return chain(peers, [(1, ("write", "a")), (2, ("failed", 1)), (3, ("write", "b"))])
+
+
+def messages(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
+    n = scenario["peers"] - 1
+    write, read = (
+        scenario.but(asks=[pg.ask(n, command)], faults=[]).simulate()
+        for command in (("write", "a"), "read")
+    )
+    acks = sum(row["name"] == "Ack" for row in write.rows("kind == sent"))
+    yield Figure("messages until a write returns", write.count("kind == sent") - acks, n + 1, "n+1")
+    yield Figure("acknowledgements up the chain", acks, n - 1, "n-1")
+    yield Figure("messages per read", read.count("kind == sent"), 2)
+
+
+class NoResend(Server):
+    def resend(self, successor: pg.Peer, received: int, cx: pg.Context) -> None:
+        pass
+
+
+MODULE = Module(
+    20,
+    "chain",
+    title="Chain replication",
+    paper="van Renesse and Schneider 2004",
+    lesson=__doc__ or "",
+    demos=[Demo(middle_crash, figures=messages, check=Hunt(any_crash))],
+    bugs=[
+        Bug(
+            "read-at-head",
+            "the head answers queries, with updates that its failure can still undo",
+            change={"parameters": {"reads_at": 0}},
+            search=Check(head_fails),
+        ),
+        Bug(
+            "no-resend",
+            "after a middle server fails, its predecessor forwards only new updates",
+            change={"protocol": NoResend},
+            search=Check(middle_fails),
+        ),
+    ],
+)
