@@ -10,6 +10,18 @@ from pathlib import Path
 
 from peerglass.assignment.task import Outcome, Task
 
+COURSE = (
+    "vector-clocks",
+    "causal-broadcast",
+    "mutex",
+    "failure-detector",
+    "quorum-register",
+    "crdt",
+    "paxos",
+    "raft",
+)
+"""The assignments of `test_assignment_course.py`. `verify` would take minutes for their mutants."""
+
 ECHO = """
 import os, sys
 import peerglass as pg

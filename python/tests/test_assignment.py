@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 
 import pytest
-from assignments import ECHO, append, graded, run
+from assignments import COURSE, ECHO, append, graded, run
 from peerglass import PeerglassError
 from peerglass.assignment import layout
 from peerglass.assignment._verification import verify
@@ -22,8 +22,8 @@ def problems(folder: Path) -> dict[str, str]:
     return {check.subject: check.problem for check in verify(Task(folder), 1) if check.problem}
 
 
-@pytest.mark.parametrize("name", layout.finished())
-def test_every_finished_assignment_is_verified(name: str) -> None:
+@pytest.mark.parametrize("name", sorted({*layout.finished()} - {*COURSE}))
+def test_an_introductory_assignment_is_verified(name: str) -> None:
     checks = list(verify(Task(layout.TASKS / name), times=1))
     assert not [check for check in checks if check.problem]
     subjects = [check.subject for check in checks]
@@ -168,7 +168,7 @@ def test_students_have_no_reference_and_see_every_test_fail(blank: Path, tmp_pat
 
 def test_mistakes_are_told_with_what_to_do(blank: Path, tmp_path: Path) -> None:
     assert "exists already: choose another name" in run("new", blank, code=2)
-    assert "choose from blank, broadcast" in run("new", tmp_path / "x", "--like", "raft", code=2)
+    assert "choose from blank, broadcast" in run("new", tmp_path / "x", "--like", "zab", code=2)
     assert "holds no assignment" in run("verify", tmp_path, code=2)
     assert "at least 1" in run("verify", blank, "--times", "0", code=2)
     assert "unknown test test_x" in run("grade", "--task", blank, "--only", "test_x", code=2)

@@ -8,6 +8,9 @@ from pathlib import Path
 TASKS = Path(__file__).resolve().parent / "tasks"
 """The built-in assignment templates. `blank` is the minimal one."""
 
+COURSE = TASKS.parents[1] / "course"
+"""The course's protocols, which solve some of the assignments."""
+
 OPEN, HIDDEN = "test_open.py", "hidden/test_hidden.py"
 STARTER, REFERENCE = "solution.py", "hidden/reference.py"
 

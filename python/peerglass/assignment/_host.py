@@ -188,6 +188,14 @@ class Context:
         return self._host.request("cx", self, name, values, {})
 
 
+class _NoAnswers:
+    """An import hook that refuses the packages with finished protocols, also without Landlock."""
+
+    def find_spec(self, name: str, *_: object) -> None:  # pragma: no cover (as `main`)
+        if name in ("peerglass.course", "peerglass.assignment.tasks"):
+            raise ImportError(f"a solution cannot import {name}: write the protocol yourself")
+
+
 def main() -> None:  # pragma: no cover (a confined process cannot record coverage)
     """Serves `solution.py` of a scratch folder over standard input and output."""
     settings = json.loads(sys.argv[1])
@@ -198,6 +206,7 @@ def main() -> None:  # pragma: no cover (a confined process cannot record covera
     host = Host(reader, writer, settings["shared"], folder / "solution.py")
     os.chdir(folder)
     sys.path.insert(0, str(folder))
+    sys.meta_path.insert(0, _NoAnswers())
     _limits.limit_solution(seconds)
     _sandbox.confine(folder, [Path(path) for path in settings["denied"]])
     # Sent before any code of the student runs, so the grader can believe it.

@@ -109,7 +109,7 @@ def _start(job: Job, home: Path, output: Path, seconds: int) -> subprocess.Popen
         "folder": str(home),
         "seconds": seconds,
         "shared": _files.helpers(folder),
-        "denied": [str(folder), str(_files.TASKS)],
+        "denied": [str(folder), str(_files.TASKS), str(_files.COURSE)],
         "secrets": [str(folder / name) for name in (_files.REFERENCE, _files.HIDDEN)],
     }
     variables = {
