@@ -192,9 +192,8 @@ def test_nodes_run_the_classes_of_the_demonstration() -> None:
 
 
 def test_the_example_of_the_manual_runs() -> None:
-    manual = (Path(__file__).parents[2] / "docs/python.md").read_text(encoding="utf-8")
-    part = manual[manual.index("## The course") : manual.index("## Assignments")]
-    simulated, real = re.findall(r"```python\n(.*?)```", part, re.DOTALL)
+    manual = (Path(__file__).parents[2] / "docs/course.md").read_text(encoding="utf-8")
+    simulated, real = re.findall(r"```python\n(.*?)```", manual, re.DOTALL)
     names: dict[str, Any] = {"pg": pg, "__name__": __name__}
     exec(simulated, names)
     exec("async def on_sockets():\n" + re.sub(r"(?m)^", "    ", real), names)
