@@ -78,7 +78,7 @@ impl Judgement {
         }
     }
 
-    /// Returns the verdict of further rules together with Maelstrom's, without repeating its reasons.
+    /// Combines the verdict of further rules with Maelstrom's, without repeating its reasons.
     pub(crate) fn on_top_of(mut self, maelstrom: &Self) -> Self {
         self.verdict = self.verdict.max(maelstrom.verdict);
         self

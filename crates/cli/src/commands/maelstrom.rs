@@ -34,7 +34,7 @@ enum MaelstromCommand {
         after_help = "Results, logs and records are written to store/latest. See \
                       docs/maelstrom.md.\n\n\
                       Exit codes: 0 valid; 1 invalid; 2 unknown, or an invalid command line.\n\n\
-                      Examples: peerglass maelstrom test -w echo --bin ./node --time-limit 10\n          \
+                      Examples: peerglass maelstrom test -w echo --bin ./node\n          \
                       peerglass maelstrom test --challenge 3c --bin node.py --virtual-time \
                       --seeds 0..100"
     )]
@@ -156,7 +156,8 @@ struct RunArgs {
     #[arg(long, value_name = "A..B", conflicts_with_all = ["seed", "test_count"])]
     seeds: Option<Seeds>,
     /// Number of runs, with consecutive seeds; stops at the first that fails
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     test_count: u64,
     /// Time that a node has to answer `init`, read its input or end a turn. Default: 10
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]

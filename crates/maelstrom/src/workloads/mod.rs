@@ -42,7 +42,7 @@ pub(crate) trait Rules {
 
     fn invoked(&mut self, _operation: &Operation) {}
 
-    /// Interprets a reply that has the expected type and fields. An error describes a malformed one.
+    /// Interprets a reply that has the expected type and fields. An error says what is wrong.
     fn reply(&mut self, operation: &Operation, body: Body) -> Result<Reply, String>;
 
     fn completed(&mut self, operation: &Operation, outcome: &Outcome, at: Moment);
@@ -241,7 +241,7 @@ fn invoke(
     value: Value,
 ) -> usize {
     let index = history.invoke(operation.process, operation.f, key, value);
-    history.set_label(index, &format!("operation {}", operation.invoked.index));
+    history.set_label(index, format!("operation {}", operation.invoked.index));
     index
 }
 

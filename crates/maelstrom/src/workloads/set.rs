@@ -7,8 +7,8 @@
 //!             ╰───────── stable latency ─────────╯
 //! ```
 //!
-//! A value is *stable* if the last read has it, and *lost* if the last read lacks it although it was
-//! known before. So only one node's final read decides. The stricter rule asks for every
+//! A value is *stable* if the last read has it, and *lost* if the last read lacks it although it
+//! was known before. So only one node's final read decides. The stricter rule asks for every
 //! acknowledged value in every final read.
 
 use peerglass_core::{Rng, Time};

@@ -1,4 +1,4 @@
-// A node for unique-ids whose replies depend on every clock, timer and RNG that a launcher replaces.
+// A node for unique-ids whose replies depend on clocks, timers and random numbers.
 const crypto = require("crypto");
 const { setTimeout: sleep } = require("timers/promises");
 
