@@ -49,6 +49,8 @@ def published(program: str) -> bool:
     is_met = True
     for flags, expected, per_value in PUBLISHED:
         common = "-w broadcast --virtual-time --node-count 25 --rate 100 --time-limit 20"
+        # On a busy machine, 25 interpreters can take long to start.
+        common += " --node-timeout 120"
         results = run(program, f"{common} {flags}", sys.executable, NODES, "Flood")
         found = [results["workload"]["stable_latencies"][q] for q in ("0.5", "0.95", "1")]
         messages = results["net"]["servers"]["msg_count"] / results["workload"]["attempt_count"]
