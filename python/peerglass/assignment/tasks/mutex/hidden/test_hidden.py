@@ -17,7 +17,7 @@ def test_requests_are_served_in_order() -> None:
 @points(3, "Queue the commands of a busy peer. A request keeps its stamp, and needs fresh replies.")
 def test_repeated_requests() -> None:
     lab = scenario(Mutex, 2, [(0, 1, 1), (0, 1, 1), (1, 1, 1)])
-    found = lab.check(surprises=1, kinds=["early"])
+    found = lab.check(surprises=0, fifo=True)
     assert not found, found
 
     network = {"latency": {"kind": "uniform", "min": "10 ms", "max": "2 s"}, "spread": "per-packet"}
