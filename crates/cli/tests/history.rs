@@ -45,6 +45,15 @@ fn the_example_of_the_manual_is_explained_and_replayed() {
 }
 
 #[test]
+fn a_directory_and_a_model_may_be_named_as_in_jepsen() {
+    let home = Home::new();
+    fs::create_dir(home.path("h")).unwrap();
+    fs::write(home.path("h/history.edn"), block("edn")).unwrap();
+    let ended = home.run(&["history", "h", "--model", "cas-register"]);
+    assert_eq!(ended.out, block("text"));
+}
+
+#[test]
 fn a_spent_budget_is_undecided() {
     let home = with_file(block("edn"));
     let ended = home.run(&[&REGISTER[..], &["--steps", "1", "--json"]].concat());

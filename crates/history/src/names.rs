@@ -132,6 +132,12 @@ impl FromStr for Datatype {
     type Err = UnknownName;
 
     fn from_str(name: &str) -> Result<Self, UnknownName> {
+        // Jepsen's names.
+        let name = match name {
+            "cas-register" => "register",
+            "mutex" => "lock",
+            other => other,
+        };
         let known = Self::ALL.iter().map(|it| it.name()).collect();
         Ok(Self::ALL[position("model", name, known)?])
     }

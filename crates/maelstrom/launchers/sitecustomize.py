@@ -30,7 +30,6 @@ inbox = bytearray()
 """The delivered lines that the program has not read."""
 
 turns = open(0, "rb", closefd=False)
-stdout = sys.stdout
 in_turn = False
 may_block = True
 jobs: list[Callable[[], None]] = []
@@ -45,7 +44,7 @@ def take_turn(deadline: int | None) -> None:
     """Ends the current turn, and waits for a message or the deadline."""
     global now, in_turn
     if in_turn:
-        stdout.flush()
+        # What the program has not flushed stays behind, as it does in real time.
         os.write(1, b'{"idle":%b}\n' % (b"null" if deadline is None else b"%d" % deadline))
     stamp, _, rest = turns.readline().partition(b",")
     if not rest:

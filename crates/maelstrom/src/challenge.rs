@@ -81,15 +81,24 @@ impl Challenge {
             let load = (test.workload, test.nodes.len(), test.workers(), test.rate);
             let network = (test.latency, test.latency_distribution);
             let rules = (test.availability, test.consistency_models.clone());
-            (load, test.time_limit, network, rules)
+            let keys = (test.key_count, test.max_txn_length, test.max_writes_per_key);
+            (
+                load,
+                test.time_limit,
+                test.recovery_time,
+                network,
+                rules,
+                keys,
+            )
         };
         let has_faults = own.nemesis.iter().all(|kind| test.nemesis.contains(kind));
         if has_faults && parameters(test) == parameters(&own) {
             return Ok(());
         }
         Err(format!(
-            "challenge {self} fixes the workload, nodes, time limit, rate, concurrency, latency, \
-             availability and consistency model: leave them out, or test without the challenge"
+            "challenge {self} fixes the workload, nodes, time limit, recovery time, rate, \
+             concurrency, latency, keys, transactions, availability and consistency model: leave \
+             them out, or test without the challenge"
         ))
     }
 
@@ -106,21 +115,19 @@ impl Challenge {
                 "{messages:.1} messages per operation between servers, not below {max_messages}"
             ));
         }
-        let Some(latencies) = measures.latencies else {
+        if measures.latencies.is_none() {
             judgement.doubt("no latency was measured".to_owned());
-            return judgement;
-        };
-        let limits = latencies.into_iter().zip(max_latencies);
+        }
+        let limits = measures.latencies.into_iter().flatten().zip(max_latencies);
         for (name, (latency, max)) in ["median", "maximum"].into_iter().zip(limits) {
-            let problem = format!("the {name} stable latency is {latency} ms, not below {max} ms");
-            match (latency >= max, measures.is_late) {
-                (true, true) => {
-                    judgement.doubt(problem + ", but this machine was too slow to tell")
-                }
-                (true, false) => judgement.reject(problem),
-                (false, _) => {}
+            if latency >= max {
+                judgement.reject(format!(
+                    "the {name} stable latency is {latency} ms, not below {max} ms"
+                ));
             }
         }
+        // Delays also raise the count of messages: they cause retries, and fewer operations.
+        judgement.excuse_if(measures.is_late);
         judgement
     }
 
@@ -174,9 +181,9 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_machine_excuses_latency_but_not_messages() {
+    fn a_slow_machine_makes_a_missed_threshold_unknown() {
         assert_eq!(verdict("3d", 20.0, [300, 700], true), Verdict::Unknown);
-        assert_eq!(verdict("3d", 31.0, [300, 700], true), Verdict::Invalid);
+        assert_eq!(verdict("3d", 31.0, [300, 500], true), Verdict::Unknown);
         assert_eq!(verdict("3d", 20.0, [300, 500], true), Verdict::Valid);
     }
 
@@ -190,6 +197,9 @@ mod tests {
         assert!(challenge.validate(&test).is_err());
         let mut test = challenge.test("");
         test.rate = 1.0;
+        assert!(challenge.validate(&test).is_err());
+        let mut test = challenge.test("");
+        test.recovery_time *= 2;
         assert!(challenge.validate(&test).is_err());
     }
 }

@@ -64,7 +64,7 @@ pub(crate) struct Node {
     consumed: usize,
     /// Up to where `output` has no further line break.
     searched: usize,
-    /// The beginning of the last line that was handled.
+    /// The beginning of the last line that was handled, apart from the ends of turns.
     last_line: Option<Vec<u8>>,
     tail: VecDeque<u8>,
     /// The copies of its standard error and standard input.
@@ -137,10 +137,14 @@ impl Node {
         line.clear();
         line.extend(&self.output[self.consumed..end]);
         (self.consumed, self.searched) = (end + 1, end + 1);
+        true
+    }
+
+    /// Makes `line` the one that a failure shows.
+    pub(crate) fn remember(&mut self, line: &[u8]) {
         let last = self.last_line.get_or_insert_default();
         last.clear();
         last.extend(&line[..line.len().min(SHOWN + 1)]);
-        true
     }
 
     /// Returns the output after the last line that was handled.
@@ -194,7 +198,7 @@ impl Node {
     pub(crate) fn ended(&mut self) -> Misbehaviour {
         // Pipes close shortly before the status is there.
         let start = Instant::now();
-        while self.status().is_none() && start.elapsed() < Duration::from_secs(2) {
+        while self.status().is_none() && start.elapsed() < Duration::from_secs(5) {
             self.drain_log();
             std::thread::sleep(Duration::from_millis(2));
         }

@@ -72,6 +72,16 @@ impl Judgement {
         self.note(Verdict::Unknown, &problem);
     }
 
+    /// Makes a violation unknown if the machine's delays can explain it.
+    pub(crate) fn excuse_if(&mut self, is_slow: bool) {
+        if is_slow && self.verdict == Verdict::Invalid {
+            self.verdict = Verdict::Unknown;
+            for problem in &mut self.problems {
+                problem.push_str(", but this machine was too slow to tell");
+            }
+        }
+    }
+
     pub(crate) fn include(&mut self, other: &Self) {
         for problem in &other.problems {
             self.note(other.verdict, problem);
@@ -93,8 +103,13 @@ impl Judgement {
 
     fn write(&self, f: &mut fmt::Formatter<'_>, rules: &str) -> fmt::Result {
         writeln!(f, "{rules}: {}", self.verdict)?;
-        let mut problems = self.problems.iter();
-        problems.try_for_each(|problem| writeln!(f, "  - {}", one_line(problem)))
+        for problem in &self.problems {
+            for (at, line) in problem.lines().enumerate() {
+                let bullet = if at == 0 { '-' } else { ' ' };
+                writeln!(f, "  {bullet} {}", one_line(line))?;
+            }
+        }
+        Ok(())
     }
 }
 

@@ -42,6 +42,9 @@ impl Observations {
         }
         let mut findings = self.findings.take().unwrap_or_default();
         if self.misbehaviour.is_none() {
+            let is_excused = findings.depend_on_time && self.lateness.is_overload();
+            findings.maelstrom.excuse_if(is_excused);
+            findings.strict.excuse_if(is_excused);
             results["workload"] = findings.details.take();
             results["workload"]["valid"] = findings.maelstrom.verdict.to_json();
             maelstrom.include(&findings.maelstrom);
@@ -50,6 +53,7 @@ impl Observations {
             self.warnings.extend(findings.note.map(str::to_owned));
         }
         self.add_timing(test, &mut results);
+        self.warnings.extend(mistyped_flag(test));
         let strict = findings.strict.on_top_of(&maelstrom);
         let challenge = test.challenge.map(|challenge| {
             let thresholds = challenge.judge(test, self.measures(&results));
@@ -100,12 +104,13 @@ impl Observations {
         };
         let (mut judgement, mut by_f) = (Judgement::default(), json!({}));
         for (f, counts @ [ok, fail, info]) in &self.counts {
-            let mut verdict = Verdict::Valid;
+            let mut own = Judgement::default();
             if *ok == 0 {
-                verdict = Verdict::Invalid;
-                judgement.reject(format!("no `{f}` succeeded: {fail} fail, {info} info"));
+                own.reject(format!("no `{f}` succeeded: {fail} fail, {info} info"));
             }
-            by_f[f] = entry(*counts, verdict);
+            own.excuse_if(self.lateness.is_overload());
+            judgement.include(&own);
+            by_f[f] = entry(*counts, own.verdict);
         }
         if self.counts.is_empty() {
             judgement.doubt("there were no operations: raise the rate".to_owned());
@@ -124,13 +129,15 @@ impl Observations {
         } else {
             ok as f64 / all as f64
         };
-        let missed = test.availability.filter(|required| fraction < *required);
-        if let Some(required) = missed {
+        let mut judgement = Judgement::default();
+        if let Some(required) = test.availability.filter(|required| fraction < *required) {
             let problem =
                 format!("{ok} of {all} operations succeeded, a fraction below {required}");
-            maelstrom.reject(problem);
+            judgement.reject(problem);
         }
-        json!({"ok_fraction": fraction, "valid": missed.is_none()})
+        judgement.excuse_if(self.lateness.is_overload());
+        maelstrom.include(&judgement);
+        json!({"ok_fraction": fraction, "valid": judgement.verdict.to_json()})
     }
 
     fn net(&self) -> Value {
@@ -178,19 +185,31 @@ impl Observations {
     }
 }
 
+/// Warns of a flag whose hyphens an editor has replaced, which makes it an argument of the node.
+fn mistyped_flag(test: &Test) -> Option<String> {
+    let mut arguments = test.args.iter().map(|it| it.to_string_lossy());
+    let flag = arguments.find(|it| it.starts_with(['–', '—', '−']))?;
+    Some(format!(
+        "`{flag}` begins with a dash that is no hyphen, so it was passed to the node: if it is a \
+         flag of the test, retype it with `--`"
+    ))
+}
+
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::Challenge;
+    use std::time::Duration;
 
-    /// The report of a valid run of challenge 3d with 100 operations.
-    fn report(messages: u64, median: u64) -> Report {
+    use super::*;
+    use crate::{Challenge, Workload};
+
+    /// A valid run of challenge 3d with 100 operations.
+    fn observations(messages: u64, median: u64) -> Observations {
         let findings = Findings {
             details: json!({"stable_latencies": {"0.5": median, "1": 599}}),
             ..Findings::default()
         };
         let counts = |sent| Counts { sent, received: 0 };
-        let observations = Observations {
+        Observations {
             findings: Some(findings),
             misbehaviour: None,
             counts: [("broadcast", [50, 0, 0]), ("read", [49, 1, 0])].into(),
@@ -198,8 +217,28 @@ mod tests {
             lateness: Lateness::default(),
             digest: 0,
             warnings: Vec::new(),
+        }
+    }
+
+    fn report(messages: u64, median: u64) -> Report {
+        observations(messages, median).report(&"3d".parse::<Challenge>().unwrap().test(""))
+    }
+
+    #[test]
+    fn an_overload_excuses_only_what_more_time_could_have_changed() {
+        let verdict = |depend_on_time, lateness| {
+            let mut observations = observations(0, 0);
+            observations.lateness.add(Duration::from_millis(lateness));
+            let findings = observations.findings.as_mut().unwrap();
+            findings.maelstrom.reject("wrong".to_owned());
+            findings.depend_on_time = depend_on_time;
+            observations
+                .report(&Test::new(Workload::Broadcast, ""))
+                .verdict()
         };
-        observations.report(&"3d".parse::<Challenge>().unwrap().test(""))
+        assert_eq!(verdict(true, 1000), Verdict::Unknown);
+        assert_eq!(verdict(true, 999), Verdict::Invalid);
+        assert_eq!(verdict(false, 1000), Verdict::Invalid);
     }
 
     #[test]

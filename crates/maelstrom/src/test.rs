@@ -170,8 +170,13 @@ impl Test {
             test.seed = seed;
             let store = test.store.take_if(|_| self.virtual_time);
             let first = test.run()?;
-            log(&format!("seed {seed}: {}", first.outcome()));
-            if first.outcome() == Verdict::Valid {
+            let (outcome, strict) = (first.outcome(), first.strict_verdict());
+            log(&if strict > outcome {
+                format!("seed {seed}: {outcome}, but {strict} under the stricter rules (--strict)")
+            } else {
+                format!("seed {seed}: {outcome}")
+            });
+            if outcome == Verdict::Valid {
                 continue;
             }
             if !self.virtual_time {

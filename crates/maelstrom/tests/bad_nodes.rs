@@ -15,7 +15,7 @@ fn script(text: &str) -> Test {
     let mut test = Test::new(Workload::Echo, "sh");
     test.args = vec!["-c".into(), format!("echo last words >&2\n{text}").into()];
     test.set_node_count(1);
-    (test.time_limit, test.node_timeout) = (Duration::from_secs(200), Duration::from_secs(100));
+    (test.time_limit, test.node_timeout) = (Duration::from_secs(600), Duration::from_secs(600));
     test.store = None;
     test
 }

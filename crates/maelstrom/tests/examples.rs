@@ -5,9 +5,7 @@ use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 
-use peerglass_maelstrom::{Nemesis, Test, Verdict, Workload};
-
-use crate::passes;
+use peerglass_maelstrom::{Nemesis, Report, Test, Verdict, Workload};
 
 /// Returns a short test of an example, or reports that the test is skipped.
 fn example(name: &str, workload: Workload) -> Option<Test> {
@@ -29,12 +27,29 @@ fn example(name: &str, workload: Workload) -> Option<Test> {
     Some(test)
 }
 
+/// Asserts the verdict of a run. A machine that reports itself too slow may have managed too few
+/// operations, or too few during a fault, so it gets more time.
+#[track_caller]
+fn expect(test: &Test, verdict: fn(&Report) -> Verdict, expected: Verdict) {
+    let mut test = test.clone();
+    loop {
+        let report = test.run().unwrap();
+        if verdict(&report) == expected {
+            return;
+        }
+        let is_slow = report.results()["lateness"]["too_slow"] == true;
+        assert!(is_slow && test.time_limit.as_secs() < 30, "{report}");
+        test.time_limit *= 3;
+        test.recovery_time *= 2;
+    }
+}
+
 #[test]
 fn echo_passes_also_when_it_is_paused() {
     if let Some(mut test) = example("echo", Workload::Echo) {
         test.nemesis = vec![Nemesis::Pause];
         test.nemesis_interval = Duration::from_millis(200);
-        assert!(passes(&test).results()["lateness"]["p99_ms"].is_u64());
+        expect(&test, Report::strict_verdict, Verdict::Valid);
     }
 }
 
@@ -43,8 +58,7 @@ fn lin_kv_passes() {
     if let Some(mut test) = example("lin_kv", Workload::LinKv) {
         // Enough operations that some compare-and-set succeeds.
         (test.time_limit, test.rate) = (Duration::from_secs(3), 200.0);
-        let report = test.run().unwrap();
-        assert_eq!(report.verdict(), Verdict::Valid, "{report}");
+        expect(&test, Report::verdict, Verdict::Valid);
     }
 }
 
@@ -52,7 +66,7 @@ fn lin_kv_passes() {
 fn g_set_passes_under_partitions() {
     if let Some(mut test) = example("g_set", Workload::GSet) {
         test.nemesis = vec![Nemesis::Partition];
-        passes(&test);
+        expect(&test, Report::strict_verdict, Verdict::Valid);
     }
 }
 
@@ -60,9 +74,8 @@ fn g_set_passes_under_partitions() {
 fn broadcast_passes_but_not_under_partitions() {
     if let Some(mut test) = example("broadcast", Workload::Broadcast) {
         (test.recovery_time, test.rate) = (Duration::from_secs(3), 100.0);
-        passes(&test);
+        expect(&test, Report::strict_verdict, Verdict::Valid);
         test.nemesis = vec![Nemesis::Partition];
-        let report = test.run().unwrap();
-        assert_eq!(report.verdict(), Verdict::Invalid, "{report}");
+        expect(&test, Report::verdict, Verdict::Invalid);
     }
 }

@@ -27,6 +27,7 @@ fn python_may_wait_for_input_in_any_usual_way() {
     for style in ["blocking", "executor", "polling"] {
         passes(&echo(style));
     }
+    fails(&echo("unflushed"), &["did not answer `init`", "flush"]);
     fails(&echo("threads"), &["threads cannot run in virtual time"]);
 }
 
@@ -36,7 +37,9 @@ fn a_program_may_implement_turns_itself() {
     test.launchers = false;
     passes(&test);
     test.virtual_time = false;
-    fails(&test, &["needs --virtual-time"]);
+    test.time_limit *= 100;
+    let report = fails(&test, &["needs --virtual-time", r#"{"idle": null}"#]);
+    assert!(report.results()["lateness"]["p99_ms"].is_u64());
 }
 
 #[test]

@@ -31,6 +31,29 @@ fn a_reply_with_an_extra_field_is_explained() {
 }
 
 #[test]
+fn a_reply_to_no_request_and_a_mistyped_flag_are_explained() {
+    let mut test = test_of(Workload::Echo, "Unaddressed");
+    test.set_node_count(1);
+    test.args.push("–-nemesis".into());
+    fails(
+        &test,
+        &[
+            "without an integer `in_reply_to`",
+            "`–-nemesis` begins with a dash",
+        ],
+    );
+}
+
+#[test]
+fn a_crash_in_virtual_time_shows_the_last_message() {
+    let mut test = test_of(Workload::UniqueIds, "Echo");
+    test.set_node_count(1);
+    let report = fails(&test, &["on_generate"]);
+    let line = report.results()["node_failure"]["line"].as_str().unwrap();
+    assert!(line.contains("init_ok"), "{report}");
+}
+
+#[test]
 fn unique_ids() {
     passes(&test_of(Workload::UniqueIds, "RandomIds"));
     let wrong = test_of(Workload::UniqueIds, "CountedIds");
@@ -71,7 +94,10 @@ fn lin_kv() {
 fn transactions() {
     for workload in [Workload::TxnListAppend, Workload::TxnRwRegister] {
         passes(&slow(workload, "SharedTransactions"));
-        let report = fails(&test_of(workload, "LocalTransactions"), &[]);
+        let report = fails(
+            &test_of(workload, "LocalTransactions"),
+            &["\n    ✕ operation"],
+        );
         let violated = &report.results()["workload"]["not"];
         assert_eq!(violated[0], "strict-serializable", "{report}");
     }
@@ -82,6 +108,16 @@ fn a_weaker_isolation_level_allows_more() {
     let mut test = test_of(Workload::TxnRwRegister, "LocalTransactions");
     test.consistency_models = vec![Consistency::ReadCommitted];
     assert!(passes(&test).to_string().contains("G0"));
+}
+
+#[test]
+fn a_zero_for_a_missing_register_fails_only_the_stricter_rules() {
+    let mut test = test_of(Workload::TxnRwRegister, "ZeroForMissing");
+    test.set_node_count(1);
+    let report = test.run().unwrap();
+    let verdicts = [report.verdict(), report.strict_verdict()];
+    assert_eq!(verdicts, [Verdict::Valid, Verdict::Invalid], "{report}");
+    assert!(report.to_string().contains("must read as null"));
 }
 
 #[test]

@@ -36,6 +36,11 @@ impl StoredHistory {
     ///
     /// If the file is unreadable or malformed, or the run has no asks with their contents.
     pub fn open(path: &Path, datatype: Datatype) -> Result<Self, HistoryError> {
+        // The directory of a Maelstrom or Jepsen test.
+        let file = path.join("history.edn");
+        if file.is_file() {
+            return Self::open(&file, datatype);
+        }
         let run = match Recorded::open(path) {
             Err(why) if path.is_dir() => return Err(HistoryError(why.into())),
             opened => opened.ok(),

@@ -30,6 +30,12 @@ pub(super) const STEP: Duration = Duration::from_micros(100);
 /// The maximum time between two checks for an interruption.
 const MAX_WAIT: Duration = Duration::from_millis(50);
 
+/// An event that is handled this late shows that the machine stalled.
+const STALL: Duration = Duration::from_millis(100);
+
+/// How much longer a client waits if its timeout fell into a stall.
+const EXTENSION: Duration = Duration::from_secs(1);
+
 /// How late events were handled in real time, as a histogram by milliseconds.
 #[derive(Debug, Default)]
 pub(crate) struct Lateness {
@@ -39,7 +45,7 @@ pub(crate) struct Lateness {
 impl Lateness {
     const MAX_MS: u128 = 60_000;
 
-    fn add(&mut self, lateness: Duration) {
+    pub(crate) fn add(&mut self, lateness: Duration) {
         let ms = lateness.as_millis().min(Self::MAX_MS) as usize;
         if self.counts.len() <= ms {
             self.counts.resize(ms + 1, 0);
@@ -60,7 +66,12 @@ impl Lateness {
 
     /// Whether delays were large enough to spoil a measurement of latency.
     pub(crate) fn is_high(&self) -> bool {
-        self.percentile(99) >= 10 || self.percentile(100) >= 100
+        self.percentile(99) >= 10 || self.percentile(100) as u128 >= STALL.as_millis()
+    }
+
+    /// Whether delays were large enough to cause timeouts, or to use up the recovery time.
+    pub(crate) fn is_overload(&self) -> bool {
+        self.percentile(99) >= 1000
     }
 }
 
@@ -77,7 +88,24 @@ impl Engine<'_> {
             if self.phase != Phase::Setup {
                 self.lateness.add(self.now.since(due));
             }
-            self.handle(event)?;
+            match event {
+                // The request or its reply may have waited for this process, not for the node.
+                Event::Timeout {
+                    client,
+                    msg_id,
+                    is_extended: false,
+                } if self.now.since(due) >= STALL => {
+                    self.after(
+                        EXTENSION,
+                        Event::Timeout {
+                            client,
+                            msg_id,
+                            is_extended: true,
+                        },
+                    );
+                }
+                event => self.handle(event)?,
+            }
         }
         if self.phase == Phase::Done {
             return Ok(());
@@ -128,7 +156,8 @@ impl Engine<'_> {
                 self.check_exits()?;
                 let problem = format!(
                     "did not end its turn within {:?}: it is busy or blocked, or does not support \
-                     virtual time, which needs Python, Node.js or the protocol of turns",
+                     virtual time, which needs Python, Node.js or the protocol of turns; on a \
+                     slow machine, raise --node-timeout",
                     self.test.node_timeout
                 );
                 return Err(self.nodes[node].blame(problem).into());
@@ -234,6 +263,9 @@ impl Engine<'_> {
                 }
                 Err(problem) => Err(problem),
             };
+            if !is_idle || handled.is_err() {
+                self.nodes[node].remember(&line);
+            }
             if let Err(problem) = handled {
                 let problem = format!("wrote a line that {problem}");
                 return Err(self.nodes[node].blame_line(problem).into());

@@ -212,7 +212,7 @@ impl<'a> Engine<'a> {
             Event::Deliver(envelope) => self.deliver(envelope)?,
             Event::Wake(node) => self.wake(node)?,
             Event::Request(number) => self.request_is_due(number),
-            Event::Timeout { client, msg_id } => self.time_out(client, msg_id),
+            Event::Timeout { client, msg_id, .. } => self.time_out(client, msg_id),
             Event::Begin(fault) => self.begin_fault(*fault),
             Event::End(fault) => self.end_fault(&fault)?,
             Event::TimeLimit => {

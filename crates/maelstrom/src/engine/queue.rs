@@ -16,7 +16,11 @@ pub(super) enum Event {
     /// The planned request with this number is due, unless a later one was planned.
     Request(u64),
     /// A client stops waiting for a reply, unless it has come.
-    Timeout { client: usize, msg_id: i64 },
+    Timeout {
+        client: usize,
+        msg_id: i64,
+        is_extended: bool,
+    },
     /// A fault begins.
     Begin(Box<Fault>),
     /// A fault ends.

@@ -4,23 +4,22 @@
 /// elsewhere it does nothing.
 ///
 /// While it exists, this process adopts its orphaned descendants. Dropping it kills **every** child
-/// that was started or adopted meanwhile, so it suits a program that starts nothing but tests.
+/// that was started or adopted meanwhile, so it suits a program that starts nothing but tests. In a
+/// process that has children already it does nothing, as their orphans would look like a node's.
 #[derive(Debug)]
 #[must_use = "the processes are ended when it is dropped"]
 pub struct Reaper {
-    /// The children from before, such as those inherited from a shell.
     #[cfg(target_os = "linux")]
-    spared: Vec<rustix::process::Pid>,
+    is_adopting: bool,
 }
 
 impl Reaper {
     /// Starts adopting orphans.
     pub fn install() -> Self {
-        #[cfg(target_os = "linux")]
-        let _ = rustix::process::set_child_subreaper(Some(rustix::process::getpid()));
         Self {
             #[cfg(target_os = "linux")]
-            spared: children(),
+            is_adopting: children().is_empty()
+                && rustix::process::set_child_subreaper(Some(rustix::process::getpid())).is_ok(),
         }
     }
 }
@@ -29,12 +28,14 @@ impl Reaper {
 impl Drop for Reaper {
     fn drop(&mut self) {
         use rustix::process::{Signal, WaitOptions, kill_process, set_child_subreaper, waitpid};
+        if !self.is_adopting {
+            return;
+        }
+        // A child keeps its id until it is waited for, so the signal cannot reach another process.
         // The children of a killed child are adopted in turn.
         loop {
             let mut killed = children();
-            killed.retain(|child| {
-                !self.spared.contains(child) && kill_process(*child, Signal::KILL).is_ok()
-            });
+            killed.retain(|child| kill_process(*child, Signal::KILL).is_ok());
             if killed.is_empty() {
                 break;
             }

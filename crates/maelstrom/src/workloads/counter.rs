@@ -127,6 +127,7 @@ impl Rules for Counter {
             maelstrom,
             strict: self.strict.clone(),
             details,
+            depend_on_time: true,
             note: None,
         }
     }

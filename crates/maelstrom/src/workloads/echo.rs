@@ -3,12 +3,15 @@
 use peerglass_core::{Rng, Time};
 use serde_json::{Value, json};
 
-use super::{Body, Findings, Moment, Operation, Outcome, Reply, Request, Rpc, Rules, shown, take};
+use super::{
+    Body, Findings, Moment, Operation, Outcome, Problem, Reply, Request, Rpc, Rules, shown, take,
+};
 use crate::report::Judgement;
 
 #[derive(Debug, Default)]
 pub(super) struct Echo {
     judgement: Judgement,
+    has_wrong_reply: bool,
 }
 
 impl Rules for Echo {
@@ -28,6 +31,7 @@ impl Rules for Echo {
             Outcome::Ok(value) => shown(value),
             Outcome::Fail(problem) | Outcome::Info(problem) => problem.to_string(),
         };
+        self.has_wrong_reply |= !matches!(outcome, Outcome::Info(Problem::Timeout));
         let problem = format!("expected the echo {}, but got {got}", operation.value);
         self.judgement.reject(problem);
     }
@@ -36,6 +40,7 @@ impl Rules for Echo {
         Findings {
             maelstrom: self.judgement.clone(),
             details: json!({"errors": self.judgement.problems}),
+            depend_on_time: !self.has_wrong_reply,
             ..Findings::default()
         }
     }

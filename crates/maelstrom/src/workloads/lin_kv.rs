@@ -11,9 +11,10 @@ use peerglass_history::{Checker, Datatype, History};
 use serde_json::{Value, json};
 
 use super::{
-    Body, Findings, Moment, Operation, Outcome, Problem, Reply, Request, Rpc, Rules, invoke, judge,
-    take,
+    Body, Findings, Moment, Operation, Outcome, Problem, Reply, Request, Rpc, Rules, anomalies,
+    invoke, judge, take,
 };
+use crate::report::Judgement;
 use crate::{Test, Verdict};
 
 /// A key is retired after this many processes, as each `info` makes its check more expensive.
@@ -101,11 +102,14 @@ impl Rules for LinKv {
 
     fn check(&self) -> Findings {
         let (mut findings, checker) = (Findings::default(), Checker::new(Datatype::Kv));
-        let anomalies = judge(&checker, &self.histories[0], &mut findings.maelstrom);
+        let check = |history: &History, judgement: &mut Judgement| {
+            judge(&anomalies(&checker, history, judgement), judgement)
+        };
+        let found = check(&self.histories[0], &mut findings.maelstrom);
         if findings.maelstrom.verdict == Verdict::Valid {
-            judge(&checker, &self.histories[1], &mut findings.strict);
+            check(&self.histories[1], &mut findings.strict);
         }
-        findings.details = json!({"anomalies": anomalies, "key_count": self.next_key});
+        findings.details = json!({"anomalies": found, "key_count": self.next_key});
         findings
     }
 }

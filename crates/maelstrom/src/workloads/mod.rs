@@ -15,6 +15,7 @@ mod unique_ids;
 use std::fmt;
 
 use peerglass_core::{Rng, Time};
+use peerglass_history::{Anomaly, Checker, History};
 use serde_json::{Map, Value, json};
 
 use crate::message::clipped;
@@ -220,6 +221,8 @@ pub(crate) struct Findings {
     pub(crate) strict: Judgement,
     /// The object `workload` of the results, without its verdict.
     pub(crate) details: Value,
+    /// Whether a correct node can have these violations if it gets too little time.
+    pub(crate) depend_on_time: bool,
     pub(crate) note: Option<&'static str>,
 }
 
@@ -234,35 +237,28 @@ pub(crate) fn shown(value: &Value) -> String {
 }
 
 /// Records an invocation for the checkers of `peerglass_history`, and returns its index there.
-fn invoke(
-    history: &mut peerglass_history::History,
-    operation: &Operation,
-    key: Value,
-    value: Value,
-) -> usize {
+fn invoke(history: &mut History, operation: &Operation, key: Value, value: Value) -> usize {
     let index = history.invoke(operation.process, operation.f, key, value);
     history.set_label(index, format!("operation {}", operation.invoked.index));
     index
 }
 
-/// Adds a verdict of `peerglass_history` to `judgement`, and returns its anomalies.
-fn judge(
-    checker: &peerglass_history::Checker,
-    history: &peerglass_history::History,
-    judgement: &mut Judgement,
-) -> Vec<Value> {
-    let verdict = match checker.check(history) {
-        Ok(verdict) => verdict,
-        Err(error) => {
-            judgement.doubt(format!("the history cannot be checked: {error}"));
-            return Vec::new();
+/// Returns the anomalies of a history. If the check has no result, `judgement` becomes unknown.
+fn anomalies(checker: &Checker, history: &History, judgement: &mut Judgement) -> Vec<Anomaly> {
+    match checker.check(history) {
+        Ok(verdict) if verdict.is_valid() || !verdict.anomalies().is_empty() => {
+            return verdict.anomalies().to_vec();
         }
-    };
-    if !verdict.is_valid() && verdict.anomalies().is_empty() {
-        judgement.doubt("the checker gave up: lower the rate or the concurrency".to_owned());
+        Ok(_) => judgement.doubt("the checker gave up: lower the rate or the concurrency".into()),
+        Err(error) => judgement.doubt(format!("the history cannot be checked: {error}")),
     }
-    let anomalies = verdict.anomalies().iter().take(EXAMPLES).map(|anomaly| {
-        judgement.reject(format!("{}: {}", anomaly.name, anomaly.explanation));
+    Vec::new()
+}
+
+/// Adds anomalies to `judgement`, and returns them as the results list them.
+fn judge(anomalies: &[Anomaly], judgement: &mut Judgement) -> Vec<Value> {
+    let anomalies = anomalies.iter().take(EXAMPLES).map(|anomaly| {
+        judgement.reject(anomaly.explanation.clone());
         json!({"type": anomaly.name, "explanation": clipped(&anomaly.explanation, 4000)})
     });
     anomalies.collect()

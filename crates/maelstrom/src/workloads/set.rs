@@ -214,6 +214,7 @@ impl Rules for Set {
             maelstrom,
             strict: self.strict.clone(),
             details,
+            depend_on_time: true,
             note: None,
         }
     }

@@ -1,13 +1,16 @@
 //! `txn-list-append` and `txn-rw-register`: transactions that must satisfy isolation levels.
+//!
+//! Maelstrom ignores a read of a register's value that was never written, such as Go's 0 for a
+//! missing key. That is a stricter rule here.
 
 use peerglass_core::{Rng, Time};
-use peerglass_history::{Checker, Consistency, Datatype, History};
+use peerglass_history::{Anomaly, Checker, Consistency, Datatype, History};
 use serde_json::{Value, json};
 
 use super::keys::Keys;
 use super::{
-    Body, Findings, Moment, Operation, Outcome, Reply, Request, Rpc, Rules, invoke, judge, shown,
-    take,
+    Body, Findings, Moment, Operation, Outcome, Reply, Request, Rpc, Rules, anomalies, invoke,
+    judge, shown, take,
 };
 use crate::{Test, Workload};
 
@@ -92,7 +95,7 @@ impl Rules for Transactions {
 
     fn check(&self) -> Findings {
         let mut findings = Findings::default();
-        let (mut anomalies, mut violated) = (Vec::new(), Vec::new());
+        let (mut all, mut violated) = (Vec::new(), Vec::new());
         for model in &self.models {
             let checker = Checker::new(if self.has_lists {
                 Datatype::ListAppend
@@ -100,11 +103,22 @@ impl Rules for Transactions {
                 Datatype::RwRegister
             });
             let checker = checker.consistency(*model);
-            let mut found = judge(&checker, &self.history, &mut findings.maelstrom);
+            let mut found = anomalies(&checker, &self.history, &mut findings.maelstrom);
+            let is_garbage = |it: &mut Anomaly| !self.has_lists && it.name == "garbage-read";
+            if let Some(garbage) = Vec::from_iter(found.extract_if(.., is_garbage)).pop() {
+                let remedy = "A key that was never written must read as null.";
+                // Every level finds the same one.
+                if findings.strict.problems.is_empty() {
+                    findings
+                        .strict
+                        .reject(format!("{}\n{remedy}", garbage.explanation));
+                }
+            }
             violated.extend((!found.is_empty()).then(|| model.to_string()));
-            found.retain(|anomaly| !anomalies.contains(anomaly));
-            anomalies.extend(found);
+            found.retain(|anomaly| !all.contains(anomaly));
+            all.extend(found);
         }
+        let anomalies = judge(&all, &mut findings.maelstrom);
         let mut types = Vec::from_iter(anomalies.iter().filter_map(|it| it["type"].as_str()));
         types.sort_unstable();
         types.dedup();

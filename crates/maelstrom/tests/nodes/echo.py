@@ -6,6 +6,7 @@ import select
 import sys
 import threading
 import time
+from typing import Any
 
 
 def answer(line: str, **more: object) -> None:
@@ -13,7 +14,8 @@ def answer(line: str, **more: object) -> None:
     request = message["body"]
     body = {"type": request["type"] + "_ok", "in_reply_to": request["msg_id"]}
     body.update({"echo": request["echo"]} if "echo" in request else {})
-    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": body}), flush=True)
+    reply = {"src": message["dest"], "dest": message["src"], "body": body}
+    print(json.dumps(reply), flush=style != "unflushed")
     if more:
         print(json.dumps(more), flush=True)
 
@@ -31,6 +33,9 @@ while style == "polling":
     if select.select([sys.stdin], [], [], 0)[0]:
         answer(sys.stdin.readline())
         time.sleep(0.05)
+if style == "unflushed":
+    stdout: Any = sys.stdout
+    stdout.reconfigure(write_through=False)  # in case of PYTHONUNBUFFERED
 if style == "threads":
     threading.Thread(target=print).start()
 for line in sys.stdin:

@@ -71,6 +71,13 @@ class ExtraField(Node):
         return {"echo": echo, "from": self.name}
 
 
+class Unaddressed(Echo):
+    def send(self, dest: str, **body: Any) -> None:
+        if "echo" in body:
+            del body["in_reply_to"]
+        super().send(dest, **body)
+
+
 class RandomIds(Node):
     async def on_generate(self) -> Body:
         await asyncio.sleep(random.random() / 10)
@@ -201,6 +208,11 @@ class LocalTransactions(Node):
 
     async def on_txn(self, txn: list[Any]) -> Body:
         return {"txn": execute(self.database, txn)}
+
+
+class ZeroForMissing(LocalTransactions):
+    async def on_txn(self, txn: list[Any]) -> Body:
+        return {"txn": [[f, key, value or 0] for f, key, value in execute(self.database, txn)]}
 
 
 class SharedTransactions(Node):

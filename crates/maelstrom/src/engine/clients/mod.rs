@@ -14,7 +14,7 @@ use peerglass_record::What;
 
 use self::setup::Setup;
 use super::{Engine, Event, Phase, Stop, Stream};
-use crate::message::Address;
+use crate::message::{Address, clipped};
 use crate::records::{Seq, named};
 use crate::results::OperationCounts;
 use crate::workloads::{Moment, Operation, Outcome, Problem, Reply, Request, Rpc, Rules};
@@ -59,6 +59,8 @@ pub(super) struct Clients {
     finishing: (usize, Time),
     /// The number of malformed replies, and the first.
     malformed: Option<(u64, String)>,
+    /// The first message to a client that named no request.
+    unaddressed: Option<String>,
 }
 
 #[derive(Debug, Default)]
@@ -105,6 +107,7 @@ impl Clients {
             kept: 0,
             finishing: (0, Time::ZERO),
             malformed: None,
+            unaddressed: None,
         }
     }
 
@@ -123,9 +126,15 @@ impl Clients {
         let malformed = self.malformed.as_ref().map(|(count, first)| {
             format!("malformed replies count as `info`; the first of {count}: {first}")
         });
+        let unaddressed = self.unaddressed.as_ref().map(|first| {
+            format!("clients ignore a reply without an integer `in_reply_to`, such as {first}")
+        });
         let capped = (self.operations >= MAX_OPERATIONS)
             .then(|| format!("the load ended early, at the limit of {MAX_OPERATIONS} operations"));
-        malformed.into_iter().chain(capped).collect()
+        [malformed, unaddressed, capped]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     fn renew(&mut self, worker: usize) {
@@ -244,7 +253,14 @@ impl Engine<'_> {
             Workload::LinKv => Duration::from_secs(1).max(10 * self.test.latency),
             _ => Duration::from_secs(5),
         };
-        self.after(timeout, Event::Timeout { client, msg_id });
+        self.after(
+            timeout,
+            Event::Timeout {
+                client,
+                msg_id,
+                is_extended: false,
+            },
+        );
     }
 
     /// Ends the wait for a reply, if the client is still waiting for this one.
@@ -264,6 +280,9 @@ impl Engine<'_> {
     /// Handles a message to a client. One that answers no open request is ignored.
     pub(super) fn take_reply(&mut self, client: usize, body: &str, cause: Seq) -> Result<(), Stop> {
         let msg_id = reply::answered_id(body);
+        if msg_id.is_none() && self.clients.unaddressed.is_none() {
+            self.clients.unaddressed = Some(clipped(body, 200).into_owned());
+        }
         let Some(open) = self.take_open(client, msg_id) else {
             return self.take_setup_reply(client, msg_id, body, cause);
         };

@@ -91,7 +91,8 @@ impl Engine<'_> {
                 let (kind, client, msg_id) = (setup.rpc.kind, setup.client, setup.msg_id);
                 let problem = format!(
                     "did not answer `{kind}` within {timeout:?}: send `{kind}_ok` to c{client} \
-                     with `in_reply_to` {msg_id}, end the line, and flush standard output"
+                     with `in_reply_to` {msg_id}, end the line, and flush standard output; if it \
+                     only starts slowly, raise --node-timeout"
                 );
                 return Err(self.nodes[*node].blame(problem).into());
             }
