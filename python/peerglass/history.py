@@ -55,6 +55,17 @@ Translate = Callable[[Call], Call | None]
 
 _TRANSACTIONAL = ("list-append", "rw-register")
 
+_PROMISES = {
+    "linearizable": "Each operation takes effect at one instant between its call and its return.",
+    "sequential": "One order of all operations explains the results, and keeps each client's own.",
+    "read-your-writes": "No client reads a value that one of its own writes has replaced.",
+    "read-uncommitted": "The writes of all transactions have a common order.",
+    "read-committed": "Transactions read only committed writes, and never in a circle.",
+    "snapshot-isolation": "Each cycle of dependencies has two anti-dependencies in a row.",
+    "serializable": "The dependencies between committed transactions have no cycle.",
+    "strict-serializable": "Transactions are serializable in an order that respects real time.",
+}
+
 _CLASS_STEPS = 200_000
 """The default budget for a model in Python, whose steps are slow."""
 
@@ -144,7 +155,9 @@ def check(
             raise PeerglassError(f"`translate` rewrites asks, but {calls} is no recorded run")
         history, calls = _parse(calls), None
     else:
-        calls = [it for it in map(translate or (lambda call: call), calls) if it is not None]
+        calls = [*map(_checked, calls)]
+        if translate is not None:
+            calls = [_checked(it) for it in map(translate, calls) if it is not None]
         calls.sort(key=lambda call: call.start)
         history = _native.History(_as_asks(calls), model if isinstance(model, str) else "register")
     consistency = consistency or _strongest(model)
@@ -188,7 +201,8 @@ def invariant(
             raise AssertionError(verdicts[law])
 
     judge(())  # Wrong arguments fail here, and not in the middle of a run.
-    law.__name__ = (consistency or _strongest(model)).replace("-", "_")
+    level = consistency or _strongest(model)
+    law.__name__, law.__doc__ = level.replace("-", "_"), _PROMISES.get(level)
     return law
 
 
@@ -221,6 +235,16 @@ def _calls(source: Run | Path | Iterable[Call]) -> Iterable[Call] | Path:
     if (asks := _native.History.recorded(path)) is None:
         return path
     return [Call(**ask | {"peer": Peer(ask["peer"])}) for ask in json.loads(asks)]
+
+
+def _checked(call: object) -> Call:
+    if not isinstance(call, Call):
+        raise PeerglassError(f"cannot check {call!r}: an operation must be a `pg.Call`")
+    if call.end is not None and not call.start <= call.end:
+        raise PeerglassError(
+            f"ask {call.ask} ends at {call.end}, before its start at {call.start}: swap the two"
+        )
+    return call
 
 
 def _parse(file: Path) -> _native.History:

@@ -182,6 +182,8 @@ class Simulation:
                     tell(told := share)
             if waiting := [*self._timed, *self._verdicts.values()]:
                 raise self._mismatch(waiting[0])
+            # A law may depend on the time, which has passed even if no state has changed.
+            self._checked_changes = -1
             self._call(lambda _: self._native.end())
             if tell is not None:
                 tell(1.0)

@@ -127,6 +127,46 @@ def test_a_hunt_names_the_seed_that_repeats_its_violation() -> None:
         module.check(seeds=0)
 
 
+def test_a_seed_that_a_scenario_takes_is_also_the_seed_of_its_run() -> None:
+    chain = course.load("chain")
+    hunted, repeated = chain.check(seeds=2).run, chain.check(seed=2).run
+    assert hunted and repeated and hunted.history == repeated.history
+
+
+def test_a_changed_table_keeps_the_planted_bug() -> None:
+    assert course.load("chain").run_bug("read-at-head", parameters={}).verdict == "violated"
+
+
+@pytest.mark.parametrize("name", ["mutex", "peer-sampling"])
+def test_an_invariant_of_the_whole_run_may_return_false_and_the_replay_shows_it(name: str) -> None:
+    def impossible(run: pg.Run) -> bool:
+        return False
+
+    module = course.load(name)
+    report = replace(module, demos=[replace(module.demos[0], after=[impossible])]).run()
+    assert report.violation == "the law `impossible` is broken: it returned False"
+    notes = report.replay()._rows("notes").dicts()
+    (note,) = (note for note in notes if note["kind"] == "violation")
+    assert "impossible" in note["text"]
+
+
+@pytest.mark.parametrize(
+    ("name", "verdict"), [("paxos", "held"), ("flooding", "held"), ("hashing", "violated")]
+)
+def test_invariants_judge_a_run_with_a_permanent_crash(name: str, verdict: str) -> None:
+    crash = {"faults": [pg.crash(1, at=0.12)], "model": {"permanent_crashes": True}}
+    assert course.load(name).run(**crash).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("name", "demo"),
+    [("clocks", None), ("mutex", "central-server"), ("consistency", "read-your-writes")],
+)
+def test_a_restart_and_duplicates_end_in_a_verdict(name: str, demo: str | None) -> None:
+    report = course.load(name).run(demo, faults=[pg.crash(0, at=0.32, back=0.45), pg.copies(1.0)])
+    assert report.verdict == ("violated" if name == "mutex" else "held")
+
+
 def test_changes_reach_the_scenario_and_its_figures() -> None:
     (figure,) = MUTEX.run(peers=6, seed=3, parameters={"stay": 0.1}).figures
     assert (figure.measured, figure.published) == (10, 10)

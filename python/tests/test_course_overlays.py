@@ -12,6 +12,7 @@ import numpy
 import peerglass as pg
 import pytest
 from peerglass import course
+from peerglass.course.lessons import m34_sybil
 
 
 def run_of(name: str, demo: str | None = None, **changes: object) -> pg.Run:
@@ -89,8 +90,9 @@ def test_a_walker_needs_the_hitting_time_of_its_graph() -> None:
     laplacian = numpy.diag(links.sum(axis=0)) - links
     resistance = 2 * numpy.trace(numpy.linalg.pinv(laplacian, 1e-9)) / (len(graph) - 1)
     hitting = graph.number_of_edges() * resistance
-    assert report.figures[0].measured == pytest.approx(hitting, rel=0.2)
-    assert report.figures[0].published == pytest.approx(hitting, rel=0.2)
+    # The searcher itself holds one item in n.
+    assert report.figures[0].published == pytest.approx(hitting * (1 - 1 / len(graph)), rel=0.001)
+    assert report.figures[0].agrees
 
 
 @pytest.mark.parametrize("random", [0.0, 0.2])
@@ -143,17 +145,17 @@ def test_kademlia_finds_the_smallest_xor() -> None:
         assert result["fields"]["closest"]["peers"][0] == closest
 
 
-def test_random_sybils_own_the_share_of_the_key_space_that_brute_force_gives() -> None:
-    sybil = course.load("sybil")
-    (figure,) = sybil.run().figures
-    shares: list[bool] = []
-    for seed in range(4):
-        ids = keys(sybil.scenario(duration="22 s").simulate(seed))
-        for target in range(0, 2**256, 2**248):
-            nearest = sorted((key ^ target, peer) for peer, key in enumerate(ids))[:2]
-            shares.append(all(peer >= 24 for _, peer in nearest))
-    assert figure.measured == pytest.approx(statistics.mean(shares), abs=0.06)
-    assert figure.published == pytest.approx(math.comb(12, 2) / math.comb(36, 2), abs=0.01)
+def test_random_sybils_own_the_share_of_the_key_space_that_brute_force_gives(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(m34_sybil, "IDENTITIES", 1080)
+    (figure,) = course.load("sybil").run(seed=5).figures
+    at_once = {"join.within": "0 s", "fault.0.at": "0 s", "fault.0.within": "0 s"}
+    large = m34_sybil.sybil(720, 360).but(at_once, content=[], duration="1 ms")
+    ids = numpy.array([key >> 200 for key in keys(large.simulate(5))])
+    nearest = numpy.argpartition(ids ^ numpy.arange(0, 2**56, 2**44)[:, None], 2)[:, :2]
+    assert figure.measured == pytest.approx((nearest >= 720).all(axis=1).mean())
+    assert figure.published == pytest.approx(math.comb(360, 2) / math.comb(1080, 2), abs=0.001)
 
 
 def test_an_eclipse_takes_exactly_k_identities_and_a_larger_k_defeats_it() -> None:

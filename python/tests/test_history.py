@@ -229,6 +229,19 @@ def test_wrong_arguments_fail_when_the_law_is_made(model: Any, options: Any, exp
         history.invariant(model, **options)
 
 
+def test_a_call_that_is_malformed_is_refused() -> None:
+    backwards = pg.Call(7, pg.Peer(0), ("write", 1), None, start=5, end=1)
+    with pytest.raises(pg.PeerglassError, match="ask 7 ends at 1, before its start"):
+        history.check([backwards])
+    with pytest.raises(pg.PeerglassError, match=r"must be a `pg\.Call`"):
+        history.check([{"f": "read"}])
+
+
+def test_a_law_says_what_it_promises() -> None:
+    assert "at one instant" in history.linearizable().__doc__
+    assert "real time" in history.invariant("list-append").__doc__
+
+
 def test_the_examples_of_the_manual_run() -> None:
     manual = (Path(__file__).parents[2] / "docs" / "history.md").read_text(encoding="utf-8")
     names: dict[str, Any] = {}

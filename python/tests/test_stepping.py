@@ -464,3 +464,11 @@ def test_laws_of_a_built_in_protocol_are_never_skipped() -> None:
     fork = at(RAFT.but(laws=[lambda world: world.now < 1 or world.peers[2].up]), 2).fork()
     with pytest.raises(pg.LawBroken):
         fork.inject(pg.crash(2))
+
+
+def test_a_law_that_waits_for_a_time_is_checked_although_nothing_changes() -> None:
+    def late(world: pg.World) -> None:
+        assert world.now < 4, "it is late"
+
+    with pytest.raises(pg.LawBroken, match="it is late"):
+        RAFT.but(laws=[late], faults=[pg.crash(*range(5), at=2)]).simulate()

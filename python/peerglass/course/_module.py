@@ -75,7 +75,7 @@ class Module:
             return report
         try:
             return replace(report, figures=tuple(chosen.figures(scenario, report.run)))
-        except (ArithmeticError, AttributeError, LookupError, ValueError) as why:
+        except (ArithmeticError, AttributeError, LookupError, TypeError, ValueError) as why:
             if not changes:
                 raise
             # A student's class or scenario may lack what a figure reads. The verdict stands.

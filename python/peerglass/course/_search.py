@@ -7,12 +7,13 @@ import textwrap
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
+from functools import partial
 from typing import Any
 
 from peerglass._native import PeerglassError
 from peerglass.course._report import WIDTH, Report
 from peerglass.found import Found, IncompleteSearchWarning, in_lines
-from peerglass.protocol import LawBroken
+from peerglass.protocol import LawBroken, World
 from peerglass.replay import Replay
 from peerglass.run import Run
 from peerglass.scenario import KINDS, Scenario
@@ -30,7 +31,9 @@ def build(scenario: Build, changes: Mapping[str, Any]) -> Scenario:
         raise PeerglassError("cannot check invariants, which are assertions: run Python without -O")
     own = inspect.signature(scenario).parameters
     built = scenario(**{key: value for key, value in changes.items() if key in own})
-    rest = {key: value for key, value in changes.items() if key not in own}
+    # The seed is also the run's own. Dotted keys come last, or a table would overwrite them.
+    keys = [key for key in changes if key == "seed" or key not in own]
+    rest = {key: changes[key] for key in sorted(keys, key=lambda key: "." in key)}
     for key, table in built._keys.items():
         if key != "classes" and isinstance(table, dict) and isinstance(rest.get(key), dict):
             rest[key] = table | rest[key]
@@ -83,19 +86,23 @@ class _Simulated:
     _: KW_ONLY
     play: Callable[[Scenario], Run] = Scenario.simulate
     """Runs the scenario, whose `seed` is set. It may intercept messages, or step and inject."""
-    after: Sequence[Callable[[Run], None]] = ()
-    """Invariants of a whole run, such as the linearizability of its history. They assert."""
+    after: Sequence[Callable[[Run], object]] = ()
+    """Invariants of a whole run. They assert, or return whether they hold."""
     view: Callable[[Run], Replay] = Run.replay
     """Chooses the part of a large run to replay."""
 
     def _simulate(self, scenario: Scenario) -> Report:
         with warnings.catch_warnings(record=True) as caught:
             warnings.filterwarnings("always", _UNREST)
+            violation, view = None, self.view
             try:
                 run = self.play(scenario)
-                violation = next(filter(None, (_judge(law, run) for law in self.after)), None)
             except LawBroken as broken:
                 run, violation = broken.run, str(broken)
+        for law in self.after:
+            if violation is None and (complaint := _complaint(law, run)) is not None:
+                violation = f"the law `{law.__name__}` is broken: {complaint}"
+                view = partial(self._marked, scenario, law.__name__, complaint)
         gaps = [str(it.message) for it in caught if str(it.message).startswith(_UNREST)]
         for it in caught:
             if str(it.message) not in gaps:
@@ -107,8 +114,22 @@ class _Simulated:
             violation=violation,
             gaps=tuple(gaps),
             run=run,
-            _view=self.view,
+            _view=view,
         )
+
+    def _marked(self, scenario: Scenario, name: str, complaint: str, run: Run) -> Replay:
+        """Repeats the run with a law that fails at its end, so that the records show why."""
+        end = run.summary["seconds"]
+
+        def law(world: World) -> None:
+            assert world.now < end, complaint
+
+        law.__name__ = name
+        try:
+            self.play(scenario.but(laws=[law]))
+        except LawBroken as broken:
+            run = broken.run
+        return self.view(run)
 
 
 _UNREST = "the `at_rest` laws were not evaluated"
@@ -137,7 +158,7 @@ class Hunt(_Simulated):
         report = None
         for seed in range(1, count + 1):
             # A scenario that takes `seed` can draw its own faults and asks.
-            report = self._simulate(build(self.scenario, rest | {"seed": seed}).but(seed=seed))
+            report = self._simulate(build(self.scenario, rest | {"seed": seed}))
             if report.violation is not None:
                 return report
             gaps += [f"seed {seed}: {gap}" for gap in report.gaps]
@@ -156,15 +177,17 @@ def _counterexample(found: Found) -> str:
     return "\n".join(textwrap.fill(line, WIDTH, subsequent_indent=" " * 9) for line in lines)
 
 
-def _judge(law: Callable[[Run], None], run: Run) -> str | None:
+def _complaint(law: Callable[[Run], object], run: Run) -> str | None:
     try:
-        law(run)
+        result = law(run)
     except AssertionError as error:
-        return f"the law `{law.__name__}` is broken: {error}"
-    return None
+        return str(error)
+    return None if result is None or result else f"it returned {result}"
 
 
-def _invariants(scenario: Scenario, after: Sequence[Callable[[Run], None]] = ()) -> dict[str, str]:
+def _invariants(
+    scenario: Scenario, after: Sequence[Callable[[Run], object]] = ()
+) -> dict[str, str]:
     """Returns the first paragraph of each invariant's docstring, by its name."""
     invariants = scenario._builtin_laws()
     for law in (*scenario._laws, *scenario._at_rest, *after):

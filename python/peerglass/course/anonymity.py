@@ -96,6 +96,8 @@ class Jondo(pg.Protocol):
 
     def on_message(self, sender: pg.Peer, message: Request | Response, cx: pg.Context) -> None:
         if isinstance(message, Response):
+            if message.path not in self.back:
+                return  # a duplicate, or the jondo has restarted
             predecessor, path = self.back.pop(message.path)
             if predecessor is None:
                 cx.done(path)

@@ -1,8 +1,8 @@
 """Broadcast: best effort, reliable, and in FIFO, causal or total order.
 
-Birman, Schiper and Stephenson, "Lightweight Causal and Atomic Group Multicast", 1991. Each class
-adds one guarantee to the one before. A message is *received* from the network, and *delivered* to
-the application when its guarantee allows. A command is the text to broadcast.
+Birman, Schiper and Stephenson, "Lightweight Causal and Atomic Group Multicast", 1991. A message
+is *received* from the network, and *delivered* to the application when the class's guarantee
+allows. A command is the text to broadcast.
 """
 
 import peerglass as pg
@@ -100,7 +100,10 @@ class Causal(Fifo):
 
 
 class Total(Fifo):
-    """A sequencer, p0, broadcasts for everyone, so its FIFO order is the order of all."""
+    """A sequencer, p0, broadcasts for everyone, so its FIFO order is the order of all.
+
+    Two texts of one peer may overtake each other on their way to p0, unless the links are FIFO.
+    """
 
     def broadcast(self, text: str, cx: pg.Context) -> None:
         if cx.me == 0:

@@ -26,6 +26,8 @@ class Message:
 class Process(pg.Protocol):
     """Stamps each event with both clocks. A command is a peer to send to, or "local"."""
 
+    survives = ("lamport", "vector", "stamps")  # a clock must never run backwards
+
     def start(self, cx: pg.Context) -> None:
         self.lamport = 0
         self.vector: Vector = (0,) * len(cx.peers)

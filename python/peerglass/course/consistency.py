@@ -109,4 +109,4 @@ class ReadYourWrites(Sequential):
             super().get(key, cx)
 
     def on_own_write(self, put: Put, cx: pg.Context) -> None:
-        self.tentative.remove(put)
+        self.tentative = [it for it in self.tentative if it != put]

@@ -62,7 +62,8 @@ def handled_once(world: pg.World) -> None:
 
 
 def all_reached(world: pg.World) -> None:
-    """In the end every query has reached every peer."""
-    queries = {id for peer in world.peers for id in peer.state.seen}
-    for peer in world.peers:
+    """In the end every query has reached every peer that is up."""
+    up = [peer for peer in world.peers if peer.up]
+    queries = {id for peer in up for id in peer.state.seen}
+    for peer in up:
         assert peer.state.seen == queries, f"a query never reaches {peer}"

@@ -6,7 +6,7 @@ cycles that it forbids among the dependencies of transactions.
 
 Values are lists, so that a read reveals the order of all writes before it. A client's command is
 ("txn", [("r", key, None), ("append", key, item), …]). It returns that list with the reads filled
-in, or False if the transaction aborts.
+in, or False if the transaction aborts. Links must neither lose nor duplicate messages.
 """
 
 from typing import Any
@@ -112,6 +112,8 @@ class Client(pg.Protocol):
         cx.send(DATABASE, Execute(txn, todo.pop(0)) if todo else Commit(txn))
 
     def on_message(self, sender: pg.Peer, message: Result | Outcome, cx: pg.Context) -> None:
+        if message.txn not in self.todo:
+            return  # the client has restarted since
         if isinstance(message, Result):
             self.results[message.txn].append(message.operation)
             self.proceed(message.txn, cx)

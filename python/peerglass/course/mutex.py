@@ -1,7 +1,8 @@
 """Mutual exclusion by permission of all, by a circulating token, and by a central server.
 
 Ricart and Agrawala, "An Optimal Algorithm for Mutual Exclusion in Computer Networks", 1981;
-Le Lann, "Distributed Systems: Towards a Formal Approach", 1977. No message may be lost.
+Le Lann, "Distributed Systems: Towards a Formal Approach", 1977. All assume reliable links, and
+that no node crashes.
 """
 
 import peerglass as pg
@@ -131,9 +132,9 @@ class CentralServer(Contender):
                 self.queue.append(sender)
                 if len(self.queue) == 1:
                     cx.send(sender, Reply())
-            case Reply():
+            case Reply() if self.role == "waiting":
                 self.enter(cx)
-            case Token():
+            case Token() if self.queue[:1] == [sender]:
                 self.queue.pop(0)
                 if self.queue:
                     cx.send(self.queue[0], Reply())

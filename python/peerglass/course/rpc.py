@@ -100,6 +100,6 @@ def at_most_once(world: pg.World) -> None:
 
 
 def all_return(world: pg.World) -> None:
-    """Every call returns in the end."""
-    for peer in world.peers[1:]:
+    """Every call returns in the end, unless its caller is down."""
+    for peer in [peer for peer in world.peers[1:] if peer.up]:
         assert not peer.state.pending, f"call {peer.state.number} of {peer} never returns"

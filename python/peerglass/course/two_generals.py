@@ -51,6 +51,6 @@ class General(pg.Protocol):
 def both_or_neither(world: pg.World) -> None:
     """In the end, both generals attack or neither does."""
     first, second = (
-        {event.battle for event in peer.events if event.name == "attack"} for peer in world.peers
+        {it.battle for it in peer.events if it.name == "attack"} for peer in world.peers[:2]
     )
     assert first == second, f"only one general attacks in the battle {min(first ^ second)}"

@@ -3,23 +3,6 @@
 from typing import Any
 
 import peerglass as pg
-from peerglass import history
-from peerglass.protocol import Law
-
-_PROMISES = {
-    "linearizable": "Each operation takes effect at one instant between its call and its return.",
-    "sequential": "One order of all operations explains the results, and keeps each client's own.",
-    "read-your-writes": "No client reads a value that one of its own writes has replaced.",
-    "snapshot-isolation": "Each cycle of dependencies has two anti-dependencies in a row.",
-    "serializable": "The dependencies between committed transactions have no cycle.",
-}
-
-
-def promise(model: str, level: str, **options: Any) -> Law:
-    """Returns the invariant of `peerglass.history`, with the sentence that reports print."""
-    law = history.invariant(model, level, **options)
-    law.__doc__ = _PROMISES[level]
-    return law
 
 
 def events(world: pg.World, name: str) -> list[pg.Event]:

@@ -14,6 +14,7 @@ duplicates that are dropped behind them.
 How many of the messages bring a peer something new, and which peers are reached last?
 """
 
+import math
 import statistics
 from collections.abc import Iterator
 
@@ -21,6 +22,8 @@ import peerglass as pg
 from peerglass.course import Bug, Check, Demo, Figure, Hunt, Module
 from peerglass.course.flooding import Query, Servent, all_reached, handled_once
 from peerglass.course.lessons._overlays import all_found, summary, workload
+
+ITEMS = 400
 
 
 def flood(peers: int = 12) -> pg.Scenario:
@@ -69,14 +72,31 @@ def cost(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     yield Figure("messages over E links", run.count("kind == sent"), ends - (n - 1), "2E - (n-1)")
 
 
+def steps_to(target: str, neighbours: dict[str, set[str]]) -> float:
+    """Solves h(v) = 1 + the mean of h over v's neighbours, with h(target) = 0. Returns the mean."""
+    h, before = dict.fromkeys(neighbours, 0.0), -1.0
+    for _ in range(20 * len(h)):
+        if (total := sum(h.values())) - before < 1e-5 * total:
+            break
+        before = total
+        for peer, others in neighbours.items():
+            if peer != target:
+                h[peer] = 1 + sum(h[other] for other in others) / len(others)
+    return statistics.fmean(h.values())
+
+
 def hitting_time(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
-    """The formula is for large random graphs in which all peers have d neighbours."""
-    searches = [workload("announce", 100, 4, 5), workload("find", 300, 6, 18)]
+    searches = [workload("announce", ITEMS, 4, 5), workload("find", 4 * ITEMS, 6, 18)]
     alone = scenario.but({"walk.walkers": 1, "walk.timeout": "60 s"}, duration="80 s")
     hops = summary(alone.but(workload=searches))["measures"]["hops"]
-    n, d = scenario["peers"], statistics.mean(it["contacts"] for it in run.topology().nodes)
-    published = n * (d - 1) / (d - 2)
-    yield Figure("hops of one walker", hops, published, "n(d-1)/(d-2)", tolerance=published / 4)
+    neighbours: dict[str, set[str]] = {}
+    for edge in run.topology().edges:
+        neighbours.setdefault(edge["source"], set()).add(edge["target"])
+    times = [steps_to(target, neighbours) for target in neighbours]
+    mean = statistics.fmean(times)
+    # The length of a walk deviates by about its mean, and the holders are a sample too.
+    error = 4 * math.sqrt(mean**2 / (4 * ITEMS) + statistics.pvariance(times) / ITEMS)
+    yield Figure("hops of one walker", hops, mean, "the mean hitting time", tolerance=error)
 
 
 def graph_metrics(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:

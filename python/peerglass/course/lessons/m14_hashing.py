@@ -35,7 +35,7 @@ def fully_replicated(world: pg.World) -> None:
     """In the end, each key is on as many different machines as it has copies."""
     first = world.peers[0].state
     for key in range(first.keys):
-        holders = [peer for peer in world.peers if key in peer.state.held]
+        holders = [peer for peer in world.peers if peer.up and key in peer.state.held]
         assert len(holders) == first.copies, f"key {key} is on {holders}"
 
 

@@ -88,10 +88,15 @@ def upkeep(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
 
 
 def chord_hops(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
-    """The paper counts the hops to the key's predecessor. Small rings stay below its formula."""
+    """The paper's mean is (log2 n)/2 hops to the key's predecessor, and one more remains.
+
+    Large rings come within 0.2 of that from below. In small ones a node is often its own answer.
+    """
     hops = summary(scenario.but({"workload.1.count": 500}))["measures"]["hops"]
     published = math.log2(scenario["peers"]) / 2 + 1
-    yield Figure("hops to the key's successor", hops, published, "(log2 n)/2 + 1", tolerance=0.7)
+    yield Figure(
+        "mean hops to the key's successor", hops, published, "(log2 n)/2 + 1", relation="<="
+    )
 
 
 def kademlia_hops(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
@@ -126,7 +131,7 @@ MODULE = Module(
         Bug(
             "no-successor-list",
             "a node knows only one successor, so two crashes split the ring in two",
-            change={"parameters": {"r": 1}},
+            change={"parameters.r": 1},
             search=Script(stabilization),
         ),
         Bug(

@@ -19,7 +19,6 @@ import peerglass as pg
 from peerglass import history
 from peerglass.course import Bug, Check, Demo, Figure, Module
 from peerglass.course.consistency import Linearizable, ReadYourWrites, Sequential
-from peerglass.course.lessons._replication import promise
 
 LEVELS = {
     Linearizable: "linearizable",
@@ -39,7 +38,7 @@ def store(protocol: type[Linearizable], peers: int, write_time: float) -> pg.Sce
         title=f"A {LEVELS[protocol]} store",
         peers=peers,
         asks=asks,
-        laws=[promise("kv", LEVELS[protocol])],
+        laws=[history.invariant("kv", LEVELS[protocol])],
         faults=[slow],
         model={"fifo": True},
     )

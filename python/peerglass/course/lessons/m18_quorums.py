@@ -17,8 +17,9 @@ import math
 from collections.abc import Iterator
 
 import peerglass as pg
+from peerglass import history
 from peerglass.course import Bug, Check, Demo, Figure, Hunt, Module
-from peerglass.course.lessons._replication import final, promise
+from peerglass.course.lessons._replication import final
 from peerglass.course.quorums import ABD, Copy, Voting
 
 TRIALS = 400
@@ -31,7 +32,7 @@ def small(peers: int = 3) -> pg.Scenario:
         title="An atomic register",
         peers=peers,
         asks=[pg.ask(0, ("write", "a"), 0.1), pg.ask(1, "read", 0.2), pg.ask(2, "read", 0.5)],
-        laws=[promise("register", "linearizable")],
+        laws=[history.linearizable("register")],
     )
 
 
@@ -92,7 +93,7 @@ MODULE = Module(
         Bug(
             "small-quorums",
             "R + W is not larger than N",
-            change={"parameters": {"r": 2, "w": 2}},
+            change={"parameters.r": 2, "parameters.w": 2},
             search=Hunt(voting, seeds=5),
         ),
     ],

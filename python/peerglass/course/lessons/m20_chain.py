@@ -18,9 +18,10 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 import peerglass as pg
+from peerglass import history
 from peerglass.course import Bug, Check, Demo, Figure, Hunt, Module
 from peerglass.course.chain import Client, Server
-from peerglass.course.lessons._replication import latency, promise
+from peerglass.course.lessons._replication import latency
 
 
 def update_propagation(world: pg.World) -> None:
@@ -32,8 +33,8 @@ def update_propagation(world: pg.World) -> None:
 
 
 def chain(peers: int, commands: list[tuple[float, object]]) -> pg.Scenario:
-    linearizable = promise(
-        "register", "linearizable", translate=lambda it: None if it.call[0] == "failed" else it
+    linearizable = history.linearizable(
+        "register", translate=lambda it: None if it.call[0] == "failed" else it
     )
     return pg.Scenario(
         Server,
@@ -99,7 +100,7 @@ MODULE = Module(
         Bug(
             "read-at-head",
             "the head answers queries, with updates that its failure can still undo",
-            change={"parameters": {"reads_at": 0}},
+            change={"parameters.reads_at": 0},
             search=Check(head_fails),
         ),
         Bug(

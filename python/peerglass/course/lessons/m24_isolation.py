@@ -20,7 +20,6 @@ import peerglass as pg
 from peerglass import history
 from peerglass.course import Bug, Check, Demo, Figure, Module
 from peerglass.course.isolation import Client, Operation, Serializable, SnapshotIsolation
-from peerglass.course.lessons._replication import promise
 
 
 def database(first: list[Operation], second: list[Operation]) -> pg.Scenario:
@@ -33,7 +32,7 @@ def database(first: list[Operation], second: list[Operation]) -> pg.Scenario:
         peers=3,
         classes={(1, 2): Client},
         asks=[*asks, pg.ask(1, ("txn", audit), 0.6)],
-        laws=[promise("list-append", "snapshot-isolation")],
+        laws=[history.invariant("list-append", "snapshot-isolation")],
     )
 
 
@@ -48,7 +47,7 @@ def serializable() -> pg.Scenario:
     return write_skew().but(
         protocol=Serializable,
         title="Serializability",
-        laws=[promise("list-append", "serializable")],
+        laws=[history.invariant("list-append", "serializable")],
     )
 
 

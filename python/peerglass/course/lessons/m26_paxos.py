@@ -44,8 +44,8 @@ def one_value(world: pg.World) -> None:
 
 
 def all_learn(world: pg.World) -> None:
-    """In the end, every proposer learns the value."""
-    for peer in world.peers:
+    """In the end, every proposer that is up learns the value."""
+    for peer in [peer for peer in world.peers if peer.up]:
         assert peer.state.role not in ("preparing", "proposing"), f"{peer} has learned nothing"
 
 

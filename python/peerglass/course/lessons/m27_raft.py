@@ -72,7 +72,6 @@ def cluster(title: str, peers: int, *asks: tuple[int, Any, float], **keys: Any) 
     linearizable = history.linearizable(
         "kv", translate=lambda call: None if call.call == "campaign" else call
     )
-    linearizable.__doc__ = "Each put and get takes effect at one instant while it is pending."
     return pg.Scenario(
         Store,
         title=title,

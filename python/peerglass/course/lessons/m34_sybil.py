@@ -15,15 +15,16 @@ Watch where on the ring the attackers join at 8 s, and who gets ADD_PROVIDER at 
 How many of the record's eight replicas are honest in each of the two demonstrations?
 """
 
+import math
 import statistics
+from collections import defaultdict
 from collections.abc import Iterator
 
 import peerglass as pg
 from peerglass.course import Bug, Demo, Figure, Hunt, Module
-from peerglass.course.lessons._overlays import workload
+from peerglass.course.lessons._replication import seed_of
 
-RUNS = 4
-"""The number of networks behind a figure. The attacker's luck differs much between small ones."""
+IDENTITIES = 3600
 
 
 def available(run: pg.Run) -> None:
@@ -60,16 +61,28 @@ def eclipse(peers: int = 24, attackers: int = 7, k: int = 8) -> pg.Scenario:
 
 
 def captured(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
-    """Looks up random keys with a k so small that the attacker often succeeds."""
+    """Takes the identifiers of a large network, and a k so small that the attacker often succeeds.
+
+    In a small network, the attacker's share of the keys is largely luck.
+    """
     honest, attackers, k = scenario["peers"], scenario["fault.0.count"], 2
-    lookups = workload("lookup", 50, 15, 20, who={"range": f"0..{honest}"})
-    probed = scenario.but(content=[], workload=[lookups], builtin_laws=False)
-    runs = (probed.simulate(seed) for seed in range(RUNS))
-    results = (row for it in runs for row in it.rows("kind == event && type == nodes"))
-    share = statistics.mean(min(row["fields"]["closest"]["peers"][:k]) >= honest for row in results)
+    scale = math.ceil(IDENTITIES / (honest + attackers))
+    at_once = {"join.within": "0 s", "fault.0.at": "0 s", "fault.0.within": "0 s"}
+    large = sybil(scale * honest, scale * attackers).but(at_once, content=[], duration="1 ms")
+    # Peers that share the first six bits with a key are closer to it than all others.
+    regions: defaultdict[int, list[tuple[int, int]]] = defaultdict(list)
+    for peer, node in enumerate(large.simulate(seed_of(run)).topology().nodes):
+        regions[int(node["key"], 16) >> 250].append((int(node["key"], 16), peer))
+    share = statistics.fmean(
+        all(peer >= scale * honest for _, peer in distances[:k])
+        for key in range(0, 2**256, 2**244)
+        for distances in [sorted((own ^ key, peer) for own, peer in regions[key >> 250])]
+    )
     published = (attackers / (honest + attackers)) ** k
+    # Nearby keys have the same closest peers, which leaves about one sample for four identities.
+    error = 4 * math.sqrt(published * (1 - published) / (IDENTITIES / 4))
     name = f"keys whose k = {k} closest peers are all attackers"
-    yield Figure(name, share, published, "f^k", tolerance=0.08)
+    yield Figure(name, share, published, "f^k", tolerance=error)
 
 
 def honest_replicas(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:

@@ -24,7 +24,7 @@ from peerglass.course import Bug, Demo, Figure, Hunt, Module
 from peerglass.course.anonymity import Collaborator, Jondo, Mix, Sealed, User, WebServer
 from peerglass.course.lessons._replication import events, final
 
-PATHS = 1000
+PATHS = 3000
 
 
 def no_mix_sees_both_ends(world: pg.World) -> None:
@@ -57,7 +57,8 @@ def unlinkability(world: pg.World) -> None:
 
 def all_answered(world: pg.World) -> None:
     """In the end, every response has found its way back to the initiator."""
-    assert not any(peer.state.back for peer in world.peers[:-1]), "a request has no response"
+    waiting = [peer for peer in world.peers[:-1] if peer.up and peer.state.back]
+    assert not waiting, f"{waiting} wait for a response"
 
 
 def mixes(cascade: int = 2, batch: int = 4, rounds: int = 6) -> pg.Scenario:
@@ -91,7 +92,6 @@ def crowds(n: int = 20, c: int = 2, p: float = 0.75, paths: int = 4) -> pg.Scena
         parameters={"p_forward": p},
         asks=[pg.ask(0, f"/page/{path}", 0.1 + path) for path in range(paths)],
         at_rest=[all_answered],
-        seed=2,
     )
 
 
