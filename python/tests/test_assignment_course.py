@@ -78,6 +78,44 @@ def test_each_wrong_solution_is_caught(name: str) -> None:
 
 
 @pytest.mark.parametrize(
+    ("name", "catcher", "right", "wrong"),
+    [
+        ("raft", "test_servers_restart", "Vote(_, True) if is_current and", "Vote(_, True) if"),
+        ("raft", "test_servers_restart", "voters.add(sender)", "voters.add(9 + len(self.voters))"),
+        ("raft", "test_an_unreliable_network", "Appended() if is_current and", "Appended() if"),
+        (
+            "paxos",
+            "test_replies_arrive_late",
+            "Accepted(ballot) if ballot == self.ballot",
+            "Accepted(ballot) if self.ballot",
+        ),
+        (
+            "quorum-register",
+            "test_late_messages",
+            "operation.found[sender] = pair",
+            "operation.found[sender] = pair; operation.pair and operation.stored.add(sender)",
+        ),
+        (
+            "quorum-register",
+            "test_late_messages",
+            "self.operations.pop(ask).pair[1]",
+            "self.operations.pop(ask) and self.pair[1]",
+        ),
+    ],
+)
+def test_a_slip_with_late_or_repeated_messages_is_caught(
+    name: str, catcher: str, right: str, wrong: str, tmp_path: Path
+) -> None:
+    task, file = shipped(name), tmp_path / "slip.py"
+    reference = (task.folder / _files.REFERENCE).read_text(encoding="utf-8")
+    assert reference.count(right) == 1
+    file.write_text(reference.replace(right, wrong), encoding="utf-8")
+    (test,) = [test for test in task.tests() if test.is_named(catcher)]
+    result = as_in_a_notebook(task, file, test)
+    assert result.key.startswith(VIOLATIONS), result.says
+
+
+@pytest.mark.parametrize(
     "source",
     [
         "from peerglass.course.mutex import RicartAgrawala as Mutex",

@@ -174,8 +174,10 @@ def test_changes_reach_the_scenario_and_its_figures() -> None:
     assert merged["parameters"] == {"acks": 1, "copies": 5}
     assert "waits for ever" in str(MUTEX.run(faults=[pg.loss(1.0, at=0.3)]))
     assert "still waiting" in str(MUTEX.run("token-ring", faults=[pg.loss(1.0, at=0.2)]))
-    with pytest.raises(pg.PeerglassError, match="pers"):
+    with pytest.raises(pg.PeerglassError, match="`pers`: pass `peers`, a key"):
         MUTEX.run(pers=4)
+    with pytest.raises(pg.PeerglassError, match="at least 1"):
+        MUTEX.run(peers=0)
     with pytest.warns(UserWarning, match="cannot measure the figures"):
         assert MUTEX.run("token-ring", peers=1).verdict == "held"
     with pytest.warns(UserWarning, match="cuts nothing"):

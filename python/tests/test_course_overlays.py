@@ -85,13 +85,17 @@ def test_a_walker_needs_the_hitting_time_of_its_graph() -> None:
     report = course.load("flooding").run("random-walk")
     assert report.run is not None
     graph = overlay(report.run)
-    # A commute between two peers takes 2E times the resistance between them (Chandra 1989).
-    links = networkx.to_numpy_array(graph)
-    laplacian = numpy.diag(links.sum(axis=0)) - links
-    resistance = 2 * numpy.trace(numpy.linalg.pinv(laplacian, 1e-9)) / (len(graph) - 1)
-    hitting = graph.number_of_edges() * resistance
-    # The searcher itself holds one item in n.
-    assert report.figures[0].published == pytest.approx(hitting * (1 - 1 / len(graph)), rel=0.001)
+    # The walk is a Markov chain on directed links, which ends on reaching the target.
+    links = list(graph.to_directed().edges)
+    chain = numpy.array([[b == c and a != d for c, d in links] for a, b in links], dtype=float)
+    chain /= chain.sum(axis=1, keepdims=True)
+    hitting = 0.0
+    for target in graph:
+        goes_on = numpy.array([[b != target] for _, b in links])
+        hops = numpy.linalg.solve(numpy.eye(len(links)) - chain * goes_on, numpy.ones(len(links)))
+        hitting += hops @ [(a != target) / graph.degree[a] for a, _ in links]
+    hitting /= len(graph) * (len(graph) - 1)
+    assert report.figures[0].published == pytest.approx(hitting, rel=0.01)
     assert report.figures[0].agrees
 
 

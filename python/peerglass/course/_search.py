@@ -5,11 +5,12 @@ from __future__ import annotations
 import inspect
 import textwrap
 import warnings
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from functools import partial
 from typing import Any
 
+from peerglass import _native
 from peerglass._native import PeerglassError
 from peerglass.course._report import WIDTH, Report
 from peerglass.found import Found, IncompleteSearchWarning, in_lines
@@ -29,6 +30,8 @@ def build(scenario: Build, changes: Mapping[str, Any]) -> Scenario:
     """
     if not __debug__:
         raise PeerglassError("cannot check invariants, which are assertions: run Python without -O")
+    if changes.get("peers") == 0:
+        raise PeerglassError("`peers` is 0, which would check nothing: pass at least 1")
     own = inspect.signature(scenario).parameters
     built = scenario(**{key: value for key, value in changes.items() if key in own})
     # The seed is also the run's own. Dotted keys come last, or a table would overwrite them.
@@ -38,7 +41,23 @@ def build(scenario: Build, changes: Mapping[str, Any]) -> Scenario:
         if key != "classes" and isinstance(table, dict) and isinstance(rest.get(key), dict):
             rest[key] = table | rest[key]
     strict = ["builtin_laws"] if built.protocol is None else ["every_event", "simulate_at_rest"]
-    return built.but({key: True for key in strict if key not in built._keys} | rest)
+    built = built.but({key: True for key in strict if key not in built._keys} | rest)
+    if rest.keys() - {"seed", "protocol"}:
+        _refuse_unknown(built, rest, own)
+    return built
+
+
+def _refuse_unknown(scenario: Scenario, keys: Iterable[str], own: Iterable[str]) -> None:
+    """The engine would name only its own keys, in a file that the student has never seen."""
+    try:
+        _native.check_scenario(*scenario._for_engine())
+    except PeerglassError as why:
+        for key in keys:
+            if f"unknown field `{key}`" in str(why):
+                raise PeerglassError(
+                    f"cannot change `{key}`: pass {''.join(f'`{it}`, ' for it in own)}a key of a "
+                    "scenario, or attributes of the protocol's class as `parameters={…}`"
+                ) from None
 
 
 @dataclass(frozen=True)

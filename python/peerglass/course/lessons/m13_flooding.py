@@ -67,32 +67,39 @@ def small_world(peers: int = 100, random: float = 0.2) -> pg.Scenario:
 
 
 def cost(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
-    """The formula assumes that the time to live does not run out."""
+    """The formula is only a bound if the time to live runs out."""
     n, ends = scenario["peers"], sum(len(it.neighbours) for it in run.states.values())
-    yield Figure("messages over E links", run.count("kind == sent"), ends - (n - 1), "2E - (n-1)")
+    sent, relation = run.count("kind == sent"), "<=" if run.count("type == stop") else "="
+    yield Figure("messages over E links", sent, ends - (n - 1), "2E - (n-1)", relation=relation)
 
 
-def steps_to(target: str, neighbours: dict[str, set[str]]) -> float:
-    """Solves h(v) = 1 + the mean of h over v's neighbours, with h(target) = 0. Returns the mean."""
-    h, before = dict.fromkeys(neighbours, 0.0), -1.0
-    for _ in range(20 * len(h)):
-        if (total := sum(h.values())) - before < 1e-5 * total:
-            break
-        before = total
-        for peer, others in neighbours.items():
-            if peer != target:
-                h[peer] = 1 + sum(h[other] for other in others) / len(others)
-    return statistics.fmean(h.values())
+def steps_to(target: str, links: dict[str, list[str]]) -> float:
+    """Returns the mean hops from any other peer, for a walker that turns back only in a dead end.
+
+    h[u][v] is the mean of the hops to come when the walker sets out from u to v.
+    """
+    h = {u: dict.fromkeys(links[u], 1.0) for u in links}
+    mean, before = 0.0, -1.0
+    while mean - before > 1e-4 * mean:
+        for v in links:
+            total, choices = sum(h[v].values()), len(links[v]) - 1
+            for u in links[v] if v != target else ():
+                h[u][v] = 1 + ((total - h[v][u]) / choices if choices else total)
+        starts = (sum(h[u].values()) / len(h[u]) for u in links if u != target)
+        mean, before = statistics.fmean(starts), mean
+    return mean
 
 
 def hitting_time(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     searches = [workload("announce", ITEMS, 4, 5), workload("find", 4 * ITEMS, 6, 18)]
-    alone = scenario.but({"walk.walkers": 1, "walk.timeout": "60 s"}, duration="80 s")
+    # A walker that checks with its initiator forgets where it came from, so this one never does.
+    walk = {"walkers": 1, "check": 10_000, "silence": "60 s", "timeout": "60 s"}
+    alone = scenario.but(walk=walk, duration="80 s")
     hops = summary(alone.but(workload=searches))["measures"]["hops"]
-    neighbours: dict[str, set[str]] = {}
+    links: dict[str, list[str]] = {}
     for edge in run.topology().edges:
-        neighbours.setdefault(edge["source"], set()).add(edge["target"])
-    times = [steps_to(target, neighbours) for target in neighbours]
+        links.setdefault(edge["source"], []).append(edge["target"])
+    times = [steps_to(target, links) for target in links]
     mean = statistics.fmean(times)
     # The length of a walk deviates by about its mean, and the holders are a sample too.
     error = 4 * math.sqrt(mean**2 / (4 * ITEMS) + statistics.pvariance(times) / ITEMS)

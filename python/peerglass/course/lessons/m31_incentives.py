@@ -58,13 +58,21 @@ def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
         yield Figure(name, riders, contributors, "a contributor's", relation=">=")
 
 
+def _without_announcements(run: pg.Run) -> pg.Replay:
+    """Two in three messages only say who has which piece, and `blocks` shows that."""
+    return run.replay(filter="!(type in {BITFIELD, HAVE, REQUEST})")
+
+
 MODULE = Module(
     31,
     "incentives",
     title="Incentives: tit for tat and free riders",
     paper="Cohen 2003",
     lesson=__doc__ or "",
-    demos=[Demo(swarm, figures=figures, check=Hunt(swarm, seeds=3)), Demo(small_swarm)],
+    demos=[
+        Demo(swarm, figures=figures, view=_without_announcements, check=Hunt(swarm, seeds=3)),
+        Demo(small_swarm),
+    ],
     bugs=[
         Bug(
             "no-optimistic-unchoke",

@@ -45,3 +45,18 @@ def test_replies_arrive_late() -> None:
     network = only_during((0, 2, {0, 1, 2}), (2, 3, {3, 4}), (3, 9, {2, 3, 4}), hold=True)
     proposals = [(0, "a", 1), (4, "b", 2), (4, "b", 4), (4, "b", 5)]
     simulate(Paxos, 5, proposals, range(5), intercept=network, faults=[pg.copies(1)])
+
+    # p1 accepts `a`, and then p4 accepts `b`. p1's reply arrives when p0 and p2 accept `a` in a
+    # later ballot, but `a` is not chosen: p1, p3 and p4 go on to choose `b`.
+    windows = [(0, 9, {0}), (0, 9, {4}), hops(1, 2, {0, 1, 2}), hops(1, 3, {0, 1})]
+    windows += [hops(2, 2, {2, 3, 4}), hops(3, 2, {2, 3, 4}), hops(4, 2, {0, 2, 3})]
+    others = only_during(*windows, hops(5, 2, {0, 2, 3}), hops(5, 4, {0, 2}), (6, 9, {1, 3, 4}))
+
+    def late_reply(packet: pg.Intercepted) -> pg.Action | None:
+        is_late = (packet.sender, packet.receiver) == (1, 0) and 1.12 < packet.time < 2
+        return packet.delay(5.17 - packet.time) if is_late else others(packet)
+
+    proposals = [
+        (peer, "b" if peer else "a", at) for at, peer in enumerate([0, 4, 4, 0, 0, 4, 4], 1)
+    ]
+    simulate(Paxos, 5, proposals, [1, 3, 4], intercept=late_reply)

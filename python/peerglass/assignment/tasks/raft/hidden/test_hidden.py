@@ -6,12 +6,12 @@ from peerglass.assignment import points, seeds
 from solution import Raft
 
 
-def campaign(cluster: Cluster, candidate: int, voter: int, seconds: int) -> bool:
-    """Connects two servers until `candidate` wins, and returns right then.
+def campaign(cluster: Cluster, candidate: int, voters: list[int], seconds: int) -> bool:
+    """Connects only these servers until `candidate` wins, and returns right then.
 
-    The voter restarts too often to reach its own timeout.
+    The voters restart too often to reach their own timeouts.
     """
-    cluster.connect([candidate, voter])
+    cluster.connect([candidate, *voters])
     server = cluster.sim.peers[candidate]
     known = len(server.events)
 
@@ -19,7 +19,7 @@ def campaign(cluster: Cluster, candidate: int, voter: int, seconds: int) -> bool
         return any(event.name == "leader" for event in list(server.events)[known:])
 
     for _ in range(2 * seconds):
-        cluster.restart(voter)
+        cluster.restart(*voters)
         end = cluster.sim.now + 0.5
         cluster.sim.run_until(lambda sim, end=end: has_won() or sim.now >= end)
         if has_won():
@@ -27,8 +27,60 @@ def campaign(cluster: Cluster, candidate: int, voter: int, seconds: int) -> bool
     return False
 
 
-@points(1, "A server votes once in a term, and remembers its term, vote and log after a crash.")
+def delay_until(cluster: Cluster, sender: int, end: float, arrival: float) -> None:
+    """Makes what `sender` sends until `end` arrive at the time `arrival`."""
+    usual = cluster.sim.intercept
+
+    def intercept(packet: pg.Intercepted) -> pg.Action | None:
+        is_late = packet.sender == sender and packet.time < end
+        return usual(packet) or (packet.delay(arrival - packet.time) if is_late else None)
+
+    cluster.sim.intercept = intercept
+
+
+def check_late_and_repeated_votes() -> None:
+    cluster = Cluster(Raft, 5)
+    cluster.sim.inject(pg.copies(1))
+    assert not campaign(cluster, 0, [1], 3), "p0 won with two of five votes, which came twice"
+
+    # When the votes of p1 arrive, p0 has begun another term.
+    cluster = Cluster(Raft)
+    cluster.connect([0, 1])
+    delay_until(cluster, 1, end=2.6, arrival=4.7)
+    for _ in range(5):
+        cluster.wait(0.5)
+        cluster.restart(1)
+    cluster.connect()
+    cluster.wait(2.5)
+    assert not cluster.leaders(), "p0 won with a vote of an earlier term"
+
+
+def check_late_acknowledgements() -> None:
+    cluster = Cluster(Raft, 5)
+    term, old = cluster.await_leader(cluster.servers)
+    late, *majority = cluster.others(old)
+    cluster.connect([old, late])
+    arrival = cluster.sim.now + 14
+    delay_until(cluster, late, cluster.sim.now + 1, arrival)
+    cluster.submit(old, *(f"lost {number}" for number in range(6)))
+    cluster.wait(0.6)
+    cluster.connect(majority)
+    _, new = cluster.await_leader(majority, after=term)
+    cluster.submit(new, "a")
+    cluster.expect(majority, ["a"])
+    cluster.connect([old, *majority])
+    cluster.expect([old], ["a"], seconds=15)
+    # `old` leads again, with other entries in the places that `late` has acknowledged.
+    campaign(cluster, old, majority[:2], 5)
+    cluster.connect([old, majority[0]])
+    cluster.submit(old, *(f"only for two of five {number}" for number in range(6)))
+    cluster.wait(max(arrival - cluster.sim.now, 0) + 1)
+    cluster.expect([old], ["a"], seconds=0)
+
+
+@points(1, "Term, vote and log survive a crash. A vote counts once, and only in its own term.")
 def test_servers_restart() -> None:
+    check_late_and_repeated_votes()
     for seed in seeds(3):
         # Both p0 and p2 need the vote of p1.
         cluster = Cluster(Raft, seed=seed)
@@ -57,7 +109,7 @@ def test_a_stale_server_is_not_elected() -> None:
     cluster.submit(leader, "a")
     cluster.expect(majority, ["a"])
     (voter,) = set(majority) - {leader}
-    assert not campaign(cluster, stale, voter, 5), f"p{stale} won without a committed entry"
+    assert not campaign(cluster, stale, [voter], 5), f"p{stale} won without a committed entry"
     cluster.converge()
 
 
@@ -68,21 +120,22 @@ def test_old_entries_are_not_committed_by_counting() -> None:
     second, voter = cluster.others(first)
     cluster.connect()
     cluster.submit(first, "a")
-    campaign(cluster, second, voter, 5)
+    campaign(cluster, second, [voter], 5)
     cluster.connect()
     cluster.submit(second, "b")
-    campaign(cluster, first, voter, 8)
+    campaign(cluster, first, [voter], 8)
     cluster.wait(0.8)
     # This succeeds unless `first` has replicated an entry of its new term.
-    campaign(cluster, second, voter, 5)
+    campaign(cluster, second, [voter], 5)
     cluster.wait(0.1)
     cluster.submit(second, "c")
     cluster.wait(1)
     cluster.converge()
 
 
-@points(1, "Messages come late or twice: a late request must not shorten a log that matches it.")
+@points(1, "A late request must not shorten a matching log, nor a late reply count in a new term.")
 def test_an_unreliable_network() -> None:
+    check_late_acknowledgements()
     cluster = Cluster(Raft)
     term, leader = cluster.await_leader(cluster.servers)
     follower, spare = cluster.others(leader)
