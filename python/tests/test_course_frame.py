@@ -179,7 +179,7 @@ def test_changes_reach_the_scenario_and_its_figures() -> None:
     with pytest.raises(pg.PeerglassError, match="at least 1"):
         MUTEX.run(peers=0)
     with pytest.warns(UserWarning, match="cannot measure the figures"):
-        assert MUTEX.run("token-ring", peers=1).verdict == "held"
+        assert MUTEX.run("token-ring", asks=[pg.ask(1, "enter", 0.1)]).verdict == "held"
     with pytest.warns(UserWarning, match="cuts nothing"):
         MUTEX.run(faults=[pg.partition([0, 1, 2])])
 

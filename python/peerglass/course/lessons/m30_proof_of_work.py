@@ -15,11 +15,13 @@ confirmations would have been enough?
 """
 
 import math
+import statistics
 from collections.abc import Iterator
 from typing import Any
 
 import peerglass as pg
 from peerglass.course import Bug, Demo, Figure, Hunt, Module
+from peerglass.course.lessons._replication import seed_of
 
 INTERVAL = 10
 """The mean time between two blocks, in seconds."""
@@ -71,8 +73,13 @@ def revenue(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     """The formula is for a network without delay."""
     a, g = scenario["pow.alpha"], scenario["pow.gamma"]
     share = (a * (1 - a) ** 2 * (4 * a + g * (1 - 2 * a)) - a**3) / (1 - a * (1 + (2 - a) * a))
-    measured = _long_run(scenario, 10_000, {"network.latency.mean": "1 ms"})["revenue"]
-    yield Figure("p0's share of a long chain", measured, share if a < 0.5 else 1, tolerance=0.03)
+    # The share of one chain deviates by about 0.036, and so their mean by a quarter of 0.03.
+    seeds = range(25 * seed_of(run), 25 * seed_of(run) + 25)
+    chains = (
+        _long_run(scenario, 1000, {"network.latency.mean": "1 ms", "seed": it}) for it in seeds
+    )
+    measured = statistics.fmean(chain["revenue"] for chain in chains)
+    yield Figure("p0's share of 25 chains", measured, share if a < 0.5 else 1, tolerance=0.03)
 
 
 def double_spends(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
