@@ -77,16 +77,22 @@ fn a_refusal_is_shown_and_an_earlier_share_stays() {
     here.file("file", 10);
     here.share(&["file"]).0.interrupt().fine();
     let (mut sender, shared) = here.share(&["--once", "file"]);
-    // The code is typed at the prompt, as a file from Windows would have it.
+    // The command is pasted at the prompt, with a BOM and CRLF. The first answer is mistyped.
     let code = field(&shared, "code");
-    let typed = format!("\u{feff}{}\r\nn\r\n", code.replace('-', " "));
+    let typed = format!(
+        "\u{feff}peerglass get {}\r\nyy\r\nn\r\n",
+        code.replace('-', " ")
+    );
     std::fs::write(there.path("typed"), typed).unwrap();
     let get = format!("{} < typed", command(&shared).replace(code, ""));
     let declined = there.shell(&get).end();
-    declined.fails(130, &["code or ticket:", "you said no"]);
+    declined.fails(130, &["code or ticket:", "answer y or n", "you said no"]);
     transfer(&mut sender, "declined");
     sender.end().fails(1, &["the receiver declined"]);
     assert!(!there.has("file") && listed(&here).contains(field(&shared, "cid")));
+    let again = there.shell(&format!("{} --yes --patience 1", command(&shared)));
+    let again = again.end().err;
+    assert!(again.contains("already received or declined"), "{again}");
     there.run(&["get"]).fails(2, &["PEERGLASS_CODE"]);
 }
 
@@ -137,6 +143,32 @@ fn the_daemon_shows_receivers_and_forgets_what_was_shared_once() {
     assert!(listed(&here).contains("file"));
     daemon.interrupt().fine();
     assert_eq!(listed(&here), "");
+}
+
+#[test]
+fn a_killed_daemon_keeps_only_what_is_also_shared_without_once() {
+    let here = Home::new();
+    let mut daemon = here.start(&[&["node", "--json"], &ALONE[..]].concat());
+    daemon.json();
+    let share = |name: &str, once: &[&str]| {
+        let keep = ["share", "--keep", "--network", "private", name];
+        here.run(&[&keep[..], once].concat()).fine();
+    };
+    for (size, name) in (10..).zip(["only-once", "earlier", "later"]) {
+        here.file(name, size);
+    }
+    share("earlier", &[]);
+    for name in ["only-once", "only-once", "earlier", "later"] {
+        share(name, &["--once"]);
+    }
+    share("later", &[]);
+    assert!(listed(&here).contains("only-once"));
+    daemon.kill();
+    let left = listed(&here);
+    assert!(
+        left.lines().count() == 2 && !left.contains("only-once"),
+        "{left}"
+    );
 }
 
 #[test]

@@ -21,7 +21,7 @@ use self::present::{flush, size_if_present};
 use crate::data_dir::DataDir;
 use crate::diagnosis::explain_fetch;
 use crate::error::{Code, Error, While};
-use crate::node::{Launcher, run_leased};
+use crate::node::{Launcher, blocking, run_leased};
 use crate::piped::{MAX_TEXT, text_too_long};
 use crate::report::{Emit, Stage};
 use crate::share::outcome::LeftOut;
@@ -210,6 +210,11 @@ impl Fetcher<'_> {
                 Err(_) => Outcome::Failed,
             };
             let is_told = finish(reporting, outcome).await;
+            if let To::Output(path) = to
+                && let Err(why) = forget_spooled(node, path).await
+            {
+                dir.reporter.warn(why);
+            }
             fetched.map(|fetched| (fetched, is_told))
         };
         let fetched = run_leased(&*lease, fetching).await;
@@ -341,6 +346,18 @@ async fn finish(reporting: Option<Reporting>, outcome: Outcome) -> bool {
         Some(reporting) => reporting.finish(outcome).await,
         None => true,
     }
+}
+
+/// Removes the complete download at `path` from the store, which would list and serve it.
+async fn forget_spooled(node: &Node, path: &Path) -> Result<(), Error> {
+    let doing = || "remove the temporary download".to_owned();
+    let (store, path) = (node.store().clone(), path.to_owned());
+    let forget = move || {
+        store.unshare_path(&path).while_doing(doing)?;
+        store.collect().while_doing(doing)
+    };
+    blocking(forget).await?;
+    node.look_at_audiences().await.while_doing(doing)
 }
 
 /// Runs a fetch. On a node that `outlives` its fetches, a cancelled one releases its target in the

@@ -12,9 +12,10 @@ use crate::codes::issue::Terms;
 use crate::data_dir::DataDir;
 use crate::error::{Error, While};
 use crate::limits::Quota;
+use crate::node::blocking;
 use crate::report::{Message, Reporter};
 use crate::settings::Settings;
-use crate::settings::peers::{resolve_bootstrap, resolve_relays};
+use crate::settings::peers::{is_own, resolve_bootstrap, resolve_relays};
 use crate::settings::values::{Connectivity, NONE, Values};
 use crate::text::hex;
 
@@ -204,7 +205,16 @@ impl Options {
     /// Finds the multiaddrs of the relays and the bootstrap peers. Keys are pinned in `dir`.
     #[doc(hidden)]
     pub async fn resolve(mut self, dir: &DataDir) -> Result<Self, Error> {
-        let peers = self.connectivity();
+        let (mut peers, own) = (
+            self.connectivity(),
+            [&self.listen[..], &self.announce].concat(),
+        );
+        // The settings of a relay's machine may name that relay.
+        let others = move || {
+            peers.relays.retain(|relay| !is_own(relay, &own));
+            Ok(peers)
+        };
+        let peers = blocking(others).await?;
         self.relays = resolve_relays(&peers, dir).await?;
         self.bootstrap = resolve_bootstrap(&peers).await?;
         Ok(self)

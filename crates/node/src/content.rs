@@ -103,6 +103,18 @@ impl Node {
         &self,
         path: &Path,
         options: ImportOptions,
+        progress: impl FnMut(u64) + Send + 'static,
+    ) -> Result<Shared, ShareError> {
+        self.share_as(path, options, false, progress).await
+    }
+
+    /// As [`Node::share`]. A share that `is_temporary` ends with the node at the latest.
+    #[doc(hidden)]
+    pub async fn share_as(
+        &self,
+        path: &Path,
+        options: ImportOptions,
+        is_temporary: bool,
         mut progress: impl FnMut(u64) + Send + 'static,
     ) -> Result<Shared, ShareError> {
         let (disk, path) = (Arc::clone(&self.inner.disk), path.to_owned());
@@ -117,9 +129,11 @@ impl Node {
                     ControlFlow::Continue(())
                 }
             };
-            let imported = disk
-                .store()
-                .share(&path, &options, unix_seconds(), &mut watch)?;
+            let (store, now) = (disk.store(), unix_seconds());
+            let imported = match is_temporary {
+                true => store.share_temporarily(&path, &options, now, &mut watch)?,
+                false => store.share(&path, &options, now, &mut watch)?,
+            };
             disk.offer().add(&imported.root, disk.store());
             Ok::<_, ImportError>(imported)
         };

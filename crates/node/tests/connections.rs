@@ -234,21 +234,29 @@ async fn who_comes_back_on_another_connection_is_asked_there_for_all_that_is_wan
     let mut peer = RawPeer::with(key.clone(), Composition::default(), None).await;
     let proxy = Proxy::to(&peer.address).await;
     peer.address = proxy.address.clone();
-    let data = [1; 1000];
-    let get = from(&peer, name(&data), &home, "copy");
+    let data = [[1; 1000], [2; 1000]];
+    let wanted = data.map(|data| name(&data));
+    let gets = wanted.map(|cid| {
+        home.node
+            .get(from(&peer, cid, &home, &cid.to_string()), |_| {})
+    });
     let sends = async {
         let mut unheard = soon(peer.inbound.recv()).await.unwrap();
-        until_asked(&mut unheard, &[name(&data)]).await;
+        until_asked(&mut unheard, &wanted).await;
         proxy.freeze();
         let node = home.address().await;
         let mut back = RawPeer::with(key, Composition::default(), Some(node)).await;
-        until_asked(soon(back.inbound.recv()).await.unwrap(), &[name(&data)]).await;
+        until_asked(soon(back.inbound.recv()).await.unwrap(), &wanted).await;
         let mut stream = back.open(BITSWAP).await.unwrap();
-        stream.write_all(&block(&data)).await.unwrap();
+        stream
+            .write_all(&data.map(|data| block(&data)).concat())
+            .await
+            .unwrap();
         stream.flush().await.unwrap();
         (unheard, back, stream)
     };
-    let (fetched, _open) = soon(async { tokio::join!(home.node.get(get, |_| {}), sends) }).await;
+    let fetches = futures::future::try_join_all(gets);
+    let (fetched, _open) = soon(async { tokio::join!(fetches, sends) }).await;
     fetched.unwrap();
 }
 

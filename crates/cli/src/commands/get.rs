@@ -86,22 +86,39 @@ async fn ask_for_code() -> Result<String, Failure> {
         );
         return Err(Failure::new(Code::Usage, doing(), why));
     }
-    Ok(code)
+    // The line that the sender prints may be pasted whole.
+    match code.strip_prefix("peerglass get ") {
+        Some(rest) if rest.contains(" -") => {
+            let why = "that is a command with options: run it in the shell instead";
+            Err(Failure::new(Code::Usage, doing(), why))
+        }
+        rest => Ok(rest.unwrap_or(&code).trim().to_owned()),
+    }
 }
 
 /// Shows what would be fetched, and returns whether the user wants it.
 async fn confirm(code: &impl Display, offers: &[Offer]) -> Result<bool, Failure> {
-    let lines: String = offers
-        .iter()
-        .map(|offer| format!("\n  {}  {}", one_line(&offer.name), HumanBytes(offer.bytes)))
-        .collect();
+    let line = |offer: &Offer| {
+        let name = if offer.is_text() {
+            "a text"
+        } else {
+            &offer.name
+        };
+        format!("\n  {}  {}", one_line(name), HumanBytes(offer.bytes))
+    };
+    let lines: String = offers.iter().map(line).collect();
     // Also for scripts: they have to answer.
     eprintln!("{code} is for:{lines}\nfetch it? [Y/n]");
-    let Some(answer) = read_line().await?.while_doing(|| CONFIRMING.to_owned())? else {
-        let why = "standard input ended without an answer: --yes skips the confirmation";
-        return Err(Failure::new(Code::Usage, CONFIRMING, why));
-    };
-    Ok(["", "y", "yes"].contains(&answer.to_lowercase().as_str()))
+    // A refusal can end the share, so a typing mistake must not count as one.
+    while let Some(answer) = read_line().await?.while_doing(|| CONFIRMING.to_owned())? {
+        match answer.to_lowercase().as_str() {
+            "" | "y" | "yes" => return Ok(true),
+            "n" | "no" => return Ok(false),
+            _ => eprintln!("answer y or n"),
+        }
+    }
+    let why = "standard input ended without an answer: --yes skips the confirmation";
+    Err(Failure::new(Code::Usage, CONFIRMING, why))
 }
 
 /// Reads a line without the white space and byte order mark around it, or `None` at the end of

@@ -37,6 +37,10 @@ pub(crate) fn fill(path: &Path) -> Result<(), Failure> {
 
 /// As [`fill`], but fails unless the input is a text that may be shared.
 pub(crate) fn fill_with_text(path: &Path) -> Result<(), Failure> {
+    if io::stdin().is_terminal() {
+        let end = if cfg!(windows) { "Ctrl-Z" } else { "Ctrl-D" };
+        eprintln!("type the text, then {end} on a line of its own");
+    }
     let text = read_text(io::stdin().lock())?;
     std::fs::write(path, text).while_doing(|| "buffer the text".to_owned())
 }

@@ -86,11 +86,11 @@ fn text(repair: &Repair) -> String {
     };
     match (repair.state, repair.from, &repair.cid) {
         (RepairState::Mended, Some(RepairSource::Peers), _) => {
-            format!("mended with the help of peers: {path}{kept}")
+            format!("repaired with the help of peers: {path}{kept}")
         }
-        (RepairState::Mended, ..) => format!("mended: {path}{why}{kept}"),
+        (RepairState::Mended, ..) => format!("repaired: {path}{why}{kept}"),
         (RepairState::Left, ..) => format!("left as it is: {path}{why}"),
         (RepairState::Unshared, _, Some(cid)) => format!("no longer shared: {cid}  {path}{why}"),
-        _ => format!("not mended: {path}{why}"),
+        _ => format!("not repaired: {path}{why}"),
     }
 }

@@ -79,10 +79,14 @@ impl Redeemed {
         let note = Note(fetcher.dir.fetches().join(format!("{}.json", id(code))));
         let known = match note.read() {
             Some(known) => {
-                fetcher
-                    .dir
-                    .reporter
-                    .info(format_args!("going on with what {code} was for"));
+                let reporter = &fetcher.dir.reporter;
+                reporter.info(format_args!("going on with what {code} was for"));
+                if known.answered {
+                    reporter.info(
+                        "you have already received or declined it: if the sender used --once, the \
+                         share has ended, and you need a new code",
+                    );
+                }
                 known
             }
             None => exchange(fetcher, code, &note).await?,
@@ -102,7 +106,7 @@ impl Redeemed {
     }
 
     /// Tells the sender that the user does not want it.
-    pub async fn decline(&self, fetcher: &Fetcher<'_>) -> Result<(), Error> {
+    pub async fn decline(&mut self, fetcher: &Fetcher<'_>) -> Result<(), Error> {
         let Some(first) = self.offers().first().filter(|_| self.known.token.is_some()) else {
             return Ok(());
         };
@@ -111,6 +115,9 @@ impl Redeemed {
             let reporter = &fetcher.dir.reporter;
             reporter.warn("the sender could not be told that you declined");
         }
+        self.known.answered = true;
+        // It only selects a message.
+        let _ = self.note.write(&self.known);
         Ok(())
     }
 
@@ -174,7 +181,7 @@ impl Redeemed {
             );
             return Ok(());
         }
-        self.known.token = None;
+        (self.known.token, self.known.answered) = (None, true);
         // The download is complete. At worst, the receipt is sent once more.
         let _ = self.note.write(&self.known);
         Ok(())
@@ -203,7 +210,7 @@ impl Redeemed {
         };
         let (mut missing, mut are_all_told) = (0, true);
         for (item, (offer, place)) in offers.iter().zip(targets).enumerate() {
-            if let Some(place) = &place {
+            if let Some(place) = place.as_ref().filter(|_| path.is_empty()) {
                 warn_of_renaming(out, offer, place, reporter);
             }
             let fetched = match self.job(item, &within(&offer.ticket, path)) {
@@ -276,6 +283,7 @@ async fn exchange(fetcher: &Fetcher<'_>, code: &ShortCode, note: &Note) -> Resul
             agreed: false,
             target: None,
             token: node.sign_code(code),
+            answered: false,
         };
         if known.things.is_empty() {
             let why = "the code is for nothing";
@@ -381,6 +389,9 @@ struct Known {
     /// What ties reports to this redemption, until the sender has acknowledged the last receipt.
     #[serde(default)]
     token: Option<Vec<u8>>,
+    /// Whether it was received or declined, which may have ended the share.
+    #[serde(default)]
+    answered: bool,
 }
 
 /// The file that holds a [`Known`].

@@ -52,7 +52,7 @@ impl Files {
         let code = code.parse().blaming_input(|| "read the code".to_owned())?;
         let (dir, _guard) = self.operation()?;
         let fetcher = self.fetcher(&dir, false);
-        let redeemed = Redeemed::new(&fetcher, &code).await?;
+        let mut redeemed = Redeemed::new(&fetcher, &code).await?;
         redeemed.decline(&fetcher).await
     }
 

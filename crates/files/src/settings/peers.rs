@@ -7,6 +7,7 @@
 //! The key of a bootstrap peer is not saved. A bootstrap multiaddr needs none either, and the peer
 //! may be a sender at a temporary address, whom the code authenticates.
 
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
 
@@ -90,6 +91,28 @@ pub async fn resolve_relays(peers: &Connectivity, dir: &DataDir) -> Result<Vec<M
     let failure = silent.pop_if(|_| all.is_empty());
     silent.iter().for_each(|why| dir.reporter.warn(why));
     failure.map_or(Ok(all), Err)
+}
+
+/// Returns whether `host:port` is one of this node's `own` multiaddrs. It may block on DNS.
+pub(crate) fn is_own(host_port: &str, own: &[String]) -> bool {
+    let is_same = |address: &String| {
+        let ["", _, host, _, port, ..] = address.split('/').collect::<Vec<_>>()[..] else {
+            return false;
+        };
+        let Some(named) = host_port.strip_suffix(&format!(":{port}")) else {
+            return false;
+        };
+        let Ok(ip) = host.parse::<IpAddr>() else {
+            return host.eq_ignore_ascii_case(named);
+        };
+        // Only an address of this machine can be bound.
+        let is_here = |at: SocketAddr| {
+            at.ip() == ip || ip.is_unspecified() && UdpSocket::bind((at.ip(), 0)).is_ok()
+        };
+        let resolved = host_port.to_socket_addrs();
+        resolved.is_ok_and(|mut all| all.any(is_here))
+    };
+    own.iter().any(is_same)
 }
 
 /// Returns the multiaddrs of the bootstrap peers. The node reports and retries those that are down.

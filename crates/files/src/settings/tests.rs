@@ -197,3 +197,17 @@ fn without_settings_a_relay_does_not_choose_the_network() {
     let relay = format!("/ip4/192.0.2.1/tcp/1/p2p/{ID}");
     assert_eq!(Options::new().relay(relay).upnp(true).network, Lan);
 }
+
+#[test]
+fn a_node_recognizes_its_own_address_among_the_relays() {
+    for (relay, own, expected) in [
+        ("127.0.0.1:4001", "/ip4/0.0.0.0/udp/4001/quic-v1", true),
+        ("127.0.0.1:14001", "/ip4/0.0.0.0/tcp/4001", false),
+        ("127.0.0.2:4001", "/ip4/127.0.0.1/tcp/4001", false),
+        ("198.51.100.77:4001", "/ip4/0.0.0.0/tcp/4001", false),
+        ("[2001:db8::7]:4001", "/ip6/2001:db8::7/tcp/4001", true),
+        ("relay.example:4001", "/dns4/Relay.example/tcp/4001", true),
+    ] {
+        assert_eq!(peers::is_own(relay, &[own.into()]), expected, "{relay}");
+    }
+}

@@ -82,7 +82,7 @@ pub(crate) async fn import_share(
     };
     let options = request.import_options(service.role.network);
     let shared = node
-        .share(path, options, progress)
+        .share_as(path, options, request.once.is_some(), progress)
         .await
         .while_doing(sharing)?;
     let share = Share::of(path, &shared, node.store()).while_doing(sharing)?;

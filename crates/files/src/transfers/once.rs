@@ -2,6 +2,7 @@
 //!
 //! The node that serves such a share ends it, so no other process has to keep running. Content
 //! that was shared at the same path before, or is shared there later without the option, stays.
+//! If the node is killed first, the store removes the share when it is next opened.
 
 use std::path::{Path, PathBuf};
 
@@ -81,6 +82,7 @@ impl Service {
             for issued in table.codes.iter_mut().filter(|it| it.ending().is_some()) {
                 let before = issued.temporary.len();
                 issued.temporary.retain(|share| !due.contains(share));
+                issued.is_final |= issued.temporary.len() < before;
                 issued.has_lasting |= failure.is_some() && issued.temporary.len() < before;
             }
         });

@@ -48,6 +48,8 @@ pub(super) struct Issued {
     pub(super) temporary: Vec<(PathBuf, Cid)>,
     /// Whether one of its shares is also an ordinary share.
     pub(super) has_lasting: bool,
+    /// Whether its temporary shares have ended, so that its receivers' states are final.
+    pub(super) is_final: bool,
 }
 
 /// Why nothing more is expected of a code.
@@ -112,6 +114,7 @@ impl Table {
             is_withdrawn: false,
             temporary: Vec::new(),
             has_lasting: false,
+            is_final: false,
         });
     }
 
@@ -157,10 +160,11 @@ impl Table {
         self.claimed(report).is_some()
     }
 
-    /// Begins a stream of reports with a known claim, and returns its number.
+    /// Begins a stream of reports with a known claim, and returns its number unless it is too late.
     pub(super) fn open_for_code(&mut self, peer: PeerId, report: &Report) -> Option<u64> {
         let ((code, receiver, item), stream) = (self.claimed(report)?, self.next_stream(peer));
-        let receiver = &mut self.codes[code].receivers[receiver];
+        let issued = Some(&mut self.codes[code]).filter(|issued| !issued.is_final)?;
+        let receiver = &mut issued.receivers[receiver];
         // Declining is about all items, and so is a change of mind.
         for item in &mut receiver.items {
             item.stage.take_if(|stage| *stage == Stage::Declined);

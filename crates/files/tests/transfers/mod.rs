@@ -253,3 +253,19 @@ async fn a_sender_without_reports_causes_no_warning_and_a_false_text_is_refused(
     assert!(world.is_intact("y.bin"));
     assert_eq!(*warnings.lock().unwrap(), [""; 0]);
 }
+
+#[tokio::test]
+async fn a_fetched_text_is_not_kept_and_a_refusal_is_final_once_the_share_has_ended() {
+    let world = World::new();
+    let (a, b) = pair(&world).await;
+    let text = a.share_text("secret", ShareOptions::new()).await.unwrap();
+    assert_eq!(b.get_text(&text.ticket).await.unwrap(), "secret");
+    assert_eq!(shares(&b).await, 0);
+
+    let (_, code) = once(&world, &a, "x.bin", 1).await;
+    b.decline(&code).await.unwrap();
+    assert_eq!(outcomes(&a, &code).await, [Declined]);
+    // The target is in place, so this needs no blocks and sends a receipt.
+    b.get(&code, world.path("x.bin")).await.unwrap();
+    assert_eq!(outcomes(&a, &code).await, [Declined]);
+}

@@ -15,8 +15,8 @@
 //!
 //! Two connections to one peer are normal: both sides dialled at once, or the peer came back from
 //! another network while its old connection looks alive. The newest was seen alive last, so new
-//! streams use that one, or one over QUIC that came up with it. A connection on which a stream could not be opened is doubted, and used
-//! only if there is no other way, until a ping on it is answered.
+//! streams use that one, or one over QUIC that came up with it. A connection on which a stream could
+//! not be opened is doubted, and used only if there is no other way, until a ping on it is answered.
 //!
 //! One through a relay is used only when there is no direct one, and held back at first: whoever
 //! waits then waits for the hole that both sides punch ([`Connections::release`]).

@@ -101,13 +101,13 @@ impl Driver {
         if to == self.book.me() || self.book.id_of(to).is_none() {
             return Err(DropCause::NoSuchPeer);
         }
-        let queue = self.outbound(to).queue.clone();
-        let place = match queue.try_reserve() {
-            Ok(place) => place,
-            Err(TrySendError::Full(())) => return Err(DropCause::QueueFull),
-            // The task has just ended.
-            Err(TrySendError::Closed(())) => return self.enqueue_transfer(to, message),
+        let mut reserve = || self.outbound(to).queue.clone().try_reserve_owned();
+        let place = match reserve() {
+            // The task has just ended. Its successor does so only if the runtime shuts down.
+            Err(TrySendError::Closed(_)) => reserve(),
+            place => place,
         };
+        let place = place.map_err(|_| DropCause::QueueFull)?;
         let (owed, stack) = (&self.sending[&to].owed, &mut self.stack);
         message.blocks.retain(|block: &Block| {
             let is_new = owed.add(*block);
@@ -116,7 +116,7 @@ impl Driver {
             }
             is_new
         });
-        place.send(message);
+        drop(place.send(message));
         Ok(())
     }
 

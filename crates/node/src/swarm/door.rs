@@ -38,6 +38,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::crowd::Crowd;
+use super::head_start::HeadStart;
 
 /// Handshakes of others that may be under way at once.
 const HANDSHAKES: usize = 256;
@@ -51,6 +52,7 @@ type Handshake = BoxFuture<'static, io::Result<Ready>>;
 /// All transports, behind one door.
 pub(super) struct Door {
     transports: Boxed<Ready>,
+    head_start: HeadStart,
     hall: Hall,
 }
 
@@ -58,6 +60,7 @@ impl Door {
     pub(super) fn new(transports: Boxed<Ready>) -> Self {
         Self {
             transports,
+            head_start: HeadStart::default(),
             hall: Hall::new(HANDSHAKES),
         }
     }
@@ -90,7 +93,13 @@ impl Transport for Door {
         if is_tcp && options.role == Endpoint::Dialer {
             options.port_use = PortUse::New;
         }
-        self.transports.dial(address, options)
+        let dial = self.transports.dial(address.clone(), options)?;
+        let head_start = self.head_start.clone();
+        Ok(async move {
+            let _handshake = head_start.wait(&address).await;
+            dial.await
+        }
+        .boxed())
     }
 
     fn poll(

@@ -26,7 +26,7 @@
 //! | `ping`, `activity` | liveness of the remote peer; traffic on a connection |
 //! | `crowd` | the eviction policy at the connection limit |
 //! | [`muxer`], `frames` | Yamux with bounded windows, and with frames of any length |
-//! | `quic` | the QUIC transport and its congestion controller |
+//! | `quic`, `head_start` | the QUIC transport and its congestion controller; its lead over TCP |
 //! | `security`, `door` | TLS or Noise; admission of inbound and outbound connections |
 //! | [`routers`] | NAT traversal: relays, hole punching, reachability |
 //! | `metered`, `driven` | the bytes relayed for others; the limits that other relays state |
@@ -39,6 +39,7 @@ mod door;
 mod driven;
 mod frames;
 pub mod handler;
+mod head_start;
 mod metered;
 pub mod muxer;
 mod ping;

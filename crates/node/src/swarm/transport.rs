@@ -5,7 +5,7 @@
 //! could save is not saved.) Both are behind one `Door`, which says what holds for all connections.
 //!
 //! Memory: a remote may send what the windows allow before anybody reads. For Yamux see
-//! [`muxer`](super::muxer). QUIC's windows are fixed: 12 MiB a stream and 16 MiB a connection.
+//! [`muxer`](super::muxer). QUIC allows 6 MiB a connection, and 16 MiB for 32 of them.
 
 use std::convert::Infallible;
 use std::io;

@@ -72,6 +72,8 @@ pub(crate) enum Op {
     File(u64, FileRecord),
     RemoveFile(u64),
     Root(Root),
+    /// A root that lasts until the store is next opened, unless it is an ordinary one already.
+    TemporaryRoot(Root),
     RemoveRoot(Root),
     /// The suspect files of a root. They are removed with it.
     Suspects(Root, Vec<Suspect>),
@@ -121,6 +123,14 @@ impl Op {
             Op::Root(root) => {
                 tables.forget_unnamed(&root)?;
                 drop(tables.roots.insert(&root.key()[..], &root.encode()[..])?);
+            }
+            Op::TemporaryRoot(root) => {
+                let known = tables.roots.get(&root.key()[..])?;
+                let record = match known.map(|known| Root::is_temporary(known.value())) {
+                    Some(false) => root.encode(),
+                    Some(true) | None => root.encode_temporary(),
+                };
+                drop(tables.roots.insert(&root.key()[..], &record[..])?);
             }
             Op::RemoveRoot(root) => {
                 tables.forget_unnamed(&root)?;
@@ -479,10 +489,27 @@ impl Index {
 
     /// All roots, sorted by CID.
     pub(super) fn roots(&self) -> Result<Vec<Root>, StorageError> {
+        self.roots_if(|_| true)
+    }
+
+    /// Removes the temporary roots, and returns whether there were any.
+    pub(super) fn remove_temporary_roots(&self) -> Result<bool, StorageError> {
+        let roots = self.roots_if(Root::is_temporary)?;
+        if roots.is_empty() {
+            return Ok(false);
+        }
+        let ops = roots.into_iter().map(Op::RemoveRoot).collect();
+        self.apply(ops, Durability::Immediate).map(|()| true)
+    }
+
+    fn roots_if(&self, is_wanted: fn(&[u8]) -> bool) -> Result<Vec<Root>, StorageError> {
         self.read(|transaction| {
             let mut roots = Vec::new();
             for entry in transaction.open_table(ROOTS)?.iter()? {
-                roots.extend(Root::decode(entry?.1.value()));
+                let (_, record) = entry?;
+                if is_wanted(record.value()) {
+                    roots.extend(Root::decode(record.value()));
+                }
             }
             Ok(roots)
         })

@@ -120,6 +120,8 @@ impl DiskStore {
             other => StorageError::index(&path, other).into(),
         })?;
         index.prepare()?;
+        // Before roots are moved or adopted, which would make them ordinary ones.
+        let had_temporary = index.remove_temporary_roots()?;
         moved::follow(&index, &dir)?;
         if is_new {
             flat::set_aside(&dir)?;
@@ -138,6 +140,9 @@ impl DiskStore {
             inner: Arc::new(inner),
         };
         store.adopt_all()?;
+        if had_temporary {
+            store.collect()?;
+        }
         Ok(store)
     }
 

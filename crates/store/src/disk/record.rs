@@ -227,6 +227,19 @@ impl Root {
         out
     }
 
+    /// Encodes a root that is removed when the store is next opened.
+    pub(super) fn encode_temporary(&self) -> Vec<u8> {
+        let mut out = self.encode();
+        put_varint_field(&mut out, 8, 1);
+        out
+    }
+
+    /// Returns whether `bytes` are from [`Root::encode_temporary`].
+    pub(super) fn is_temporary(bytes: &[u8]) -> bool {
+        let mut fields = FieldReader::new(bytes);
+        std::iter::from_fn(|| fields.next().ok()?).any(|(number, _)| number == 8)
+    }
+
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         Self::read(bytes)
             .ok()

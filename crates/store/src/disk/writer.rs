@@ -42,6 +42,31 @@ impl DiskStore {
         when: u64,
         progress: Progress<'_>,
     ) -> Result<Imported, ImportError> {
+        self.share_as(Op::Root, path, options, when, progress)
+    }
+
+    /// As [`DiskStore::share`], but only until the store is next opened, so that not even a crash
+    /// makes the share permanent. An ordinary share of the same content and path, earlier or later,
+    /// stays.
+    #[doc(hidden)]
+    pub fn share_temporarily(
+        &self,
+        path: &Path,
+        options: &ImportOptions,
+        when: u64,
+        progress: Progress<'_>,
+    ) -> Result<Imported, ImportError> {
+        self.share_as(Op::TemporaryRoot, path, options, when, progress)
+    }
+
+    fn share_as(
+        &self,
+        keep: fn(Root) -> Op,
+        path: &Path,
+        options: &ImportOptions,
+        when: u64,
+        progress: Progress<'_>,
+    ) -> Result<Imported, ImportError> {
         let path = std::path::absolute(path).map_err(|_| ImportError::NotFound(path.to_owned()))?;
         let not_collecting = self.not_collecting();
         let mut writer = Writer::new(self, false)?;
@@ -54,7 +79,7 @@ impl DiskStore {
             ..self.root(made.root, path, RootKind::Shared, when)
         };
         let suspects = Op::Suspects(root.clone(), self.find_suspects(&root)?);
-        self.commit(vec![Op::Root(root.clone()), suspects])?;
+        self.commit(vec![keep(root.clone()), suspects])?;
         // Making room for parity may collect.
         drop(not_collecting);
         self.retire_earlier(&root, &mut |_| progress(made.bytes))?;

@@ -7,8 +7,9 @@
 
 use std::fs::File;
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::thread::{Builder, JoinHandle};
 
 use crate::platform::sync_disk;
 
@@ -22,14 +23,22 @@ const STEP: u64 = 64 << 20;
 pub(super) struct Ahead {
     written: AtomicU64,
     files: AtomicU64,
-    running: AtomicBool,
-    /// The system tells an error of a flush only once, so it is kept until somebody asks.
-    failed: Mutex<Option<io::Error>>,
+    flush: Mutex<Flush>,
+}
+
+type Thread = JoinHandle<io::Result<()>>;
+
+/// The latest flush.
+#[derive(Debug, Default)]
+struct Flush {
+    thread: Option<Thread>,
+    /// The system reports a write error only once, so it is kept until it is asked for.
+    error: Option<io::Error>,
 }
 
 impl Ahead {
     /// Notes that so many bytes were written to `file`, and flushes it when it is time.
-    pub(super) fn wrote(self: &Arc<Self>, file: &File, bytes: usize) {
+    pub(super) fn wrote(&self, file: &File, bytes: usize) {
         let before = self.written.fetch_add(bytes as u64, Ordering::Relaxed);
         if before / STEP != (before + bytes as u64) / STEP {
             self.start(file, File::sync_data);
@@ -37,41 +46,47 @@ impl Ahead {
     }
 
     /// Notes that a small `file` is complete, and flushes its file system when it is time.
-    pub(super) fn wrote_small(self: &Arc<Self>, file: &File) {
+    pub(super) fn wrote_small(&self, file: &File) {
         if (self.files.fetch_add(1, Ordering::Relaxed) + 1).is_multiple_of(FILES) {
             self.start(file, |file| sync_disk(file).map(drop));
         }
     }
 
-    /// Starts a flush, unless one is running.
-    fn start(self: &Arc<Self>, file: &File, sync: fn(&File) -> io::Result<()>) {
-        if self.running.swap(true, Ordering::AcqRel) {
-            return;
-        }
-        let (ahead, file) = (Arc::clone(self), file.try_clone());
-        let flush = move || {
-            if let Err(error) = file.and_then(|file| sync(&file)) {
-                *ahead.failed.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
-            }
-            ahead.running.store(false, Ordering::Release);
-        };
-        // Without a thread nothing is lost: the last step flushes everything.
-        if std::thread::Builder::new()
-            .name("flush".into())
-            .spawn(flush)
-            .is_err()
-        {
-            self.running.store(false, Ordering::Release);
+    /// Starts a flush, unless one is running or has an error to report.
+    fn start(&self, file: &File, sync: fn(&File) -> io::Result<()>) {
+        let mut flush = self.lock();
+        flush.join_if(|thread| thread.is_finished());
+        if flush.thread.is_none() && flush.error.is_none() {
+            let (file, builder) = (file.try_clone(), Builder::new().name("flush".into()));
+            // Without a thread nothing is lost: the last step flushes everything.
+            flush.thread = builder.spawn(move || sync(&file?)).ok();
         }
     }
 
-    /// The error of a flush, if one failed since this was last asked.
+    /// Returns the error of a finished flush, once.
     pub(super) fn check(&self) -> io::Result<()> {
-        self.failed
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take()
-            .map_or(Ok(()), Err)
+        let mut flush = self.lock();
+        flush.join_if(|thread| thread.is_finished());
+        flush.error.take().map_or(Ok(()), Err)
+    }
+
+    /// As [`Ahead::check`], but waits for a running flush, which may be the one to get an error.
+    pub(super) fn finish(&self) -> io::Result<()> {
+        self.lock().join_if(|_| true);
+        self.check()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Flush> {
+        self.flush.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Flush {
+    fn join_if(&mut self, is_due: fn(&mut Thread) -> bool) {
+        if let Some(thread) = self.thread.take_if(is_due) {
+            let panicked = |_| Err(io::Error::other("the flush panicked"));
+            self.error = thread.join().unwrap_or_else(panicked).err();
+        }
     }
 }
 
@@ -79,27 +94,35 @@ impl Ahead {
 mod tests {
     use super::*;
 
+    /// Returns a file that cannot be flushed.
+    fn pipe() -> File {
+        File::from(std::os::fd::OwnedFd::from(io::pipe().unwrap().1))
+    }
+
     #[test]
-    fn a_failed_flush_is_told_once() {
-        let ahead = Arc::new(Ahead::default());
-        // A pipe's end cannot be flushed.
-        let (_, pipe) = io::pipe().unwrap();
-        let file = File::from(std::os::fd::OwnedFd::from(pipe));
-        ahead.wrote(&file, STEP as usize);
-        while ahead.running.load(Ordering::Acquire) {
-            std::thread::yield_now();
-        }
-        assert!(ahead.check().is_err());
-        assert!(ahead.check().is_ok());
+    fn a_failed_flush_is_waited_for_and_reported_once() {
+        let ahead = Ahead::default();
+        ahead.wrote(&pipe(), STEP as usize);
+        assert!(ahead.finish().is_err());
+        assert!(ahead.finish().is_ok());
     }
 
     #[test]
     fn nothing_is_flushed_before_a_step_is_full() {
-        let ahead = Arc::new(Ahead::default());
-        let (_, pipe) = io::pipe().unwrap();
-        let file = File::from(std::os::fd::OwnedFd::from(pipe));
-        ahead.wrote(&file, STEP as usize - 1);
-        assert!(!ahead.running.load(Ordering::Acquire));
-        assert!(ahead.check().is_ok());
+        let ahead = Ahead::default();
+        ahead.wrote(&pipe(), STEP as usize - 1);
+        assert!(ahead.finish().is_ok());
+    }
+
+    #[test]
+    fn small_files_are_flushed_in_batches() {
+        let (ahead, file) = (Ahead::default(), pipe());
+        for _ in 0..2 {
+            (1..FILES).for_each(|_| ahead.wrote_small(&file));
+            assert!(ahead.lock().thread.is_none());
+            ahead.wrote_small(&file);
+            assert!(ahead.lock().thread.is_some());
+            ahead.finish().unwrap();
+        }
     }
 }

@@ -10,7 +10,7 @@
 //! needs milliseconds. What is called complete is on the disk either way.
 
 use std::fs::{self, File};
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use super::DownloadError;
@@ -30,6 +30,7 @@ impl Output {
     /// Makes what there is durable, still under its temporary name.
     pub(super) fn complete_part(&mut self, symlinks: &[Symlink]) -> Result<(), DownloadError> {
         self.open.clear();
+        self.flush_found()?;
         if self.standing == Standing::Nothing {
             self.make_symlinks(symlinks)?;
         } else if !self.files.iter().any(OutFile::is_in_part) {
@@ -101,7 +102,7 @@ impl Output {
     }
 
     fn flush(&self) -> Result<(), StorageError> {
-        self.ahead.check().doing("flush", &self.out)?;
+        self.ahead.finish().doing("flush", &self.out)?;
         let files = self.files.iter().filter(|file| file.is_in_part());
         let files: Vec<_> = files.filter_map(|file| self.path_of(file)).collect();
         let directories = self.directories.iter().filter_map(|below| {
@@ -123,6 +124,28 @@ impl Output {
         directories
             .iter()
             .try_for_each(|path| sync_directory(path).doing("flush", path))
+    }
+
+    /// Flushes the files that were found under their final names. Another program may have just
+    /// written them.
+    fn flush_found(&self) -> Result<(), StorageError> {
+        let found = self.files.iter().filter(|file| file.place == Place::There);
+        let found: Vec<_> = found.filter_map(|file| self.path_of(file)).collect();
+        let flush = |path: &Path| -> io::Result<bool> {
+            let file = File::open(path)?;
+            if found.len() > FEW && sync_disk(&file)? {
+                return Ok(true);
+            }
+            file.sync_all().map(|()| false)
+        };
+        for path in &found {
+            match flush(path) {
+                Ok(true) => break,
+                Err(error) if is_read_only(&error) => {}
+                flushed => _ = flushed.doing("flush", path)?,
+            }
+        }
+        Ok(())
     }
 
     /// Makes links where files and directories are by now: in the `.part`, or among what stands
@@ -258,6 +281,14 @@ impl Output {
 fn is_link_to(path: &Path, link: &Symlink) -> bool {
     let target = fs::read_link(path).ok();
     target.is_some_and(|target| Some(target.into_os_string()) == name_from_bytes(&link.target))
+}
+
+/// Whether a flush was refused because the file system, or on Windows the handle, is read-only.
+fn is_read_only(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        ErrorKind::InvalidInput | ErrorKind::ReadOnlyFilesystem | ErrorKind::PermissionDenied
+    )
 }
 
 /// Whether a rename failed because of what stands under the new name.

@@ -84,7 +84,7 @@ impl DiskStore {
         if let Some(link) = damaged.link_on_the_way() {
             let why = "it came into the place of a folder, and leads elsewhere: move it away first";
             let refused = Err(io::Error::other(why));
-            return Ok(refused.doing("mend files behind the link", &link)?);
+            return Ok(refused.doing("repair files behind the link", &link)?);
         }
         let copy = damaged.copy_path();
         if let Some(parent) = copy.parent() {

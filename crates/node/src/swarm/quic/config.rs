@@ -2,8 +2,7 @@
 //!
 //! Streams are read in order, so a lost packet keeps the flow control window from moving for
 //! another round trip. A lossy link therefore needs a window of about three bandwidth-delay
-//! products: 11 MiB at 200 Mbit/s and 150 ms. The connection's window is also the most that one
-//! peer can make us hold unread.
+//! products: 11 MiB at 200 Mbit/s and 150 ms. A connection starts with less ([`super::window`]).
 
 use std::error::Error;
 use std::sync::Arc;
@@ -26,6 +25,8 @@ const STREAM_WINDOW: u32 = 12 << 20;
 /// The same for all streams of a connection, and the limit on what we buffer for sending. It is
 /// larger, so that one full stream does not block the others.
 pub(super) const CONNECTION_WINDOW: u32 = 16 << 20;
+/// The window of a connection that has not delivered bulk data.
+const INITIAL_WINDOW: u32 = 6 << 20;
 /// A connection is closed after this much silence.
 const IDLE_TIMEOUT_MS: u32 = 10_000;
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
@@ -60,7 +61,7 @@ pub(super) fn transport() -> TransportConfig {
         .congestion_controller_factory(Arc::new(congestion::Factory))
         .initial_rtt(INITIAL_RTT)
         .stream_receive_window(STREAM_WINDOW.into())
-        .receive_window(CONNECTION_WINDOW.into())
+        .receive_window(INITIAL_WINDOW.into())
         .send_window(CONNECTION_WINDOW.into())
         .max_idle_timeout(Some(VarInt::from_u32(IDLE_TIMEOUT_MS).into()))
         .keep_alive_interval(Some(KEEP_ALIVE))

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -11,9 +12,11 @@ use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};
 use libp2p::{PeerId, tls};
 use quinn::rustls::pki_types::CertificateDer;
 use quinn::{Connecting, ConnectionError, RecvStream, SendStream};
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::config::CONNECTION_WINDOW;
+use super::window::Window;
 
 /// How long a handshake may take.
 const HANDSHAKE: Duration = Duration::from_secs(5);
@@ -30,7 +33,10 @@ pub(super) type Handshake = BoxFuture<'static, io::Result<(PeerId, Connection)>>
 type NextStream = BoxFuture<'static, Result<(SendStream, RecvStream), ConnectionError>>;
 
 /// Completes a handshake, and returns who is at the other end.
-pub(super) async fn handshake(connecting: Connecting) -> io::Result<(PeerId, Connection)> {
+pub(super) async fn handshake(
+    connecting: Connecting,
+    large_windows: Arc<Semaphore>,
+) -> io::Result<(PeerId, Connection)> {
     let Ok(result) = timeout(HANDSHAKE, connecting).await else {
         let why = "the QUIC handshake timed out";
         return Err(io::Error::new(io::ErrorKind::TimedOut, why));
@@ -39,6 +45,7 @@ pub(super) async fn handshake(connecting: Connecting) -> io::Result<(PeerId, Con
     let peer = peer_id(&quic).ok_or_else(|| io::Error::other("the peer proved no identity"))?;
     let connection = Connection {
         quic,
+        window: Arc::new(Window::new(large_windows)),
         inbound: None,
         outbound: None,
     };
@@ -55,6 +62,7 @@ fn peer_id(quic: &quinn::Connection) -> Option<PeerId> {
 
 pub(in crate::swarm) struct Connection {
     quic: quinn::Connection,
+    window: Arc<Window>,
     inbound: Option<NextStream>,
     outbound: Option<NextStream>,
 }
@@ -67,8 +75,13 @@ impl StreamMuxer for Connection {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Result<Stream, ConnectionError>> {
-        let Self { quic, inbound, .. } = self.get_mut();
-        poll_stream(quic, inbound, cx, |quic| {
+        let Self {
+            quic,
+            window,
+            inbound,
+            ..
+        } = self.get_mut();
+        poll_stream(quic, window, inbound, cx, |quic| {
             async move { quic.accept_bi().await }.boxed()
         })
     }
@@ -77,8 +90,13 @@ impl StreamMuxer for Connection {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Result<Stream, ConnectionError>> {
-        let Self { quic, outbound, .. } = self.get_mut();
-        poll_stream(quic, outbound, cx, |quic| {
+        let Self {
+            quic,
+            window,
+            outbound,
+            ..
+        } = self.get_mut();
+        poll_stream(quic, window, outbound, cx, |quic| {
             async move { quic.open_bi().await }.boxed()
         })
     }
@@ -104,6 +122,7 @@ impl StreamMuxer for Connection {
 /// Polls the future in `next`, which `start` makes if there is none.
 fn poll_stream(
     quic: &quinn::Connection,
+    window: &Arc<Window>,
     next: &mut Option<NextStream>,
     cx: &mut Context<'_>,
     start: fn(quinn::Connection) -> NextStream,
@@ -115,6 +134,7 @@ fn poll_stream(
     *next = None;
     Poll::Ready(halves.map(|(send, receive)| Stream {
         quic: quic.clone(),
+        window: Arc::clone(window),
         send,
         receive,
     }))
@@ -122,6 +142,7 @@ fn poll_stream(
 
 pub(in crate::swarm) struct Stream {
     quic: quinn::Connection,
+    window: Arc<Window>,
     send: SendStream,
     receive: RecvStream,
 }
@@ -142,7 +163,13 @@ impl AsyncRead for Stream {
         cx: &mut Context<'_>,
         buffer: &mut [u8],
     ) -> Poll<io::Result<usize>> {
-        AsyncRead::poll_read(Pin::new(&mut self.receive), cx, buffer)
+        let read = ready!(AsyncRead::poll_read(
+            Pin::new(&mut self.receive),
+            cx,
+            buffer
+        ))?;
+        self.window.on_read(&self.quic, read);
+        Poll::Ready(Ok(read))
     }
 }
 

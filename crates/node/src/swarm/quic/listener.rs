@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use futures::stream::{self, BoxStream};
@@ -10,6 +11,7 @@ use if_watch::IfEvent;
 use if_watch::tokio::IfWatcher;
 use libp2p::core::transport::{ListenerId, TransportEvent};
 use quinn::{Endpoint, Incoming};
+use tokio::sync::Semaphore;
 
 use super::{Event, connection, multiaddr};
 
@@ -19,6 +21,7 @@ pub(super) struct Listener {
     local: SocketAddr,
     addresses: Addresses,
     incoming: BoxStream<'static, Incoming>,
+    large_windows: Arc<Semaphore>,
 }
 
 /// The addresses that are still to be reported.
@@ -30,7 +33,11 @@ enum Addresses {
 }
 
 impl Listener {
-    pub(super) fn new(id: ListenerId, endpoint: Endpoint) -> io::Result<Self> {
+    pub(super) fn new(
+        id: ListenerId,
+        endpoint: Endpoint,
+        large_windows: Arc<Semaphore>,
+    ) -> io::Result<Self> {
         let local = endpoint.local_addr()?;
         let addresses = match local.ip().is_unspecified() {
             true => Addresses::All(Box::new(IfWatcher::new()?)),
@@ -46,6 +53,7 @@ impl Listener {
             local,
             addresses,
             incoming: incoming.boxed(),
+            large_windows,
         })
     }
 
@@ -116,7 +124,7 @@ impl Listener {
                 listener_id,
                 local_addr: multiaddr(self.local),
                 send_back_addr: multiaddr(connecting.remote_address()),
-                upgrade: connection::handshake(connecting).boxed(),
+                upgrade: connection::handshake(connecting, Arc::clone(&self.large_windows)).boxed(),
             },
             Err(error) => TransportEvent::ListenerError {
                 listener_id,

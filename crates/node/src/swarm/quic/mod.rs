@@ -13,6 +13,7 @@
 //! | `config` | TLS, flow control windows, timeouts |
 //! | `listener` | a listening socket and the addresses it has |
 //! | `connection` | the handshake, and streams as libp2p polls them |
+//! | `window` | the budget for large receive windows |
 //! | `congestion` | the congestion controller |
 
 mod config;
@@ -21,6 +22,7 @@ mod connection;
 mod listener;
 #[cfg(test)]
 mod tests;
+mod window;
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -37,6 +39,7 @@ use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, PeerId};
 use quinn::{Endpoint, ServerConfig, TokioRuntime};
 use socket2::{Domain, Socket, Type};
+use tokio::sync::Semaphore;
 
 use self::config::Config;
 use self::connection::{Connection, Handshake};
@@ -52,6 +55,7 @@ type Event = TransportEvent<Handshake, io::Error>;
 /// The transport for `/ip4/…/udp/…/quic-v1` and its IPv6 form.
 pub(super) struct Quic {
     config: Config,
+    large_windows: Arc<Semaphore>,
     listeners: Vec<Listener>,
     /// The sockets for IPv4 and IPv6 that dials share when no listener suits them.
     dialers: [Option<Endpoint>; 2],
@@ -64,6 +68,7 @@ impl Quic {
     pub(super) fn new(key: &Keypair) -> Result<Self, BuildError> {
         Ok(Self {
             config: Config::new(key).map_err(|error| BuildError::Security(error.to_string()))?,
+            large_windows: Arc::new(Semaphore::new(window::LARGE_WINDOWS)),
             listeners: Vec::new(),
             dialers: [None, None],
             closed: Vec::new(),
@@ -113,7 +118,7 @@ impl Transport for Quic {
             return Err(TransportError::MultiaddrNotSupported(address));
         };
         let listener = bind(local, Some(self.config.server.clone()))
-            .and_then(|endpoint| Listener::new(id, endpoint))
+            .and_then(|endpoint| Listener::new(id, endpoint, Arc::clone(&self.large_windows)))
             .map_err(TransportError::Other)?;
         self.listeners.push(listener);
         // Its socket closes with its last connection.
@@ -144,11 +149,11 @@ impl Transport for Quic {
         };
         let endpoint = self.endpoint_for(remote.ip(), options.port_use);
         let endpoint = endpoint.map_err(TransportError::Other)?;
-        let config = self.config.client.clone();
+        let (config, windows) = (self.config.client.clone(), Arc::clone(&self.large_windows));
         // Nothing is sent before the first poll: the swarm staggers the dials of one peer.
         Ok(async move {
             let connecting = endpoint.connect_with(config, remote, config::SERVER_NAME);
-            connection::handshake(connecting.map_err(io::Error::other)?).await
+            connection::handshake(connecting.map_err(io::Error::other)?, windows).await
         }
         .boxed())
     }

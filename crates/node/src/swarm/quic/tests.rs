@@ -2,6 +2,7 @@
 
 use std::future::poll_fn;
 use std::net::UdpSocket;
+use std::time::Duration;
 
 use futures::{AsyncReadExt, AsyncWriteExt};
 use libp2p::core::Endpoint as Role;
@@ -151,6 +152,28 @@ async fn a_closed_stream_still_reads_and_a_removed_listener_ends_its_connections
     assert!(matches!(event, Event::ListenerClosed { listener_id, .. } if listener_id == listener));
     let next = poll_fn(|cx| outbound.poll_inbound_unpin(cx)).await;
     assert!(next.is_err());
+}
+
+#[tokio::test]
+async fn only_a_connection_that_delivers_bulk_data_holds_a_large_window() {
+    let (mut here, mut there) = (Peer::new(), Peer::new());
+    let (_, address) = there.listen(LOOPBACK).await;
+    let (mut outbound, mut inbound, _) = here.connect(&mut there, &address, PortUse::Reuse).await;
+    let taken = |peer: &Peer| window::LARGE_WINDOWS - peer.quic.large_windows.available_permits();
+    let (mut sending, mut data) = (open(&mut outbound).await, vec![0; 2 << 20]);
+    sending.write_all(&[0; 100]).await.unwrap();
+    let mut receiving = poll_fn(|cx| inbound.poll_inbound_unpin(cx)).await.unwrap();
+    receiving.read_exact(&mut data[..100]).await.unwrap();
+    assert_eq!(taken(&there), 0);
+    let sent = data.clone();
+    tokio::try_join!(sending.write_all(&sent), receiving.read_exact(&mut data)).unwrap();
+    assert_eq!((taken(&here), taken(&there)), (0, 1));
+    // More than the initial window arrives without being read.
+    let unread = vec![0; 10 << 20];
+    let written = tokio::time::timeout(Duration::from_secs(90), sending.write_all(&unread));
+    written.await.unwrap().unwrap();
+    drop((receiving, inbound));
+    assert_eq!(taken(&there), 0);
 }
 
 #[tokio::test]

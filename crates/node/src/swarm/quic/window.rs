@@ -1,0 +1,44 @@
+//! [`Window`]: the receive window of one connection, within a budget for all.
+//!
+//! The window is the most that a peer can make us hold unread. Only bulk data needs a large one,
+//! so it grows once such data is being read, and for a limited number of connections at a time.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::config::CONNECTION_WINDOW;
+
+/// The maximum number of connections with a large window.
+pub(super) const LARGE_WINDOWS: usize = 32;
+/// The bytes that are read from a connection before its window grows.
+const BULK: usize = 1 << 20;
+
+/// Shared by a connection and its streams.
+pub(super) struct Window {
+    budget: Arc<Semaphore>,
+    read: AtomicUsize,
+    permit: OnceLock<OwnedSemaphorePermit>,
+}
+
+impl Window {
+    pub(super) fn new(budget: Arc<Semaphore>) -> Self {
+        Self {
+            budget,
+            read: AtomicUsize::new(0),
+            permit: OnceLock::new(),
+        }
+    }
+
+    /// Counts `bytes` that were read from `quic`, and grows its window if that is due.
+    pub(super) fn on_read(&self, quic: &quinn::Connection, bytes: usize) {
+        if self.permit.get().is_none()
+            && self.read.fetch_add(bytes, Ordering::Relaxed) >= BULK
+            && let Ok(permit) = Arc::clone(&self.budget).try_acquire_owned()
+            && self.permit.set(permit).is_ok()
+        {
+            quic.set_receive_window(CONNECTION_WINDOW.into());
+        }
+    }
+}
