@@ -26,7 +26,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, poll_immediate};
 use libp2p::core::Endpoint;
 use libp2p::core::muxing::StreamMuxerBox;
 use libp2p::core::transport::{
@@ -93,9 +93,13 @@ impl Transport for Door {
         if is_tcp && options.role == Endpoint::Dialer {
             options.port_use = PortUse::New;
         }
-        let dial = self.transports.dial(address.clone(), options)?;
+        let mut dial = self.transports.dial(address.clone(), options)?;
         let head_start = self.head_start.clone();
         Ok(async move {
+            // QUIC's lead counts from its first packet, and preparing the first one takes a while.
+            if !is_tcp && let Some(result) = poll_immediate(&mut dial).await {
+                return result;
+            }
             let _handshake = head_start.wait(&address).await;
             dial.await
         }

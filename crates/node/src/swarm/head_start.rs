@@ -15,8 +15,8 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::scope::ip_of;
 
-/// Just after QUIC's first retransmission. From there QUIC needs one round trip, and TCP three.
-const HEAD_START: Duration = Duration::from_millis(350);
+/// Shortly after QUIC's first retransmission. From there QUIC needs one round trip, and TCP three.
+const HEAD_START: Duration = Duration::from_millis(400);
 
 /// The QUIC handshakes that are under way. Clones share them.
 #[derive(Clone, Default)]
