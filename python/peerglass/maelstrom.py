@@ -107,7 +107,7 @@ class _Node:
         if sender in self._names:
             self._state.on_message(self._peer(sender), _decode(body["value"]), cx)
         elif sender in _SERVICES:
-            self._state.on_message(sender, body, cx)
+            self._state.on_message(cast("Any", sender), body, cx)
         elif body["type"] == "init":
             self._begin(body["node_id"], body["node_ids"])
             self._reply(message, {})
