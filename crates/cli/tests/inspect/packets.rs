@@ -27,6 +27,7 @@ fn the_fields_of_every_built_in_protocol_have_names() {
     for protocol in peerglass_catalog::protocols().iter().map(|it| it.name()) {
         let workload = match protocol {
             "files" | "swim" | "raft" | "mail" | "mesh" => "",
+            "epidemic" | "can" | "pow" | "choking" => "",
             "mix" => "mix = { mixes = 3, providers = 1 }",
             _ => r#"workload = [{ kind = "announce", count = 9, from = "2 s" }]"#,
         };
