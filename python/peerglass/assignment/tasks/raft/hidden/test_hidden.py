@@ -22,6 +22,8 @@ def campaign(cluster: Cluster, candidate: int, voters: list[int], seconds: int) 
         cluster.restart(*voters)
         end = cluster.sim.now + 0.5
         cluster.sim.run_until(lambda sim, end=end: has_won() or sim.now >= end)
+        # The predicate is tested after each event, so without timers the run goes to its end.
+        assert cluster.sim.now < end + 15, f"p{candidate} started no election in 15 s"
         if has_won():
             return True
     return False
