@@ -73,8 +73,9 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
 /// Runs the `released` module of each test program that has one.
 fn open_stored_data() -> Result<(), Failure> {
     const PROGRAMS: [&str; 3] = ["cli", "store", "trace"];
-    // With xtask selected, cargo builds the dependencies as for `cargo xtask test`, and only once.
-    let mut tests = tools::cargo(&["test", "--workspace", "--bin", "xtask"]);
+    // With xtask and the mobile bindings selected, cargo builds the dependencies as for
+    // `cargo xtask test`, and only once.
+    let mut tests = tools::cargo(&["test", "--workspace", "--bin=xtask", "--test=bindings"]);
     for program in PROGRAMS {
         tests.args(["--test", program]);
     }
