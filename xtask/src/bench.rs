@@ -3,6 +3,7 @@
 
 use std::process::Command;
 
+use crate::test::readers::micromamba;
 use crate::tools::{self, Failure};
 
 /// The croc that `links` compares with, as conda-forge names it.
@@ -79,9 +80,7 @@ fn links() -> Result<Command, Failure> {
     let folder = tools::target_dir().join("croc");
     let croc = folder.join("bin/croc");
     if !croc.exists() {
-        let mut install = Command::new("micromamba");
-        install.args(["create", "--yes", "--quiet", "--channel", "conda-forge"]);
-        tools::quiet(install.arg("--prefix").arg(folder).arg(CROC))?;
+        tools::quiet(micromamba(&folder).arg(CROC))?;
     }
     tools::quiet(&mut tools::cargo(&["build", "--quiet", "--release"]))?;
     let mut command = Command::new("python3");

@@ -167,17 +167,18 @@ fn examples_with_cargo(folder: &Path, list: &Path) -> Result<(), Failure> {
 }
 
 fn with_micromamba(folder: &Path, list: &Path) -> Result<(), Failure> {
-    tools::quiet(&mut micromamba(folder, list)).map(|_| ())
+    tools::quiet(micromamba(folder).arg("--file").arg(list)).map(|_| ())
 }
 
 /// Leaves out the dependencies: Kotlin runs on the system's Java.
 fn with_micromamba_alone(folder: &Path, list: &Path) -> Result<(), Failure> {
-    tools::quiet(micromamba(folder, list).arg("--no-deps")).map(|_| ())
+    tools::quiet(micromamba(folder).args(["--no-deps", "--file"]).arg(list)).map(|_| ())
 }
 
-fn micromamba(folder: &Path, list: &Path) -> Command {
+/// The command that installs packages of conda-forge in `folder`. The caller names them.
+pub(crate) fn micromamba(folder: &Path) -> Command {
     let mut command = Command::new("micromamba");
     command.args(["create", "--yes", "--quiet", "--channel", "conda-forge"]);
-    command.arg("--prefix").arg(folder).arg("--file").arg(list);
+    command.arg("--prefix").arg(folder);
     command
 }
