@@ -3,7 +3,7 @@
 //! ```text
 //! 6  cli  py -> runs, net, files, catalog       cli -> maelstrom       fuzz -> catalog, files, maelstrom, net   mobile -> net
 //! 5  runs -> lab, node, archive, history        maelstrom -> sim, archive, history
-//!    files -> node, archive              catalog -> lab, history
+//!    files -> node, archive              catalog -> lab
 //!    net -> node, ble, sim, and tokio
 //! 4  lab -> sim, stack, trace, wired, check     node -> stack, trace, store, wired, offers, and tokio, libp2p     archive -> trace
 //!    ble -> mesh
@@ -70,7 +70,7 @@ const TABLE: [Place; 33] = [
     place("net", 5, &["node", "ble", "sim"]),
     place("archive", 4, &["trace"]),
     place("runs", 5, &["lab", "node", "archive", "history"]),
-    place("catalog", 5, &["lab", "history"]),
+    place("catalog", 5, &["lab"]),
     place("maelstrom", 5, &["sim", "archive", "history"]),
     place("files", 5, &["node", "archive"]),
     place("cli", 6, &["runs", "net", "files", "catalog", "maelstrom"]),
