@@ -1,5 +1,5 @@
 //! Dependencies between transactions on lists. A list holds its own history: the longest read of a
-//! key is the order of its appends, and appends that nobody read come after those.
+//! key is the order of its appends, and appends that no read shows come after those.
 
 use std::collections::HashSet;
 
@@ -73,7 +73,7 @@ fn order_key<'h>(
         others.is_empty() && committed[*by] && !seen.contains(value)
     };
     let unread: Vec<_> = table.keys[key].versions.iter().filter(is_unread).collect();
-    // Adds edges to whoever appended next after the first `length` elements.
+    // Adds edges to the transaction that appended next after the first `length` elements.
     let mut precede = |from: usize, length: usize, kind: Kind| {
         match order.get(order.partition_point(|(at, _)| *at < length)) {
             Some((at, to)) => graph.add(from, *to, kind, key, &list[*at]),

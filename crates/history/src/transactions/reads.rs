@@ -150,8 +150,8 @@ fn depend<'h>(
     graph.add(writer, by, Kind::WriteRead, key, version);
 }
 
-/// Returns who wrote a value that a read shows. Reports the read if that is nobody, or a
-/// transaction that aborted.
+/// Returns the writer of a value that a read shows. Reports the read if there is none, or if that
+/// transaction aborted.
 pub(super) fn committed_writer<'h>(
     table: &Table<'h>,
     read: &Read<'h>,

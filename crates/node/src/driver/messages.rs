@@ -116,7 +116,7 @@ impl Driver {
         if !self.connections.is_connected(peer) || matches!(why, OpenError::Unreachable(_)) {
             return self.unreachable(peer, Cause::NONE);
         }
-        // What was asked of the peer went where nobody may hear it: it is asked again.
+        // The requests to this peer may have been lost, so they are sent again.
         if self.disk.asked().lost(peer) {
             let cause = self
                 .log
