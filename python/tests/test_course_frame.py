@@ -85,6 +85,23 @@ def test_an_option_needs_a_module(capsys: Capture) -> None:
     assert "name the module first" in capsys.readouterr().err
 
 
+def test_a_change_on_the_command_line_is_referred_to_python(capsys: Capture) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        main(["quorums", "peers=2"])
+    assert "call `peerglass.course.load('quorums').run(" in capsys.readouterr().err
+
+
+def test_too_few_peers_for_quorums_are_named_with_the_minimum() -> None:
+    quorums = course.load("quorums")
+    for method in (quorums.run, quorums.check, quorums.run_bug):
+        with pytest.raises(pg.PeerglassError, match=r"is 2, .* two readers: pass at least 3"):
+            method(peers=2)
+    with pytest.raises(pg.PeerglassError, match=r"is 1, .* pass at least 2"):
+        quorums.run("voting", peers=1)
+    assert quorums.run(peers=3).verdict == "held"
+    assert quorums.check("voting", peers=2, seeds=1).verdict == "held"
+
+
 @pytest.mark.parametrize("search", [Check, Hunt, Script])
 def test_a_bug_that_is_not_found_is_no_pass(
     search: Any, tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch

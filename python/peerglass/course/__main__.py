@@ -22,7 +22,15 @@ def main(arguments: Sequence[str] | None = None) -> int:
         # Redirected output on Windows has a narrow encoding.
         sys.stdout.reconfigure(errors="backslashreplace")
     parser = _parser()
-    args = parser.parse_args(arguments)
+    args, extra = parser.parse_known_args(arguments)
+    if extra:
+        problem = f"unrecognized arguments: {' '.join(extra)}"
+        if any("=" in it and not it.startswith("-") for it in extra):
+            problem += (
+                "; the command line cannot change a scenario: in Python, call "
+                f"`peerglass.course.load({args.name!r}).run(KEY=VALUE)`"
+            )
+        parser.error(problem)
     if args.name is None:
         if any(value is not None for value in vars(args).values()):
             parser.error(f"name the module first, as in `{PROGRAM} clocks --bug`")

@@ -27,6 +27,10 @@ TRIALS = 400
 
 def small(peers: int = 3) -> pg.Scenario:
     """One write, and two reads."""
+    if peers < 3:
+        raise pg.PeerglassError(
+            f"`peers` is {peers}, but the register has a writer and two readers: pass at least 3"
+        )
     return pg.Scenario(
         ABD,
         title="An atomic register",
@@ -43,9 +47,13 @@ def slow_write(peers: int = 5) -> pg.Scenario:
 
 def voting(peers: int = 5, rounds: int = 4) -> pg.Scenario:
     """Writes and reads take turns, and never overlap."""
+    if peers < 2:
+        raise pg.PeerglassError(
+            f"`peers` is {peers}, but voting has a writer and a reader: pass at least 2"
+        )
     asks = [pg.ask(0, ("write", turn), 0.1 + 0.4 * turn) for turn in range(rounds)]
     asks += [pg.ask(peers - 1, "read", 0.3 + 0.4 * turn) for turn in range(rounds)]
-    return small(peers).but(protocol=Voting, title="Read and write quorums", asks=asks)
+    return small().but(protocol=Voting, title="Read and write quorums", peers=peers, asks=asks)
 
 
 def phases(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
