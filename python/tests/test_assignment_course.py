@@ -21,6 +21,17 @@ RUNNERS = Pool()
 VIOLATIONS = ("AssertionError in ", "LawBroken in ")
 """Another exception, or a timeout, would not show that a test sees the mistake."""
 
+OTHER = Path(__file__).with_name("other_solutions.py")
+
+BATCHES = {
+    "self.log[previous + 1 :]": "self.log[previous + 1 :][:100]",
+    "min(previous, len(self.log)) - 1)": "0)",
+}
+"""A Raft that sends at most 100 entries at once, and starts over after a refusal."""
+
+UP_TO_THE_END = {"min(request.commit, confirmed)": "min(request.commit, len(self.log) - 1)"}
+ACCEPT = "self.promised, self.vote = ballot, (ballot, value)"
+
 
 @functools.cache
 def shipped(name: str) -> Task:
@@ -35,6 +46,20 @@ def as_in_a_notebook(task: Task, file: Path, test: Test) -> Result:
     with mock.patch.dict(sys.modules, solution=solution):
         exec(compile(file.read_bytes(), file.name, "exec"), vars(solution))
         return _runner.run(task.job(None, test), solution)
+
+
+def run_variant(
+    name: str, test_name: str, changes: dict[str, str], folder: Path, base: Path | None = None
+) -> Result:
+    """Runs one test on a changed copy of `base`, by default the reference."""
+    task, file = shipped(name), folder / "variant.py"
+    source = (base or task.folder / _files.REFERENCE).read_text(encoding="utf-8")
+    for old, new in changes.items():
+        assert source.count(old) == 1
+        source = source.replace(old, new)
+    file.write_text(source, encoding="utf-8")
+    (test,) = [test for test in task.tests() if test.is_named(test_name)]
+    return as_in_a_notebook(task, file, test)
 
 
 @pytest.mark.parametrize("name", COURSE)
@@ -53,9 +78,7 @@ def test_the_reference_earns_the_points_of_the_handout(name: str) -> None:
 @pytest.mark.parametrize("name", COURSE)
 def test_a_solution_of_another_design_passes(name: str) -> None:
     for test in shipped(name).tests():
-        result = as_in_a_notebook(
-            shipped(name), Path(__file__).with_name("other_solutions.py"), test
-        )
+        result = as_in_a_notebook(shipped(name), OTHER, test)
         assert result.has_passed, f"{test.name}: {result.says}"
 
 
@@ -106,13 +129,109 @@ def test_each_wrong_solution_is_caught(name: str) -> None:
 def test_a_slip_with_late_or_repeated_messages_is_caught(
     name: str, catcher: str, right: str, wrong: str, tmp_path: Path
 ) -> None:
-    task, file = shipped(name), tmp_path / "slip.py"
-    reference = (task.folder / _files.REFERENCE).read_text(encoding="utf-8")
-    assert reference.count(right) == 1
-    file.write_text(reference.replace(right, wrong), encoding="utf-8")
-    (test,) = [test for test in task.tests() if test.is_named(catcher)]
-    result = as_in_a_notebook(task, file, test)
+    result = run_variant(name, catcher, {right: wrong}, tmp_path)
     assert result.key.startswith(VIOLATIONS), result.says
+
+
+@pytest.mark.parametrize(
+    ("name", "catcher", "changes"),
+    [
+        ("raft", "test_no_entry_is_committed_too_early", BATCHES | UP_TO_THE_END),
+        ("paxos", "test_the_highest_ballot_counts", {ACCEPT: "self.vote = ballot, value"}),
+        (
+            "paxos",
+            "test_the_highest_ballot_counts",
+            {ACCEPT: "self.promised, self.vote = ballot, self.vote or (ballot, value)"},
+        ),
+        (
+            "paxos",
+            "test_replies_arrive_late",
+            {"acceptors.add(sender)": "acceptors.add(9 + len(self.acceptors))"},
+        ),
+        (
+            "paxos",
+            "test_replies_arrive_late",
+            {"self.promises, self.acceptors = {}, set()": "self.promises = {}"},
+        ),
+        (
+            "paxos",
+            "test_replies_arrive_late",
+            {"== self.quorum:\n            return": "< 0:\n            return"}
+            | {"len(self.promises) == self.quorum": "len(self.promises) >= self.quorum"},
+        ),
+        (
+            "paxos",
+            "test_a_proposer_catches_up",
+            {"self.broadcast(Prepare(": "self.has_decided or self.broadcast(Prepare("},
+        ),
+        ("mutex", "test_requests_are_served_in_order", {"max(self.clock, stamp)": "stamp"}),
+        (
+            "mutex",
+            "test_repeated_requests",
+            {
+                'cx.emit("exit")': 'cx.emit("exit")\n        if self.commands[1:]:\n'
+                "            self.commands.pop(0)\n"
+                "            return self.on_message(cx.me, Reply(), cx)"
+            },
+        ),
+        (
+            "causal-broadcast",
+            "test_many_messages_wait",
+            {"message in self.waiting": "message.text in [it.text for it in self.waiting]"},
+        ),
+        (
+            "failure-detector",
+            "test_timeouts_are_limited",
+            {"min(2 * self.timeout[sender], LONGEST_TIMEOUT)": "2 * self.timeout[sender]"},
+        ),
+        (
+            "failure-detector",
+            "test_a_peer_is_never_heard_and_clocks_differ",
+            {"self.others, cx.now)": "self.others, 0)"},
+        ),
+    ],
+)
+def test_a_faulty_variant_of_the_reference_is_caught(
+    name: str, catcher: str, changes: dict[str, str], tmp_path: Path
+) -> None:
+    result = run_variant(name, catcher, changes, tmp_path)
+    assert result.key.startswith(VIOLATIONS), result.says
+
+
+@pytest.mark.parametrize(
+    "merge",
+    [
+        "self.version |= version; self.version[sender] = version[sender]",
+        "self.version |= version; self.dots = set({d[0]: d for d in sorted(self.dots)}.values())",
+    ],
+)
+def test_a_faulty_merge_of_version_vectors_is_caught(merge: str, tmp_path: Path) -> None:
+    catcher, changes = (
+        "test_late_duplicated_and_relayed_messages",
+        {"self.version |= version": merge},
+    )
+    result = run_variant("crdt", catcher, changes, tmp_path, OTHER)
+    assert result.key.startswith(VIOLATIONS), result.says
+
+
+@pytest.mark.parametrize(
+    ("name", "test_name", "changes"),
+    [
+        ("raft", "test_no_entry_is_committed_too_early", BATCHES),
+        # Each request of the reference confirms the leader's whole log, so this is safe.
+        ("raft", "test_no_entry_is_committed_too_early", UP_TO_THE_END),
+        (
+            "failure-detector",
+            "test_a_peer_is_never_heard_and_clocks_differ",
+            {"self.on_timer(None, cx)": "cx.wake_in(PERIOD)"},
+        ),
+    ],
+)
+def test_a_correct_variant_of_the_reference_passes(
+    name: str, test_name: str, changes: dict[str, str], tmp_path: Path
+) -> None:
+    result = run_variant(name, test_name, changes, tmp_path)
+    assert result.has_passed, result.says
 
 
 @pytest.mark.parametrize(
