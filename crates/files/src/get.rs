@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use peerglass_core::plain::one_line;
-use peerglass_node::reports::{Claim, Reporting, Stage as Outcome};
+use peerglass_node::reports::{Claim, Reply, Reporting, Stage as Outcome};
 use peerglass_node::{Get, GetError, Node};
 use peerglass_store::disk::RootKind;
 use peerglass_store::export::Found;
@@ -87,6 +87,8 @@ pub(crate) struct Job {
     doing: String,
     /// The code through which the ticket came, if its sender waits for the outcome.
     pub(crate) claim: Option<Claim>,
+    /// Whether that sender has ended the share, so that only a local copy can satisfy the fetch.
+    pub(crate) has_ended: bool,
     /// Whether the content is a text: one file of a limited size, which is not saved.
     is_text: bool,
 }
@@ -98,6 +100,7 @@ impl Job {
             what: Source::parse(text)?,
             doing: format!("get {}", abbreviate(text)),
             claim: None,
+            has_ended: false,
             is_text: false,
         })
     }
@@ -126,34 +129,34 @@ impl Fetcher<'_> {
         self.run(Job::new(text)?, out, emit).await.map(drop)
     }
 
-    /// As [`Fetcher::get`]. Returns `false` if the sender may still be waiting for the outcome.
+    /// As [`Fetcher::get`], and returns the sender's reply.
     pub(crate) async fn run(
         &self,
         job: Job,
         out: Option<&Path>,
         emit: Emit<'_, Delivery>,
-    ) -> Result<bool, Error> {
-        let (fetched, is_told) = match out {
+    ) -> Result<Reply, Error> {
+        let (fetched, reply) = match out {
             _ if job.is_text => return self.spool(&job, emit).await,
             Some(out) if out == Path::new("-") => return self.spool(&job, emit).await,
             Some(out) => self.save(&job, out).await?,
             None => self.save(&job, &job.what.name()).await?,
         };
         emit((fetched.clone(), None))?;
-        self.check_complete(&fetched).map(|()| is_told)
+        self.check_complete(&fetched).map(|()| reply)
     }
 
-    /// Sends an outcome without fetching. Returns `false` if the sender may still be waiting.
-    pub(crate) async fn tell(&self, job: &Job, outcome: Outcome) -> Result<bool, Error> {
+    /// Sends an outcome without fetching.
+    pub(crate) async fn tell(&self, job: &Job, outcome: Outcome) -> Result<Reply, Error> {
         let dir = self.dir.for_fetch(&format!("{}-report", job.what.id()));
         let lease = self.launcher.launch(&dir, Some(self.timeout)).await?;
         let telling = async { Ok(finish(job.report(lease.node()), outcome).await) };
-        let is_told = run_leased(&*lease, telling).await;
+        let reply = run_leased(&*lease, telling).await;
         dir.release();
-        is_told
+        reply
     }
 
-    async fn save(&self, job: &Job, out: &Path) -> Result<(Fetched, bool), Error> {
+    async fn save(&self, job: &Job, out: &Path) -> Result<(Fetched, Reply), Error> {
         let (began, what) = (Instant::now(), &job.what);
         // The CID at a path is only known once a peer was asked.
         if what.path.is_empty()
@@ -167,17 +170,18 @@ impl Fetcher<'_> {
                 ..Fetched::new(what.root, out)
             };
             // This is how a lost receipt is repeated. A ticket needs no network here.
-            let is_told = job.claim.is_some()
-                && flush(out).await.is_ok()
-                && self.tell(job, Outcome::Received).await?;
-            return Ok((fetched, is_told));
+            let reply = match job.claim.is_some() && flush(out).await.is_ok() {
+                true => self.tell(job, Outcome::Received).await?,
+                false => Reply::Missing,
+            };
+            return Ok((fetched, reply));
         }
         self.fetch(job, To::Place(out), &mut |_| Ok(())).await
     }
 
     /// Fetches a file into the data directory, where a repeated command resumes it, and emits it
     /// once it is complete and verified.
-    async fn spool(&self, job: &Job, emit: Emit<'_, Delivery>) -> Result<bool, Error> {
+    async fn spool(&self, job: &Job, emit: Emit<'_, Delivery>) -> Result<Reply, Error> {
         let doing = || "write to standard output".to_owned();
         peerglass_store::private::directory(&self.dir.fetches()).while_doing(doing)?;
         let path = self.dir.fetches().join(format!("{}.out", job.what.id()));
@@ -196,7 +200,12 @@ impl Fetcher<'_> {
         job: &Job,
         to: To<'_>,
         deliver: Emit<'_, Fetched>,
-    ) -> Result<(Fetched, bool), Error> {
+    ) -> Result<(Fetched, Reply), Error> {
+        if job.has_ended {
+            let why = "it was shared with --once, and the share ended when you received or \
+                       declined it: ask the sender for a new code";
+            return Err(Error::new(Code::NotFound, "fetch by the code", why));
+        }
         let dir = self.dir.for_fetch(&job.what.id());
         let lease = self.launcher.launch(&dir, Some(self.timeout)).await?;
         let node = lease.node();
@@ -209,13 +218,13 @@ impl Fetcher<'_> {
                 Ok(_) => Outcome::Partial,
                 Err(_) => Outcome::Failed,
             };
-            let is_told = finish(reporting, outcome).await;
+            let reply = finish(reporting, outcome).await;
             if let To::Output(path) = to
                 && let Err(why) = forget_spooled(node, path).await
             {
                 dir.reporter.warn(why);
             }
-            fetched.map(|fetched| (fetched, is_told))
+            fetched.map(|fetched| (fetched, reply))
         };
         let fetched = run_leased(&*lease, fetching).await;
         // An incomplete download is kept so that it can be resumed.
@@ -340,11 +349,11 @@ impl Fetcher<'_> {
     }
 }
 
-/// Sends the outcome. Returns `false` if the sender may still be waiting for it.
-async fn finish(reporting: Option<Reporting>, outcome: Outcome) -> bool {
+/// Sends the outcome, if there is a sender.
+async fn finish(reporting: Option<Reporting>, outcome: Outcome) -> Reply {
     match reporting {
         Some(reporting) => reporting.finish(outcome).await,
-        None => true,
+        None => Reply::Noted,
     }
 }
 

@@ -53,7 +53,7 @@ pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
                 };
                 return redeemed.fetch(&fetcher, &path, None, show).await;
             }
-            if !redeemed.is_accepted() {
+            if redeemed.needs_confirmation() {
                 if !args.yes && !confirm(&code, redeemed.offers()).await? {
                     redeemed.decline(&fetcher).await?;
                     return Err(Failure::new(Code::Interrupted, CONFIRMING, "you said no"));

@@ -11,7 +11,7 @@ use peerglass_core::Key;
 use peerglass_core::plain::{is_obeyed, one_line};
 use peerglass_node::CodeError;
 use peerglass_node::codes::Code as ShortCode;
-use peerglass_node::reports::{Claim, Stage as Outcome};
+use peerglass_node::reports::{Claim, Reply, Stage as Outcome};
 use peerglass_store::private;
 use peerglass_store::unixfs::safe_name;
 use serde::{Deserialize, Serialize};
@@ -81,7 +81,7 @@ impl Redeemed {
             Some(known) => {
                 let reporter = &fetcher.dir.reporter;
                 reporter.info(format_args!("going on with what {code} was for"));
-                if known.answered {
+                if known.answered && !known.ended {
                     reporter.info(
                         "you have already received or declined it: if the sender used --once, the \
                          share has ended, and you need a new code",
@@ -111,26 +111,36 @@ impl Redeemed {
             return Ok(());
         };
         let job = self.job(0, &first.ticket)?;
-        if !fetcher.tell(&job, Outcome::Declined).await? {
+        let reply = fetcher.tell(&job, Outcome::Declined).await?;
+        if reply == Reply::Missing {
             let reporter = &fetcher.dir.reporter;
             reporter.warn("the sender could not be told that you declined");
         }
-        self.known.answered = true;
-        // It only selects a message.
-        let _ = self.note.write(&self.known);
+        self.note_answer(reply);
         Ok(())
+    }
+
+    /// Records that the offers were received or declined.
+    fn note_answer(&mut self, reply: Reply) {
+        self.known.answered = true;
+        if reply == Reply::Ended {
+            (self.known.token, self.known.ended) = (None, true);
+        }
+        // Without the record, the same command only asks the sender once more.
+        let _ = self.note.write(&self.known);
     }
 
     fn job(&self, item: usize, what: &str) -> Result<Job, Error> {
         let mut job = Job::new(what)?;
         let token = self.known.token.clone();
         job.claim = token.map(|token| Claim::new(token, item));
+        job.has_ended = self.known.ended;
         Ok(job)
     }
 
-    /// Returns whether the user has agreed to fetch it.
-    pub fn is_accepted(&self) -> bool {
-        self.known.agreed
+    /// Returns whether the user has not yet agreed to a fetch that is still possible.
+    pub fn needs_confirmation(&self) -> bool {
+        !self.known.agreed && !self.known.ended
     }
 
     /// Records that the user has agreed to fetch it.
@@ -164,7 +174,7 @@ impl Redeemed {
         out: Option<&Path>,
         emit: Emit<'_, Delivery>,
     ) -> Result<(), Error> {
-        let is_told = match self.offers() {
+        let reply = match self.offers() {
             [offer] if offer.is_text() && out.is_none() => {
                 let job = self.job(0, &within(&offer.ticket, path))?;
                 fetcher.run(job.into_text(), None, emit).await?
@@ -174,27 +184,25 @@ impl Redeemed {
         if self.known.token.is_none() || !path.is_empty() {
             return Ok(());
         }
-        if !is_told {
+        if reply == Reply::Missing {
             fetcher.dir.reporter.warn(
                 "the sender has not acknowledged the receipt: if it is still waiting, run the same \
                  command again",
             );
             return Ok(());
         }
-        (self.known.token, self.known.answered) = (None, true);
-        // The download is complete. At worst, the receipt is sent once more.
-        let _ = self.note.write(&self.known);
+        self.known.token = None;
+        self.note_answer(reply);
         Ok(())
     }
 
-    /// Returns `false` if the sender may still be waiting for an outcome.
     async fn fetch_files(
         &mut self,
         fetcher: &Fetcher<'_>,
         path: &str,
         out: Option<&Path>,
         emit: Emit<'_, Delivery>,
-    ) -> Result<bool, Error> {
+    ) -> Result<Reply, Error> {
         let reporter = &fetcher.dir.reporter;
         let is_own_target = path.is_empty() && self.is_own_target(out)?;
         let offers = &self.known.things;
@@ -208,7 +216,8 @@ impl Redeemed {
             "" => targets(out, offers)?.into_iter().map(Some).collect(),
             _ => vec![out.map(Path::to_owned)],
         };
-        let (mut missing, mut are_all_told) = (0, true);
+        let (mut missing, mut reply) = (0, Reply::Noted);
+        let may_go_on = offers.len() > 1 && !self.known.ended;
         for (item, (offer, place)) in offers.iter().zip(targets).enumerate() {
             if let Some(place) = place.as_ref().filter(|_| path.is_empty()) {
                 warn_of_renaming(out, offer, place, reporter);
@@ -218,9 +227,9 @@ impl Redeemed {
                 Err(why) => Err(why),
             };
             match fetched {
-                Ok(is_told) => are_all_told &= is_told,
+                Ok(its) => reply = reply.max(its),
                 // The other offers may still succeed.
-                Err(why) if offers.len() > 1 && why.code() != Code::Interrupted => {
+                Err(why) if may_go_on && why.code() != Code::Interrupted => {
                     reporter.warn(why);
                     missing += 1;
                 }
@@ -228,7 +237,7 @@ impl Redeemed {
             }
         }
         match missing {
-            0 => Ok(are_all_told),
+            0 => Ok(reply),
             _ => {
                 let all = count(offers.len() as u64, "thing");
                 let why =
@@ -284,6 +293,7 @@ async fn exchange(fetcher: &Fetcher<'_>, code: &ShortCode, note: &Note) -> Resul
             target: None,
             token: node.sign_code(code),
             answered: false,
+            ended: false,
         };
         if known.things.is_empty() {
             let why = "the code is for nothing";
@@ -392,6 +402,9 @@ struct Known {
     /// Whether it was received or declined, which may have ended the share.
     #[serde(default)]
     answered: bool,
+    /// Whether the sender has said that it did.
+    #[serde(default)]
+    ended: bool,
 }
 
 /// The file that holds a [`Known`].

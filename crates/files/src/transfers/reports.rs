@@ -45,14 +45,15 @@ impl Service {
         let Some(stream) = self.open_stream(incoming.peer(), &report).await else {
             // Otherwise the receiver would repeat it.
             if report.stage != Stage::Fetching {
-                incoming.acknowledge().await;
+                incoming.acknowledge(false).await;
             }
             return;
         };
         loop {
             self.update(|table| table.report(stream, &report));
             if report.stage != Stage::Fetching {
-                incoming.acknowledge().await;
+                let ends_share = self.transfers.borrow().ends_with(stream);
+                incoming.acknowledge(ends_share).await;
                 break;
             }
             match incoming.next(IDLE).await {

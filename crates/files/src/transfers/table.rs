@@ -208,6 +208,18 @@ impl Table {
         }
     }
 
+    /// Returns whether all shares of a code end once `stream` is closed.
+    pub(super) fn ends_with(&self, stream: u64) -> bool {
+        self.codes.iter().any(|issued| {
+            let mut items = issued.receivers.iter().flat_map(|it| &it.items);
+            items.any(|item| item.stream == Some(stream))
+                && !issued.temporary.is_empty()
+                && !issued.has_lasting
+                && issued.receivers.len() >= issued.uses as usize
+                && issued.receivers.iter().all(Receiver::has_answered)
+        })
+    }
+
     /// Ends a stream.
     pub(super) fn close(&mut self, stream: u64, now: Instant) {
         if let Some((receiver, index)) = self.reported_by(stream) {
@@ -350,7 +362,11 @@ impl Receiver {
 
     /// Returns whether it needs nothing more, not even an acknowledgement.
     fn is_settled(&self) -> bool {
-        (self.has_everything() || self.any(Stage::Declined)) && !self.has_stream()
+        self.has_answered() && !self.has_stream()
+    }
+
+    fn has_answered(&self) -> bool {
+        self.has_everything() || self.any(Stage::Declined)
     }
 
     fn has_everything(&self) -> bool {

@@ -9,7 +9,7 @@ use peerglass_files::TransferState::{
 };
 use peerglass_files::{ErrorKind, Files, Message, Share, ShareOptions, Transfer, TransferState};
 use peerglass_node::codes::{Item, Parcel};
-use peerglass_node::reports::{Claim, Stage};
+use peerglass_node::reports::{Claim, Reply, Stage};
 use peerglass_node::{Network, Node, PeerInfo, Ticket};
 use peerglass_store::ImportOptions;
 
@@ -210,7 +210,7 @@ async fn a_silent_peer_is_unconfirmed_and_cannot_confirm_for_the_receiver_of_the
         addresses,
     } = ticket;
     let reporting = other.report_to(PeerInfo { id, addresses }, cid, Some(Claim::new(token, 0)));
-    assert!(reporting.finish(Stage::Received).await);
+    assert_eq!(reporting.finish(Stage::Received).await, Reply::Noted);
     assert_eq!(states(&a).await, [Waiting, Received]);
     assert_eq!((transfers(&a).await[1].code, shares(&a).await), (None, 1));
 }

@@ -6,7 +6,7 @@
 //! ```text
 //!   receiver ── FETCHING, bytes ──▶ sender      several times a second
 //!            ── RECEIVED ─────────▶             or PARTIAL, DECLINED, FAILED
-//!            ◀───── one byte ──────             the outcome is noted
+//!            ◀───── one byte ──────             the outcome is noted, and whether it ended the share
 //! ```
 //!
 //! The connection authenticates the receiver. Each report is complete in itself, so a broken stream
@@ -28,7 +28,7 @@ use tokio::time::timeout;
 pub use claim::Claim;
 pub use libp2p::PeerId;
 pub(crate) use receiver::MAX_STREAMS;
-pub use receiver::Reporting;
+pub use receiver::{Reply, Reporting};
 pub use wire::{Report, Stage};
 
 use crate::driver::requests::Request;
@@ -42,6 +42,10 @@ pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/peerglass/repo
 const BACKLOG: usize = 64;
 /// How long the sender waits for the receiver to read the acknowledgement.
 const LINGER: Duration = Duration::from_secs(2);
+/// The acknowledgement of an outcome.
+const NOTED: u8 = 1;
+/// The acknowledgement of an outcome with which the share ends.
+const ENDED: u8 = 2;
 
 impl Node {
     /// Starts to accept reports. A later call takes them over.
@@ -81,9 +85,10 @@ impl Incoming {
 
     /// Acknowledges an outcome, and waits until the receiver has closed the stream. The node can
     /// then stop without losing the acknowledgement.
-    pub async fn acknowledge(mut self) {
+    pub async fn acknowledge(mut self, ends_share: bool) {
         let exchange = async {
-            self.stream.write_all(&[1]).await?;
+            let byte = if ends_share { ENDED } else { NOTED };
+            self.stream.write_all(&[byte]).await?;
             self.stream.flush().await?;
             self.stream.read(&mut [0]).await
         };

@@ -11,7 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::{Claim, PROTOCOL, Report, Stage};
+use super::{Claim, ENDED, PROTOCOL, Report, Stage};
 use crate::driver::requests::Request;
 use crate::node::{Node, PeerInfo};
 use crate::swarm::{OpenError, Substream};
@@ -30,12 +30,24 @@ const STALE: Duration = Duration::from_secs(3);
 /// How long an outcome is repeated.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
+/// The sender's reply to an outcome. Of the replies about the items of a code, the greatest counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Reply {
+    /// The sender has noted the outcome, or takes no reports.
+    Noted,
+    /// The sender may still be waiting for the outcome.
+    Missing,
+    /// The sender has all the outcomes that it waited for, and has ended the share.
+    Ended,
+}
+
 /// The reports about one fetch. Dropping it ends them without an outcome.
 #[derive(Debug)]
 pub struct Reporting {
     done: Arc<AtomicU64>,
     outcome: oneshot::Sender<Stage>,
-    task: JoinHandle<bool>,
+    task: JoinHandle<Reply>,
 }
 
 impl Node {
@@ -69,11 +81,11 @@ impl Reporting {
         self.done.store(done, Ordering::Relaxed);
     }
 
-    /// Sends the outcome. Returns `false` if the sender may still be waiting for it.
-    pub async fn finish(self, outcome: Stage) -> bool {
+    /// Sends the outcome.
+    pub async fn finish(self, outcome: Stage) -> Reply {
         // The task has ended already if the sender lacks the protocol.
         let _ = self.outcome.send(outcome);
-        self.task.await.unwrap_or(false)
+        self.task.await.unwrap_or(Reply::Missing)
     }
 }
 
@@ -86,13 +98,15 @@ struct Task {
 }
 
 impl Task {
-    async fn run(mut self, ended: oneshot::Receiver<Stage>) -> bool {
+    async fn run(mut self, ended: oneshot::Receiver<Stage>) -> Reply {
         let outcome = tokio::select! {
             biased;
             outcome = ended => outcome,
-            () = self.send_progress() => return true,
+            () = self.send_progress() => return Reply::Noted,
         };
-        let Ok(outcome) = outcome else { return false };
+        let Ok(outcome) = outcome else {
+            return Reply::Missing;
+        };
         self.report.stage = outcome;
         // A silent sender is a likely cause of a failure, and the user has waited long enough.
         let limit = if outcome == Stage::Failed {
@@ -100,7 +114,9 @@ impl Task {
         } else {
             TIMEOUT
         };
-        timeout(limit, self.send_outcome()).await == Ok(true)
+        timeout(limit, self.send_outcome())
+            .await
+            .unwrap_or(Reply::Missing)
     }
 
     /// Returns only if the sender lacks the protocol. It leaves dialling to the fetch.
@@ -118,24 +134,22 @@ impl Task {
         }
     }
 
-    async fn send_outcome(&mut self) -> bool {
-        if self.stream.is_some() {
-            let attempt = async { self.write().await.is_ok() && self.is_acknowledged().await };
-            if timeout(STALE, attempt).await == Ok(true) {
-                return true;
-            }
+    async fn send_outcome(&mut self) -> Reply {
+        if self.stream.is_some()
+            && let Ok(Ok(reply)) = timeout(STALE, self.exchange()).await
+        {
+            return reply;
         }
         // Only the sender of a code waits. The peer of a ticket may have left long ago.
-        let may_dial = self.report.claim.is_some() && self.report.stage != Stage::Failed;
-        while may_dial || self.is_connected().await {
-            match self.write().await {
-                Ok(()) if self.is_acknowledged().await => return true,
-                Err(OpenError::Unsupported) => return true,
-                Err(OpenError::Unreachable(_)) => return false,
-                _ => sleep(RETRY).await,
+        while self.report.claim.is_some() || self.is_connected().await {
+            match self.exchange().await {
+                Ok(reply) => return reply,
+                Err(OpenError::Unsupported) => return Reply::Noted,
+                Err(OpenError::Unreachable(_)) => break,
+                Err(_) => sleep(RETRY).await,
             }
         }
-        false
+        Reply::Missing
     }
 
     /// Writes the report. If this fails or is cancelled, the next one uses a new stream.
@@ -155,14 +169,19 @@ impl Task {
         Ok(())
     }
 
-    async fn is_acknowledged(&mut self) -> bool {
-        let Some((mut stream, _permit)) = self.stream.take() else {
-            return false;
-        };
-        let is_read = stream.read_exact(&mut [0]).await.is_ok();
+    /// Writes the outcome, reads the acknowledgement, and closes the stream.
+    async fn exchange(&mut self) -> Result<Reply, OpenError> {
+        self.write().await?;
+        let (mut stream, _permit) = self.stream.take().ok_or(OpenError::Closed)?;
+        let mut byte = [0];
+        let read = stream.read_exact(&mut byte).await;
         // The sender stops waiting for this by itself.
         let _ = timeout(RETRY, stream.close()).await;
-        is_read
+        match (read, byte) {
+            (Ok(()), [ENDED]) => Ok(Reply::Ended),
+            (Ok(()), _) => Ok(Reply::Noted),
+            (Err(_), _) => Err(OpenError::Closed),
+        }
     }
 
     async fn open(&mut self) -> Result<(Substream, OwnedSemaphorePermit), OpenError> {
