@@ -26,6 +26,7 @@ mod signals;
 
 use std::process::ExitCode;
 
+use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, Parser};
 use peerglass_core::plain::{is_obeyed, lines, one_line};
 use peerglass_files::internal::Collection;
@@ -43,7 +44,7 @@ fn main() -> ExitCode {
     flags::define(Cli::command);
     let ended = match Cli::try_parse() {
         Ok(cli) => run(&cli),
-        Err(told) => tell(&told),
+        Err(told) => tell(&with_synonym(told)),
     };
     match ended {
         Ok(code) => code,
@@ -54,6 +55,19 @@ fn main() -> ExitCode {
             failure.code().into()
         }
     }
+}
+
+/// Suggests our command for one that croc and magic-wormhole have.
+fn with_synonym(mut error: clap::Error) -> clap::Error {
+    let typed = error.get(ContextKind::InvalidSubcommand);
+    let ours = match typed.map(ToString::to_string).as_deref() {
+        Some("send") => "share",
+        Some("receive") => "get",
+        _ => return error,
+    };
+    let suggestion = ContextValue::String(ours.to_owned());
+    error.insert(ContextKind::SuggestedSubcommand, suggestion);
+    error
 }
 
 /// Prints help, or what is wrong with the command line.

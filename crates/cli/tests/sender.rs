@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use crate::support::{ALONE, Home, Running, field};
 
 const LISTEN: &str = "--listen /ip4/127.0.0.1/tcp/0";
+const ENDED: &str = "the share ended when you received or declined it";
 
 /// Runs a command on a terminal of 100 columns, and prints what it shows with `ESC` for escapes.
 const ON_TERMINAL: &str = r#"TERM=xterm python3 -uc '
@@ -69,6 +70,38 @@ fn once_waits_through_a_failed_write_until_every_item_is_confirmed() {
     // The sender is gone, and is not looked for.
     let again = there.shell(&get).end().fine();
     assert!(!again.err.contains("warning"), "{again:?}");
+    std::fs::remove_file(there.path("two")).unwrap();
+    there.shell(&get).end().fails(3, &[ENDED]);
+}
+
+#[test]
+fn a_failure_before_the_first_block_is_shown_and_a_refusal_ends_the_code() {
+    let (here, there) = (Home::new(), Home::new());
+    here.file("file", 10);
+    let (mut sender, shared) = here.share(&["--once", "--people", "2", "file"]);
+    let get = command(&shared);
+    let refused = there.shell(&format!("{get} --yes -o /dev/null")).end();
+    refused.fails(1, &["/dev/null"]);
+    transfer(&mut sender, "failed");
+    // While another receiver is expected, the share goes on.
+    for name in ["first", "second"] {
+        there.shell(&format!("{get} -o {name}")).end().fine();
+    }
+
+    let last = Home::new();
+    let declined = last.shell(&format!("echo n | {get}")).end();
+    declined.fails(130, &["you said no"]);
+    sender.end().fails(1, &["1 of 2 receivers declined"]);
+    last.shell(&get).end().fails(3, &[ENDED]);
+}
+
+#[test]
+fn the_commands_of_similar_programs_lead_to_ours() {
+    let home = Home::new();
+    home.run(&["send", "file"]).fails(2, &["exists: 'share'"]);
+    home.run(&["receive"]).fails(2, &["exists: 'get'"]);
+    let relay = ["get", "--relay", "tcp:relay.example.org:4001"];
+    home.run(&relay).fails(2, &["omit the scheme"]);
 }
 
 #[test]

@@ -116,7 +116,7 @@ impl FromStr for HostPort {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, &'static str> {
-        if text.contains("://") {
+        if text.contains("://") || text.starts_with("tcp:") && text.matches(':').count() > 1 {
             return Err("omit the scheme");
         }
         let parts = text.rsplit_once(':').filter(|_| !text.ends_with(']'));
