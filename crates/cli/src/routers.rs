@@ -121,12 +121,9 @@ async fn report_relays(node: &Node, output: Output) {
         problems.retain(RelayProblem::is_inbound);
         let is_solved = |old: &RelayProblem| problems.iter().all(|new| new.relay() != old.relay());
         let solved = told.extract_if(.., |old| is_solved(old));
-        for address in solved
-            .map(|old| old.address().clone())
-            .collect::<BTreeSet<_>>()
-        {
+        for name in solved.map(|old| old.name()).collect::<BTreeSet<_>>() {
             output.say(format_args!(
-                "the relay at {address} is available; earlier tickets may lack its address"
+                "the relay at {name} is available; earlier tickets may lack its address"
             ));
         }
         for problem in problems {

@@ -79,6 +79,11 @@ fn a_relay_at_a_private_address_works_and_is_named_while_it_is_down() {
 }
 
 #[test]
+fn a_download_outlasts_a_restart_of_its_relay() {
+    in_a_namespace("lan/relays.sh", &["restart"]);
+}
+
+#[test]
 fn a_relay_carries_no_more_than_its_budget() {
     in_a_namespace("lan/relays.sh", &["budget"]);
 }

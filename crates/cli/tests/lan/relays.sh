@@ -6,6 +6,7 @@
 #
 # CASE     the middle machine                       expected
 # private  relays, and later stops                  the file arrives; then both sides name the relay
+# restart  is killed during a transfer, and returns the same `get` completes
 # budget   relays 1 MiB a day                       a small file arrives; a large one fails, and the budget is named
 # refuses  runs with --no-relaying                  `share --keep`, `status` and `chat` name the relay
 # limited  runs Kubo, installed below TARGET        both sides name its limit
@@ -63,17 +64,27 @@ private)
   comes "those that reach the relay at 10.0.1.1" sender.log
   get "$large" large 60 || wrong "the file does not arrive"
   kill $process
-  comes "the relay at /ip4/10.0.1.1/.* does not answer" sender.log
+  comes "the relay at 10.0.1.1:[0-9]* does not answer" sender.log
   get "$small" small 15 && wrong "a file arrives without the relay"
-  comes "the relay at /ip4/10.0.1.1/.* does not answer" receiver.log
+  comes "the relay at 10.0.1.1:[0-9]* does not answer" receiver.log
   middle
-  comes "the relay at /ip4/10.0.1.1/.* is available" sender.log
+  comes "the relay at 10.0.1.1:[0-9]* is available" sender.log
+  ;;
+restart)
+  middle; share --relay "$relay" --up 100K
+  get "$large" large 90 & getting=$!
+  comes ": fetching" sender.log
+  kill -9 $process; wait $process 2>/dev/null
+  "$program" limit --data-dir sender --up none >/dev/null
+  middle
+  wait $getting || wrong "the file does not arrive"
+  ! grep -qe "does not offer" -e "not listening" sender.log || wrong "the sender raises a false alarm"
   ;;
 budget)
   middle --relay-budget 1M; share --relay "$relay"
   get "$small" small 60 || wrong "a file within the budget does not arrive"
   get "$large" large 15 && wrong "more than the budget is relayed"
-  comes "the relay at /ip4/10.0.1.1/.*--relay-budget" receiver.log
+  comes "the relay at 10.0.1.1:[0-9]* .*--relay-budget" receiver.log
   comes "relay budget of 1.00 MiB a day is used up" middle.log
   "$program" status --data-dir middle >status.log
   comes "relayed 1\.[0-9]* MiB for others" status.log
@@ -81,7 +92,7 @@ budget)
 refuses)
   middle --no-relaying
   on "$sender" "$program" share --data-dir sender --keep --relay "$relay" small >sender.log 2>&1 || wrong "it is not shared"
-  comes "the relay at /ip4/10.0.1.1/.* does not offer relaying" sender.log
+  comes "the relay at 10.0.1.1:[0-9]* does not offer relaying" sender.log
   "$program" status --data-dir sender >status.log
   comes "does not offer relaying" status.log
   mkfifo keyboard; exec 3<>keyboard

@@ -44,6 +44,8 @@ const OF_ONE: usize = 2;
 const HOLD: Duration = Duration::from_secs(3);
 /// How long a relayed connection stays when there is a direct one: the other side has to know it too.
 const GRACE: Duration = Duration::from_secs(1);
+/// How long a restarted relay may take to offer relaying. It does once a peer has reached it.
+const FIRST_OFFER: Duration = Duration::from_secs(5);
 /// The first pause before a relay is asked again. It doubles so many times.
 const AGAIN: (Duration, u32) = (Duration::from_secs(1), 8);
 /// Addresses at which others came in, as they say, that are believed: of public and of private
@@ -59,6 +61,8 @@ pub(crate) enum Later {
     Retire(Peer),
     /// Ask this relay again.
     Reserve(Peer),
+    /// Report this relay if it still does not offer relaying.
+    CheckOffer(Peer),
 }
 
 /// Peers that may pass others on to us.
@@ -96,6 +100,11 @@ enum State {
 }
 
 impl Relay {
+    /// Returns whether a reservation is requested or granted.
+    fn is_in_use(&self) -> bool {
+        matches!(self.state, State::Asked(_) | State::Serves(_))
+    }
+
     /// Whether something may still come of it.
     fn is_open(&self, router: bool) -> bool {
         match self.state {
@@ -135,8 +144,8 @@ impl Relays {
 
     /// Who is to be asked now.
     fn next(&self, router: bool) -> Vec<Peer> {
-        let busy = |relay: &&Relay| matches!(relay.state, State::Asked(_) | State::Serves(_));
-        let room = ENOUGH.saturating_sub(self.known.values().filter(busy).count());
+        let in_use = self.known.values().filter(|relay| relay.is_in_use());
+        let room = ENOUGH.saturating_sub(in_use.count());
         let fit = self.known.iter().filter(|(_, relay)| {
             relay.state == State::There { offers: true } && (relay.named || router)
         });
@@ -185,21 +194,29 @@ impl Driver {
     pub(super) fn met(&mut self, peer: Peer, offers: bool) {
         self.relays.met.insert(peer);
         if let Some(relay) = self.relays.known.get_mut(&peer)
-            && !matches!(relay.state, State::Asked(_) | State::Serves(_))
+            && !relay.is_in_use()
         {
             relay.state = State::There { offers };
         }
         self.reserve();
         let named = self.relays.known.get(&peer).filter(|relay| relay.named);
-        match named.map(|relay| relay.state) {
-            Some(State::There { offers: false }) => {
-                self.relay_failed(peer, RelayUse::Reservation, RelayFault::NotOffered);
+        match named.map(|relay| (relay.state, relay.failures)) {
+            Some((State::There { offers: false }, 0)) => self.check_offer(peer),
+            Some((State::There { offers: false }, _)) => {
+                self.later(FIRST_OFFER, Later::CheckOffer(peer));
             }
             // It is not needed while enough others serve.
-            Some(State::There { offers: true }) => self.relay_works(peer),
+            Some((State::There { offers: true }, _)) => self.relay_works(peer),
             _ => {}
         }
         self.relay_ready(peer);
+    }
+
+    fn check_offer(&self, peer: Peer) {
+        let state = self.relays.known.get(&peer).map(|relay| relay.state);
+        if state == Some(State::There { offers: false }) {
+            self.relay_failed(peer, RelayUse::Reservation, RelayFault::NotOffered);
+        }
     }
 
     /// `peer` is not connected, or cannot be.
@@ -300,9 +317,12 @@ impl Driver {
                     self.swarm.close_connection(connection);
                 }
             }
+            Later::CheckOffer(peer) => self.check_offer(peer),
             Later::Reserve(peer) => {
                 let is_there = self.relays.has_met(peer);
-                if let Some(relay) = self.relays.known.get_mut(&peer) {
+                // It may have come back during the pause, and been asked already.
+                let relay = self.relays.known.get_mut(&peer);
+                if let Some(relay) = relay.filter(|relay| !relay.is_in_use()) {
                     relay.state = match is_there {
                         true => State::There { offers: true },
                         false => State::Awaited,

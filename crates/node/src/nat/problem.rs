@@ -6,6 +6,8 @@ use std::time::Duration;
 use libp2p::{Multiaddr, PeerId};
 use tokio::sync::watch;
 
+use super::HostPort;
+
 /// The maximum number of problems kept. Tickets can name any number of relays.
 const MAX_PROBLEMS: usize = 32;
 /// Circuits that may last this long count as unlimited in time: every relay states some duration.
@@ -83,10 +85,10 @@ impl RelayProblem {
         self.relay
     }
 
-    /// Returns the relay's address, without its peer id.
+    /// Returns the relay's address as `host:port`, or as a multiaddr if it has no such form.
     #[must_use]
-    pub fn address(&self) -> &Multiaddr {
-        &self.address
+    pub fn name(&self) -> String {
+        HostPort::of(&self.address).map_or_else(|| self.address.to_string(), |it| it.to_string())
     }
 
     /// Returns whether the problem affects connections to this node. Otherwise it affects this
@@ -100,14 +102,15 @@ impl RelayProblem {
 impl fmt::Display for RelayProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const CHECK: &str = "check that it is running and that the address is correct";
-        write!(f, "the relay at {} ", self.address)?;
+        let name = self.name();
+        write!(f, "the relay at {name} ")?;
         match &self.fault {
             RelayFault::NoAnswerYet => write!(f, "has not answered yet: {CHECK}"),
             // A dial's failure arrives as text, so only the text tells which one it was.
             RelayFault::Unreachable(why) if why.contains("another peer, ") => write!(
                 f,
                 "is refused, because its key has changed ({why}): if its operator confirms the new \
-                 key, update its multiaddr or run `peerglass config forget HOST:PORT`, and restart"
+                 key, update its multiaddr or run `peerglass config forget {name}`, and restart"
             ),
             RelayFault::Unreachable(why) => write!(f, "does not answer ({why}): {CHECK}"),
             RelayFault::NotOffered => f.write_str(
