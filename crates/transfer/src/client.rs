@@ -504,14 +504,14 @@ impl Client {
         // At the end, what is overdue is looked at before it is late.
         let usual = (self.wants.ready() == 0).then(|| Usual::of(&self.links, now, config));
         for (peer, link) in &mut self.links {
-            let Some(deadline) = link.deadline(config) else {
-                continue;
-            };
+            let deadline = link.unarmed_deadline(config);
             let overdue = usual
                 .as_ref()
                 .filter(|_| !link.alone)
                 .and_then(|usual| link.next_overdue(usual));
-            let at = overdue.map_or(deadline, |at| at.min(deadline));
+            let Some(at) = overdue.into_iter().chain(deadline).min() else {
+                continue;
+            };
             if link.armed.is_none_or(|armed| at < armed) {
                 link.armed = Some(at);
                 env.cx.wake_in(at.since(now), Timer::Answer(*peer));

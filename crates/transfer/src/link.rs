@@ -383,6 +383,16 @@ impl Link {
         config.probes.saturating_sub(self.probes.len())
     }
 
+    /// Returns the [deadline](Self::deadline), unless the armed timer certainly fires by then. That
+    /// saves a pass over hundreds of wants for almost every block.
+    pub(crate) fn unarmed_deadline(&self, config: &Config) -> Option<Time> {
+        let earliest = self.asks.front()?.at + self.patience_for(self.block(config), config);
+        match self.armed {
+            Some(armed) if armed <= earliest => None,
+            _ => self.deadline(config),
+        }
+    }
+
     /// When the first outstanding want is late.
     pub(crate) fn deadline(&self, config: &Config) -> Option<Time> {
         // A later want is only due sooner if less lay before it. Of hundreds of small ones, few are.

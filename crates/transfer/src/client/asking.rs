@@ -232,7 +232,9 @@ impl Client {
     /// At the end, when nothing is left to ask for, moves wants from sources that are slow, or seem
     /// to have lost them, to others that are idle.
     pub(super) fn relocate(&mut self, env: &mut Env<'_, '_>) {
-        while self.wants.ready() == 0 && self.sessions.values().all(|session| session.looking == 0)
+        while self.links.len() > 1
+            && self.wants.ready() == 0
+            && self.sessions.values().all(|session| session.looking == 0)
         {
             let usual = Usual::of(&self.links, env.cx.now(), env.config());
             let Some(Move {
