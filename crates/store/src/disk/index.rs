@@ -215,7 +215,11 @@ fn part_key(path: &Path) -> String {
 }
 
 pub(super) fn place_key(cid: &Cid, file: u64) -> Vec<u8> {
-    [&cid.to_bytes()[..], &file.to_be_bytes()].concat()
+    let mut key = Vec::with_capacity(cid.encoded_len() + size_of::<u64>());
+    // Writing to a vector cannot fail.
+    let _ = cid.write_bytes(&mut key);
+    key.extend_from_slice(&file.to_be_bytes());
+    key
 }
 
 /// Where a block may be.

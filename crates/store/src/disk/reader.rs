@@ -18,7 +18,7 @@ use crate::{BlockSource, Cid, Local, ReadError, Stamp, StorageError, own};
 
 /// How many places of a block are looked at: a block of zeroes may lie in thousands of files, and
 /// the first place is mostly as good as ever.
-const FEW_THEN_ALL: [usize; 2] = [4, usize::MAX];
+const FEW_THEN_ALL: [usize; 3] = [1, 4, usize::MAX];
 
 impl BlockSource for DiskStore {
     fn local(&self, cid: &Cid) -> Option<Local> {
@@ -57,18 +57,26 @@ impl DiskStore {
     /// from a copy that may be kept of them as they were: whoever changes or deletes a file shares that
     /// no longer.
     pub fn find_for_others(&self, cid: &Cid) -> Result<Local, ReadError> {
-        let places = self.inner.index.places(cid, FEW_THEN_ALL[0])?;
-        if places.is_empty() {
-            return self.find(cid);
+        self.find_or_read(cid, 0).map(|(local, _)| local)
+    }
+
+    /// As [`DiskStore::find_for_others`], but a block of at most `small` bytes in a user's file is
+    /// read at once. That costs little more than to check the file, and saves a second lookup.
+    #[doc(hidden)]
+    pub fn find_or_read(&self, cid: &Cid, small: u32) -> Result<(Local, Option<Bytes>), ReadError> {
+        let Some(place) = self.inner.index.places(cid, 1)?.pop() else {
+            return self.find(cid).map(|local| (local, None));
+        };
+        if matches!(place, Location::Place { size, .. } if size <= small) {
+            if let Ok(data) = self.read_at(cid, place) {
+                return Ok((Local::of(cid, &data), Some(data)));
+            }
+        } else if let Some(size) = unread_size(&place).filter(|_| cid.codec() == RAW) {
+            let links = Vec::new();
+            return Ok((Local { size, links }, None));
         }
-        let size = places.iter().find_map(unread_size);
-        match size.filter(|_| cid.codec() == RAW) {
-            Some(size) => Ok(Local {
-                size,
-                links: Vec::new(),
-            }),
-            None => self.read_for_others(cid).map(|data| Local::of(cid, &data)),
-        }
+        let data = self.read_for_others(cid)?;
+        Ok((Local::of(cid, &data), None))
     }
 
     /// The bytes of a block that others ask for: see [`DiskStore::find_for_others`].

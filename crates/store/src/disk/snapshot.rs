@@ -52,10 +52,10 @@ impl Snapshot {
         let mut found = Vec::new();
         let (first, last) = (place_key(cid, 0), place_key(cid, u64::MAX));
         // The newest file first: it is the likeliest to be still what it was.
-        for place in self.places.range(&first[..]..=&last[..])?.rev() {
-            if found.len() >= most {
-                break;
-            }
+        let mut places = self.places.range(&first[..]..=&last[..])?;
+        while found.len() < most
+            && let Some(place) = places.next_back()
+        {
             let (key, value) = place?;
             let (offset, size) = value.value();
             let id = key.value().last_chunk();

@@ -27,8 +27,20 @@ use crate::platform::{name_from_bytes, rename_new, symlink, sync_directory, sync
 const FEW: usize = 16;
 
 impl Output {
-    /// Makes what there is durable, still under its temporary name.
-    pub(super) fn complete_part(&mut self, symlinks: &[Symlink]) -> Result<(), DownloadError> {
+    /// Makes the `.part` durable, and returns whether every file still holds what was put there.
+    pub(super) fn flush_and_check(&mut self, symlinks: &[Symlink]) -> Result<bool, DownloadError> {
+        match self.complete_part(symlinks) {
+            // The check finds what another program has removed meanwhile.
+            Err(DownloadError::Storage(error)) if error.is_of_something_gone() => {}
+            completed => completed?,
+        }
+        Ok(self.files.iter().all(|file| {
+            let path = self.path_of(file);
+            path.is_none_or(|path| file.seal.is_some_and(|seal| seal.holds(&path)))
+        }))
+    }
+
+    fn complete_part(&mut self, symlinks: &[Symlink]) -> Result<(), DownloadError> {
         self.open.clear();
         self.flush_found()?;
         if self.standing == Standing::Nothing {
@@ -37,14 +49,6 @@ impl Output {
             return Ok(());
         }
         Ok(self.flush()?)
-    }
-
-    /// Whether a file may hold something else than what was put there.
-    pub(super) fn is_in_doubt(&self) -> bool {
-        !self.files.iter().all(|file| {
-            let path = self.path_of(file);
-            path.is_none_or(|path| file.seal.is_some_and(|seal| seal.holds(&path)))
-        })
     }
 
     /// Gives everything its final name. Returns what the index is to learn.
@@ -104,22 +108,21 @@ impl Output {
     fn flush(&self) -> Result<(), StorageError> {
         self.ahead.finish().doing("flush", &self.out)?;
         let files = self.files.iter().filter(|file| file.is_in_part());
-        let files: Vec<_> = files.filter_map(|file| self.path_of(file)).collect();
         let directories = self.directories.iter().filter_map(|below| {
             let places = [under(&self.part, below), under(&self.out, below)];
             places.into_iter().find(|path| path.is_dir())
         });
         let directories: Vec<_> = directories.collect();
-        if files.len() + directories.len() > FEW
+        if files.clone().count() + directories.len() > FEW
             && let Some(disk) = &self.disk
             && sync_disk(disk).doing("flush", &self.out)?
         {
             return Ok(());
         }
-        for path in &files {
-            File::open(path)
+        for path in files.filter_map(|file| self.path_of(file)) {
+            File::open(&path)
                 .and_then(|file| file.sync_all())
-                .doing("flush", path)?;
+                .doing("flush", &path)?;
         }
         directories
             .iter()

@@ -25,16 +25,16 @@ impl Download {
                 return Err(DownloadError::Incomplete { missing });
             }
             // What refers to the `.part` is durable before the rename; what refers to the final
-            // name, after.
-            self.store.commit(state.take_ops())?;
+            // name, after. Both the index and the check take long for many files, so they overlap.
+            let (ops, symlinks) = (state.take_ops(), state.plan.symlinks.clone());
+            let (committed, is_sound) = std::thread::scope(|scope| {
+                let committing = scope.spawn(|| self.store.commit(ops));
+                let is_sound = state.output.flush_and_check(&symlinks);
+                (committing.join(), is_sound)
+            });
+            committed.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
             state.recent.clear();
-            let symlinks = state.plan.symlinks.clone();
-            match state.output.complete_part(&symlinks) {
-                // Somebody has removed something meanwhile: it is found missing now.
-                Err(DownloadError::Storage(error)) if error.is_of_something_gone() => {}
-                completed => completed?,
-            }
-            if !state.output.is_in_doubt() {
+            if is_sound? {
                 return self.arrive(&mut state, &symlinks);
             }
             state.output.begin_again()?;

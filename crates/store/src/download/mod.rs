@@ -33,6 +33,7 @@ mod names;
 mod open_file;
 mod output;
 mod part;
+mod place;
 mod plan;
 mod room;
 mod seal;
@@ -41,7 +42,7 @@ mod whole;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
@@ -50,8 +51,7 @@ use crate::disk::index::Op;
 use crate::disk::{Root, RootKind};
 use crate::hash::{Block, supported, verify};
 use crate::platform::read_exact_at;
-use crate::unixfs::Node;
-use crate::{BlockSource, Cid, DiskStore, Local, MAX_BLOCK, Metadata};
+use crate::{BlockSource, Cid, DiskStore, Local, MAX_BLOCK};
 
 use claim::Claim;
 pub use copied::PartCheck;
@@ -60,14 +60,8 @@ pub use left_out::{LeftOut, Reason};
 pub(crate) use names::{part_path, with_ending};
 use open_file::OpenFile;
 use output::Output;
-use plan::{Action, Home, Plan, Role};
-use whole::Whole;
+use plan::{Home, Plan, Role};
 
-/// After this many bytes of leaves the index is told of them.
-const COMMIT_BYTES: u64 = 64 << 20;
-/// After this many changes the index is told of them. CIDs are random, so even a small commit
-/// rewrites most pages of a small index.
-const COMMIT_OPS: usize = 8192;
 /// In so many of a block's places an earlier run's bytes are looked for.
 const LEFTOVERS: usize = 4;
 
@@ -127,13 +121,6 @@ struct State {
     failed: bool,
     /// Threads that wait for a block. Waking none would still cost a system call.
     waiters: usize,
-}
-
-/// Bytes to write, once the lock is released.
-struct Write {
-    number: u32,
-    file: Arc<OpenFile>,
-    offset: u64,
 }
 
 impl State {
@@ -426,216 +413,6 @@ impl Download {
         is_left_out
     }
 
-    /// Acts on a block in all its roles, and then on those blocks which it gave another role.
-    fn take(&self, number: u32, block: Block) -> Result<Local, DownloadError> {
-        let local = Local::of(block.cid(), block.data());
-        let alarm = Alarm(self);
-        self.place(number, &block)?;
-        while let Some(again) = { self.lock().plan.next_again() } {
-            let block = self.reread(again)?;
-            self.place(again, &block)?;
-        }
-        self.commit_if_due()?;
-        std::mem::forget(alarm);
-        drop(self.when_placed(|plan| plan.is_arriving(number)));
-        Ok(local)
-    }
-
-    /// Waits as long as other threads are at what `waiting` tells of.
-    fn when_placed(&self, waiting: impl Fn(&Plan) -> bool) -> MutexGuard<'_, State> {
-        let waiting = |state: &mut State| !state.failed && waiting(&state.plan);
-        let mut state = self.lock();
-        state.waiters += 1;
-        let waited = self.placed.wait_while(state, waiting);
-        let mut state = waited.unwrap_or_else(PoisonError::into_inner);
-        state.waiters -= 1;
-        state
-    }
-
-    fn place(&self, number: u32, block: &Block) -> Result<(), DownloadError> {
-        let node =
-            Node::decode(block.cid(), block.data()).map_err(|source| DownloadError::Node {
-                cid: *block.cid(),
-                source,
-            })?;
-        let bytes = match &node {
-            Node::File { data, .. } => data.clone(),
-            _ => Bytes::new(),
-        };
-        let are_zero = bytes.iter().all(|byte| *byte == 0);
-        if !self.lock().plan.claim(number) {
-            return Ok(());
-        }
-        let metadata = Metadata::of_block(block.cid(), block.data());
-        let mut whole = match node {
-            Node::File { size, .. } if size == bytes.len() as u64 && !are_zero => {
-                self.write_whole(number, &bytes, &metadata)?
-            }
-            _ => None,
-        };
-        loop {
-            let writes = self.plan_writes(number, &node, block, metadata, whole.take())?;
-            let puts: Vec<_> = writes
-                .iter()
-                .map(|write| write.file.put(&bytes, are_zero, write.offset))
-                .collect::<Result<_, _>>()?;
-            let mut state = self.lock();
-            for (write, put) in writes.iter().zip(puts) {
-                state.output.placed(write.number, bytes.len(), put)?;
-            }
-            if state.plan.set_present(number) {
-                if state.waiters > 0 {
-                    self.placed.notify_all();
-                }
-                return Ok(());
-            }
-        }
-    }
-
-    /// Makes files and directories that the block tells of, notes it for the index, and returns
-    /// where its bytes go. `whole` is a file of it that is written already.
-    fn plan_writes(
-        &self,
-        number: u32,
-        node: &Node,
-        block: &Block,
-        metadata: Metadata,
-        mut whole: Option<Whole>,
-    ) -> Result<Vec<Write>, DownloadError> {
-        let mut state = self.lock();
-        let state = &mut *state;
-        if number == 0 {
-            state.output.meet(node, &self.store);
-        }
-        let actions = state.plan.apply(number, node)?;
-        // All are known before the first is made: other threads may come across them when that
-        // fails.
-        for action in &actions {
-            if let Action::MakeFile { path, size, .. } = action {
-                state.output.expect(path.clone(), *size, metadata);
-            }
-        }
-        let mut writes = Vec::new();
-        let (mut home, mut adopted) = (None, None);
-        for action in actions {
-            match action {
-                Action::MakeDirectory(path) => {
-                    state.output.make_directory(path, metadata, &self.store)?;
-                }
-                Action::MakeFile { file, path, .. } => {
-                    let made = match whole.take_if(|whole| whole.below == path) {
-                        Some(whole) => {
-                            adopted = Some(file);
-                            Some(state.output.adopt(file, whole, &self.store)?)
-                        }
-                        None => state.output.make_file(file, node, &self.store)?,
-                    };
-                    if let Some(made) = made {
-                        state.ops.push(made);
-                        home.get_or_insert((file, 0));
-                    }
-                }
-                Action::Write { file, .. } if adopted == Some(file) => {}
-                Action::Write {
-                    file: number,
-                    offset,
-                } => {
-                    if let Some(file) = state.output.file(number)? {
-                        home.get_or_insert((number, offset));
-                        writes.push(Write {
-                            number,
-                            file,
-                            offset,
-                        });
-                    }
-                }
-            }
-        }
-        if number == 0 {
-            state.progress.total = node.total();
-        }
-        self.note(state, number, home, block)?;
-        Ok(writes)
-    }
-
-    /// Notes for the index where the block is: a leaf in its file, anything else in the store.
-    fn note(
-        &self,
-        state: &mut State,
-        number: u32,
-        home: Option<(u32, u64)>,
-        block: &Block,
-    ) -> Result<(), DownloadError> {
-        let (cid, size) = (*block.cid(), block.data().len() as u32);
-        if !state.plan.note(number) {
-            return Ok(());
-        }
-        match home {
-            Some((file, offset)) if cid.codec() == RAW => {
-                state.ops.push(Op::Place {
-                    cid,
-                    file: state.output.files[file as usize].id,
-                    offset,
-                    size,
-                });
-                state.plan.set_home(number, Home { file, offset, size });
-            }
-            _ => {
-                state
-                    .ops
-                    .extend(self.store.write_flat(std::slice::from_ref(block))?);
-                state.recent.insert(cid, block.data().clone());
-            }
-        }
-        state.progress.bytes += u64::from(size);
-        state.uncommitted += u64::from(size);
-        Ok(())
-    }
-
-    /// The bytes of a block that was in place before it got another role.
-    fn reread(&self, number: u32) -> Result<Block, DownloadError> {
-        let mut state = self.lock();
-        let cid = state.plan.cid(number);
-        if let Some(data) = state.recent.get(&cid) {
-            return Ok(Block::trusted(cid, data.clone()));
-        }
-        let Some(home) = state.plan.home(number) else {
-            drop(state);
-            return Ok(Block::trusted(cid, self.store.read(&cid)?));
-        };
-        let file = state.output.file(home.file)?;
-        drop(state);
-        let data = file.and_then(|file| read_home(&file, home, &cid));
-        Ok(Block::trusted(
-            cid,
-            data.map_or_else(|| self.store.read(&cid), Ok)?,
-        ))
-    }
-
-    /// Tells the index what has gathered, if it is much.
-    fn commit_if_due(&self) -> Result<(), DownloadError> {
-        let mut state = self.lock();
-        if state.uncommitted < COMMIT_BYTES && state.ops.len() < COMMIT_OPS {
-            return Ok(());
-        }
-        state.uncommitted = 0;
-        let ops = state.take_ops();
-        let recent: Vec<Cid> = state.recent.keys().copied().collect();
-        drop(state);
-        // Leaves are found again by hashing the `.part`, nodes only through the index; and each
-        // flush of the index would wait for the leaves' flush too.
-        if recent.is_empty() {
-            self.store.note(ops)?
-        } else {
-            self.store.commit(ops)?
-        }
-        let mut state = self.lock();
-        for cid in recent {
-            state.recent.remove(&cid);
-        }
-        Ok(())
-    }
-
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -658,15 +435,4 @@ fn read_home(file: &OpenFile, home: Home, cid: &Cid) -> Option<Bytes> {
     let mut data = Vec::new();
     read_exact_at(&file.file, &mut data, home.size as usize, home.offset).ok()?;
     verify(cid, &data).is_ok().then(|| data.into())
-}
-
-/// Tells those who wait for a block that it will not come, if it is dropped: by an error or a
-/// panic.
-struct Alarm<'a>(&'a Download);
-
-impl Drop for Alarm<'_> {
-    fn drop(&mut self) {
-        self.0.lock().failed = true;
-        self.0.placed.notify_all();
-    }
 }

@@ -16,7 +16,8 @@
 //! thousandfold would otherwise fill the memory); empty parts are left out, since there could be
 //! any number.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{HashMap, HashSet};
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use super::DownloadError;
@@ -140,7 +141,7 @@ pub(super) struct Plan {
     files: u32,
     path_bytes: usize,
     /// Paths in sharded directories: a name that stands in two shards is seen only here.
-    sharded: BTreeSet<PathBuf>,
+    sharded: HashSet<OsString>,
     pub(super) symlinks: Vec<Symlink>,
     missing: usize,
     /// Before this index all blocks are present.
@@ -157,7 +158,7 @@ impl Plan {
             roles: 0,
             files: 0,
             path_bytes: 0,
-            sharded: BTreeSet::new(),
+            sharded: HashSet::new(),
             symlinks: Vec::new(),
             missing: 0,
             first_missing: 0,
@@ -442,7 +443,7 @@ impl Plan {
             if self.path_bytes > MAX_PATH_BYTES {
                 return Err(Refused::TooMany);
             }
-            if sharded && !self.sharded.insert(path.clone()) {
+            if sharded && !self.sharded.insert(path.clone().into()) {
                 return Err(Refused::Malformed("a name stands twice in a directory"));
             }
             self.checked_add(
