@@ -15,7 +15,7 @@
 //! A wish that is taken back crosses with the block on its way, so what was taken back is
 //! remembered for a while.
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 
 use peerglass_core::Peer;
 use peerglass_transfer::Message;
@@ -48,7 +48,7 @@ pub(crate) enum Fate {
 
 #[derive(Debug, Default)]
 struct OfPeer {
-    wanted: BTreeSet<Cid>,
+    wanted: HashSet<Cid>,
     late: VecDeque<Cid>,
     given_up: VecDeque<Cid>,
     arrived: VecDeque<Cid>,

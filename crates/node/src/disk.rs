@@ -3,6 +3,8 @@
 //! Everything that touches the disk or hashes a block runs on tokio's threads for blocking work,
 //! and only a few at once: more threads would not make one disk faster, and each has a stack.
 
+mod read_ahead;
+
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
@@ -14,6 +16,7 @@ use peerglass_trace::Cause;
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::{JoinError, JoinSet};
 
+use self::read_ahead::ReadAhead;
 use crate::asked::Asked;
 use crate::driver::inputs::Input;
 use crate::offer::Offer;
@@ -38,6 +41,7 @@ pub(crate) struct Disk {
     downloads: RwLock<Vec<Arc<Active>>>,
     asked: Mutex<Asked>,
     offer: Offer,
+    read_ahead: ReadAhead,
 }
 
 impl Disk {
@@ -54,6 +58,7 @@ impl Disk {
             threads: Arc::new(Semaphore::new(THREADS)),
             downloads: RwLock::default(),
             asked: Mutex::default(),
+            read_ahead: ReadAhead::default(),
         }
     }
 
@@ -101,7 +106,7 @@ impl Disk {
         if active.is_empty() {
             return match &self.source {
                 Some(source) => source.local(cid).ok_or(ReadError::NotFound(*cid)),
-                None if self.offer.has(cid) => self.store.find_for_others(cid),
+                None if self.offer.has(cid) => self.find_for_others(cid),
                 None => Err(ReadError::NotFound(*cid)),
             };
         }
@@ -125,6 +130,15 @@ impl Disk {
         found
     }
 
+    fn find_for_others(&self, cid: &Cid) -> Result<Local, ReadError> {
+        self.read_ahead.take(cid);
+        let (local, data) = self.store.find_or_read(cid, read_ahead::SMALL)?;
+        if let Some(data) = data {
+            self.read_ahead.insert(*cid, data);
+        }
+        Ok(local)
+    }
+
     /// The bytes of a block for others, verified if they come from the store. Blocks.
     pub(crate) fn read(&self, cid: &Cid) -> Result<Bytes, ReadError> {
         if let Some(source) = &self.source {
@@ -134,7 +148,10 @@ impl Disk {
         let mut reads = active.iter().filter_map(|active| active.download.read(cid));
         match reads.next() {
             Some(bytes) => Ok(bytes),
-            None if self.offer.has(cid) => self.store.read_for_others(cid),
+            None if self.offer.has(cid) => match self.read_ahead.take(cid) {
+                Some(bytes) => Ok(bytes),
+                None => self.store.read_for_others(cid),
+            },
             None => Err(ReadError::NotFound(*cid)),
         }
     }

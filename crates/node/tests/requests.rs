@@ -170,6 +170,27 @@ async fn a_full_wantlist_cancels_the_blocks_that_it_leaves_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_small_file_that_changes_after_a_probe_is_not_served() {
+    let home = start(TCP, &[]).await;
+    let [changed, kept] = [share(&home, 2000).await, share(&home, 3000).await];
+    let mut peer = RawPeer::new(Some(home.address().await)).await;
+    let mut requests = peer.open(BITSWAP).await.unwrap();
+    let marker = share(&home, 100).await;
+    let mut probes = wants(&[changed, kept, marker], false);
+    for probe in &mut probes.wants {
+        probe.kind = WantKind::Have;
+    }
+    send(&mut requests, &probes, &[]).await;
+    // The marker is so small that it is sent in place of a HAVE.
+    let mut answers = Inbound::of(&mut peer).await;
+    assert_eq!(answers.blocks_before(marker).await, []);
+
+    std::fs::write(home.path("2000"), content(2000, 2)).unwrap();
+    send(&mut requests, &wants(&[changed, kept, marker], false), &[]).await;
+    assert_eq!(answers.blocks_before(marker).await, [kept]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_second_connection_causes_no_repeated_requests() {
     let (key, home) = (Keypair::generate_ed25519(), start(TCP, &[]).await);
     let mut first = RawPeer::with(key.clone(), Composition::default(), None).await;

@@ -5,7 +5,7 @@
 //! sending task claims each block before it writes it, and skips those that are gone. A block that
 //! is requested again while it waits is in the set once, so it is sent once.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use peerglass_store::Cid;
@@ -18,7 +18,7 @@ pub(crate) struct Owed(Arc<Mutex<State>>);
 #[derive(Debug, Default)]
 struct State {
     /// The position in the queue, and the size.
-    blocks: BTreeMap<Cid, (u64, u32)>,
+    blocks: HashMap<Cid, (u64, u32)>,
     added: u64,
 }
 

@@ -1,10 +1,9 @@
 //! From queued messages to frames that are ready to be written: [`Piece`].
 //!
 //! A message names blocks; their bytes are read only when the stream is writable, so what is queued
-//! for a slow peer is names and not blocks. Each block goes into a frame of its own, behind the
-//! frame with the rest of its message: so a block that cannot be read any more, because somebody
-//! changed the file, can still become a DONT_HAVE instead of a broken frame. Small blocks that wait
-//! together are read and written together: waking a thread costs more than reading one.
+//! for a slow peer is names and not blocks. Blocks follow the rest of their message in a frame of
+//! their own, so a block whose file has changed can still become a DONT_HAVE. Small blocks that wait
+//! together are read together and share a frame: on both sides, handling a frame costs more than a block.
 //!
 //! A small block is claimed from [`Owed`] when it is read, a large one only when it is written.
 
@@ -22,7 +21,11 @@ use super::owed::Owed;
 use crate::disk::Disk;
 use crate::driver::inputs::Input;
 
-/// What goes into one frame.
+/// What a block counts for beyond its bytes. It keeps the blocks of a frame well below the number
+/// that a decoder accepts.
+const OVERHEAD: usize = 64;
+
+/// A part of a message.
 enum Part {
     /// A message without its blocks.
     Words(Message),
@@ -59,10 +62,22 @@ impl Piece {
         self.wants.extend(message.wants);
     }
 
-    fn add_block(&mut self, block: Block, data: Bytes) {
-        if is_large(block) {
-            self.unclaimed = Some((block.cid, self.head.len() + self.data.len()));
+    /// Moves all of `small` into one frame.
+    fn add_small(&mut self, small: &mut Vec<(Block, Bytes)>) {
+        if small.is_empty() {
+            return;
         }
+        let (blocks, data): (Vec<_>, Vec<_>) = small.drain(..).unzip();
+        let data: Vec<&[u8]> = data.iter().map(|data| &data[..]).collect();
+        let message = Message {
+            blocks,
+            ..Message::default()
+        };
+        self.add(&wire::encode(&message, Version::V1_2, &data), Bytes::new());
+    }
+
+    fn add_large(&mut self, block: Block, data: Bytes) {
+        self.unclaimed = Some((block.cid, self.head.len() + self.data.len()));
         let message = Message {
             blocks: vec![block],
             ..Message::default()
@@ -114,7 +129,9 @@ impl Preparer<'_> {
             for part in [message].into_iter().chain(waiting).flat_map(parts_of) {
                 bytes += match &part {
                     Part::Words(message) => wire::wire_len(message),
-                    Part::Block(block) if self.owed.contains(&block.cid) => block.size as usize,
+                    Part::Block(block) if self.owed.contains(&block.cid) => {
+                        OVERHEAD + block.size as usize
+                    }
                     Part::Block(_) => continue,
                 };
                 parts.push(part);
@@ -172,13 +189,20 @@ fn piece_of(
         memory,
         ..Piece::default()
     };
-    let mut unreadable = Vec::new();
+    let (mut unreadable, mut small) = (Vec::new(), Vec::new());
     for part in parts {
         match part {
-            Part::Words(message) => piece.add_words(message),
+            Part::Words(message) => {
+                piece.add_small(&mut small);
+                piece.add_words(message);
+            }
             Part::Block(block) if !is_large(block) && owed.take(&block.cid).is_none() => {}
             Part::Block(block @ Block { cid, .. }) => match disk.read(&cid) {
-                Ok(data) => piece.add_block(block, data),
+                Ok(data) if is_large(block) => {
+                    piece.add_small(&mut small);
+                    piece.add_large(block, data);
+                }
+                Ok(data) => small.push((block, data)),
                 Err(error) => {
                     owed.take(&cid);
                     unreadable.extend(Input::unreadable(cid, &error));
@@ -190,5 +214,6 @@ fn piece_of(
             },
         }
     }
+    piece.add_small(&mut small);
     (piece, unreadable)
 }

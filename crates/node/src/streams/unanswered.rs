@@ -5,7 +5,7 @@
 //! peer are kept here until their blocks have come (which the store's side knows), and when a
 //! connection that carried some is gone, those still open are asked once more.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use futures::FutureExt;
@@ -26,7 +26,7 @@ const MANY: usize = 2048;
 pub(super) struct Unanswered {
     peer: Peer,
     disk: Arc<Disk>,
-    wants: BTreeMap<Cid, Want>,
+    wants: HashMap<Cid, Want>,
     /// When to look for answered ones.
     sweep_at: usize,
     /// Connections that carried wants, and the end of each.
@@ -39,7 +39,7 @@ impl Unanswered {
         Self {
             peer,
             disk,
-            wants: BTreeMap::new(),
+            wants: HashMap::new(),
             sweep_at: MANY,
             carriers: Vec::new(),
             ends: FuturesUnordered::new(),
