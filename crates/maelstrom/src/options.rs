@@ -175,9 +175,7 @@ impl FromStr for Concurrency {
 pub(crate) fn position(text: &str, what: &str, names: &[&str]) -> Result<usize, Error> {
     let text = text.trim();
     names.iter().position(|name| *name == text).ok_or_else(|| {
-        let distance = |name: &&&str| strsim::damerau_levenshtein(name, text);
-        let near = names.iter().filter(|name| distance(name) <= text.len() / 3);
-        let hint = near.min_by_key(distance);
+        let hint = peerglass_trace::filter::nearest(text, names.iter().copied());
         let hint = hint.map_or_else(String::new, |name| format!(" (did you mean {name}?)"));
         let names = names.join(", ");
         Error::Invalid(format!("unknown {what} `{text}`{hint}: use one of {names}"))
