@@ -1,7 +1,12 @@
-"""sharing.py PROGRAM: what people who share wait for, as whole commands on loopback."""
+"""What people who share wait for, as whole commands on loopback.
 
+Further programs, such as an earlier release, run in turns with the first. Needs Linux.
+"""
+
+import argparse
 import json
 import os
+import re
 import statistics
 import subprocess
 import sys
@@ -10,80 +15,142 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, chdir, contextmanager
 from pathlib import Path
-from typing import IO
+from typing import IO, NamedTuple
 
-PROGRAM = Path(sys.argv[1]).resolve()
-ALONE = ["--network", "private", "--listen", "/ip4/127.0.0.1/tcp/0"]
+TCP, QUIC = "/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/udp/0/quic-v1"
+ROUNDS = 11
+
+
+class Run(NamedTuple):
+    seconds: float
+    peak_mib: float
+
+
+class Sender(NamedTuple):
+    pid: int
+    home: str
+    output: IO[bytes]
+
+    def field(self, name: str) -> str:
+        """A field of the next line that `--json` prints."""
+        return next(json.loads(line) for line in self.output if line.startswith(b"{"))[name]
+
+    def peak_mib(self) -> float:
+        status = Path(f"/proc/{self.pid}/status").read_text()
+        return int(re.findall(r"VmHWM:\s*(\d+)", status)[0]) / 1024
 
 
 @contextmanager
-def sharing(home: str, *words: str) -> Iterator[IO[bytes]]:
-    """What a sharer says, as long as it runs."""
-    command = [PROGRAM, "share", *ALONE, "--data-dir", home, *words]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as sharer:
+def sharing(program: str, *words: str, listen: str = TCP) -> Iterator[Sender]:
+    home = tempfile.mkdtemp(dir=".")
+    command = [program, "share", "--network", "private", "--listen", listen, "--data-dir", home]
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+    with subprocess.Popen([*command, *words], **pipes) as process:
         try:
-            assert sharer.stdout
-            yield sharer.stdout
+            assert process.stdout
+            yield Sender(process.pid, home, process.stdout)
         finally:
-            sharer.kill()
+            process.kill()
 
 
-def seconds(*command: str | Path) -> float:
-    """The median of three runs of a command that writes into the folder `got`."""
-    took = []
-    for _ in range(3):
-        Path("got").mkdir()
-        os.sync()
-        began = time.perf_counter()
-        subprocess.run(command, check=True, capture_output=True)
-        took.append(time.perf_counter() - began)
-        # Not deleted yet: ext4 creates files several times slower just after a mass deletion.
-        Path("got").rename(Path(tempfile.mkdtemp(dir=".")) / "got")
-    return statistics.median(took)
+def run(command: list[str]) -> Run:
+    """Times a command in a new folder, where it writes `it`."""
+    folder = Path(tempfile.mkdtemp(dir="."))
+    os.sync()
+    began = time.perf_counter()
+    with open("log", "wb") as log:
+        process = subprocess.Popen(command, cwd=folder, stdout=log, stderr=log)
+    _, process.returncode, usage = os.wait4(process.pid, 0)
+    seconds = time.perf_counter() - began
+    if process.returncode:
+        sys.exit(f"`{' '.join(command)}` failed: {Path('log').read_text()}")
+    # Folders stay: ext4 creates files several times slower just after a mass deletion.
+    if (folder / "it").is_file():
+        (folder / "it").unlink()
+    return Run(seconds, usage.ru_maxrss / 1024)
 
 
-def get(*words: str) -> float:
-    return seconds(PROGRAM, "get", *ALONE, "--data-dir", "got/home", "-o", "got/it", *words)
+def in_turns(commands: list[list[str]]) -> list[list[Run]]:
+    """The runs of each command."""
+    rounds = [[run(command) for command in commands] for _ in range(ROUNDS)]
+    return [list(runs) for runs in zip(*rounds, strict=True)]
 
 
-def small_files() -> None:
-    Path("one").write_bytes(os.urandom(10_000_000))
+def summary(runs: list[Run], baseline: list[Run]) -> str:
+    """The median and range of the times, and the median of their ratios to `baseline`."""
+    times = [it.seconds for it in runs]
+    ratio = statistics.median(time / it.seconds for time, it in zip(times, baseline, strict=True))
+    spread = f"{min(times):.2f} to {max(times):.2f}"
+    return f"{statistics.median(times):.2f} s ({spread}), {ratio:.2f} times the first"
+
+
+def get(program: str, *words: str) -> list[str]:
+    return [program, "get", "--network", "private", "--data-dir", "home", "-o", "it", *words]
+
+
+def large_file(programs: list[str]) -> None:
+    with open("big", "wb") as file:
+        file.writelines(os.urandom(1 << 20) for _ in range(512))
+    for listen in TCP, QUIC:
+        with ExitStack() as stack:
+            share = [sharing(it, "--json", "big", listen=listen) for it in programs]
+            senders = dict(zip(programs, map(stack.enter_context, share), strict=True))
+            results = in_turns([get(it, sender.field("ticket")) for it, sender in senders.items()])
+            print(f"512 MiB from {listen}")
+            for (program, sender), runs in zip(senders.items(), results, strict=True):
+                peaks = f"{sender.peak_mib():.0f} and {max(it.peak_mib for it in runs):.0f} MiB"
+                print(f"  {program}: {summary(runs, results[0])}; sender and receiver {peaks}")
+
+
+def small_files(programs: list[str]) -> None:
     Path("many").mkdir()
     for number in range(10_000):
         Path(f"many/{number}").write_bytes(os.urandom(1000))
-    for name in ["one", "many"]:
-        with sharing(f"{name}.home", "--json", name) as said:
-            took = get(json.loads(said.readline())["ticket"])
-        copied = seconds("sh", "-c", f"cp -r {name} got && sync -f got")
-        print(f"10 MB as {name}: get {took:.2f} s, cp and sync {copied:.2f} s")
+    commands = {"cp and sync": ["sh", "-c", "cp -r ../many it && sync -f it"]}
+    with ExitStack() as stack:
+        for program in programs:
+            sender = stack.enter_context(sharing(program, "--json", "many"))
+            commands[program] = get(program, sender.field("ticket"))
+        results = in_turns(list(commands.values()))
+    print("10,000 files of 1 KB")
+    for name, runs in zip(commands, results, strict=True):
+        print(f"  {name}: {summary(runs, results[0])}")
 
 
-def four_senders(*rates: int) -> None:
+def four_senders(program: str, *rates: int) -> None:
     Path("film").write_bytes(os.urandom(60_000_000))
-    with ExitStack() as running:
+    with ExitStack() as stack:
         peers = []
         for rate in rates:
-            home = tempfile.mkdtemp(dir=".")
-            said = running.enter_context(sharing(home, "--json", "--up", str(rate), "film"))
-            cid = json.loads(said.readline())["cid"]
-            status = [PROGRAM, "status", "--json", "--data-dir", home]
+            sender = stack.enter_context(sharing(program, "--json", "--up", str(rate), "film"))
+            cid = sender.field("cid")
+            status = [program, "status", "--json", "--data-dir", sender.home]
             peers += ["--bootstrap", json.loads(subprocess.check_output(status))["addresses"][0]]
-        print(f"senders at {rates} bytes a second: {60 / get(cid, *peers):.2f} MB/s")
+        seconds = run(get(program, cid, *peers)).seconds
+        print(f"senders at {rates} bytes a second: {60 / seconds:.2f} MB/s")
 
 
-def code_of_a_large_file() -> None:
+def code_of_a_large_file(program: str) -> None:
     with open("large", "wb") as file:
         file.truncate(10**10)
     began = time.perf_counter()
-    with sharing("large.home", "large") as said:
-        next(line for line in said if b"the code is" in line)
+    with sharing(program, "large") as sender:
+        next(line for line in sender.output if b"the code is" in line)
         print(f"the code for 10 GB: {time.perf_counter() - began:.2f} s")
 
 
-if __name__ == "__main__":
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("programs", nargs="+", type=os.path.abspath)
+    programs = parser.parse_args().programs
     with tempfile.TemporaryDirectory() as folder, chdir(folder):
-        os.environ["XDG_CONFIG_HOME"] = folder  # the user's settings must not apply
-        small_files()
-        code_of_a_large_file()
-        four_senders(*[1_000_000] * 4)
-        four_senders(*[1_000_000] * 3, 100_000)
+        os.environ["XDG_CONFIG_HOME"] = os.getcwd()  # the user's settings must not apply
+        large_file(programs)
+        small_files(programs)
+        code_of_a_large_file(programs[0])
+        four_senders(programs[0], *[1_000_000] * 4)
+        four_senders(programs[0], *[1_000_000] * 3, 100_000)
+
+
+if __name__ == "__main__":
+    main()
