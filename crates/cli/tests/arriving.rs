@@ -146,6 +146,23 @@ fn an_unfinished_download_from_another_machine_is_resumed() {
     assert!(there.read("file") == content);
 }
 
+#[test]
+fn more_identical_files_than_file_descriptors_arrive() {
+    let (here, there) = (Home::new(), Home::new());
+    fs::create_dir(here.path("folder")).unwrap();
+    // Copies in several folders are met before and after their block has arrived.
+    for copy in 0..400 {
+        let folder = here.path(&format!("folder/{}", copy % 2));
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join(copy.to_string()), "the same").unwrap();
+    }
+    let (_sharer, shared) = here.share(&["folder"]);
+    let command = get(&[field(&shared, "ticket"), "-o", "folder", "--json"]).join(" ");
+    let limited = there.shell(&format!("ulimit -n 128; peerglass {command}"));
+    assert_eq!(limited.end().fine().json()["bytes_found"], 0);
+    assert!(tree(&there.path("folder")) == tree(&here.path("folder")));
+}
+
 /// A download of something else that was killed is given up for the new one, if that is asked for.
 #[test]
 fn what_was_killed_goes_on_at_once_and_gives_way_to_something_else() {

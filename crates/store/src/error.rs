@@ -13,8 +13,9 @@ use thiserror::Error;
 #[derive(Clone, Debug, Error)]
 pub enum StorageError {
     /// No space left, or over a quota or file-size limit.
-    #[error("the disk is full: {path} could not be written. Free some space there or \
-             choose another disk, then run the same command again: it resumes", path = path.display())]
+    #[error("the disk is full: {path} could not be written. Free some space there (or \
+             inodes, if `df -i` shows none) or choose another disk, then run the same \
+             command again: it resumes", path = path.display())]
     Full {
         /// What was being written.
         path: PathBuf,

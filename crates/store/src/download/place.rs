@@ -1,10 +1,10 @@
 //! Puts a block into each of its places in the output, and records them in the index.
 
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::{MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
-use super::open_file::OpenFile;
+use super::output::Place;
 use super::plan::{Action, Home, Plan};
 use super::whole::Whole;
 use super::{Download, DownloadError, State, read_home};
@@ -22,8 +22,7 @@ const COMMIT_OPS: usize = 1 << 15;
 
 /// Bytes to write, once the lock is released.
 struct Write {
-    number: u32,
-    file: Arc<OpenFile>,
+    file: u32,
     offset: u64,
 }
 
@@ -77,14 +76,15 @@ impl Download {
         };
         loop {
             let writes = self.plan_writes(number, &node, block, metadata, whole.take())?;
-            let puts: Vec<_> = writes
-                .iter()
-                .map(|write| write.file.put(&bytes, are_zero, write.offset))
-                .collect::<Result<_, _>>()?;
-            let mut state = self.lock();
-            for (write, put) in writes.iter().zip(puts) {
-                state.output.placed(write.number, bytes.len(), put)?;
+            // One block can be thousands of files, so they are opened one at a time.
+            for Write { file, offset } in writes {
+                let Some(open) = self.lock().output.file(file)? else {
+                    continue;
+                };
+                let put = open.put(&bytes, are_zero, offset)?;
+                self.lock().output.placed(file, bytes.len(), put)?;
             }
+            let mut state = self.lock();
             if state.plan.set_present(number) {
                 if state.waiters > 0 {
                     self.placed.notify_all();
@@ -138,17 +138,10 @@ impl Download {
                     }
                 }
                 Action::Write { file, .. } if adopted == Some(file) => {}
-                Action::Write {
-                    file: number,
-                    offset,
-                } => {
-                    if let Some(file) = state.output.file(number)? {
-                        home.get_or_insert((number, offset));
-                        writes.push(Write {
-                            number,
-                            file,
-                            offset,
-                        });
+                Action::Write { file, offset } => {
+                    if state.output.files[file as usize].place != Place::Nowhere {
+                        home.get_or_insert((file, offset));
+                        writes.push(Write { file, offset });
                     }
                 }
             }
