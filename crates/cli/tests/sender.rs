@@ -75,6 +75,25 @@ fn once_waits_through_a_failed_write_until_every_item_is_confirmed() {
 }
 
 #[test]
+fn items_from_different_runs_do_not_add_up_to_a_receipt() {
+    let (here, there) = (Home::new(), Home::new());
+    let contents = [here.file("one", 100), here.file("two", 200)];
+    let (sender, shared) = here.share(&["--once", "one", "two"]);
+    let get = format!("{} --yes --patience 20", command(&shared));
+    // Each run gets one item, and the receiver loses it again.
+    for blocked in ["one", "two"] {
+        there.file(blocked, 5);
+        there.shell(&get).end().fails(1, &["1 of 2"]);
+        let status = here.run(&["status", "--json"]).fine().json();
+        assert_ne!(field(&status["transfers"][0], "state"), "received");
+        there.shell("rm one two").end().fine();
+    }
+    there.shell(&get).end().fine();
+    sender.end().fine();
+    assert!([there.read("one"), there.read("two")] == contents);
+}
+
+#[test]
 fn a_failure_before_the_first_block_is_shown_and_a_refusal_ends_the_code() {
     let (here, there) = (Home::new(), Home::new());
     here.file("file", 10);

@@ -87,6 +87,8 @@ pub(crate) struct Job {
     doing: String,
     /// The code through which the ticket came, if its sender waits for the outcome.
     pub(crate) claim: Option<Claim>,
+    /// What is reported if the fetch succeeds.
+    pub(crate) success: Outcome,
     /// Whether that sender has ended the share, so that only a local copy can satisfy the fetch.
     pub(crate) has_ended: bool,
     /// Whether the content is a text: one file of a limited size, which is not saved.
@@ -96,8 +98,13 @@ pub(crate) struct Job {
 impl Job {
     /// Parses a ticket or CID.
     pub(crate) fn new(text: &str) -> Result<Self, Error> {
+        let what = Source::parse(text)?;
         Ok(Self {
-            what: Source::parse(text)?,
+            success: match what.path.is_empty() {
+                true => Outcome::Received,
+                false => Outcome::Partial,
+            },
+            what,
             doing: format!("get {}", abbreviate(text)),
             claim: None,
             has_ended: false,
@@ -171,7 +178,7 @@ impl Fetcher<'_> {
             };
             // This is how a lost receipt is repeated. A ticket needs no network here.
             let reply = match job.claim.is_some() && flush(out).await.is_ok() {
-                true => self.tell(job, Outcome::Received).await?,
+                true => self.tell(job, job.success).await?,
                 false => Reply::Missing,
             };
             return Ok((fetched, reply));
@@ -214,7 +221,7 @@ impl Fetcher<'_> {
             let fetched = self.download(node, job, to, reporting.as_ref()).await;
             let fetched = fetched.and_then(|fetched| deliver(fetched.clone()).map(|()| fetched));
             let outcome = match &fetched {
-                Ok(it) if it.left_out.is_empty() && job.what.path.is_empty() => Outcome::Received,
+                Ok(it) if it.left_out.is_empty() => job.success,
                 Ok(_) => Outcome::Partial,
                 Err(_) => Outcome::Failed,
             };
@@ -410,7 +417,7 @@ impl Fetched {
             left_out: left_out.collect(),
             bytes: fetched.finished.progress.total,
             bytes_received: summary.bytes,
-            bytes_found: summary.found_bytes,
+            bytes_found: fetched.finished.progress.found,
             blocks: summary.blocks,
             sources: summary.sources,
             seconds: summary.took.as_secs_f64(),

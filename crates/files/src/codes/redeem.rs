@@ -223,7 +223,14 @@ impl Redeemed {
                 warn_of_renaming(out, offer, place, reporter);
             }
             let fetched = match self.job(item, &within(&offer.ticket, path)) {
-                Ok(job) => fetcher.run(job, place.as_deref(), emit).await,
+                Ok(mut job) => {
+                    // The sender adds up the receipts of all runs, although what an earlier run
+                    // wrote may be gone. So only a run that has everything sends the last one.
+                    if missing > 0 && item + 1 == offers.len() {
+                        job.success = Outcome::Partial;
+                    }
+                    fetcher.run(job, place.as_deref(), emit).await
+                }
                 Err(why) => Err(why),
             };
             match fetched {

@@ -188,6 +188,9 @@ impl Plan {
             .codes
             .issue(node, self.options.terms, reporter)
             .await?;
+        if self.options.once {
+            service.update(|table| table.stops_after(&code));
+        }
         report_early(&code, self.bytes(), reporter);
         let read = Arc::new(AtomicU64::new(0));
         let import_all = async {

@@ -46,6 +46,8 @@ pub(super) struct Issued {
     pub(super) is_withdrawn: bool,
     /// The shares that exist only for this code.
     pub(super) temporary: Vec<(PathBuf, Cid)>,
+    /// Whether the node exists only for this code.
+    pub(super) ends_node: bool,
     /// Whether one of its shares is also an ordinary share.
     pub(super) has_lasting: bool,
     /// Whether its temporary shares have ended, so that its receivers' states are final.
@@ -113,6 +115,7 @@ impl Table {
             is_invalidated: false,
             is_withdrawn: false,
             temporary: Vec::new(),
+            ends_node: false,
             has_lasting: false,
             is_final: false,
         });
@@ -213,8 +216,7 @@ impl Table {
         self.codes.iter().any(|issued| {
             let mut items = issued.receivers.iter().flat_map(|it| &it.items);
             items.any(|item| item.stream == Some(stream))
-                && !issued.temporary.is_empty()
-                && !issued.has_lasting
+                && (issued.ends_node || !issued.temporary.is_empty() && !issued.has_lasting)
                 && issued.receivers.len() >= issued.uses as usize
                 && issued.receivers.iter().all(Receiver::has_answered)
         })
