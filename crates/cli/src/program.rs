@@ -52,8 +52,9 @@ pub(crate) enum Command {
     Demo(DemoArgs),
     /// Share files, directories or a text, and show who receives them
     #[command(
-        after_help = "Files are served in place: only very small ones are copied, and any other \
-                      file is no longer served once it changes. Prints a CID, a ticket (CID, \
+        after_help = "Files are served in place, as they were when they were shared. Only very \
+                      small ones are copied: any other file is no longer served once those bytes \
+                      change, and what is appended is not served. Prints a CID, a ticket (CID, \
                       peer id and addresses, usable from other networks) and the exact command \
                       for the recipient.\n\n\
                       Entries that cannot be shared, and Peerglass's own files, are skipped and \

@@ -71,6 +71,7 @@ fn a_mistake_names_its_line_its_key_and_the_remedy() {
         ("up = 2M", "`up`: invalid TOML"),
         ("down = '3M'", "`down`: invalid TOML: duplicate key"),
         ("relay = a:1", "`relay`: invalid TOML"),
+        ("relay = 192.0.2.1:4001", "in \"quotes\""),
         ("relay = [1]", "`relay`: expected \"HOST:PORT\""),
         ("relay = 'example.org'", "the port is missing"),
         ("relay = '[::1]'", "the port is missing"),

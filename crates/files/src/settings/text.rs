@@ -106,6 +106,9 @@ fn document(text: &str) -> Result<Document<&str>, String> {
         // Word processors and web pages replace quotes and spaces by characters that look alike.
         let why = match line.and_then(|line| line.chars().find(|c| !c.is_ascii())) {
             Some(c) => format!("retype the character U+{:04X} in ASCII", u32::from(c)),
+            None if line.is_some_and(is_unquoted) => {
+                format!("{}; put a text value in \"quotes\"", error.message())
+            }
             None => error.message().to_owned(),
         };
         format!("{}: invalid TOML: {why}", place(text, at))
@@ -117,6 +120,11 @@ fn document(text: &str) -> Result<Document<&str>, String> {
     };
     let line = line_of_key(&document, "version");
     Err(format!("line {line}, key `version`: {why}"))
+}
+
+/// Returns whether `line` is an assignment without any quotes.
+fn is_unquoted(line: &str) -> bool {
+    line.contains('=') && !line.contains(['"', '\''])
 }
 
 /// Parses a file that is to be edited. Its values may be invalid, because an edit may correct them,

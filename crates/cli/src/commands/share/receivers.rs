@@ -190,7 +190,8 @@ pub(crate) fn describe(transfer: &Transfer) -> String {
         TransferState::Waiting | TransferState::Declined => what,
         TransferState::Received => format!("{what}, {total}"),
         TransferState::Unconfirmed => format!(
-            "{done} sent; earlier releases, other IPFS programs and fetches by CID send no receipt"
+            "{done} sent; earlier releases, other IPFS programs, and fetches by CID or by another \
+             peer's ticket send no receipt"
         ),
         _ => format!("{what}, {done} of {total}"),
     };
