@@ -329,11 +329,13 @@ fn targets(out: Option<&Path>, offers: &[Offer]) -> Result<Vec<PathBuf>, Error> 
     let names = || {
         let mut names: Vec<PathBuf> = Vec::new();
         for offer in offers {
-            let name = named(offer);
-            let name = match names.contains(&name) {
-                true => numbered(&name, names.len() + 1),
-                false => name,
-            };
+            let (own, mut number) = (named(offer), names.len());
+            let mut name = own.clone();
+            // A download also needs the name of its temporary file.
+            while names.contains(&name) || names.contains(&name.with_added_extension("part")) {
+                number += 1;
+                name = numbered(&own, number);
+            }
             names.push(name);
         }
         names
@@ -529,6 +531,23 @@ mod tests {
         ] {
             assert_eq!(place(name), Path::new("fetched"), "{name:?}");
         }
+    }
+
+    #[test]
+    fn no_offer_takes_the_place_of_another() {
+        let places = |names: [&str; 3]| targets(None, &names.map(offer)).unwrap();
+        assert_eq!(
+            places(["3-n", "n", "n"]),
+            ["3-n", "n", "4-n"].map(Path::new)
+        );
+        assert_eq!(
+            places(["n", "n", "2-n"]),
+            ["n", "2-n", "3-2-n"].map(Path::new)
+        );
+        assert_eq!(
+            places(["n.part", "n", "m"]),
+            ["n.part", "2-n", "m"].map(Path::new)
+        );
     }
 
     #[test]
