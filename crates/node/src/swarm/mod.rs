@@ -47,6 +47,7 @@ mod quic;
 pub mod routers;
 pub(crate) mod security;
 pub mod substream;
+mod tls;
 pub mod transport;
 pub mod upgrade;
 

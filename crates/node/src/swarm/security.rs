@@ -5,17 +5,20 @@
 //! every peer. Noise proves who somebody is without a date, so such a machine speaks only that,
 //! until its clock is right. (QUIC cannot do without TLS; its peers are reached by TCP.)
 
+use std::io;
 use std::iter::{Chain, Once, Take};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures::future::{BoxFuture, Either};
 use futures::{AsyncRead, AsyncWrite, FutureExt, TryFutureExt};
+use futures_rustls::TlsStream;
 use libp2p::core::UpgradeInfo;
 use libp2p::core::upgrade::{InboundConnectionUpgrade, OutboundConnectionUpgrade};
 use libp2p::identity::Keypair;
-use libp2p::{PeerId, noise, tls};
+use libp2p::{PeerId, noise};
 use thiserror::Error;
 
+use super::tls::{self, Tls};
 use super::transport::BuildError;
 
 /// The beginning of 2026, in seconds from the Unix epoch. This program is younger than that, so a
@@ -31,13 +34,13 @@ pub(crate) fn knows_the_day(clock: Clock) -> bool {
 }
 
 /// What a connection is after the handshake.
-type Secured<C> = Either<tls::TlsStream<C>, noise::Output<C>>;
+type Secured<C> = Either<TlsStream<C>, noise::Output<C>>;
 type Handshake<C> = BoxFuture<'static, Result<(PeerId, Secured<C>), SecurityError>>;
 
 /// Both, as one upgrade of a connection.
 #[derive(Clone)]
 pub(super) struct Security {
-    tls: tls::Config,
+    tls: Tls,
     noise: noise::Config,
     clock: Clock,
 }
@@ -46,22 +49,18 @@ impl Security {
     pub(super) fn new(key: &Keypair, clock: Clock) -> Result<Self, BuildError> {
         let refused = |error: &dyn std::error::Error| BuildError::Security(error.to_string());
         Ok(Self {
-            tls: tls::Config::new(key).map_err(|error| refused(&error))?,
+            tls: Tls::new(key).map_err(|error| refused(&*error))?,
             noise: noise::Config::new(key).map_err(|error| refused(&error))?,
             clock,
         })
-    }
-
-    fn is_tls(&self, protocol: &str) -> bool {
-        self.tls.protocol_info().any(|name| name == protocol)
     }
 }
 
 /// Why a handshake failed.
 #[derive(Debug, Error)]
 pub(super) enum SecurityError {
-    #[error(transparent)]
-    Tls(tls::UpgradeError),
+    #[error("the TLS handshake failed")]
+    Tls(#[source] io::Error),
     #[error(transparent)]
     Noise(noise::Error),
 }
@@ -71,10 +70,7 @@ impl UpgradeInfo for Security {
     type InfoIter = Chain<Take<Once<&'static str>>, Once<&'static str>>;
 
     fn protocol_info(&self) -> Self::InfoIter {
-        let tls = self
-            .tls
-            .protocol_info()
-            .take(knows_the_day(self.clock).into());
+        let tls = std::iter::once(tls::PROTOCOL).take(knows_the_day(self.clock).into());
         tls.chain(self.noise.protocol_info())
     }
 }
@@ -88,12 +84,8 @@ where
     type Future = Handshake<C>;
 
     fn upgrade_inbound(self, socket: C, protocol: &'static str) -> Self::Future {
-        if self.is_tls(protocol) {
-            secured(
-                self.tls.upgrade_inbound(socket, protocol),
-                Either::Left,
-                SecurityError::Tls,
-            )
+        if protocol == tls::PROTOCOL {
+            secured(self.tls.accept(socket), Either::Left, SecurityError::Tls)
         } else {
             secured(
                 self.noise.upgrade_inbound(socket, protocol),
@@ -113,12 +105,8 @@ where
     type Future = Handshake<C>;
 
     fn upgrade_outbound(self, socket: C, protocol: &'static str) -> Self::Future {
-        if self.is_tls(protocol) {
-            secured(
-                self.tls.upgrade_outbound(socket, protocol),
-                Either::Left,
-                SecurityError::Tls,
-            )
+        if protocol == tls::PROTOCOL {
+            secured(self.tls.connect(socket), Either::Left, SecurityError::Tls)
         } else {
             secured(
                 self.noise.upgrade_outbound(socket, protocol),

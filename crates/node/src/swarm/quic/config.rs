@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use libp2p::identity::Keypair;
-use libp2p::tls;
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use quinn::{ClientConfig, EndpointConfig, ServerConfig, TransportConfig, VarInt};
 
 use super::congestion;
+use crate::swarm::tls::Tls;
 
 /// TLS needs a name, which libp2p ignores. Other Rust peers send this one.
 pub(super) const SERVER_NAME: &str = "l";
@@ -43,11 +43,11 @@ impl Config {
     /// Settings with certificates that prove `key`.
     pub(super) fn new(key: &Keypair) -> Result<Self, Box<dyn Error>> {
         let transport = Arc::new(transport());
-        // The swarm checks that the peer is the one it dialled, and says who answered instead.
-        let client = QuicClientConfig::try_from(tls::make_client_config(key, None)?)?;
+        let tls = Tls::new(key)?;
+        let client = QuicClientConfig::try_from(tls.client)?;
         let mut client = ClientConfig::new(Arc::new(client));
         client.transport_config(Arc::clone(&transport));
-        let server = QuicServerConfig::try_from(tls::make_server_config(key)?)?;
+        let server = QuicServerConfig::try_from(tls.server)?;
         let mut server = ServerConfig::with_crypto(Arc::new(server));
         // The swarm and the per-address limits assume that a connection keeps its address.
         server.transport_config(transport).migration(false);

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::{AsyncRead, AsyncWrite, FutureExt};
+use libp2p::PeerId;
 use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};
-use libp2p::{PeerId, tls};
 use quinn::rustls::pki_types::CertificateDer;
 use quinn::{Connecting, ConnectionError, RecvStream, SendStream};
 use tokio::sync::Semaphore;
@@ -17,6 +17,7 @@ use tokio::time::timeout;
 
 use super::config::CONNECTION_WINDOW;
 use super::window::Window;
+use crate::swarm::tls;
 
 /// How long a handshake may take.
 const HANDSHAKE: Duration = Duration::from_secs(5);
@@ -56,8 +57,7 @@ pub(super) async fn handshake(
 fn peer_id(quic: &quinn::Connection) -> Option<PeerId> {
     let identity = quic.peer_identity()?;
     let certificates = identity.downcast_ref::<Vec<CertificateDer<'static>>>()?;
-    let certificate = tls::certificate::parse(certificates.first()?).ok()?;
-    Some(certificate.peer_id())
+    tls::peer_of(certificates)
 }
 
 pub(in crate::swarm) struct Connection {
