@@ -89,7 +89,7 @@ pub(crate) struct Job {
     pub(crate) claim: Option<Claim>,
     /// What is reported if the fetch succeeds.
     pub(crate) success: Outcome,
-    /// Whether that sender has ended the share, so that only a local copy can satisfy the fetch.
+    /// Whether the sender has ended the share, so that only a local copy can satisfy the fetch.
     pub(crate) has_ended: bool,
     /// Whether the content is a text: one file of a limited size, which is not saved.
     is_text: bool,

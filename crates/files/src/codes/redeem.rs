@@ -411,7 +411,7 @@ struct Known {
     /// Whether it was received or declined, which may have ended the share.
     #[serde(default)]
     answered: bool,
-    /// Whether the sender has said that it did.
+    /// Whether the sender has replied that the share has ended.
     #[serde(default)]
     ended: bool,
 }
