@@ -103,9 +103,9 @@ fn a_failure_before_the_first_block_is_shown_and_a_refusal_ends_the_code() {
     refused.fails(1, &["/dev/null"]);
     transfer(&mut sender, "failed");
     // While another receiver is expected, the share goes on.
-    for name in ["first", "second"] {
-        there.shell(&format!("{get} -o {name}")).end().fine();
-    }
+    there.shell(&format!("{get} -o first")).end().fine();
+    let again = there.shell(&format!("{get} -o second")).end().fine().err;
+    assert!(again.contains("already received or declined"), "{again}");
 
     let last = Home::new();
     let declined = last.shell(&format!("echo n | {get}")).end();
@@ -119,7 +119,12 @@ fn the_commands_of_similar_programs_lead_to_ours() {
     let home = Home::new();
     home.run(&["send", "file"]).fails(2, &["exists: 'share'"]);
     home.run(&["receive"]).fails(2, &["exists: 'get'"]);
-    let relay = ["get", "--relay", "tcp:relay.example.org:4001"];
+    let relay = [
+        "get",
+        "417-ocean-violin",
+        "--relay",
+        "tcp:relay.example.org:4001",
+    ];
     home.run(&relay).fails(2, &["omit the scheme"]);
 }
 
@@ -142,9 +147,7 @@ fn a_refusal_is_shown_and_an_earlier_share_stays() {
     transfer(&mut sender, "declined");
     sender.end().fails(1, &["the receiver declined"]);
     assert!(!there.has("file") && listed(&here).contains(field(&shared, "cid")));
-    let again = there.shell(&format!("{} --yes --patience 1", command(&shared)));
-    let again = again.end().err;
-    assert!(again.contains("already received or declined"), "{again}");
+    there.shell(&command(&shared)).end().fails(3, &[ENDED]);
     there.run(&["get"]).fails(2, &["PEERGLASS_CODE"]);
 }
 

@@ -92,7 +92,7 @@ budget)
 refuses)
   middle --no-relaying
   on "$sender" "$program" share --data-dir sender --keep --relay "$relay" small >sender.log 2>&1 || wrong "it is not shared"
-  comes "the relay at 10.0.1.1:[0-9]* does not offer relaying" sender.log
+  comes "the relay at 10.0.1.1:[0-9]* answers but does not offer relaying" sender.log
   "$program" status --data-dir sender >status.log
   comes "does not offer relaying" status.log
   mkfifo keyboard; exec 3<>keyboard
