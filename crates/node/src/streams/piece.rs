@@ -3,7 +3,7 @@
 //! A message names blocks; their bytes are read only when the stream is writable, so what is queued
 //! for a slow peer is names and not blocks. Blocks follow the rest of their message in a frame of
 //! their own, so a block whose file has changed can still become a DONT_HAVE. Small blocks that wait
-//! together are read together and share a frame: on both sides, handling a frame costs more than a block.
+//! together are read together and share a frame: handling a frame costs more than a small block.
 //!
 //! A small block is claimed from [`Owed`] when it is read, a large one only when it is written.
 
