@@ -12,10 +12,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
-use icu_normalizer::ComposingNormalizerBorrowed;
 use peerglass_store::unixfs::Entry;
 use peerglass_store::{Cid, HashKind, cid_of};
 use tokio::time::{Instant, sleep_until, timeout_at};
+use unicode_normalization::UnicodeNormalization;
 
 use crate::driver::requests::{Ask, Request};
 use crate::error::AskError;
@@ -34,8 +34,7 @@ const AGAIN: Duration = Duration::from_millis(500);
 /// Some systems write `é` as one character, others as two.
 #[must_use]
 pub fn comparable(text: &str) -> String {
-    let normal = ComposingNormalizerBorrowed::new_nfkc().normalize(text);
-    normal.to_lowercase()
+    text.nfkc().collect::<String>().to_lowercase()
 }
 
 /// The words in a name by which it can be found.

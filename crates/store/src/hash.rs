@@ -3,7 +3,7 @@
 //! BLAKE3 is the default: on a processor without SHA instructions it is seventeen times faster than
 //! SHA-256. Among other IPFS implementations, Kubo verifies it, Helia does when it is given that
 //! hasher, and DHT servers written in JavaScript or Python may reject keys made with it. SHA-256
-//! exists for those cases; it uses `ring`, which is twice as fast as portable Rust.
+//! exists for those cases.
 //!
 //! Untrusted data is verified once, on arrival, and the type records that: a [`Block`] can only be
 //! constructed by hashing its bytes. Code that takes a `Block` (the stores, a download) need not
@@ -58,6 +58,9 @@ impl HashKind {
     pub fn digest(self, bytes: &[u8]) -> [u8; 32] {
         match self {
             HashKind::Blake3 => *blake3::hash(bytes).as_bytes(),
+            #[cfg(not(feature = "ring"))]
+            HashKind::Sha256 => <sha2::Sha256 as sha2::Digest>::digest(bytes).into(),
+            #[cfg(feature = "ring")]
             HashKind::Sha256 => {
                 let mut digest = [0; 32];
                 digest.copy_from_slice(ring::digest::digest(&ring::digest::SHA256, bytes).as_ref());

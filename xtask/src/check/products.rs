@@ -13,11 +13,11 @@ struct Product {
 
 const WORKBENCH: Product = Product {
     selection: &["-p", "peerglass-workbench"],
-    limit: 181,
+    limit: 150,
 };
 const EXTENSION: Product = Product {
     selection: &["-p", "peerglass-py", "--no-default-features"],
-    limit: 190,
+    limit: 160,
 };
 
 /// Checks the dependencies, and compiles nothing.

@@ -21,7 +21,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
-use icu_normalizer::DecomposingNormalizerBorrowed;
+use unicode_normalization::UnicodeNormalization;
 
 use crate::HashKind;
 use crate::platform::longest_name;
@@ -148,8 +148,8 @@ fn folded(name: &OsStr) -> String {
 
 /// Returns what the names have in common that any disk treats as this one.
 pub(super) fn canonical(name: &OsStr) -> String {
-    let decomposed = DecomposingNormalizerBorrowed::new_nfd();
-    folded(OsStr::new(&*decomposed.normalize(&name.to_string_lossy())))
+    let decomposed: String = name.to_string_lossy().nfd().collect();
+    folded(OsStr::new(&decomposed))
 }
 
 #[cfg(test)]
