@@ -73,19 +73,23 @@ pub(crate) fn micromamba(folder: &Path) -> Command {
     command
 }
 
-/// Builds all libraries and programs: where they are.
+/// Cargo's arguments that build all libraries and programs.
 ///
 /// With the examples, as the tests have them: without anything that needs what only tests need,
 /// cargo would choose other features of other crates, and build most of them again. So it
 /// would if the macro crate were a target of its own.
+pub(crate) const BUILD: [&str; 6] = [
+    "build",
+    "--workspace",
+    "--exclude=peerglass-derive",
+    "--lib",
+    "--bins",
+    "--examples",
+];
+
+/// Builds all libraries and programs, and returns their folder.
 pub(crate) fn built() -> Result<PathBuf, Failure> {
-    let targets = [
-        "--exclude=peerglass-derive",
-        "--lib",
-        "--bins",
-        "--examples",
-    ];
-    quiet(cargo(&["build", "--quiet", "--workspace"]).args(targets))?;
+    quiet(cargo(&BUILD).arg("--quiet"))?;
     Ok(target_dir().join("debug"))
 }
 

@@ -9,8 +9,13 @@ use crate::tools::{self, Failure};
 
 /// Builds the test programs.
 pub(super) fn build(crates: &Scope) -> Result<Tally, Failure> {
-    let mut command = tools::cargo(&["test", "--no-run"]);
-    Tally::of(command.args(packages(crates)), Tally::hear)
+    let mut command = tools::cargo(&[]);
+    match crates {
+        // With the Python extension, which would later compile alone on one core.
+        Scope::All => command.args(tools::BUILD).arg("--tests"),
+        Scope::Only(_) => command.args(["test", "--no-run"]).args(packages(crates)),
+    };
+    Tally::of(&mut command, Tally::hear)
 }
 
 /// Runs the tier's tests, and prints the time of each.
