@@ -1,8 +1,8 @@
 """messages.py PACE: messages directly and through a gateway, beside LXMF.
 
     pip install rns==1.5.7 lxmf==1.2.1
-    cargo build --profile wheel -p peerglass-net --example pace
-    unshare -rn sh -c 'ip link set lo up; python xtask/bench/messages.py target/wheel/examples/pace'
+    cargo build --release -p peerglass-net --example pace
+    unshare -rn sh -c 'ip link set lo up; python xtask/bench/messages.py target/release/examples/pace'
 
 The gateway of each system joins TCP and UDP. LXMF runs as one process for each peer, because
 Reticulum allows no other way.
