@@ -130,7 +130,7 @@ impl Protocol for Miner {
         self.start(cx);
         let (coin, to) = (self.payment, MERCHANT);
         let spend = match &self.attacker {
-            Some(attacker) => attacker.spend(self.tree.last_coin(self.tip)),
+            Some(attacker) => attacker.spend(|| self.tree.last_coin(self.tip)),
             None => {
                 (coin > 0 && coin > self.tree.last_coin(self.tip)).then_some(Spend { coin, to })
             }

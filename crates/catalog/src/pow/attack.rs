@@ -55,11 +55,14 @@ impl Attacker {
     }
 
     /// Returns the transaction for its next block. The first block of a fork takes a new coin,
-    /// which follows `last_coin`, the last that its chain spends.
-    pub(super) fn spend(&self, last_coin: u64) -> Option<Spend> {
-        let (coin, to) = (self.coin.max(last_coin).saturating_add(1), ATTACKER);
+    /// which follows `last_coin`, the last that its chain spends. That is called only then, because
+    /// it walks the whole of a chain without transactions.
+    pub(super) fn spend(&self, last_coin: impl FnOnce() -> u64) -> Option<Spend> {
         let starts_fork = self.attack == Attack::DoubleSpend && self.withheld.is_empty();
-        starts_fork.then_some(Spend { coin, to })
+        starts_fork.then(|| Spend {
+            coin: self.coin.max(last_coin()).saturating_add(1),
+            to: ATTACKER,
+        })
     }
 
     pub(super) fn on_mined(&mut self, block: Block, cx: &mut Cx<'_, Miner>) {
