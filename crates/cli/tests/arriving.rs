@@ -1,10 +1,5 @@
 //! What arrives is what was sent, where it was to go, and nothing that was there before suffers.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
@@ -84,7 +79,6 @@ fn a_copy_of_the_index_is_not_shared_whatever_its_name() {
 #[test]
 fn a_file_goes_into_the_folder_that_is_named_for_it() {
     let (here, there) = (Home::new(), Home::new());
-    fs::create_dir(here.path("album")).unwrap();
     let one = here.file("album/one", 1000);
     let spaced = here.file("album/one ", 1001);
     let (_sharer, shared) = here.share(&["album"]);
@@ -120,7 +114,7 @@ fn a_file_that_has_taken_the_name_of_an_unfinished_download_is_left_alone() {
         return test_support::skip("it was too fast to be interrupted");
     }
     fs::remove_file(&part).unwrap();
-    fs::write(there.path("keep"), "my own notes").unwrap();
+    there.write("keep", "my own notes");
     fs::hard_link(there.path("keep"), &part).unwrap();
     there.run(&command).fails(1, &["file.part is in the way"]);
     assert_eq!(there.read("keep"), b"my own notes");
@@ -136,9 +130,9 @@ fn an_unfinished_download_from_another_machine_is_resumed() {
     let (_sharer, shared) = here.share(&["file"]);
     let mut part = content[..2 << 20].to_vec();
     part[5] ^= 1;
-    fs::write(there.path("file.part"), part).unwrap();
+    there.write("file.part", part);
     let command = get(&[field(&shared, "ticket"), "-o", "file", "--json"]);
-    let found = there.run(&command).fine().json()["bytes_found"].as_u64();
+    let found = there.json(&command)["bytes_found"].as_u64();
     assert_eq!(found.map(|bytes| bytes >> 20), Some(1));
     assert!(there.read("file") == content);
 }
@@ -204,7 +198,7 @@ fn who_no_longer_has_it_is_blamed_and_not_the_connection() {
     let (here, there) = (Home::new(), Home::new());
     here.file("file", 3 << 20);
     let (_sharer, shared) = here.share(&["file"]);
-    fs::write(here.path("file"), "something else").unwrap();
+    here.write("file", "something else");
     there
         .run(
             &[

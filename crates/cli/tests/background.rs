@@ -1,10 +1,6 @@
 //! One node a person: `share`, `list`, `unshare`, `status` and `stop` speak to the one that runs.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 mod hints;
 mod side_by_side;
@@ -35,11 +31,11 @@ fn a_node_that_runs_takes_shares_lists_them_and_forgets_them() {
     there.run(&get).fine();
     assert!(there.read("late") == content);
 
-    let listed = here.run(&["list", "--json"]).fine().json();
+    let listed = here.json(&["list", "--json"]);
     assert_eq!(field(&listed, "cid"), field(&shared, "cid"));
     assert_eq!(listed["served"], true);
     here.run(&["unshare", "late"]).fine();
-    assert_eq!(here.run(&["list", "--json"]).fine().out, "");
+    assert_eq!(here.out(&["list", "--json"]), "");
     here.run(&["unshare", "late"]).fails(3, &["peerglass list"]);
     // The node has forgotten it too, and not only the list.
     std::fs::remove_file(there.path("late")).unwrap();
@@ -60,12 +56,12 @@ fn a_share_that_is_kept_is_served_when_the_command_has_ended() {
     // The same command again finds it done.
     share(&here, &keep).fine();
 
-    let status = here.run(&["status", "--json"]).fine().json();
+    let status = here.json(&["status", "--json"]);
     assert_eq!(status["background"], true);
     let get = ["get", field(&shared, "ticket"), "-o", "kept"];
     there.run(&[&get, &ALONE[..]].concat()).fine();
     assert!(there.read("kept") == content);
-    let accounts = here.run(&["status", "--json"]).fine().json()["accounts"].clone();
+    let accounts = here.json(&["status", "--json"])["accounts"].clone();
     assert_eq!(accounts.as_array().unwrap().len(), 1);
     assert!(accounts[0]["given"].as_u64() >= Some(300_000), "{accounts}");
 
@@ -88,10 +84,10 @@ fn a_node_started_for_the_background_leaves_the_terminal_and_serves_what_was_sha
     here.file("early", 1000);
     let (sharer, _) = here.share(&["early"]);
     sharer.interrupt().fine();
-    assert_eq!(here.run(&["list", "--json"]).fine().json()["served"], false);
+    assert_eq!(here.json(&["list", "--json"])["served"], false);
     let started = here.run(&[&["node", "--background", "--json"], &ALONE[..]].concat());
     assert_eq!(started.fine().json()["background"], true);
-    assert_eq!(here.run(&["list", "--json"]).fine().json()["served"], true);
+    assert_eq!(here.json(&["list", "--json"])["served"], true);
     here.run(&["stop"]).fine();
 
     // One that is started for something new serves that alone, and says so.
@@ -111,7 +107,7 @@ fn a_node_in_the_background_is_as_the_command_line_says() {
     here.file("file", 10);
     let start = ["node", "--background", "--json", "--control", "127.0.0.1:0"];
     let start = [&start, &ALONE[..], &["--record", "run"]].concat();
-    let status = here.run(&start).fine().json();
+    let status = here.json(&start);
     here.run(&["inspect", "--live", field(&status, "control")])
         .fine();
     // One that runs is not changed, and that is said.
@@ -170,8 +166,8 @@ fn only_the_owner_can_ask() {
 #[test]
 fn completions_manual_pages_and_a_service_follow_from_the_command_line() {
     let here = Home::new();
-    let script = here.run(&["completions", "bash"]).fine().out;
-    std::fs::write(here.path("completions"), script).unwrap();
+    let script = here.out(&["completions", "bash"]);
+    here.write("completions", script);
     let complete = "source completions; COMP_WORDS=(peerglass share --par); COMP_CWORD=2; \
                     _peerglass peerglass --par share; echo ${COMPREPLY[@]}";
     let shell = std::process::Command::new("bash")
@@ -184,14 +180,11 @@ fn completions_manual_pages_and_a_service_follow_from_the_command_line() {
     }
 
     here.run(&["man", "pages/man1"]).fine();
-    let page = String::from_utf8(here.read("pages/man1/peerglass-share.1")).unwrap();
+    let page = here.text("pages/man1/peerglass-share.1");
     assert!(page.contains("parity"), "{page}");
 
     let service = ["node", "--service", "--check-every", "7", "--invited"];
-    let unit = here
-        .run(&[&service[..], &["my family"]].concat())
-        .fine()
-        .out;
+    let unit = here.out(&[&service[..], &["my family"]].concat());
     let family = here.path("my family");
     let start = format!(
         " node --data-dir {} --check-every=7 \"--invited={}\"\n",

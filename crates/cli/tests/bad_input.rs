@@ -2,10 +2,6 @@
 //! scripts, and nothing half-written.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
@@ -288,7 +284,7 @@ fn a_scenario_that_is_missing_or_malformed_is_named_with_the_line() {
         ("loss = 0.01", "lost = 0.01", "unknown field `lost`"),
         ("peers = 1000", "peers = many", ""),
     ] {
-        std::fs::write(home.path("bad.toml"), scenario.replace(from, to)).unwrap();
+        home.write("bad.toml", scenario.replace(from, to));
         home.run(&["sim", "bad.toml", "--out", "run"])
             .fails(2, &[&format!("bad.toml:{}:", line(from)), words]);
     }
@@ -303,7 +299,7 @@ fn a_scenario_that_does_not_fit_into_memory_is_refused_before_it_starts() {
     // More than any computer has: every peer is slow, and again, and again.
     let flood = "title = \"flood\"\npeers = 10000000\nduration = \"1 h\"\n[[fault]]\nkind \
                  = \"slow\"\nat = \"0 s\"\neach = \"1 s\"\nevery = \"1 s\"\n";
-    std::fs::write(home.path("flood.toml"), flood).unwrap();
+    home.write("flood.toml", flood);
     if !Path::new("/proc/meminfo").exists() {
         return test_support::skip("how much memory is free is only known on Linux");
     }

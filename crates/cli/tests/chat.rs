@@ -1,9 +1,5 @@
 //! People who talk on a LAN of their own: real programs, in a network namespace without a way out.
 #![cfg(target_os = "linux")]
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
 
 use crate::support;
 

@@ -1,10 +1,5 @@
 //! `store --chunks` and `retrieve --chunks`, with the folder of another content store.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 use std::process::Command;
 
 use crate::support::{Home, field};
@@ -126,7 +121,7 @@ fn an_index_of_somebody_else_names_no_place_to_write_to() {
         serde_json::json!({"hash": place, "original_name": "", "size": 0, "data_chunks": []});
     std::fs::create_dir(home.path("cas")).unwrap();
     let index = serde_json::json!({"theirs": entry}).to_string();
-    std::fs::write(home.path("cas/cas_index.json"), index).unwrap();
+    home.write("cas/cas_index.json", index);
     home.run(&["store", "--chunks", "cas"])
         .fails(1, &["1 of 1 file"]);
     assert!(home.read("mine") == mine);

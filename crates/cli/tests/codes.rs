@@ -1,10 +1,6 @@
 //! Codes to say on the phone, and what is offered openly, between two processes.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use crate::support::{ALONE, Ended, Home, Running, field};
 use peerglass_node::Ticket;
@@ -102,7 +98,6 @@ fn a_code_for_a_class_allows_more_mistakes() {
 #[test]
 fn one_file_out_of_a_folder_comes_alone() {
     let (here, there) = (Home::new(), Home::new());
-    std::fs::create_dir_all(here.path("holiday/days")).unwrap();
     let beach = here.file("holiday/days/beach.jpg", 5000);
     here.file("holiday/film.mp4", 100_000);
     let (_sharer, shared, address) = share(&here, &["holiday"]);
@@ -155,7 +150,7 @@ fn a_node_in_the_background_gives_codes_too_and_ends_a_listing_with_its_share() 
         "private",
         "file",
     ];
-    let shared = here.run(&share).fine().json();
+    let shared = here.json(&share);
     let look = ["list", "--near", "--json", "--seconds", "3"];
     assert!(run(&there, &address, &look).fine().out.contains("\"file\""));
     run(&there, &address, &["get", field(&shared, "code"), "--yes"]).fine();

@@ -32,7 +32,7 @@ fn a_file_is_shared_and_fetched_by_its_ticket_and_then_is_there() {
         "{command}"
     );
     let ticket = field(&shared, "ticket");
-    let fetched = there.run(&get(&[ticket, "-o", "copy"])).fine().json();
+    let fetched = there.json(&get(&[ticket, "-o", "copy"]));
     assert!(there.read("copy") == content);
     assert!(!there.has("copy.part"));
     assert_eq!(
@@ -41,12 +41,12 @@ fn a_file_is_shared_and_fetched_by_its_ticket_and_then_is_there() {
     );
     assert_eq!(sharer.interrupt().fine().err, "");
     // Nobody is there any more, and nobody is needed.
-    let again = there.run(&get(&[ticket, "-o", "copy"])).fine().json();
+    let again = there.json(&get(&[ticket, "-o", "copy"]));
     assert_eq!(
         (&again["bytes_found"], &again["blocks"]),
         (&content.len().into(), &0.into())
     );
-    let text = there.run(&["get", ticket, "-o", "copy"]).fine().out;
+    let text = there.out(&["get", ticket, "-o", "copy"]);
     assert!(text.contains("there already"), "{text}");
 }
 
@@ -77,10 +77,7 @@ fn a_file_is_fetched_by_its_cid_through_a_bootstrap_peer_and_served_again_after_
         here.start(&[&["node", "--json", "--bootstrap", &address], &ALONE[..]].concat());
     let shown = again.json();
     assert_eq!(shown["shares"][0]["cid"], *cid);
-    let fetched = there
-        .run(&get(&[&cid, "-o", "two", "--bootstrap", &address]))
-        .fine()
-        .json();
+    let fetched = there.json(&get(&[&cid, "-o", "two", "--bootstrap", &address]));
     assert!(there.read("two") == content);
     assert_eq!(fetched["sources"], 1);
     again.interrupt().fine();
@@ -99,7 +96,7 @@ fn a_directory_arrives_as_it_was() {
     let (_sharer, shared) = here.share(&["tree", "--hidden"]);
     let ticket = field(&shared, "ticket");
     for blocks_more in [true, false] {
-        let fetched = there.run(&get(&[ticket, "-o", "copy"])).fine().json();
+        let fetched = there.json(&get(&[ticket, "-o", "copy"]));
         assert_eq!(
             fetched["blocks"].as_u64().unwrap() > 0,
             blocks_more,
@@ -180,7 +177,7 @@ fn a_fetch_that_is_interrupted_or_killed_leaves_nothing_under_the_final_name_and
     // rest.
     let mut spoilt = content.clone();
     spoilt[4 * MIB..].fill(0);
-    std::fs::write(here.path("file"), &spoilt).unwrap();
+    here.write("file", &spoilt);
     let half_of_it = |there: &Home| {
         let fetching = there.start(&get(&[ticket, "-o", "copy"]));
         until("half of it is there", || {
@@ -203,15 +200,12 @@ fn a_fetch_that_is_interrupted_or_killed_leaves_nothing_under_the_final_name_and
     );
     assert_eq!(told.lines().count(), 1, "once: {told}");
 
-    std::fs::write(here.path("file"), &content).unwrap();
+    here.write("file", &content);
     let (_sharer, again) = here.share(&["file"]);
     assert_eq!(again["cid"], cid);
     for there in [interrupted, killed] {
         assert!(!there.has("copy") && there.has("copy.part"));
-        let fetched = there
-            .run(&get(&[field(&again, "ticket"), "-o", "copy"]))
-            .fine()
-            .json();
+        let fetched = there.json(&get(&[field(&again, "ticket"), "-o", "copy"]));
         assert!(there.read("copy") == content);
         assert!(
             fetched["bytes_found"].as_u64().unwrap() >= 4 * MIB as u64,
@@ -264,10 +258,7 @@ fn the_simulator_writes_the_same_bytes_in_every_process() {
 fn the_demo_ends_and_leaves_what_it_says() {
     let home = Home::new();
     let content = home.file("file", 3 * MIB);
-    let shown = home
-        .run(&["demo", "--peers", "100", "file", "--json"])
-        .fine()
-        .json();
+    let shown = home.json(&["demo", "--peers", "100", "file", "--json"]);
     assert_eq!(
         (
             &shown["real"]["verified"],
@@ -300,13 +291,13 @@ fn the_demo_ends_and_leaves_what_it_says() {
         !home.has("peerglass-demo/real/homes"),
         "the nodes' keys and stores are gone"
     );
-    let text = home.run(&["demo", "--peers", "100", "file"]).fine().out;
+    let text = home.out(&["demo", "--peers", "100", "file"]);
     assert!(
         text.contains("real") && text.contains("simulated") && text.contains("identical"),
         "a second time, for people: {text}"
     );
     assert!(text.contains("Open peerglass-demo/replay.html"), "{text}");
-    let page = String::from_utf8(home.read("peerglass-demo/replay.html")).unwrap();
+    let page = home.text("peerglass-demo/replay.html");
     assert!(page.contains("\"transfer\",") && page.contains("crashes"));
 }
 
@@ -332,7 +323,7 @@ fn the_demo_can_be_interrupted_while_it_simulates() {
 #[test]
 fn every_command_explains_itself() {
     let home = Home::new();
-    let help = |arguments: &[&str]| home.run(&[arguments, &["--help"]].concat()).fine().out;
+    let help = |arguments: &[&str]| home.out(&[arguments, &["--help"]].concat());
     let all = help(&[]);
     for command in ["demo", "share", "get", "node", "sim"] {
         let line = all

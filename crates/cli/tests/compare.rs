@@ -42,7 +42,7 @@ fn lines(home: &Home, file: &str) -> usize {
 #[test]
 fn parts_of_several_computers_give_the_result_of_one() {
     let home = home();
-    let whole = home.run(&["compare", "x.toml", "--json"]).fine().json();
+    let whole = home.json(&["compare", "x.toml", "--json"]);
     assert_eq!(whole["variants"], serde_json::json!(["three", "one"]));
     for (part, out) in [("1/2", "a"), ("2/2", "b")] {
         home.run(&["compare", "x.toml", "--shard", part, "--out", out])
@@ -51,7 +51,7 @@ fn parts_of_several_computers_give_the_result_of_one() {
     let merge = [
         "compare", "x.toml", "--merge", "a", "b", "--out", "all", "--json",
     ];
-    assert_eq!(home.run(&merge).fine().json(), whole);
+    assert_eq!(home.json(&merge), whole);
     assert_eq!(
         (lines(&home, "a/runs.jsonl"), lines(&home, "all/runs.jsonl")),
         (6, 12)
@@ -68,12 +68,12 @@ fn the_report_names_commands_that_give_its_numbers() {
     let compare = [
         "compare", "x.toml", "--out", "found", "--report", "found.md",
     ];
-    let told = home.run(&compare).fine().out;
+    let told = home.out(&compare);
     assert!(
         told.contains("one against three") && told.contains("95 % confidence"),
         "{told}"
     );
-    let page = String::from_utf8(home.read("found.md")).unwrap();
+    let page = home.text("found.md");
     assert!(page.contains("```vega-lite") && page.contains("peerglass compare x.toml --runs 3"));
     // Each variant by itself, under its first seed.
     let commands = page
@@ -81,14 +81,14 @@ fn the_report_names_commands_that_give_its_numbers() {
         .filter_map(|line| line.strip_prefix("peerglass sim "));
     let commands: Vec<&str> = commands.collect();
     assert_eq!(commands.len(), 4, "{page}");
-    let kept = String::from_utf8(home.read("found/runs.jsonl")).unwrap();
+    let kept = home.text("found/runs.jsonl");
     let kept: Vec<Value> = kept
         .lines()
         .map(|row| serde_json::from_str(row).unwrap())
         .collect();
     for command in commands {
         let arguments: Vec<&str> = ["sim"].into_iter().chain(command.split(' ')).collect();
-        let summary = home.run(&arguments).fine().json();
+        let summary = home.json(&arguments);
         let seconds = summary["lookups"]["seconds"]["mean"].as_f64();
         let is_it = |row: &&Value| row["numbers"]["lookups.seconds.mean"].as_f64() == seconds;
         let row = kept.iter().find(is_it).expect("it is one of the runs");
@@ -100,11 +100,11 @@ fn the_report_names_commands_that_give_its_numbers() {
 fn runs_of_another_version_report_and_are_never_mixed_with_new_ones() {
     let home = home();
     let first = home.run(&["compare", "x.toml", "--out", "old"]).fine();
-    let rows = String::from_utf8(home.read("old/runs.jsonl")).unwrap();
+    let rows = home.text("old/runs.jsonl");
     let version = format!("\"engine\":\"{}\"", env!("CARGO_PKG_VERSION"));
     assert!(rows.contains(&version), "{rows}");
     let older = rows.replace(&version, "\"engine\":\"0.0.1\"");
-    std::fs::write(home.path("old/runs.jsonl"), &older).unwrap();
+    home.write("old/runs.jsonl", &older);
     for flag in ["--merge", "--out"] {
         let again = home
             .run(&["compare", "x.toml", flag, "old", "--report", "x.md"])
@@ -113,16 +113,12 @@ fn runs_of_another_version_report_and_are_never_mixed_with_new_ones() {
             again.out == first.out && again.err.contains("version 0.0.1"),
             "{again:?}"
         );
-        assert!(
-            String::from_utf8(home.read("x.md"))
-                .unwrap()
-                .contains("by version 0.0.1")
-        );
+        assert!(home.text("x.md").contains("by version 0.0.1"));
         assert_eq!(lines(&home, "old/runs.jsonl"), 12);
     }
 
     let (_, incomplete) = older.split_once('\n').unwrap();
-    std::fs::write(home.path("old/runs.jsonl"), incomplete).unwrap();
+    home.write("old/runs.jsonl", incomplete);
     home.run(&["compare", "x.toml", "--merge", "old"])
         .fails(2, &["version 0.0.1", "leave them out"]);
     let anew = home.run(&["compare", "x.toml", "--out", "old"]).fine();
@@ -130,7 +126,7 @@ fn runs_of_another_version_report_and_are_never_mixed_with_new_ones() {
     assert_eq!(lines(&home, "old/runs.jsonl"), 23, "the old ones stay");
 
     let changed = EXPERIMENT.replace("count = 20", "count = 10");
-    std::fs::write(home.path("changed.toml"), changed).unwrap();
+    home.write("changed.toml", changed);
     home.run(&["compare", "changed.toml", "--merge", "old"])
         .fails(2, &["another scenario"]);
 }
@@ -172,7 +168,7 @@ fn an_experiment_that_cannot_answer_is_refused() {
         (2, "\"three\"\n[", "\"four\"\n[", "not under [compare]"),
     ] {
         assert!(EXPERIMENT.contains(from), "{from}");
-        std::fs::write(home.path("wrong.toml"), EXPERIMENT.replace(from, to)).unwrap();
+        home.write("wrong.toml", EXPERIMENT.replace(from, to));
         home.run(&["compare", "wrong.toml", "--threads", "64"])
             .fails(code, &[words]);
     }

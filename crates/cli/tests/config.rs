@@ -1,12 +1,7 @@
 //! `peerglass config`, the settings file, and relays given as `host:port`.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
-use std::fs;
 use std::net::{TcpListener, UdpSocket};
 
 use serde_json::{Value, json};
@@ -25,8 +20,7 @@ fn user(relay: &str) -> Home {
 
 fn with_settings(text: &str) -> Home {
     let home = Home::new();
-    fs::create_dir_all(home.path("config/peerglass")).unwrap();
-    fs::write(home.path(FILE), text).unwrap();
+    home.write(FILE, text);
     home.file("file", 1000);
     home
 }
@@ -56,7 +50,7 @@ impl Drop for Stop<'_> {
 fn each_value_is_shown_with_its_source() {
     let home = Home::new();
     let path = home.path(FILE).display().to_string();
-    assert_eq!(home.run(&["config", "path"]).fine().out.trim(), path);
+    assert_eq!(home.out(&["config", "path"]).trim(), path);
     home.run(&["config", "set", "relay", "a:1", "[::1]:2"])
         .fine();
     home.run(&["config", "set", "up", "2M"]).fine();
@@ -71,8 +65,8 @@ fn each_value_is_shown_with_its_source() {
          down          none         default\n\
          relay-budget  10G          default\n"
     );
-    assert_eq!(home.run(&["config"]).fine().out, expected);
-    let shown = home.run(&["config", "show", "--json"]).fine().json();
+    assert_eq!(home.out(&["config"]), expected);
+    let shown = home.json(&["config", "show", "--json"]);
     let up = json!({ "key": "up", "value": "2M", "line": 3, "unused": false });
     assert_eq!(shown["settings"][4], up);
     let said = home.run(&["config", "set", "network", "lan"]).fine().err;
@@ -86,7 +80,7 @@ fn the_file_in_the_manual_is_valid() {
     let manual = include_str!("../../../docs/settings.md");
     let (_, rest) = manual.split_once("```toml\n").unwrap();
     let home = with_settings(rest.split("```").next().unwrap());
-    let shown = home.run(&["config", "--json"]).fine().json();
+    let shown = home.json(&["config", "--json"]);
     assert_eq!(shown["settings"][1]["value"], "relay.example.org:4001");
 }
 
@@ -107,7 +101,7 @@ fn the_daemon_uses_the_settings_and_flags_override_them() {
     let home = with_settings("network = 'private'\nup = '2M'\ndown = '3M'\nrelay-budget = '1G'");
     let _stop = Stop(&home);
     let start = ["node", "--background", "--json", "--down", "none"];
-    let status = home.run(&[&start, &LOOPBACK[..]].concat()).fine().json();
+    let status = home.json(&[&start, &LOOPBACK[..]].concat());
     assert_eq!(status["network"], "private");
     assert_eq!(status["limits"], json!({ "up": "2M", "down": "none" }));
     assert_eq!(status["relayed"]["budget"], 1 << 30);
@@ -115,7 +109,7 @@ fn the_daemon_uses_the_settings_and_flags_override_them() {
     // A remembered limit does not undo one that was set later.
     home.run(&["limit", "--up", "1M"]).fine();
     home.run(&["share", "file"]).fine();
-    assert_eq!(home.run(&["limit", "--json"]).fine().json()["up"], "1M");
+    assert_eq!(home.json(&["limit", "--json"])["up"], "1M");
 
     let address = "relay.invalid:4001";
     let said = home.run(&["config", "set", "relay", address]).fine().err;
@@ -133,14 +127,14 @@ fn a_daemon_with_the_remembered_relay_takes_shares_and_their_code_alone_works() 
     let _stop = Stop(&here);
     here.run(&[&["node", "--background"], &LOOPBACK[..]].concat())
         .fine();
-    let shared: Value = here.run(&["share", "file", "--json"]).fine().json();
+    let shared: Value = here.json(&["share", "file", "--json"]);
     let get = ["get", field(&shared, "code"), "--yes", "-o", "copy"];
     let said = there.run(&[&get, &LOOPBACK[..]].concat()).fine().err;
     assert!(there.read("copy") == here.read("file"));
     assert_eq!(said.matches(&format!("{id} is now pinned")).count(), 1);
 
     // The printed command is for a receiver without settings.
-    let printed = here.run(&["share", "file"]).fine().out;
+    let printed = here.out(&["share", "file"]);
     assert!(
         printed.contains(&format!(" --relay {address}\n")),
         "{printed}"
@@ -153,8 +147,7 @@ fn a_changed_key_is_refused_until_it_is_forgotten() {
     let (_relay, address, id) = relay(&operator);
     let home = user(&address);
     let old = "12D3KooWQ8mzfHEfVuQKgQPPFGUvNhqcKWjGUhWVAbqYjCrCjTpm";
-    fs::create_dir_all(home.path("data/peerglass")).unwrap();
-    fs::write(home.path(PINS), format!("other:1 {old}\n{address} {old}\n")).unwrap();
+    home.write(PINS, format!("other:1 {old}\n{address} {old}\n"));
     // Under load the node may be the one that notices, after the first look has timed out.
     let mut refused = share(&home, &[]);
     refused.err("its key has changed");
@@ -168,7 +161,7 @@ fn a_changed_key_is_refused_until_it_is_forgotten() {
     let pins = format!("other:1 {old}\n{address} {id}\n");
     assert_eq!(home.read(PINS), pins.as_bytes());
 
-    fs::write(home.path(PINS), format!("{address} damaged\n")).unwrap();
+    home.write(PINS, format!("{address} damaged\n"));
     share(&home, &[]).end().fails(1, &[PINS, "line 1"]);
 }
 

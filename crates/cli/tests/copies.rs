@@ -1,27 +1,17 @@
 //! `store`, `retrieve` and `unshare`: copies under the names that people give them.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use std::os::unix::fs::PermissionsExt;
 
 use crate::support::{ALONE, Home, field, tree};
 
-/// A file with these bytes.
-fn write(home: &Home, name: &str, content: &[u8]) {
-    std::fs::create_dir_all(home.path(name).parent().unwrap()).unwrap();
-    std::fs::write(home.path(name), content).unwrap();
-}
-
 #[test]
 fn what_has_the_same_content_stays_under_its_other_names() {
     let home = Home::new();
     let content = home.file("first", 300_000);
-    write(&home, "second", &content);
-    write(&home, "third", &content);
+    home.write("second", &content);
+    home.write("third", &content);
     home.run(&["store", "first", "second"]).fine();
     let directory = home.path("data/peerglass").metadata().unwrap();
     assert_eq!(directory.permissions().mode() & 0o777, 0o700);
@@ -44,9 +34,9 @@ fn what_has_the_same_content_stays_under_its_other_names() {
 #[test]
 fn a_name_that_means_several_things_is_asked_about() {
     let home = Home::new();
-    write(&home, "monday/report", b"all is well");
-    write(&home, "tuesday/report", b"all is lost");
-    let store = |path: &str| home.run(&["store", "--json", path]).fine().json();
+    home.write("monday/report", b"all is well");
+    home.write("tuesday/report", b"all is lost");
+    let store = |path: &str| home.json(&["store", "--json", path]);
     let (monday, tuesday) = (store("monday/report"), store("tuesday/report"));
     let (monday, tuesday) = (field(&monday, "cid"), field(&tuesday, "cid"));
     std::fs::remove_dir_all(home.path("monday")).unwrap();
@@ -85,7 +75,7 @@ fn commands_at_the_same_time_wait_for_each_other() {
     let names: Vec<String> = (0..6).map(|number| format!("file {number}")).collect();
     names
         .iter()
-        .for_each(|name| write(&home, name, name.as_bytes()));
+        .for_each(|name| home.write(name, name.as_bytes()));
     let running: Vec<_> = names
         .iter()
         .map(|name| home.start(&["store", name]))
@@ -93,7 +83,7 @@ fn commands_at_the_same_time_wait_for_each_other() {
     running.into_iter().for_each(|one| {
         one.end().fine();
     });
-    assert_eq!(home.run(&["list", "--json"]).fine().out.lines().count(), 6);
+    assert_eq!(home.out(&["list", "--json"]).lines().count(), 6);
 }
 
 #[test]
@@ -128,10 +118,10 @@ fn what_was_deleted_comes_back_only_when_it_is_named() {
 #[test]
 fn a_stored_folder_never_passes_for_another_that_is_there() {
     let home = Home::new();
-    write(&home, "photos/a", b"as it was");
-    write(&home, "photos/b", b"the same");
+    home.write("photos/a", b"as it was");
+    home.write("photos/b", b"the same");
     home.run(&["store", "photos"]).fine();
-    write(&home, "photos/a", b"better");
+    home.write("photos/a", b"better");
     std::fs::remove_file(home.path("photos/b")).unwrap();
     home.run(&["retrieve", "photos"])
         .fails(1, &["photos/a", "--overwrite"]);
@@ -152,12 +142,12 @@ fn a_copy_is_let_go_only_when_that_is_asked_for() {
     let (sharer, shared) = home.share(&["thesis"]);
     let (cid, ticket) = (field(&shared, "cid"), field(&shared, "ticket"));
     // Nor is it given to others in the place of what its owner has changed.
-    std::fs::write(home.path("thesis"), "shorter").unwrap();
+    home.write("thesis", "shorter");
     let get = ["get", ticket, "-o", "thesis", "--patience", "2"];
     let ended = other.run(&[&get, &ALONE[..]].concat());
     assert!(ended.code != Some(0) && !other.has("thesis"), "{ended:#?}");
     sharer.interrupt().fine();
-    assert!(home.run(&["list"]).fine().out.contains("has changed since"));
+    assert!(home.out(&["list"]).contains("has changed since"));
     home.run(&["unshare", "thesis"]).fine();
     for what in ["thesis", cid] {
         home.run(&["unshare", what])
@@ -178,7 +168,7 @@ fn a_copy_is_let_go_only_when_that_is_asked_for() {
 fn a_download_that_is_not_complete_can_be_given_up() {
     let home = Home::new();
     home.file("film", 3_000_000);
-    let stored = home.run(&["store", "--json", "film"]).fine().json();
+    let stored = home.json(&["store", "--json", "film"]);
     let cid = peerglass_store::parse_cid(field(&stored, "cid")).unwrap();
     // As `retrieve` leaves it when it is killed.
     let store = peerglass_store::DiskStore::open(&home.path("data/peerglass")).unwrap();
@@ -188,7 +178,7 @@ fn a_download_that_is_not_complete_can_be_given_up() {
         assert!(download.local(&block).unwrap().is_some());
     }
     drop((download, store));
-    let listed = || home.run(&["list", "--json"]).fine().out;
+    let listed = || home.out(&["list", "--json"]);
     assert!(listed().contains("unfinished"));
     home.run(&["unshare", "again"]).fine();
     assert!(!listed().contains("unfinished") && listed().contains("copied"));
@@ -197,8 +187,8 @@ fn a_download_that_is_not_complete_can_be_given_up() {
 #[test]
 fn what_cannot_be_taken_is_named_and_the_exit_code_says_so() {
     let home = Home::new();
-    write(&home, "all/near", b"here");
-    write(&home, &format!("all/{}far", "d/".repeat(300)), b"there");
+    home.write("all/near", b"here");
+    home.write(&format!("all/{}far", "d/".repeat(300)), b"there");
     let stored = home.run(&["store", "all"]);
     assert!(stored.out.contains("peerglass retrieve"), "{stored:#?}");
     stored.fails(1, &["directories deep", "1 file left out"]);

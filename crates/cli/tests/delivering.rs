@@ -1,10 +1,6 @@
 //! `get` delivers all that it can, names what it could not, and suggests remedies that work.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -51,7 +47,7 @@ fn intact_files_arrive_the_deleted_ones_are_named_and_a_new_code_completes_the_f
 
     drop(sender);
     here.file(&gone[0], 3000);
-    fs::write(there.path("copy/mine"), "my notes").unwrap();
+    there.write("copy/mine", "my notes");
     let (_sender, shared, address) = share(&here, &["d"]);
     let command = [
         "get",
@@ -71,7 +67,6 @@ fn intact_files_arrive_the_deleted_ones_are_named_and_a_new_code_completes_the_f
 #[test]
 fn a_void_code_is_called_so_and_the_new_one_reuses_the_blocks_of_a_changed_folder() {
     let (here, there) = (Home::new(), Home::new());
-    fs::create_dir(here.path("d")).unwrap();
     here.file("d/video", 8 * MIB);
     let (sender, shared, address) = share(&here, &["--once", "--up", "1M", "d"]);
     let code = field(&shared, "code");
@@ -98,7 +93,7 @@ fn a_void_code_is_called_so_and_the_new_one_reuses_the_blocks_of_a_changed_folde
 fn an_item_does_not_take_the_temporary_name_of_one_that_has_failed() {
     let (here, there) = (Home::new(), Home::new());
     let (one, two) = (here.file("x", 100), here.file("x.part", 200));
-    fs::write(there.path("x"), "older").unwrap();
+    there.write("x", "older");
     let (_sender, shared, address) = share(&here, &["x", "x.part"]);
     let command = ["get", field(&shared, "code"), "--yes", "--overwrite"];
     let words = [
@@ -116,11 +111,10 @@ fn an_item_does_not_take_the_temporary_name_of_one_that_has_failed() {
 #[test]
 fn overwrite_is_not_suggested_where_it_would_be_refused() {
     let (here, there) = (Home::new(), Home::new());
-    fs::create_dir(here.path("d")).unwrap();
     here.file("d/file", 100);
     let (_sender, shared) = here.share(&["d"]);
     for name in ["file", "other.part"] {
-        fs::write(there.path(name), "mine").unwrap();
+        there.write(name, "mine");
     }
     for (out, why) in [
         ("file", "does not replace a folder"),

@@ -1,12 +1,5 @@
 //! Text files mean the same after Windows has saved them (docs/input.md).
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
-use std::fs;
-
 use crate::support::*;
 
 const SCENARIO: &str = r#"title = "Loss"
@@ -30,22 +23,22 @@ lossy = { network = { loss = 0.1 } }
 
 fn convert(home: &Home, names: &[&str]) {
     for name in names {
-        let text = String::from_utf8(home.read(name)).unwrap();
-        fs::write(home.path(name), as_powershell_saves(&text)).unwrap();
+        let text = home.text(name);
+        home.write(name, as_powershell_saves(&text));
     }
 }
 
 fn with_scenario(text: &str) -> Home {
     let home = Home::new();
-    fs::write(home.path("lab.toml"), text).unwrap();
-    fs::write(home.path("delays.csv"), "0,10\n10,0\n").unwrap();
+    home.write("lab.toml", text);
+    home.write("delays.csv", "0,10\n10,0\n");
     home
 }
 
 #[test]
 fn a_scenario_and_its_records_mean_the_same() {
     let home = with_scenario(SCENARIO);
-    let out = |arguments: &[&str]| home.run(arguments).fine().out;
+    let out = |arguments: &[&str]| home.out(arguments);
     let summary = out(&["sim", "lab.toml", "--json", "--out", "run"]);
     out(&["inspect", "run", "--as", "jsonl", "-o", "run.jsonl"]);
     let records = ["run", "run.jsonl"].map(|run| out(&["inspect", run, "--as", "csv"]));
@@ -62,7 +55,7 @@ fn an_experiment_keeps_its_runs() {
     let rows = |runs: &str| {
         let compare = ["compare", "lab.toml", "--out", "found", "--runs", runs];
         home.run(&compare).fine();
-        String::from_utf8(home.read("found/runs.jsonl")).unwrap()
+        home.text("found/runs.jsonl")
     };
     let before = rows("2");
     convert(&home, &["lab.toml", "delays.csv", "found/runs.jsonl"]);
@@ -79,15 +72,14 @@ fn a_mixnet_is_signed_from_converted_files() {
         home.run(&Vec::from_iter(init.split(' '))).fine();
     }
     let sign = ["mix", "sign", "a", "b", "c", "p", "--json"];
-    let signed = home.run(&sign).fine().json();
+    let signed = home.json(&sign);
     convert(&home, &["a/entry.txt", "authority.key"]);
-    assert_eq!(home.run(&sign).fine().json(), signed);
+    assert_eq!(home.json(&sign), signed);
 }
 
 #[test]
 fn a_converted_invitation_is_the_same_and_is_still_not_shared() {
     let home = Home::new();
-    fs::create_dir(home.path("folder")).unwrap();
     home.file("folder/file", 10);
     let cid = || home.share(&["folder"]).1["cid"].clone();
     let without = cid();

@@ -1,11 +1,6 @@
 //! `peerglass get` and what is on the disk: killed at any moment, damaged meanwhile, in the way of
 //! other things.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 use std::fs;
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
 use std::path::Path;
@@ -35,7 +30,7 @@ fn folder(home: &Home) {
     for number in 0..60 {
         home.file(&format!("album/inner/{number}"), 1000 * number);
     }
-    fs::write(home.path("album/run"), "#!/bin/sh\n").unwrap();
+    home.write("album/run", "#!/bin/sh\n");
     fs::set_permissions(home.path("album/run"), fs::Permissions::from_mode(0o755)).unwrap();
     std::os::unix::fs::symlink("inner/7", home.path("album/link")).unwrap();
     let hole = fs::File::create(home.path("album/hole")).unwrap();
@@ -114,13 +109,11 @@ fn a_download_whose_part_was_damaged_is_completed_by_the_same_command() {
 #[test]
 fn what_is_left_out_is_named_by_every_run_and_the_exit_code_says_so() {
     let (here, there) = (Home::new(), Home::new());
-    fs::create_dir(here.path("album")).unwrap();
     here.file("album/one", 1000);
     here.file("album/two", 3 * MIB);
     let (_sharer, shared) = here.share(&["album"]);
     let ticket = field(&shared, "ticket");
-    fs::create_dir(there.path("album")).unwrap();
-    fs::write(there.path("album/two"), "mine").unwrap();
+    there.write("album/two", "mine");
     for _ in 0..2 {
         there.run(&get(&[ticket, "-o", "album"])).fails(
             1,

@@ -1,10 +1,6 @@
 //! `share --publish`, `follow` and `search`: what people see of those whom they know.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use std::time::{Duration, Instant};
 
@@ -13,13 +9,12 @@ use serde_json::Value;
 
 fn follow(home: &Home, arguments: &[&str]) -> Value {
     let follow = [&["--json", "follow"], arguments, &ALONE[..]].concat();
-    home.run(&follow).fine().json()
+    home.json(&follow)
 }
 
 #[test]
 fn what_is_published_is_found_by_name_and_fetched_until_it_is_unshared() {
     let (alice, bob) = (Home::new(), Home::new());
-    std::fs::create_dir_all(alice.path("songs/old")).unwrap();
     let song = alice.file("songs/old/Blue Moon.txt", 600_000);
     alice.file("songs/tune", 10);
     alice.file("diary", 10);
@@ -59,7 +54,7 @@ fn what_is_published_is_found_by_name_and_fetched_until_it_is_unshared() {
         "--network",
         "private",
     ];
-    let shared = alice.run(&publish).fine().json();
+    let shared = alice.json(&publish);
     assert_eq!(follow(&bob, &[field(&shared, "ticket"), "al"])["files"], 3);
     alice.run(&["unshare", "songs"]).fine();
     let began = Instant::now();
@@ -86,7 +81,6 @@ fn strangers_find_by_its_name_what_is_findable_and_nothing_else() {
     let shown = node.json();
     let address = shown["addresses"][0].as_str().unwrap();
     // As some systems write it: two characters that look like one.
-    std::fs::create_dir_all(alice.path("Cafe\u{301} at night")).unwrap();
     let song = alice.file("Cafe\u{301} at night/one.txt", 600_000);
     alice.file("night diary", 10);
     let share = |arguments: &[&str]| alice.share(&[arguments, &["--bootstrap", address]].concat());

@@ -1,9 +1,5 @@
 //! A disk that fills while it is recorded on: a real one, small, in memory.
 #![cfg(target_os = "linux")]
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
 
 use std::path::Path;
 use std::process::Command;
@@ -57,7 +53,7 @@ fn a_simulation_says_where_there_is_no_room_and_leaves_what_is_whole() {
                 "--out",
             ],
         );
-    let left = home.run(&["inspect", "small/run"]).fine().out;
+    let left = home.out(&["inspect", "small/run"]);
     assert!(left.contains("or was cut off"), "{left}");
 }
 
@@ -81,9 +77,7 @@ fn a_node_whose_record_cannot_grow_says_so_and_goes_on_serving() {
     )
     .is_ok()
     {}
-    there
-        .run(&[&["get", field(&shared, "ticket"), "-o", "copy"], &ALONE[..]].concat())
-        .fine();
+    there.fetch(&shared, "copy");
     sharer.err("nothing more is recorded (small/run: No space left");
     there
         .run(

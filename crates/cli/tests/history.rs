@@ -1,12 +1,5 @@
 //! `peerglass history`.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
-use std::fs;
-
 use peerglass_trace::RunHeader;
 use serde_json::json;
 
@@ -22,7 +15,7 @@ fn block(language: &str) -> &'static str {
 
 fn with_file(text: &str) -> Home {
     let home = Home::new();
-    fs::write(home.path("h"), text).unwrap();
+    home.write("h", text);
     home
 }
 
@@ -33,7 +26,7 @@ fn the_example_of_the_manual_is_explained_and_replayed() {
     let home = with_file(block("edn"));
     let ended = home.run(&[&REGISTER[..], &["--out", "v.html"]].concat());
     assert_eq!((ended.code, &*ended.out), (Some(4), block("text")));
-    let page = String::from_utf8(home.read("v.html")).unwrap();
+    let page = home.text("v.html");
     assert!(page.contains("It could only have returned 1."));
     let shown = home.run(&[&REGISTER[..], &["--json"]].concat()).json();
     assert_eq!(shown["verdict"], "violated");
@@ -47,8 +40,7 @@ fn the_example_of_the_manual_is_explained_and_replayed() {
 #[test]
 fn a_directory_and_a_model_may_be_named_as_in_jepsen() {
     let home = Home::new();
-    fs::create_dir(home.path("h")).unwrap();
-    fs::write(home.path("h/history.edn"), block("edn")).unwrap();
+    home.write("h/history.edn", block("edn"));
     let ended = home.run(&["history", "h", "--model", "cas-register"]);
     assert_eq!(ended.out, block("text"));
 }

@@ -19,7 +19,7 @@ fn recorded() -> Home {
 #[test]
 fn a_run_is_overviewed_filtered_counted_and_traced() {
     let home = recorded();
-    let overview = home.run(&["inspect", "run", "--json"]).fine().json();
+    let overview = home.json(&["inspect", "run", "--json"]);
     assert_eq!(
         (&overview["source"], &overview["finished"]),
         (&"sim".into(), &true.into())
@@ -31,23 +31,20 @@ fn a_run_is_overviewed_filtered_counted_and_traced() {
             && sent >= finds["received"].as_u64().unwrap() + finds["dropped"].as_u64().unwrap(),
         "{finds}"
     );
-    let text = home.run(&["inspect", "run"]).fine().out;
+    let text = home.out(&["inspect", "run"]);
     assert!(
         text.starts_with("run: ") && text.contains("kad FIND_NODE"),
         "{text}"
     );
 
-    let lines = home
-        .run(&[
-            "inspect",
-            "run",
-            "--filter",
-            "type == FIND_NODE && kind == sent && peer == 7",
-            "--limit",
-            "3",
-        ])
-        .fine()
-        .out;
+    let lines = home.out(&[
+        "inspect",
+        "run",
+        "--filter",
+        "type == FIND_NODE && kind == sent && peer == 7",
+        "--limit",
+        "3",
+    ]);
     assert_eq!(lines.lines().count(), 3, "{lines}");
     assert!(
         lines
@@ -56,45 +53,39 @@ fn a_run_is_overviewed_filtered_counted_and_traced() {
         "{lines}"
     );
 
-    let table = home
-        .run(&[
-            "inspect",
-            "run",
-            "--filter",
-            "type == FIND_NODE && kind == sent && peer == 7",
-            "--limit",
-            "3",
-            "--as",
-            "table",
-        ])
-        .fine()
-        .out;
+    let table = home.out(&[
+        "inspect",
+        "run",
+        "--filter",
+        "type == FIND_NODE && kind == sent && peer == 7",
+        "--limit",
+        "3",
+        "--as",
+        "table",
+    ]);
     assert_eq!(table, lines);
     home.run(&["inspect", "run", "--as", "table", "-o", "records.txt"])
         .fails(2, &["csv"]);
     home.run(&["inspect", "run", "--filter", "type = FIND_NODE"])
         .fails(2, &["\ntype = FIND_NODE\n     ^ ", "did you mean `==`?"]);
-    let counted = home
-        .run(&[
-            "inspect",
-            "run",
-            "--by",
-            "kind",
-            "--filter",
-            "type == FIND_NODE",
-            "--json",
-        ])
-        .fine()
-        .json();
+    let counted = home.json(&[
+        "inspect",
+        "run",
+        "--by",
+        "kind",
+        "--filter",
+        "type == FIND_NODE",
+        "--json",
+    ]);
     assert_eq!(counted["groups"]["sent"]["sent"].as_u64(), Some(sent));
 
-    let list = home.run(&["trace", "run", "p7", "--json"]).fine().json();
+    let list = home.json(&["trace", "run", "p7", "--json"]);
     let operations = list["operations"].as_array().unwrap();
     let join = operations
         .iter()
         .find(|operation| operation["operation"] == "kad#1")
         .expect("every peer joins");
-    let walk = home.run(&["trace", "run", "p7:kad#1"]).fine().out;
+    let walk = home.out(&["trace", "run", "p7:kad#1"]);
     assert!(
         walk.starts_with("p7 kad#1, from ")
             && walk.contains("begin")
@@ -109,27 +100,24 @@ fn a_run_is_overviewed_filtered_counted_and_traced() {
 #[test]
 fn the_topology_is_shown_at_any_time_and_written_for_other_tools() {
     let home = recorded();
-    let end = home.run(&["topology", "run", "--json"]).fine().json();
+    let end = home.json(&["topology", "run", "--json"]);
     assert_eq!(end["contacts"]["components"], 1, "{end}");
     assert!(
         end["contacts"]["completeness"].as_f64().unwrap() > 0.5 && end["down"].as_u64() > Some(0),
         "{end}"
     );
-    let early = home
-        .run(&["topology", "run", "--at", "1 s", "--json"])
-        .fine()
-        .json();
+    let early = home.json(&["topology", "run", "--at", "1 s", "--json"]);
     assert!(
         early["contacts"]["links"].as_u64() < end["contacts"]["links"].as_u64()
             && early["t_ns"].as_u64() <= Some(1_000_000_000),
         "{early}"
     );
-    let text = home.run(&["topology", "run"]).fine().out;
+    let text = home.out(&["topology", "run"]);
     assert!(
         text.contains("peers up") && text.contains("% of what ideal ones"),
         "{text}"
     );
-    let json = home.run(&["topology", "run", "--as", "json"]).fine().json();
+    let json = home.json(&["topology", "run", "--as", "json"]);
     // Links to peers that are down are drawn, and are none of the graph of those that are up.
     let nodes = json["nodes"].as_array().unwrap().iter();
     let down: Vec<&serde_json::Value> = nodes
@@ -147,11 +135,7 @@ fn the_topology_is_shown_at_any_time_and_written_for_other_tools() {
     assert_eq!(Some(up as u64), end["contacts"]["links"].as_u64());
     home.run(&["topology", "run", "--as", "gexf", "-o", "run.gexf"])
         .fine();
-    assert!(
-        String::from_utf8(home.read("run.gexf"))
-            .unwrap()
-            .contains("<spell start=")
-    );
+    assert!(home.text("run.gexf").contains("<spell start="));
 }
 
 #[test]
@@ -163,27 +147,16 @@ fn inspect_writes_the_same_graphs_as_topology() {
         ("dot", "dot"),
         ("node-link", "json"),
     ] {
-        let inspected = home
-            .run(&["inspect", "run", "--as", inspected, "--at", "20 s"])
-            .fine()
-            .out;
+        let inspected = home.out(&["inspect", "run", "--as", inspected, "--at", "20 s"]);
         assert!(inspected.len() > 10_000, "{inspected}");
         assert!(
-            inspected
-                == home
-                    .run(&["topology", "run", "--as", drawn, "--at", "20 s"])
-                    .fine()
-                    .out,
+            inspected == home.out(&["topology", "run", "--as", drawn, "--at", "20 s"]),
             "{drawn} differs"
         );
     }
     home.run(&["inspect", "run", "--as", "gexf", "-o", "run.gexf"])
         .fine();
-    assert!(
-        String::from_utf8(home.read("run.gexf"))
-            .unwrap()
-            .contains("<spell start=")
-    );
+    assert!(home.text("run.gexf").contains("<spell start="));
     home.run(&["inspect", "run", "--as", "dot", "--filter", "peer == 3"])
         .fails(2, &["uses all records", "--at"]);
     home.run(&["inspect", "run", "--as", "visio"])
@@ -205,28 +178,23 @@ fn the_bytes_of_a_message_are_shown_field_by_field() {
     ])
     .fine();
     let first = |filter: &str| {
-        home.run(&[
+        home.out(&[
             "inspect", "run", "--filter", filter, "--limit", "1", "--as", "jsonl",
         ])
-        .fine()
-        .out
     };
     let record = |filter: &str| {
         serde_json::from_str::<serde_json::Value>(first(filter).lines().nth(1).unwrap()).unwrap()
     };
     let nodes = record("type == NODES && kind == received");
     let seq = nodes["seq"].to_string();
-    let text = home.run(&["inspect", "run", "--packet", &seq]).fine().out;
+    let text = home.out(&["inspect", "run", "--packet", &seq]);
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(
         words.contains("0001 08 04 type FIND_NODE (4) 0003 42 ")
             && words.contains(" address /ip4/0.0.0."),
         "{text}"
     );
-    let parts = home
-        .run(&["inspect", "run", "--packet", &seq, "--json"])
-        .fine()
-        .json();
+    let parts = home.json(&["inspect", "run", "--packet", &seq, "--json"]);
     let parts = parts.as_array().unwrap();
     // The peers that the record names, in its order.
     let sent = record(&format!("seq == {}", nodes["cause"]));
@@ -259,18 +227,15 @@ fn the_bytes_of_a_message_are_shown_field_by_field() {
     home.run(&["inspect", "run", "--packet", "99999999"])
         .fails(3, &["no record has this number"]);
     let plain = recorded();
-    let sent = plain
-        .run(&[
-            "inspect",
-            "run",
-            "--filter",
-            "kind == sent",
-            "--limit",
-            "1",
-            "--json",
-        ])
-        .fine()
-        .out;
+    let sent = plain.out(&[
+        "inspect",
+        "run",
+        "--filter",
+        "kind == sent",
+        "--limit",
+        "1",
+        "--json",
+    ]);
     let seq =
         serde_json::from_str::<serde_json::Value>(sent.lines().nth(1).unwrap()).unwrap()["seq"]
             .to_string();
@@ -289,9 +254,7 @@ fn a_recorded_run_can_be_made_again_from_its_directory_alone() {
     home.run(&["sim", "run/scenario.toml", "--out", "deep/er/again"])
         .fine();
     assert_eq!(
-        home.run(&["diff", "run", "deep/er/again", "--json"])
-            .fine()
-            .json()["same"],
+        home.json(&["diff", "run", "deep/er/again", "--json"])["same"],
         true
     );
     assert_eq!(
@@ -304,10 +267,7 @@ fn a_recorded_run_can_be_made_again_from_its_directory_alone() {
 fn records_go_out_in_the_formats_of_other_programs() {
     let home = recorded();
     let filter = ["--filter", "peer == 3 && time < 3s"];
-    let lines = home
-        .run(&[&["inspect", "run", "--as", "jsonl"][..], &filter].concat())
-        .fine()
-        .out;
+    let lines = home.out(&[&["inspect", "run", "--as", "jsonl"][..], &filter].concat());
     let records = lines.lines().count() - 1;
     assert!(
         records > 10
@@ -325,7 +285,7 @@ fn records_go_out_in_the_formats_of_other_programs() {
         .concat(),
     )
     .fine();
-    let part = home.run(&["inspect", "part.jsonl", "--json"]).fine().json();
+    let part = home.json(&["inspect", "part.jsonl", "--json"]);
     assert_eq!(part["records"].as_u64(), Some(records as u64));
     for (format, file) in [
         ("mermaid", "chart.mmd"),
@@ -351,7 +311,7 @@ fn records_go_out_in_the_formats_of_other_programs() {
 #[test]
 fn causes_round_trips_and_differences_are_told() {
     let home = recorded();
-    let why = home.run(&["inspect", "run", "--why", "2000"]).fine().out;
+    let why = home.out(&["inspect", "run", "--why", "2000"]);
     let lines: Vec<&str> = why.lines().collect();
     assert!(
         lines.len() > 1
@@ -373,10 +333,7 @@ fn causes_round_trips_and_differences_are_told() {
         .fails(3, &["999999999"]);
     // An operation is followed from what began it: a join from the command to join, on to what
     // other peers did for it.
-    let join = home
-        .run(&["inspect", "run", "--follow", "p7:kad#1", "--limit", "40"])
-        .fine()
-        .out;
+    let join = home.out(&["inspect", "run", "--follow", "p7:kad#1", "--limit", "40"]);
     assert!(
         join.lines().next().unwrap().contains(" command ")
             && join.contains(" kad#1 begin")
@@ -388,34 +345,25 @@ fn causes_round_trips_and_differences_are_told() {
         .fails(3, &["several"]);
     home.run(&["inspect", "run", "--follow", "seven"])
         .fails(2, &["p12:kad#7", "number of a record"]);
-    let early = home
-        .run(&["inspect", "run", "--at", "2 s", "--json"])
-        .fine()
-        .json();
+    let early = home.json(&["inspect", "run", "--at", "2 s", "--json"]);
     assert!(
         early["last_ns"].as_u64() <= Some(2_000_000_000) && early["records"].as_u64() > Some(100),
         "{early}"
     );
-    let early = home
-        .run(&[
-            "inspect",
-            "run",
-            "--at",
-            "2 s",
-            "--by",
-            "kind",
-            "--filter",
-            "kind == sent || kind == step",
-            "--json",
-        ])
-        .fine()
-        .json();
+    let early = home.json(&[
+        "inspect",
+        "run",
+        "--at",
+        "2 s",
+        "--by",
+        "kind",
+        "--filter",
+        "kind == sent || kind == step",
+        "--json",
+    ]);
     assert_eq!(early["groups"].as_object().unwrap().len(), 2, "{early}");
 
-    let trips = home
-        .run(&["inspect", "run", "--round-trips", "--json"])
-        .fine()
-        .json();
+    let trips = home.json(&["inspect", "run", "--round-trips", "--json"]);
     let finds = trips["types"]
         .as_array()
         .unwrap()
@@ -427,10 +375,7 @@ fn causes_round_trips_and_differences_are_told() {
             && finds["round_trip_ns"][0].as_u64() > Some(10_000_000),
         "{finds}"
     );
-    let odd = home
-        .run(&["inspect", "run", "--odd", "--json"])
-        .fine()
-        .json();
+    let odd = home.json(&["inspect", "run", "--odd", "--json"]);
     assert_eq!(odd["damaged"], false, "{odd}");
 
     home.run(&["sim", SCENARIO, "--peers", "60", "--out", "again"])
@@ -439,19 +384,14 @@ fn causes_round_trips_and_differences_are_told() {
         "sim", SCENARIO, "--peers", "60", "--seed", "77", "--out", "other",
     ])
     .fine();
-    assert_eq!(
-        home.run(&["diff", "run", "again", "--json"]).fine().json()["same"],
-        true
-    );
-    let other = home.run(&["diff", "run", "other", "--json"]).fine().json();
+    assert_eq!(home.json(&["diff", "run", "again", "--json"])["same"], true);
+    let other = home.json(&["diff", "run", "other", "--json"]);
     assert!(
         other["same"] == false && !other["changes"].as_array().unwrap().is_empty(),
         "{other}"
     );
     assert!(
-        home.run(&["diff", "run", "other"])
-            .fine()
-            .out
+        home.out(&["diff", "run", "other"])
             .contains("then the runs part")
     );
 }
@@ -478,17 +418,14 @@ fn runs_of_two_real_nodes_become_one_and_their_clocks_agree() {
         .fine();
     sharer.interrupt().fine();
     let (a, b) = (here.path("run"), there.path("run"));
-    let merged = there
-        .run(&[
-            "merge",
-            a.to_str().unwrap(),
-            b.to_str().unwrap(),
-            "-o",
-            "all.jsonl",
-            "--json",
-        ])
-        .fine()
-        .json();
+    let merged = there.json(&[
+        "merge",
+        a.to_str().unwrap(),
+        b.to_str().unwrap(),
+        "-o",
+        "all.jsonl",
+        "--json",
+    ]);
     assert!(
         merged["matched"].as_u64() > Some(5) && merged["peers"].as_array().unwrap().len() >= 2,
         "{merged}"
@@ -517,24 +454,18 @@ fn runs_of_two_real_nodes_become_one_and_their_clocks_agree() {
     );
     times_count_from_the_first_record(&there, "all.jsonl");
     // The receipt of a block leads back to the other node's sending, and on to what made it send.
-    let received = there
-        .run(&[
-            "inspect",
-            "all.jsonl",
-            "--json",
-            "--filter",
-            "kind == received && type == BLOCK",
-            "--limit",
-            "1",
-        ])
-        .fine()
-        .out;
+    let received = there.out(&[
+        "inspect",
+        "all.jsonl",
+        "--json",
+        "--filter",
+        "kind == received && type == BLOCK",
+        "--limit",
+        "1",
+    ]);
     let record: serde_json::Value =
         serde_json::from_str(received.lines().nth(1).expect("a block arrived")).unwrap();
-    let why = there
-        .run(&["inspect", "all.jsonl", "--why", &record["seq"].to_string()])
-        .fine()
-        .out;
+    let why = there.out(&["inspect", "all.jsonl", "--why", &record["seq"].to_string()]);
     assert!(
         why.lines()
             .rev()
@@ -548,7 +479,7 @@ fn runs_of_two_real_nodes_become_one_and_their_clocks_agree() {
     );
 
     // The bytes are those of the wire: what one wrote, the other read.
-    let all = String::from_utf8(there.read("all.jsonl")).unwrap();
+    let all = there.text("all.jsonl");
     let rows: Vec<serde_json::Value> = all
         .lines()
         .skip(1)
@@ -581,15 +512,12 @@ fn runs_of_two_real_nodes_become_one_and_their_clocks_agree() {
         .find(|(sent, _)| sent["name"] == "BLOCK")
         .expect("a block was sent")
         .1;
-    let packet = there
-        .run(&[
-            "inspect",
-            "all.jsonl",
-            "--packet",
-            &block["seq"].to_string(),
-        ])
-        .fine()
-        .out;
+    let packet = there.out(&[
+        "inspect",
+        "all.jsonl",
+        "--packet",
+        &block["seq"].to_string(),
+    ]);
     assert!(
         packet.contains("payload") && packet.contains("prefix") && packet.contains("not recorded"),
         "{packet}"

@@ -1,10 +1,6 @@
 //! Machines in networks of their own: on a LAN, also when both dial in the same moment, and behind
 //! routers.
 #![cfg(target_os = "linux")]
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
 
 use crate::support::in_a_namespace;
 
@@ -55,11 +51,12 @@ fn a_file_arrives_between_every_pair_of_routers() {
 
 #[test]
 fn with_a_remembered_relay_the_code_alone_crosses_two_routers() {
-    in_a_namespace("lan/routers.sh", &["punched", "home", "home", "settings"]);
-    in_a_namespace(
-        "lan/routers.sh",
-        &["relayed", "symmetric", "home", "settings"],
-    );
+    std::thread::scope(|scope| {
+        for (way, router) in [("punched", "home"), ("relayed", "symmetric")] {
+            let arguments = [way, router, "home", "settings"];
+            scope.spawn(move || in_a_namespace("lan/routers.sh", &arguments));
+        }
+    });
 }
 
 #[test]

@@ -1,10 +1,6 @@
 //! `sim --check`, `hunt` and `check` as users run them.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use crate::support::*;
 
@@ -33,8 +29,8 @@ fn weak() -> String {
 
 fn home() -> Home {
     let home = Home::new();
-    std::fs::write(home.path("sound.toml"), SOUND).unwrap();
-    std::fs::write(home.path("weak.toml"), weak()).unwrap();
+    home.write("sound.toml", SOUND);
+    home.write("weak.toml", weak());
     home
 }
 
@@ -50,35 +46,23 @@ fn breaks(ended: &Ended) {
 #[test]
 fn laws_that_are_kept_are_said_to_be() {
     let home = home();
-    let text = home.run(&["sim", "sound.toml", "--check"]).fine().out;
+    let text = home.out(&["sim", "sound.toml", "--check"]);
     assert!(text.contains("laws       all: kept"), "{text}");
-    let text = home
-        .run(&["sim", "sound.toml", "--check", "silence,tables"])
-        .fine()
-        .out;
+    let text = home.out(&["sim", "sound.toml", "--check", "silence,tables"]);
     assert!(text.contains("laws       silence,tables: kept"), "{text}");
-    let json = home
-        .run(&["sim", "sound.toml", "--check", "--json"])
-        .fine()
-        .json();
+    let json = home.json(&["sim", "sound.toml", "--check", "--json"]);
     assert!(json["violation"].is_null() && json["peers"] == 30, "{json}");
     assert_eq!(
         json,
-        home.run(&["sim", "sound.toml", "--json"]).fine().json(),
+        home.json(&["sim", "sound.toml", "--json"]),
         "under laws it is the same run"
     );
-    let json = home
-        .run(&["hunt", "sound.toml", "--seeds", "5..15", "--json"])
-        .fine()
-        .json();
+    let json = home.json(&["hunt", "sound.toml", "--seeds", "5..15", "--json"]);
     assert!(
         json["seeds"] == 10 && json["messages"].as_u64() > Some(1000) && json["case"].is_null(),
         "{json}"
     );
-    let text = home
-        .run(&["hunt", "sound.toml", "--seeds", "5..15"])
-        .fine()
-        .out;
+    let text = home.out(&["hunt", "sound.toml", "--seeds", "5..15"]);
     assert!(text.starts_with("no law is broken in 10 runs, "), "{text}");
     assert!(!home.has("sound.hunt-5.toml"));
 }
@@ -134,7 +118,7 @@ fn a_hunt_leaves_a_small_case_that_breaks_the_same_law_again() {
         "the run stops at the violation"
     );
     let last = format!("seq == {}", records - 1);
-    let last = home.run(&["inspect", "run", "--filter", &last]).fine().out;
+    let last = home.out(&["inspect", "run", "--filter", &last]);
     assert!(
         last.contains("law_broken") && last.contains("`values`"),
         "{last}"
@@ -256,11 +240,7 @@ fn what_cannot_be_hunted_is_refused_with_what_to_do() {
         .fails(2, &["missing.toml", "labs/"]);
     home.run(&["hunt", "sound.toml", "--out", "no/such/case.toml"])
         .fails(2, &["no/such/case.toml", "no directory no/such"]);
-    std::fs::write(
-        home.path("bad.toml"),
-        SOUND.replace("peers = 30", "peers = \"many\""),
-    )
-    .unwrap();
+    home.write("bad.toml", SOUND.replace("peers = 30", "peers = \"many\""));
     home.run(&["hunt", "bad.toml"]).fails(2, &["bad.toml:3:"]);
     assert!(!home.has("no"));
 }
@@ -297,7 +277,7 @@ who = { peers = [1] }
 #[test]
 fn every_order_is_searched_and_the_shortest_run_can_be_watched() {
     let home = home();
-    std::fs::write(home.path("servers.toml"), SERVERS).unwrap();
+    home.write("servers.toml", SERVERS);
     let kept = home.run(&["check", "servers.toml", "--events", "7", "--json"]);
     let kept = kept.fine().json();
     assert!(kept["law"].is_null() && kept["case"].is_null(), "{kept}");
@@ -340,7 +320,7 @@ fn every_order_is_searched_and_the_shortest_run_can_be_watched() {
 #[test]
 fn a_search_says_what_it_assumed_and_its_case_keeps_that() {
     let home = home();
-    std::fs::write(home.path("servers.toml"), SERVERS).unwrap();
+    home.write("servers.toml", SERVERS);
     let plain = home.run(&["check", "servers.toml", "--events", "5"]).fine();
     assert!(
         plain
@@ -368,7 +348,7 @@ fn a_search_says_what_it_assumed_and_its_case_keeps_that() {
 #[test]
 fn what_cannot_be_searched_is_refused_with_what_to_do() {
     let home = home();
-    std::fs::write(home.path("servers.toml"), SERVERS).unwrap();
+    home.write("servers.toml", SERVERS);
     home.run(&["check", "sound.toml"])
         .fails(2, &["cannot be compared", "peerglass hunt"]);
     home.run(&["check", "servers.toml", "--laws", "gravity"])

@@ -2,10 +2,6 @@
 //! the link: it neither answers nor closes anything.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use std::io::Read;
 
@@ -44,7 +40,7 @@ fn a_download_by_code_that_times_out_in_silence_resumes_although_the_code_is_use
 
     sharer.signal("CONT");
     here.run(&["limit", "--up", "none"]).fine();
-    let resumed = there.run(&get).fine().json();
+    let resumed = there.json(&get);
     assert!(there.read("file") == content);
     assert!(resumed["bytes_found"].as_u64().unwrap() > 0, "{resumed}");
 }

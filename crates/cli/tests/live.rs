@@ -1,16 +1,11 @@
 //! A node that runs, looked at from outside: its control port, and the traces that it sends.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::Command;
 use std::sync::mpsc::{Receiver, channel};
 
-use crate::support::{ALONE, Home, LIMIT, Running, field};
+use crate::support::{ALONE, Home, LIMIT, Running};
 use serde_json::Value;
 use test_support::outside;
 
@@ -62,7 +57,7 @@ fn body(answer: &str) -> &str {
 fn a_running_node_tells_how_it_stands_and_what_happens() {
     let (here, there) = (Home::new(), Home::new());
     let (sharer, control, shared) = observed(&here, &[]);
-    let standing = there.run(&["inspect", "--live", &control]).fine().out;
+    let standing = there.out(&["inspect", "--live", &control]);
     assert!(
         standing.contains("server of Kademlia")
             && standing.contains("connected to 0 peers")
@@ -81,26 +76,16 @@ fn a_running_node_tells_how_it_stands_and_what_happens() {
         "3",
     ]);
     let mut counting = there.start(&["inspect", "--live", &control, "--by", "type", "--json"]);
-    let watched = || {
-        there
-            .run(&["inspect", "--live", &control, "--json"])
-            .fine()
-            .json()["records"]["watchers"]
-            .as_u64()
-    };
+    let watched =
+        || there.json(&["inspect", "--live", &control, "--json"])["records"]["watchers"].as_u64();
     while watched() < Some(2) {}
-    there
-        .run(&[&["get", field(&shared, "ticket"), "-o", "copy"], &ALONE[..]].concat())
-        .fine();
+    there.fetch(&shared, "copy");
     for _ in 0..3 {
         let line = watching.out(|line| Some(line.to_owned()));
         assert!(line.contains(" sent ") && line.contains("BLOCK"), "{line}");
     }
     watching.end().fine();
-    let status = there
-        .run(&["inspect", "--live", &control, "--json"])
-        .fine()
-        .json();
+    let status = there.json(&["inspect", "--live", &control, "--json"]);
     assert!(
         status["messages"]["bytes_sent"].as_u64() > Some(3 << 20)
             && status["records"]["made"].as_u64() > Some(10),
@@ -145,9 +130,7 @@ fn the_control_port_streams_the_rows_of_a_replay() {
     let lines = lines.skip_while(|line| !line.starts_with('{'));
     let mut lines = lines.map(|line| serde_json::from_str::<Value>(&line).unwrap());
     assert_eq!(lines.next().unwrap()["format"], "peerglass-replay");
-    there
-        .run(&[&["get", field(&shared, "ticket"), "-o", "copy"], &ALONE[..]].concat())
-        .fine();
+    there.fetch(&shared, "copy");
     sharer.interrupt().fine();
     let rows: Vec<Value> = lines.collect();
     let count = |column: &str, value: &str| {
@@ -165,19 +148,12 @@ fn watching_leaves_a_recording_as_it_is() {
     let mut watching = there.start(&[
         "inspect", "--live", &control, "--as", "jsonl", "--limit", "20",
     ]);
-    while there
-        .run(&["inspect", "--live", &control, "--json"])
-        .fine()
-        .json()["records"]["watchers"]
-        == 0
-    {}
-    there
-        .run(&[&["get", field(&shared, "ticket"), "-o", "copy"], &ALONE[..]].concat())
-        .fine();
+    while there.json(&["inspect", "--live", &control, "--json"])["records"]["watchers"] == 0 {}
+    there.fetch(&shared, "copy");
     watching.out(|line| line.contains("\"fields\":{").then_some(()));
     watching.end().fine();
     sharer.interrupt().fine();
-    let recorded = here.run(&["inspect", "run", "--as", "jsonl"]).fine().out;
+    let recorded = here.out(&["inspect", "run", "--as", "jsonl"]);
     assert!(
         recorded.lines().count() > 10
             && !recorded.contains("\"fields\"")
@@ -193,9 +169,7 @@ fn prometheus_reads_the_metrics() {
     };
     let (here, there) = (Home::new(), Home::new());
     let (sharer, control, shared) = observed(&here, &[]);
-    there
-        .run(&[&["get", field(&shared, "ticket"), "-o", "copy"], &ALONE[..]].concat())
-        .fine();
+    there.fetch(&shared, "copy");
     let answer = get(&control, "/metrics");
     assert!(
         answer.contains("content-type: application/openmetrics-text; version=1.0.0"),
@@ -286,9 +260,7 @@ fn traces_reach_a_collector_that_was_away_at_first() {
     let (here, there) = (Home::new(), Home::new());
     let (address, bodies) = collector(&[503, 200]);
     let (mut sharer, _, shared) = observed(&here, &["--otlp", &address]);
-    there
-        .run(&[&["get", field(&shared, "ticket"), "-o", "copy"], &ALONE[..]].concat())
-        .fine();
+    there.fetch(&shared, "copy");
     sharer.err("traces cannot be sent, and are queued");
     let first = bodies.recv_timeout(LIMIT).expect("it tries again");
     let ended = sharer.interrupt().fine();

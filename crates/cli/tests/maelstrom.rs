@@ -53,7 +53,7 @@ fn no_descendant_of_a_node_outlives_the_command() {
             "trap '' INT TERM HUP\n({escape} sleep 300 & echo $! >>{ids:?})\n\
              sleep 300 & echo $! >>{ids:?}\necho $$ >>{ids:?}\nwait\n"
         );
-        fs::write(home.path("node.sh"), script).unwrap();
+        home.write("node.sh", script);
         let running = home.start(&arguments("sh node.sh --node-count 1"));
         let listed = || fs::read_to_string(&ids).unwrap_or_default();
         until("the node started", || listed().lines().count() == 3);

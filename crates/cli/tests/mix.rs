@@ -1,8 +1,4 @@
 //! `peerglass mix`: a mixnet of four processes, set up as the manual says.
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use peerglass::net::{Net, Settings};
 use tokio::io::copy_bidirectional;

@@ -1,9 +1,5 @@
 //! What commands write: nothing that exists is lost by it, what cannot be written is a failure, and
 //! a terminal obeys nothing of what strangers chose.
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Read, Write};
@@ -18,7 +14,7 @@ const SMALL: &str = "title = \"Small\"\npeers = 20\nduration = \"60 s\"\n\
 /// A home with a small scenario, and a run of it.
 fn with_run() -> Home {
     let home = Home::new();
-    fs::write(home.path("small.toml"), SMALL).unwrap();
+    home.write("small.toml", SMALL);
     home.run(&["sim", "small.toml", "--out", "run"]).fine();
     home
 }
@@ -43,7 +39,7 @@ fn what_a_command_reads_it_does_not_replace() {
 #[test]
 fn an_export_that_fails_leaves_what_was_there() {
     let home = with_run();
-    fs::write(home.path("chart"), "mine").unwrap();
+    home.write("chart", "mine");
     home.run(&["sim", "small.toml", "--peers", "50", "--out", "large"])
         .fine();
     // So many messages are no chart any more.
@@ -97,7 +93,7 @@ fn pipes_and_devices_are_written_into() {
 #[test]
 fn a_run_takes_no_place_of_others() {
     let home = Home::new();
-    fs::write(home.path("scenario.toml"), SMALL).unwrap();
+    home.write("scenario.toml", SMALL);
     home.run(&["sim", "scenario.toml", "--out", "."])
         .fails(2, &["scenario.toml", "not of a run", "--out"]);
     assert!(home.read("scenario.toml") == SMALL.as_bytes() && !home.has("run.json"));
@@ -121,7 +117,7 @@ fn what_a_node_recorded_stays_when_it_is_started_again() {
         let (node, _) = home.share(&["file", "--record", into]);
         node.interrupt().fine()
     };
-    let records = || home.run(&["inspect", "run", "--as", "csv"]).fine().out;
+    let records = || home.out(&["inspect", "run", "--as", "csv"]);
     record("run");
     let first = records();
     record("run");
@@ -150,7 +146,7 @@ fn a_run_that_is_not_whole_says_so() {
     home.run(&["inspect", "run", "--as", "jsonl", "-o", "a.jsonl"])
         .fine();
     let whole = home.read("a.jsonl");
-    fs::write(home.path("a.jsonl"), &whole[..whole.len() - 9]).unwrap();
+    home.write("a.jsonl", &whole[..whole.len() - 9]);
     let shown = home.run(&["inspect", "a.jsonl", "--by", "kind"]).fine();
     assert!(
         shown.err.contains("ends in the middle of line"),
@@ -186,7 +182,7 @@ fn results_that_cannot_be_written_are_a_failure() {
         "diff run run",
         "share file --network private --listen /ip4/127.0.0.1/tcp/0",
     ] {
-        fs::write(home.path("file"), "x").unwrap();
+        home.write("file", "x");
         let arguments: Vec<&str> = line.split(' ').collect();
         let full = File::options().write(true).open("/dev/full").unwrap();
         let (code, errors) = home.run_into(full, &arguments);
@@ -218,9 +214,9 @@ fn names_that_strangers_chose_command_no_terminal() {
     let home = Home::new();
     let hostile = "a\\u001b]0;owned\\u0007\\u202e\\nerror: b";
     let scenario = SMALL.replace("Small", hostile);
-    fs::write(home.path("s.toml"), &scenario).unwrap();
+    home.write("s.toml", &scenario);
     let name = "n\u{1b}[2J\nwarning: x";
-    fs::write(home.path(name), "x").unwrap();
+    home.write(name, "x");
     let harmless = |text: &str| {
         let obeyed = |c: char| c != '\n' && peerglass_core::plain::is_obeyed(c);
         assert!(!text.contains(obeyed), "{text:?}");
@@ -247,14 +243,14 @@ fn names_that_strangers_chose_command_no_terminal() {
     ] {
         let ended = home.run_into(File::create(home.path("out")).unwrap(), arguments);
         harmless(&ended.1);
-        harmless(&String::from_utf8(home.read("out")).unwrap());
+        harmless(&home.text("out"));
     }
     let mut sharer = home.start(&[&["share", name], &ALONE[..]].concat());
     sharer.err("serving");
     let said = sharer.interrupt().fine();
     harmless(&said.err);
     harmless(&said.out);
-    let json = home.run(&["inspect", "run", "--json"]).fine().json();
+    let json = home.json(&["inspect", "run", "--json"]);
     assert_eq!(
         field(&json, "scenario"),
         "a\u{1b}]0;owned\u{7}\u{202e}\nerror: b"

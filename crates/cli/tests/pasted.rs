@@ -1,10 +1,5 @@
 //! Every kind of token survives mail and chat programs (docs/input.md).
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 use std::fmt::Display;
 use std::str::FromStr;
 use std::sync::LazyLock;
@@ -145,7 +140,7 @@ fn get_reads_all_lines_of_a_wrapped_ticket_from_its_input() {
     let content = here.file("file", 1000);
     let (_sharer, shared) = here.share(&["file"]);
     let mail = format!("> <{}>.", wrapped(field(&shared, "ticket"), 60, "\n> "));
-    std::fs::write(there.path("mail"), as_powershell_saves(&mail)).unwrap();
+    there.write("mail", as_powershell_saves(&mail));
     let get = [&["get", "-o", "copy"], &ALONE[..]].concat();
     there.start_with("mail", &get).end().fine();
     assert_eq!(there.read("copy"), content);

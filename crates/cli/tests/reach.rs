@@ -1,10 +1,6 @@
 //! Who is asked, how long, and what is said of who can reach whom.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use std::net::TcpListener;
 
@@ -62,7 +58,6 @@ fn a_sharer_who_comes_later_is_found_within_the_patience() {
 #[test]
 fn a_part_of_a_folder_is_fetched_by_its_path_in_every_spelling() {
     let (here, there) = (Home::new(), Home::new());
-    std::fs::create_dir_all(here.path("tree/sub")).unwrap();
     let content = here.file("tree/sub/a b.txt", 5000);
     let (_sharer, shared) = here.share(&["tree"]);
     let (cid, ticket) = (field(&shared, "cid"), field(&shared, "ticket"));
@@ -133,8 +128,7 @@ fn a_fetch_that_fails_says_whom_it_tried_and_why_that_did_not_work() {
 #[test]
 fn a_file_goes_to_standard_output_and_nothing_of_it_stays() {
     let (here, there) = (Home::new(), Home::new());
-    std::fs::create_dir(here.path("tree")).unwrap();
-    std::fs::write(here.path("tree/words"), "hello\nworld\n").unwrap();
+    here.write("tree/words", "hello\nworld\n");
     let (_sharer, shared) = here.share(&["tree"]);
     let ticket = field(&shared, "ticket");
     let words = there.run(&get(&[&format!("{ticket}/words"), "-o", "-"]));

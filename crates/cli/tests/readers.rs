@@ -1,11 +1,6 @@
 //! What we write, read by programs that are not ours: Parquet by DuckDB, Polars, pandas and
 //! pyarrow, graphs by networkx and Graphviz.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
 use std::process::Command;
 
 use crate::support::Home;
@@ -51,7 +46,7 @@ fn four_programs_read_the_records_of_a_run_as_we_do() {
     ) else {
         return test_support::skip("Python lacks a reader of Parquet; cargo xtask test sets it up");
     };
-    let overview = home.run(&["inspect", "run", "--json"]).fine().json();
+    let overview = home.json(&["inspect", "run", "--json"]);
     assert_eq!(said["records"], overview["records"]);
     assert_eq!(
         (&said["metadata"]["seed"], &said["metadata"]["engine"]),
@@ -94,16 +89,13 @@ fn networkx_and_graphviz_open_the_topology_and_duckdb_finds_the_same() {
     ) else {
         return test_support::skip("Python lacks networkx or DuckDB; cargo xtask test sets it up");
     };
-    let shown = home.run(&["topology", "run", "--json"]).fine().json();
+    let shown = home.json(&["topology", "run", "--json"]);
     assert_eq!(
         (&said["up"], &said["nodes"]),
         (&shown["up"], &60.into()),
         "{said}"
     );
-    let series = home
-        .run(&["topology", "run", "--every", "50 s", "--json"])
-        .fine()
-        .out;
+    let series = home.out(&["topology", "run", "--every", "50 s", "--json"]);
     let last: Value = serde_json::from_str(series.lines().last().unwrap()).unwrap();
     assert_eq!(
         (&last["contacts"], &last["transfers"], &last["up"]),
@@ -114,10 +106,7 @@ fn networkx_and_graphviz_open_the_topology_and_duckdb_finds_the_same() {
         said["transfers"].as_u64() > Some(50) && series.lines().count() > 4,
         "{said}"
     );
-    let most = home
-        .run(&["topology", "run", "--betweenness", "3"])
-        .fine()
-        .out;
+    let most = home.out(&["topology", "run", "--betweenness", "3"]);
     assert!(
         most.contains("most paths go through")
             && most

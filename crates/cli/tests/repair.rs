@@ -1,10 +1,6 @@
 //! What a disk loses is named by `verify` and mended by `repair`: from parity, or from peers.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 mod completeness;
 
@@ -60,7 +56,7 @@ fn a_shared_file_that_the_disk_damaged_is_mended_from_parity() {
     let file = damaged(home.run(&["verify", "--json"]));
     assert_eq!(field(&file, "damage"), "decayed");
     assert_eq!(file["bytes"], 5_000_000 - (1 << 20));
-    let mended = home.run(&["repair", "--json"]).fine().json();
+    let mended = home.json(&["repair", "--json"]);
     assert_eq!(field(&mended, "state"), "mended");
     assert!(home.read("trip.mp4") == content);
     assert!(home.read("trip.mp4.damaged") != content);
@@ -96,7 +92,7 @@ fn known_damage_is_listed_and_told_to_who_shares_it_again() {
     let home = Home::new();
     home.file("trip.mp4", 3_000_000);
     share(&home, &["trip.mp4"], 1);
-    assert!(!home.run(&["list"]).fine().out.contains("damaged"));
+    assert!(!home.out(&["list"]).contains("damaged"));
     decay(&home, "trip.mp4", &[1]);
     assert_eq!(home.run(&["verify"]).code, Some(4));
     let listed = home.run(&["list"]).fine();
@@ -128,12 +124,11 @@ fn the_parity_of_damage_does_not_bring_the_damage_back() {
 #[test]
 fn sharing_again_names_a_corrupt_file_and_keeps_it_repairable() {
     let home = Home::new();
-    std::fs::create_dir(home.path("trip")).unwrap();
     let content = home.file("trip/film", 200_000);
     home.file("trip/notes", 1000);
     let first = share(&home, &["--parity=10+3", "trip"], 2);
     decay(&home, "trip/film", &[0]);
-    std::fs::write(home.path("trip/notes"), "better notes").unwrap();
+    home.write("trip/notes", "better notes");
     let (mut again, second) = home.share(&["trip"]);
     again.err("film looks damaged");
     again.interrupt().fine();
@@ -142,7 +137,7 @@ fn sharing_again_names_a_corrupt_file_and_keeps_it_repairable() {
     // Not even a deleted file comes back from the version with the corrupt bytes.
     home.run(&["store", "trip/film"]).fine();
     std::fs::remove_file(home.path("trip/film")).unwrap();
-    let said = home.run(&["repair", "--json", "trip/film"]).fine().out;
+    let said = home.out(&["repair", "--json", "trip/film"]);
     let ended: Value = serde_json::from_str(said.lines().nth(1).unwrap()).unwrap();
     assert_eq!(
         (field(&ended, "state"), &ended["cid"]),
@@ -167,23 +162,22 @@ fn damaged_parity_is_rebuilt_or_repair_fails_with_the_reason() {
         std::fs::remove_file(blocks.join(&tree(&blocks)[0].0)).unwrap();
         assert_eq!(home.run(&["verify"]).code, Some(4));
     };
-    std::fs::write(home.path("trip/a"), "edited").unwrap();
+    home.write("trip/a", "edited");
     lose_parity();
     home.run(&["repair"]).fine();
     home.run(&["verify"]).fine();
 
-    std::fs::write(home.path("trip/b"), "edited too").unwrap();
+    home.write("trip/b", "edited too");
     lose_parity();
     let refused = home.run(&["repair"]).fails(1, &[]);
     assert!(refused.out.contains("parity is damaged"), "{refused:#?}");
     share(&home, &["trip"], 1);
-    assert!(home.run(&["verify"]).fine().out.contains("parity 10+2"));
+    assert!(home.out(&["verify"]).contains("parity 10+2"));
 }
 
 #[test]
 fn a_newer_share_of_a_folder_stays_when_the_older_one_is_mended() {
     let home = Home::new();
-    std::fs::create_dir(home.path("trip")).unwrap();
     let content = home.file("trip/film.mp4", 3_000_000);
     home.file("trip/notes.txt", 1000);
     share(&home, &["--parity", "trip"], 2);
@@ -201,7 +195,7 @@ fn a_newer_share_of_a_folder_stays_when_the_older_one_is_mended() {
 fn without_parity_only_what_is_missing_comes_from_peers() {
     let (here, there) = (Home::new(), Home::new());
     let content = here.file("trip.mp4", 3_000_000);
-    std::fs::write(there.path("same.mp4"), &content).unwrap();
+    there.write("same.mp4", &content);
     share(&there, &["same.mp4"], 1);
     share(&here, &["trip.mp4"], 1);
     let mut node = there.start(&[&["node", "--json"], &ALONE[..]].concat());
@@ -210,7 +204,7 @@ fn without_parity_only_what_is_missing_comes_from_peers() {
 
     decay(&here, "trip.mp4", &[1]);
     let repair = ["repair", "--json", "--bootstrap", address];
-    let mended = here.run(&[&repair, &ALONE[..]].concat()).fine().json();
+    let mended = here.json(&[&repair, &ALONE[..]].concat());
     assert_eq!(field(&mended, "from"), "peers");
     assert!(here.read("trip.mp4") == content);
     here.run(&["verify"]).fine();
@@ -229,7 +223,7 @@ fn a_node_that_runs_checks_verifies_and_mends() {
     until("the check is noted", || {
         home.has("data/peerglass/checked.json")
     });
-    let status = home.run(&["status", "--json"]).fine().json();
+    let status = home.json(&["status", "--json"]);
     assert_eq!(status["checked"]["files"], 2);
     assert!(
         status["checked"]["damaged"][0]
@@ -239,7 +233,7 @@ fn a_node_that_runs_checks_verifies_and_mends() {
     );
 
     // What somebody wrote is changed back only if it is named, and kept.
-    std::fs::write(home.path("notes.txt"), "better notes").unwrap();
+    home.write("notes.txt", "better notes");
     let verified = home.run(&["verify"]);
     assert_eq!(verified.code, Some(4), "{verified:#?}");
     let mended = home.run(&["repair"]).fine();
@@ -262,7 +256,7 @@ fn what_its_owner_has_changed_in_a_folder_is_no_damage_and_stays() {
         home.file(name, 100_000);
     }
     share(&home, &["--parity", "album"], 2);
-    std::fs::write(home.path("album/letter"), "a better letter").unwrap();
+    home.write("album/letter", "a better letter");
     std::fs::remove_file(home.path("album/lost")).unwrap();
     let verified = home.run(&["verify"]).fine();
     assert!(
@@ -281,14 +275,13 @@ fn what_its_owner_has_changed_in_a_folder_is_no_damage_and_stays() {
 #[test]
 fn what_was_never_shared_is_never_written_to() {
     let home = Home::new();
-    std::fs::create_dir_all(home.path("album/in")).unwrap();
     let content = home.file("album/in/song", 100_000);
     home.file("notes", 100_000);
     share(&home, &["--parity", "album", "notes"], 4);
     // Links have come into the place of both, and lead to what is somebody else's.
     std::fs::create_dir(home.path("others")).unwrap();
     for (file, name) in [("others/song", "song"), ("others/notes", "notes")] {
-        std::fs::write(home.path(file), name).unwrap();
+        home.write(file, name);
     }
     std::fs::remove_dir_all(home.path("album/in")).unwrap();
     std::fs::remove_file(home.path("notes")).unwrap();
@@ -305,7 +298,7 @@ fn what_was_never_shared_is_never_written_to() {
     // Nor does a file that somebody added to pass for what was shared.
     std::fs::remove_file(home.path("album/in")).unwrap();
     home.run(&["repair", "album/in/song"]).fine();
-    std::fs::write(home.path("album/in/song"), [&content[..], b"more"].concat()).unwrap();
+    home.write("album/in/song", [&content[..], b"more"].concat());
     let verified = home.run(&["verify", "album"]).fine();
     assert!(verified.out.contains("written to"), "{verified:#?}");
 }
@@ -325,16 +318,10 @@ fn what_is_not_kept_is_said_to_be_unknown() {
 fn a_copy_is_stored_mended_and_given_back() {
     let home = Home::new();
     let content = home.file("trip.mp4", 3_000_000);
-    let stored = home
-        .run(&["store", "--json", "trip.mp4", "--parity"])
-        .fine()
-        .json();
+    let stored = home.json(&["store", "--json", "trip.mp4", "--parity"]);
     std::fs::remove_file(home.path("trip.mp4")).unwrap();
     let cid = field(&stored, "cid");
-    assert_eq!(
-        field(&home.run(&["list", "--json"]).fine().json(), "path"),
-        "trip.mp4"
-    );
+    assert_eq!(field(&home.json(&["list", "--json"]), "path"), "trip.mp4");
 
     let blocks = tree(&home.path("data/peerglass/blocks"));
     let (block, _) = blocks
@@ -379,7 +366,7 @@ fn a_copy_is_for_its_owner_and_looked_at_where_it_lies() {
     let mut node = here.start(&[&["node", "--json"], &ALONE[..]].concat());
     let shown = node.json();
     let address = shown["addresses"][0].as_str().unwrap();
-    let stored = here.run(&["store", "--json", "trip.mp4"]).fine().json();
+    let stored = here.json(&["store", "--json", "trip.mp4"]);
     let cid = field(&stored, "cid");
     let get = [
         "get",
@@ -410,7 +397,7 @@ fn a_copy_is_for_its_owner_and_looked_at_where_it_lies() {
         .fine();
     assert!(here.read("folder/trip.mp4") == content);
     here.run(&["discard", "nothing/trip.mp4"]).fine();
-    assert!(!here.run(&["list"]).fine().out.contains("a copy of yours"));
+    assert!(!here.out(&["list"]).contains("a copy of yours"));
 }
 
 #[test]
@@ -437,10 +424,10 @@ fn no_more_is_kept_than_the_quota_allows_and_nothing_goes_unasked() {
     node.err("serving");
     home.run(&["store", "first"]).fails(1, &["peerglass limit"]);
     let limit = ["limit", "--json", "--quota", "none"];
-    let kept = home.run(&limit).fine().json();
+    let kept = home.json(&limit);
     assert_eq!(kept["quota"], Value::Null);
     home.run(&["store", "first"]).fine();
-    let more = home.run(&["limit", "--json", "--quota"]).fine().json();
+    let more = home.json(&["limit", "--json", "--quota"]);
     assert!(more["kept"].as_u64() >= kept["kept"].as_u64().map(|kept| kept + 300_000));
     home.run(&["limit", "--quota", "much"])
         .fails(2, &["500M or 10G"]);

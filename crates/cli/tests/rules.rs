@@ -1,10 +1,6 @@
 //! The rules that people set for what they share: how fast, and with whom.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use crate::support::{ALONE, Home, field, until};
 
@@ -21,7 +17,7 @@ fn a_limit_holds_until_it_is_lifted_while_the_node_runs() {
     let getting = there.start(&[&get, &ALONE[..]].concat());
     until("a part of it is there", || there.has("film.part"));
 
-    let limits = here.run(&["limit", "--json"]).fine().json();
+    let limits = here.json(&["limit", "--json"]);
     assert_eq!(
         (field(&limits, "up"), field(&limits, "down")),
         ("20K", "none")
@@ -34,10 +30,7 @@ fn a_limit_holds_until_it_is_lifted_while_the_node_runs() {
     );
     getting.end().fine();
     assert!(there.read("film") == content);
-    assert_eq!(
-        here.run(&["status", "--json"]).fine().json()["limits"],
-        limits
-    );
+    assert_eq!(here.json(&["status", "--json"])["limits"], limits);
     node.interrupt().fine();
 }
 
@@ -127,7 +120,7 @@ fn what_a_closed_group_shares_is_given_to_nobody_else_later() {
         address,
     ];
     let get = [&get, &ALONE[..]].concat();
-    let listed = here.run(&["list"]).fine().out;
+    let listed = here.out(&["list"]);
     assert!(listed.contains("closed group"), "{listed}");
     there.run(&get).fails(3, &[]);
     // The invitation stays at home, also in a folder.

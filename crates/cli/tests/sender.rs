@@ -1,10 +1,6 @@
 //! What `share` shows of its receivers, `--once`, texts, and the ways to give `get` a code.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use serde_json::{Value, json};
 
@@ -41,20 +37,20 @@ fn transfer(sender: &mut Running, state: &str) -> Value {
 }
 
 fn listed(home: &Home) -> String {
-    home.run(&["list", "--json"]).fine().out
+    home.out(&["list", "--json"])
 }
 
 #[test]
 fn once_waits_through_a_failed_write_until_every_item_is_confirmed() {
     let (here, there) = (Home::new(), Home::new());
     let content = here.file("one", 100_000);
-    std::fs::write(here.path("two"), &content).unwrap();
+    here.write("two", &content);
     let (mut sender, shared) = here.share(&["--once", "one", "two"]);
     // The items have one CID, and a receipt for the first says nothing about the second.
     there.file("two", 5);
     let get = format!("{} --yes", command(&shared));
     there.shell(&get).end().fails(1, &["1 of 2"]);
-    let status = here.run(&["status", "--json"]).fine().json();
+    let status = here.json(&["status", "--json"]);
     let unfinished = &status["transfers"][0];
     assert_ne!(field(unfinished, "state"), "received");
     assert_eq!(unfinished["done"], 100_000);
@@ -84,7 +80,7 @@ fn items_from_different_runs_do_not_add_up_to_a_receipt() {
     for blocked in ["one", "two"] {
         there.file(blocked, 5);
         there.shell(&get).end().fails(1, &["1 of 2"]);
-        let status = here.run(&["status", "--json"]).fine().json();
+        let status = here.json(&["status", "--json"]);
         assert_ne!(field(&status["transfers"][0], "state"), "received");
         there.shell("rm one two").end().fine();
     }
@@ -140,7 +136,7 @@ fn a_refusal_is_shown_and_an_earlier_share_stays() {
         "\u{feff}\r\n```\r\npeerglass get {}\r\nyy\r\nn\r\n",
         code.replace('-', " ")
     );
-    std::fs::write(there.path("typed"), typed).unwrap();
+    there.write("typed", typed);
     let get = format!("{} < typed", command(&shared).replace(code, ""));
     let declined = there.shell(&get).end();
     declined.fails(130, &["code or ticket:", "answer y or n", "you said no"]);
@@ -154,7 +150,6 @@ fn a_refusal_is_shown_and_an_earlier_share_stays() {
 #[test]
 fn a_part_and_an_unwritten_output_are_not_called_received() {
     let (here, there) = (Home::new(), Home::new());
-    std::fs::create_dir(here.path("folder")).unwrap();
     here.file("folder/one", 10);
     let (mut sender, shared) = here.share(&["--once", "folder"]);
     let get = format!("{} --yes one", command(&shared));
@@ -188,7 +183,7 @@ fn the_daemon_shows_receivers_and_forgets_what_was_shared_once() {
     transfer(&mut sender, "received");
     sender.end().fine();
     assert_eq!(listed(&here), "");
-    let status = here.run(&["status"]).fine().out;
+    let status = here.out(&["status"]);
     assert!(
         status.contains("received and verified (file, 1000 B)"),
         "{status}"
@@ -278,8 +273,8 @@ fn a_text_is_exact_in_a_pipe_and_stays_text_in_a_terminal() {
 #[test]
 fn bad_names_and_texts_are_refused() {
     let here = Home::new();
-    std::fs::write(here.path("utf16"), b"\xff\xfeh\0i\0").unwrap();
-    std::fs::write(here.path("long"), "x".repeat((1 << 20) + 1)).unwrap();
+    here.write("utf16", b"\xff\xfeh\0i\0");
+    here.write("long", "x".repeat((1 << 20) + 1));
     for (input, arguments, why) in [
         ("utf16", &["--text", "-"][..], "not valid UTF-8"),
         ("long", &["--text", "-"], "longer than 1 MiB"),

@@ -1,10 +1,6 @@
 //! What `share` reads, says and remembers.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use crate::support::{ALONE, Ended, Home, field};
 use peerglass_node::Ticket;
@@ -42,7 +38,7 @@ fn a_share_that_was_ended_does_not_come_back_with_the_next_one_but_with_a_node()
 #[test]
 fn shares_are_listed_with_what_is_wrong_with_them_and_forgotten_when_asked() {
     let here = Home::new();
-    assert_eq!(here.run(&["list", "--json"]).fine().out, "");
+    assert_eq!(here.out(&["list", "--json"]), "");
     here.run(&["unshare", "one"]).fails(3, &["peerglass list"]);
     here.file("one", 10);
     here.file("two", 10);
@@ -50,23 +46,22 @@ fn shares_are_listed_with_what_is_wrong_with_them_and_forgotten_when_asked() {
     // Each is told once it is served.
     sharer.json();
     // Also by who uses the data directory.
-    let served = here.run(&["list"]).fine().out;
+    let served = here.out(&["list"]);
     assert!(served.contains("one") && served.contains("two"), "{served}");
     sharer.interrupt().fine();
     std::fs::remove_file(here.path("one")).unwrap();
-    let list = here.run(&["list"]).fine().out;
+    let list = here.out(&["list"]);
     assert!(list.contains("is gone") && list.contains("two"), "{list}");
     here.run(&["unshare", "one"]).fine();
-    let left = here.run(&["list", "--json"]).fine().json();
+    let left = here.json(&["list", "--json"]);
     assert_eq!(left["problem"], serde_json::Value::Null);
     here.run(&["unshare", field(&left, "cid")]).fine();
-    assert_eq!(here.run(&["list", "--json"]).fine().out, "");
+    assert_eq!(here.out(&["list", "--json"]), "");
 }
 
 #[test]
 fn what_is_left_out_is_named_to_people_and_scripts() {
     let here = Home::new();
-    std::fs::create_dir(here.path("tree")).unwrap();
     here.file("tree/.gitignore", 5);
     let _socket = std::os::unix::net::UnixListener::bind(here.path("tree/socket")).unwrap();
     let data = here.path("tree/node");
@@ -104,7 +99,7 @@ fn a_folder_as_deep_as_can_be_shared_arrives() {
 fn what_is_piped_in_is_shared_until_the_command_ends_and_stored_for_good() {
     let (here, there) = (Home::new(), Home::new());
     let text = "hello\nworld\n".repeat(1000);
-    std::fs::write(here.path("text"), &text).unwrap();
+    here.write("text", &text);
     let share = [&["share", "--json"], &ALONE[..], &["-"]].concat();
     let mut sharer = here.start_with("text", &share);
     let shared = sharer.json();
@@ -113,7 +108,7 @@ fn what_is_piped_in_is_shared_until_the_command_ends_and_stored_for_good() {
     fetch(&there, ticket, cid, &["-o", "copy"]).fine();
     assert_eq!(there.read("copy"), text.as_bytes());
     sharer.interrupt().fine();
-    assert_eq!(here.run(&["list", "--json"]).fine().out, "");
+    assert_eq!(here.out(&["list", "--json"]), "");
     let keep = here.start_with("text", &["share", "--keep", "-"]).end();
     keep.fails(2, &["save it as a file"]);
 

@@ -6,11 +6,6 @@
 //! for the mishap. A peer dies by losing its runtime: its tasks stop where they are and say nothing
 //! to anybody.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, OnceLock};
@@ -24,6 +19,8 @@ use peerglass_store::{
 };
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
+
+use crate::support::noise;
 
 const TCP: &str = "/ip4/127.0.0.1/tcp/0";
 const QUIC: &str = "/ip4/127.0.0.1/udp/0/quic-v1";
@@ -88,7 +85,7 @@ struct Peer {
 
 impl World {
     fn new(case: &Case) -> Result<Self, String> {
-        let content = noise(case.bytes as usize);
+        let content = noise(case.bytes as usize, "");
         let dag = Dag::of_reader(&mut &content[..], &ImportOptions::default()).map_err(text)?;
         let directory = tempfile::tempdir().map_err(text)?;
         let gate = Arc::new(Gate::default());
@@ -370,19 +367,6 @@ fn impatient() -> peerglass_stack::Config {
     config.transfer.answer_default = Duration::from_secs(1);
     config.transfer.answer_max = Duration::from_secs(2);
     config
-}
-
-fn noise(bytes: usize) -> Vec<u8> {
-    let mut state = bytes as u64;
-    let mut next = || {
-        state = state
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        state.to_le_bytes()
-    };
-    let mut content: Vec<u8> = (0..bytes.div_ceil(8)).flat_map(|_| next()).collect();
-    content.truncate(bytes);
-    content
 }
 
 fn runtime() -> Result<Runtime, String> {

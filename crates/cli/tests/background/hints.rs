@@ -32,10 +32,10 @@ fn what_share_prints_works_with_odd_names_another_data_directory_and_a_group() {
     // The node has to be in the same data directory and group to serve it.
     let mut node = here.shell(&format!("exec {} --json", suggested(&said, "node")));
     assert!(field(&node.json()["shares"][0], "path").ends_with(NAME));
-    let status = here.run(&[&["status"], &DATA[..]].concat()).fine().out;
+    let status = here.out(&[&["status"], &DATA[..]].concat());
     assert!(status.contains("network private"), "{status}");
     here.shell(suggested(&said, "unshare")).end().fine();
-    assert_eq!(here.run(&[&["list"], &DATA[..]].concat()).fine().out, "");
+    assert_eq!(here.out(&[&["list"], &DATA[..]].concat()), "");
     here.shell(suggested(&status, "stop")).end().fine();
     node.end().fine();
 }
@@ -51,7 +51,7 @@ fn what_search_prints_fetches_in_the_same_group() {
     let follow = ["follow", field(&shared, "ticket")];
     there.run(&[&follow, &group[..]].concat()).fine();
     let search = ["search", "$c", "--seconds", "1"];
-    let found = there.run(&[&search, &group[..]].concat()).fine().out;
+    let found = there.out(&[&search, &group[..]].concat());
     there.shell(suggested(&found, "get")).end().fine();
     assert!(there.read(NAME) == content);
 }
@@ -80,7 +80,7 @@ fn a_ticket_may_be_pasted_with_line_breaks() {
     let content = here.file("file", 1000);
     let (_sharer, shared) = here.share(&["file"]);
     let lines: Vec<&[u8]> = field(&shared, "ticket").as_bytes().chunks(60).collect();
-    std::fs::write(there.path("mail"), lines.join(&b"\r\n> "[..])).unwrap();
+    there.write("mail", lines.join(&b"\r\n> "[..]));
     for (ticket, out) in [("\"$(cat mail)\"", "one"), ("$(cat mail)", "two")] {
         let get = format!("peerglass get {ticket} -o {out} {}", ALONE.join(" "));
         there.shell(&get).end().fine();

@@ -19,7 +19,7 @@ fn listed(home: &Home) -> Vec<(String, bool)> {
         let name = Path::new(field(&shown, "path")).file_name().unwrap();
         (name.to_str().unwrap().to_owned(), shown["served"] == true)
     };
-    let list = home.run(&["list", "--json"]).fine().out;
+    let list = home.out(&["list", "--json"]);
     let mut all: Vec<_> = list.lines().map(entry).collect();
     all.sort();
     all
@@ -36,13 +36,13 @@ fn list_status_and_unshare_cover_a_second_share() {
     let (_second, shared) = here.share(&["second"]);
     let served = |name: &str| (name.to_owned(), true);
     assert_eq!(listed(&here), [served("first"), served("second")]);
-    let status = here.run(&["status", "--json"]).fine().json();
+    let status = here.json(&["status", "--json"]);
     assert!(status["shares"][0].as_str().unwrap().ends_with("first"));
     let other = status["others"][0]["shares"][0].as_str().unwrap();
     assert!(other.ends_with("second"), "{status}");
 
     first.interrupt().fine();
-    assert!(here.run(&["status"]).fine().out.contains("/second\n"));
+    assert!(here.out(&["status"]).contains("/second\n"));
     here.run(&["stop"]).fails(3, &["Ctrl-C"]);
     get(&there, &shared, "60").fine();
     let unshared = here.run(&["unshare", "second"]).fine();
@@ -69,14 +69,13 @@ fn list_tells_that_a_share_in_a_terminal_is_listed() {
     let here = Home::new();
     here.file("file", 10);
     let _sharer = here.share(&["--listed", "file"]);
-    let shown_to = || here.run(&["list", "--json"]).fine().json()["shown_to"].clone();
+    let shown_to = || here.json(&["list", "--json"])["shown_to"].clone();
     until("it is listed", || shown_to()[0] == "network");
 }
 
 #[test]
 fn unshare_says_when_another_share_has_the_same_file() {
     let here = Home::new();
-    std::fs::create_dir(here.path("my folder")).unwrap();
     here.file("my folder/file", 10);
     let (mut sharer, _) = here.share(&["my folder", "my folder/file"]);
     sharer.json();
@@ -125,7 +124,7 @@ fn a_killed_pipe_leaves_no_byte_of_its_input() {
     const SECRET: &[u8] = b"correct horse battery staple";
     let here = Home::new();
     std::fs::create_dir_all(here.path("left/tmp")).unwrap();
-    std::fs::write(here.path("secret"), SECRET).unwrap();
+    here.write("secret", SECRET);
     let environment = "TMPDIR=$PWD/left/tmp XDG_DATA_HOME=$PWD/left";
     let share = format!("share --json {} - <secret", ALONE.join(" "));
     let mut sharer = here.shell(&format!("{environment} exec peerglass {share}"));
@@ -174,7 +173,7 @@ fn a_second_share_without_listed_unlists_the_first() {
     let here = Home::new();
     here.file("diary", 10);
     let _first = here.share(&["--listed", "diary"]);
-    let is_listed = || here.run(&["list"]).fine().out.contains("(--listed)");
+    let is_listed = || here.out(&["list"]).contains("(--listed)");
     until("it is listed", is_listed);
     let _second = here.share(&["diary"]);
     assert!(!is_listed());
@@ -183,14 +182,13 @@ fn a_second_share_without_listed_unlists_the_first() {
 #[test]
 fn a_share_with_a_group_warns_that_another_process_serves_it_to_outsiders() {
     let here = Home::new();
-    std::fs::create_dir(here.path("folder")).unwrap();
     here.file("folder/file", 10);
     here.run(&["invite", "key"]).fine();
     let _open = here.share(&["folder"]);
     for path in ["folder/file", "folder"] {
         let (mut closed, _) = here.share(&["--invited", "key", path]);
         closed.err("/folder to peers outside this group");
-        let list = here.run(&["list"]).fine().out;
+        let list = here.out(&["list"]);
         assert!(list.contains("served to a closed group"), "{list}");
     }
 }

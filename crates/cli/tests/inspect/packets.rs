@@ -1,8 +1,4 @@
 //! `inspect --packet` shows every byte of a message, whichever protocol sent it.
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use std::collections::BTreeMap;
 
@@ -35,7 +31,7 @@ fn the_fields_of_every_built_in_protocol_have_names() {
             "title = \"t\"\nprotocol = \"{protocol}\"\npeers = 6\nduration = \"4 s\"\n\
              join.within = \"1 s\"\n{workload}"
         );
-        std::fs::write(home.path("t.toml"), scenario).unwrap();
+        home.write("t.toml", scenario);
         home.run(&["sim", "t.toml", "--capture", "wire", "--out", protocol])
             .fine();
         let sent = home.run(&["inspect", protocol, "--filter", "kind == sent", "--json"]);
@@ -68,7 +64,7 @@ fn fields_of_frame(name: &str, wire: &str) -> Vec<String> {
         "seq": 0, "t_ns": "0", "peer": 0, "kind": "sent", "other": 1, "name": name,
         "bytes": wire.len() / 2, "wire": wire,
     });
-    std::fs::write(home.path("run.jsonl"), format!("{header}\n{record}\n")).unwrap();
+    home.write("run.jsonl", format!("{header}\n{record}\n"));
     fields(&home, "run.jsonl", "0", wire)
 }
 

@@ -8,26 +8,18 @@ const SCENARIO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../labs/leader.t
 fn elections_are_sentences_and_a_partition_shows_two_leaders() {
     let home = Home::new();
     home.run(&["sim", SCENARIO, "--out", "run"]).fine();
-    let list = home.run(&["trace", "run"]).fine().out;
+    let list = home.out(&["trace", "run"]);
     assert_eq!(list.matches("becomes leader").count(), 3, "{list}");
     let elected = "p2 becomes leader of term 3 with votes from p3 and p4";
     assert!(list.contains(elected), "{list}");
-    assert!(
-        home.run(&["trace", "run", "p2:raft#3"])
-            .fine()
-            .out
-            .contains(elected)
-    );
-    let healed = home.run(&["trace", "run", "p0:raft#3"]).fine().out;
+    assert!(home.out(&["trace", "run", "p2:raft#3"]).contains(elected));
+    let healed = home.out(&["trace", "run", "p0:raft#3"]);
     assert!(
         healed.contains("p0 discards its entries from 83 on"),
         "{healed}"
     );
 
-    let dot = home
-        .run(&["topology", "run", "--at", "25 s", "--as", "dot"])
-        .fine()
-        .out;
+    let dot = home.out(&["topology", "run", "--at", "25 s", "--as", "dot"]);
     for part in [
         r"p0\nleader",
         r"p2\nleader",

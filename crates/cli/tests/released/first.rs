@@ -1,6 +1,5 @@
 //! The samples of release 3337040.
 
-use std::fs;
 use std::process::{Command, Output};
 
 use super::{Release, lines_say_all};
@@ -40,7 +39,7 @@ fn stored_runs_tell_the_same_numbers() {
         ),
     ] {
         let shown = RELEASE.of_runs(&home, command, runs, &[more, &["--json"]].concat());
-        let old = fs::read_to_string(RELEASE.file(&format!("runs/{told}.json"))).unwrap();
+        let old = RELEASE.read(&format!("runs/{told}.json"));
         let mut new = shown.out;
         if command == "trace" {
             // Answers were missing that came after the asked peer had read its disk.
@@ -63,7 +62,7 @@ fn stored_records_come_out_whole_of_parquet_as_of_json_lines() {
     };
     for run in ["sim-wire", "sim-full", "sim-summary", "sim-operations"] {
         let lines = format!("{run}.jsonl");
-        let old = fs::read_to_string(RELEASE.file(&format!("runs/{lines}"))).unwrap();
+        let old = RELEASE.read(&format!("runs/{lines}"));
         lines_say_all(&records(run), &old, run);
         lines_say_all(&records(&lines), &old, &lines);
     }
@@ -74,8 +73,8 @@ fn the_two_stored_nodes_can_be_merged_as_they_were() {
     let home = Home::new();
     let runs = ["node-sender", "node-receiver.jsonl"];
     RELEASE.of_runs(&home, "merge", &runs, &["-o", "merged.jsonl"]);
-    let old = fs::read_to_string(RELEASE.file("runs/merged.jsonl")).unwrap();
-    let new = String::from_utf8(home.read("merged.jsonl")).unwrap();
+    let old = RELEASE.read("runs/merged.jsonl");
+    let new = home.text("merged.jsonl");
     lines_say_all(&new, &old, "merged");
 }
 

@@ -1,9 +1,5 @@
 //! What users stored with a released version opens, whole, in this one. `released/COMMIT` at the
 //! root holds samples, and its README says what must come out of them.
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
 
 mod first;
 mod second;

@@ -40,7 +40,7 @@ fn stored_counterexamples_replay() {
     let home = Home::new();
     let leader = RELEASE.file("found/first-leader.toml");
     home.run(&["sim", &leader, "--out", "run"]).fine();
-    let records = home.run(&["inspect", "run", "--as", "jsonl"]).fine().out;
+    let records = home.out(&["inspect", "run", "--as", "jsonl"]);
     let mut records = records.lines().map(|line| line.parse::<Value>().unwrap());
     let first = records.find(|record| record["name"] == "leader").unwrap();
     assert_eq!(first["peer"], 0, "{first}");
@@ -91,7 +91,7 @@ fn stored_experiments_report_their_numbers_and_are_not_mixed_with_new_runs() {
     for more in [&shards[..], &["--out", "whole"], &["--out", "python"]] {
         says_all(&compare(more).fine().json(), &released, more[1]);
     }
-    let rows = |name: &str| String::from_utf8(home.read(&format!("{name}/runs.jsonl"))).unwrap();
+    let rows = |name: &str| home.text(&format!("{name}/runs.jsonl"));
     assert_eq!(rows("whole"), RELEASE.read("experiments/whole/runs.jsonl"));
 
     let finished = compare(&["--out", "half"]).fine().json();

@@ -71,7 +71,7 @@ fn a_stored_maelstrom_test_opens_and_its_nodes_pass_again() {
             &node,
         ];
         line.extend(["--seed", "1"].into_iter().chain(more.split(' ')));
-        home.run(&line).fine().json()
+        home.json(&line)
     };
     let results = test("proxy.py", "-w lin-kv --node-count 2 --concurrency 2n");
     let released = RELEASE.json("maelstrom/store/results.json");

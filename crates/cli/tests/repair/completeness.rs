@@ -10,14 +10,13 @@ use crate::support::{ALONE, Home, field};
 #[test]
 fn a_second_running_share_is_verified_and_repaired() {
     let home = Home::new();
-    fs::create_dir(home.path("other")).unwrap();
     home.file("other/file", 1000);
     let content = home.file("file", 1000);
     let _first = home.share(&["other/file"]);
     let (mut second, _) = home.share(&["--parity", "file"]);
     second.json();
     // It has the same name, but is not meant.
-    fs::write(home.path("other/file"), "edited").unwrap();
+    home.write("other/file", "edited");
     for named in [&[][..], &["file"]] {
         decay(&home, "file", &[0]);
         assert_eq!(home.run(&[&["verify"], named].concat()).code, Some(4));
@@ -56,7 +55,7 @@ fn links_and_empty_folders_are_verified_and_restored() {
     home.file("s/file", 1000);
     symlink("file", home.path("s/link")).unwrap();
     share(&home, &["--parity", "s"], 2);
-    let verify = || home.run(&["verify", "--json"]).fine().json();
+    let verify = || home.json(&["verify", "--json"]);
     let target = |name| fs::read_link(home.path(name)).unwrap();
     assert_eq!(verify()["whole"], true);
 

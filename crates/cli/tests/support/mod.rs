@@ -1,11 +1,6 @@
 //! The program as a process: in a home of its own, with a limit on every wait, and killed when the
 //! test ends.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -39,8 +34,18 @@ impl Home {
     /// A file with bytes that differ from block to block, and those bytes.
     pub(crate) fn file(&self, name: &str, bytes: usize) -> Vec<u8> {
         let content = noise(bytes, name);
-        std::fs::write(self.path(name), &content).unwrap();
+        self.write(name, &content);
         content
+    }
+
+    /// Writes a file, and creates the directories above it.
+    pub(crate) fn write(&self, name: &str, content: impl AsRef<[u8]>) {
+        std::fs::create_dir_all(self.path(name).parent().unwrap()).unwrap();
+        std::fs::write(self.path(name), content).unwrap();
+    }
+
+    pub(crate) fn text(&self, name: &str) -> String {
+        String::from_utf8(self.read(name)).unwrap()
     }
 
     pub(crate) fn read(&self, name: &str) -> Vec<u8> {
@@ -55,6 +60,25 @@ impl Home {
     /// Runs `peerglass` to its end.
     pub(crate) fn run(&self, arguments: &[&str]) -> Ended {
         self.start(arguments).end()
+    }
+
+    /// Runs `peerglass`, which must succeed, and returns its standard output.
+    #[track_caller]
+    pub(crate) fn out(&self, arguments: &[&str]) -> String {
+        self.run(arguments).fine().out
+    }
+
+    /// Runs `peerglass`, which must succeed, and returns the JSON value that it prints.
+    #[track_caller]
+    pub(crate) fn json(&self, arguments: &[&str]) -> Value {
+        self.run(arguments).fine().json()
+    }
+
+    /// Downloads the result of [`Self::share`] to `name`, which must succeed.
+    #[track_caller]
+    pub(crate) fn fetch(&self, shared: &Value, name: &str) {
+        let get = ["get", field(shared, "ticket"), "-o", name];
+        self.run(&[get, ALONE].concat()).fine();
     }
 
     /// Starts `peerglass` and leaves it running.
