@@ -1,11 +1,6 @@
 //! SWIM in the simulator: the figures that its documentation gives, and what it does when peers
 //! crash, packets are lost and the network falls apart.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
 use core::time::Duration;
 
 use peerglass_core::codec::{Codec, SimulatedPeers};

@@ -1,13 +1,8 @@
 //! Byzantine behaviours, NATs and chosen keys, seen from outside.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
 use core::time::Duration;
 
-use crate::common::{Order, Puppet, Word, ms, world};
+use crate::common::{Puppet, Word, heard_by, ms, say, send, world};
 use peerglass_core::{Key, Peer};
 use peerglass_record::DropCause;
 use peerglass_sim::byzantine::{Delay, Drop, Equivocate, Lie, Replay, Silent};
@@ -20,25 +15,15 @@ fn heard(behaviour: Box<dyn Adversary<Puppet>>) -> [Vec<(u64, u64)>; 2] {
         .unwrap();
     for value in 1..=8 {
         for to in [1, 2] {
-            sim.command_at(
-                ms(10 * value),
-                Peer(0),
-                Order::Send {
-                    to: Peer(to),
-                    word: Word::Say { value, bytes: 1 },
-                },
-            )
-            .unwrap();
+            sim.command_at(ms(10 * value), Peer(0), send(to, say(value)))
+                .unwrap();
         }
     }
     sim.run_until_idle(1000);
     [1, 2].map(|peer| {
-        sim.peer(Peer(peer))
-            .unwrap()
-            .heard
-            .iter()
-            .map(|heard| (heard.0.as_nanos() / 1_000_000, heard.2))
-            .collect()
+        heard_by(&sim, peer, |heard| {
+            (heard.0.as_nanos() / 1_000_000, heard.2)
+        })
     })
 }
 
@@ -143,23 +128,14 @@ fn a_peer_behind_a_nat_hears_only_whom_it_has_spoken_to() {
         Duration::from_secs(60),
     )
     .unwrap();
-    let say = |to, value| Order::Send {
-        to: Peer(to),
-        word: Word::Say { value, bytes: 1 },
-    };
-    sim.command_at(ms(0), Peer(0), say(1, 1)).unwrap();
-    sim.command_at(ms(100), Peer(1), say(0, 2)).unwrap();
-    sim.command_at(ms(200), Peer(0), say(1, 3)).unwrap();
-    sim.command_at(ms(200), Peer(2), say(1, 4)).unwrap();
-    sim.command_at(ms(61_000), Peer(0), say(1, 5)).unwrap();
+    sim.command_at(ms(0), Peer(0), send(1, say(1))).unwrap();
+    sim.command_at(ms(100), Peer(1), send(0, say(2))).unwrap();
+    sim.command_at(ms(200), Peer(0), send(1, say(3))).unwrap();
+    sim.command_at(ms(200), Peer(2), send(1, say(4))).unwrap();
+    sim.command_at(ms(61_000), Peer(0), send(1, say(5)))
+        .unwrap();
     sim.run_until_idle(1000);
-    let heard: Vec<u64> = sim
-        .peer(Peer(1))
-        .unwrap()
-        .heard
-        .iter()
-        .map(|heard| heard.2)
-        .collect();
+    let heard: Vec<u64> = heard_by(&sim, 1, |heard| heard.2);
     assert_eq!(
         (heard, sim.totals().drops(DropCause::Filtered)),
         (vec![3], 3)
@@ -185,18 +161,8 @@ fn two_peers_behind_nats_reach_each_other_by_hole_punching_unless_one_is_symmetr
         sim.set_nat(Peer(1), two, Duration::from_secs(60)).unwrap();
         for at in [0, 100] {
             for (from, to) in [(0, 1), (1, 0)] {
-                sim.command_at(
-                    ms(at),
-                    Peer(from),
-                    Order::Send {
-                        to: Peer(to),
-                        word: Word::Say {
-                            value: at,
-                            bytes: 1,
-                        },
-                    },
-                )
-                .unwrap();
+                sim.command_at(ms(at), Peer(from), send(to, say(at)))
+                    .unwrap();
             }
         }
         sim.run_until_idle(1000);

@@ -1,14 +1,9 @@
 //! The same setup gives the same records, byte for byte; another seed gives others; no way of
 //! running changes what happens.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
 use core::time::Duration;
 
-use crate::common::{Ear, Order, Puppet, Stage, Word, ms, wire_len, world};
+use crate::common::{Ear, Order, Puppet, Stage, Word, ms, send, send_many, wire_len, world};
 use peerglass_core::{Peer, Time};
 use peerglass_record::{Capture, Counting, JsonLines, Off, Record, Recorder, RunHeader, Totals};
 use peerglass_sim::{
@@ -41,15 +36,8 @@ fn rough_network() -> Network {
 fn storm<R: Recorder>(sim: &mut Simulation<Puppet, Ear, R>, peers: u32) {
     for i in 0..peers {
         let word = Word::Flood { hops: 9, fanout: 3 };
-        sim.command_at(
-            ms(u64::from(i % 7)),
-            Peer(i),
-            Order::Send {
-                to: Peer((i + 1) % peers),
-                word,
-            },
-        )
-        .unwrap();
+        sim.command_at(ms(u64::from(i % 7)), Peer(i), send((i + 1) % peers, word))
+            .unwrap();
         sim.command_at(
             ms(u64::from(i)),
             Peer(i),
@@ -161,15 +149,8 @@ fn what_is_recorded_does_not_change_what_happens() {
             sim.join_at(Time::ZERO, Puppet::default(), ());
         }
         for i in 0..20 {
-            sim.command_at(
-                ms(1),
-                Peer(i),
-                Order::Send {
-                    to: Peer(0),
-                    word: Word::Flood { hops: 5, fanout: 2 },
-                },
-            )
-            .unwrap();
+            sim.command_at(ms(1), Peer(i), send(0, Word::Flood { hops: 5, fanout: 2 }))
+                .unwrap();
         }
         sim.run_until_idle(1_000_000);
         (
@@ -238,7 +219,7 @@ proptest! {
         let latency = Latency::LogNormal { median: Duration::from_millis(20), sigma, least: Duration::ZERO };
         let mut sim = world(seed, 3, Network { latency, spread: Spread::PerPair, ..Network::default() });
         for from in 0..3 {
-            sim.command_at(ms(1), Peer(from), Order::SendMany { to: Peer((from + 1) % 3), count: 50, bytes: 1 }).unwrap();
+            sim.command_at(ms(1), Peer(from), send_many(Peer((from + 1) % 3), 50, 1)).unwrap();
         }
         sim.run_until_idle(10_000);
         for (_, puppet) in sim.peers() {

@@ -1,35 +1,16 @@
 //! Faults of peers and links: exact to the nanosecond, composable, ended when they should, and
 //! readable in the records.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
 use core::time::Duration;
 use std::sync::Arc;
 
-use crate::common::{Ear, Order, Puppet, Word, ms, world};
+use crate::common::{Ear, Order, Puppet, Word, arrivals, calm, ms, say, send, send_many, world};
 use peerglass_core::{Peer, Time};
 use peerglass_record::{DropCause, Record, What};
 use peerglass_sim::{
-    Access, ControlError, Disk, LinkFault, LinkRule, Meddling, Network, PeerFault, PeerSet,
-    SetupError, Stop,
+    Access, ControlError, Disk, LinkFault, LinkRule, Meddling, PeerFault, PeerSet, SetupError, Stop,
 };
 use proptest::prelude::*;
-
-/// 50 ms between any two peers.
-fn calm() -> Network {
-    Network::default()
-}
-
-fn say(value: u64) -> Word {
-    Word::Say { value, bytes: 1 }
-}
-
-fn send(to: u32, word: Word) -> Order {
-    Order::Send { to: Peer(to), word }
-}
 
 fn values(puppet: &Puppet) -> Vec<u64> {
     puppet.heard.iter().map(|heard| heard.2).collect()
@@ -154,35 +135,15 @@ fn a_slow_peer_takes_its_time_over_each_thing_until_it_is_fast_again() {
         },
     )
     .unwrap();
-    sim.command_at(
-        ms(50),
-        Peer(0),
-        Order::SendMany {
-            to: Peer(1),
-            count: 3,
-            bytes: 1,
-        },
-    )
-    .unwrap();
-    sim.command_at(
-        ms(950),
-        Peer(0),
-        Order::SendMany {
-            to: Peer(1),
-            count: 2,
-            bytes: 1,
-        },
-    )
-    .unwrap();
+    sim.command_at(ms(50), Peer(0), send_many(Peer(1), 3, 1))
+        .unwrap();
+    sim.command_at(ms(950), Peer(0), send_many(Peer(1), 2, 1))
+        .unwrap();
     sim.run_until_idle(100);
-    let times: Vec<Time> = sim
-        .peer(Peer(1))
-        .unwrap()
-        .heard
-        .iter()
-        .map(|heard| heard.0)
-        .collect();
-    assert_eq!(times, [ms(100), ms(200), ms(300), ms(1000), ms(1000)]);
+    assert_eq!(
+        arrivals(&sim, 1),
+        [ms(100), ms(200), ms(300), ms(1000), ms(1000)]
+    );
 }
 
 #[test]
@@ -196,16 +157,8 @@ fn what_waits_for_a_peer_that_crashes_is_lost_and_its_senders_hear_of_it() {
         },
     )
     .unwrap();
-    sim.command_at(
-        ms(10),
-        Peer(0),
-        Order::SendMany {
-            to: Peer(1),
-            count: 3,
-            bytes: 1,
-        },
-    )
-    .unwrap();
+    sim.command_at(ms(10), Peer(0), send_many(Peer(1), 3, 1))
+        .unwrap();
     sim.crash_at(ms(500), Peer(1)).unwrap();
     sim.run_until_idle(100);
     assert_eq!(
@@ -269,27 +222,12 @@ fn what_waits_at_a_throttled_link_leaves_at_its_own_rate_once_that_is_back() {
     sim.fault_at(ms(1200), Peer(0), PeerFault::Access(None))
         .unwrap();
     for (at, bytes) in [(200, 10_000), (1205, 1000)] {
-        sim.command_at(
-            ms(at),
-            Peer(0),
-            Order::SendMany {
-                to: Peer(1),
-                count: 1,
-                bytes,
-            },
-        )
-        .unwrap();
+        sim.command_at(ms(at), Peer(0), send_many(Peer(1), 1, bytes))
+            .unwrap();
     }
     sim.run_until_idle(100);
     // Nine kilobytes are left at 1200 ms: the link is idle at 1209 ms, and not at 10,200.
-    let times: Vec<Time> = sim
-        .peer(Peer(1))
-        .unwrap()
-        .heard
-        .iter()
-        .map(|heard| heard.0)
-        .collect();
-    assert_eq!(times, [ms(1260), ms(10_250)]);
+    assert_eq!(arrivals(&sim, 1), [ms(1260), ms(10_250)]);
 }
 
 #[test]
@@ -305,26 +243,11 @@ fn a_throttled_peer_has_its_own_links_again_afterwards() {
     sim.fault_at(ms(1500), Peer(0), PeerFault::Access(None))
         .unwrap();
     for at in [0, 200, 1600] {
-        sim.command_at(
-            ms(at),
-            Peer(0),
-            Order::SendMany {
-                to: Peer(1),
-                count: 1,
-                bytes: 1000,
-            },
-        )
-        .unwrap();
+        sim.command_at(ms(at), Peer(0), send_many(Peer(1), 1, 1000))
+            .unwrap();
     }
     sim.run_until_idle(100);
-    let times: Vec<Time> = sim
-        .peer(Peer(1))
-        .unwrap()
-        .heard
-        .iter()
-        .map(|heard| heard.0)
-        .collect();
-    assert_eq!(times, [ms(50), ms(1250), ms(1650)]);
+    assert_eq!(arrivals(&sim, 1), [ms(50), ms(1250), ms(1650)]);
     assert!(
         sim.fault_at(ms(0), Peer(0), PeerFault::Access(Some(Access::of(0, 1))))
             .is_err()
@@ -567,14 +490,7 @@ fn a_tap_observes_holds_modifies_and_injects_and_the_records_say_so() {
     sim.crash_at(ms(200), Peer(3)).unwrap();
     sim.inject_at(ms(300), Peer(3), Peer(1), say(51)).unwrap();
     sim.run_until_idle(100);
-    let heard = |peer| {
-        sim.peer(Peer(peer))
-            .unwrap()
-            .heard
-            .iter()
-            .map(|heard| (heard.0, heard.1, heard.2))
-            .collect::<Vec<_>>()
-    };
+    let heard = |peer| sim.peer(Peer(peer)).unwrap().heard.clone();
     let from_0 = |millis, value| (ms(millis), Peer(0), value);
     assert_eq!(
         heard(1),
@@ -641,7 +557,7 @@ proptest! {
     fn any_heap_of_faults_keeps_the_laws(seed: u64, plan in proptest::collection::vec((0u8..9, 0u32..12, 0u64..400), 0..60)) {
         let mut sim = world(seed, 12, calm());
         for i in 0..12 {
-            sim.command_at(ms(u64::from(i)), Peer(i), Order::Send { to: Peer((i + 1) % 12), word: Word::Flood { hops: 6, fanout: 2 } }).unwrap();
+            sim.command_at(ms(u64::from(i)), Peer(i), send((i + 1) % 12, Word::Flood { hops: 6, fanout: 2 })).unwrap();
         }
         let mut rules = Vec::new();
         for (kind, peer, at) in plan {

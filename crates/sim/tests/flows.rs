@@ -1,13 +1,8 @@
 //! Large messages as flows: access links are shared max-min fairly, whatever else happens.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
 use core::time::Duration;
 
-use crate::common::{Order, Sim, ms, world};
+use crate::common::{Sim, arrivals, ms, send_many, world};
 use peerglass_core::{Peer, Time};
 use peerglass_record::DropCause;
 use peerglass_sim::{Access, Network, PeerFault, Stop};
@@ -24,25 +19,8 @@ fn network() -> Network {
 }
 
 fn send(sim: &mut Sim, at: Time, from: u32, to: u32, bytes: u64) {
-    sim.command_at(
-        at,
-        Peer(from),
-        Order::SendMany {
-            to: Peer(to),
-            count: 1,
-            bytes,
-        },
-    )
-    .unwrap();
-}
-
-fn arrivals(sim: &Sim, peer: u32) -> Vec<Time> {
-    sim.peer(Peer(peer))
-        .unwrap()
-        .heard
-        .iter()
-        .map(|heard| heard.0)
-        .collect()
+    sim.command_at(at, Peer(from), send_many(Peer(to), 1, bytes))
+        .unwrap();
 }
 
 #[test]

@@ -1,15 +1,10 @@
 //! Several threads give the result of one; a fork goes on as its original does, until something is
 //! done to one of them.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
 use core::time::Duration;
 use std::sync::Arc;
 
-use crate::common::{Ear, Order, Puppet, Stage, Word, ms, wire_len, world};
+use crate::common::{Ear, Order, Puppet, Stage, Word, ms, send, wire_len, world};
 use peerglass_core::{PacketView, Peer, Time};
 use peerglass_record::{Off, Totals};
 use peerglass_sim::{
@@ -92,10 +87,7 @@ fn simulation(scenario: &Scenario) -> Silent {
         sim.command_at(
             ms(10 + u64::from(i % 7)),
             Peer(i),
-            Order::Send {
-                to: Peer((i + 1) % scenario.peers),
-                word,
-            },
+            send((i + 1) % scenario.peers, word),
         )
         .unwrap();
         sim.command_at(
@@ -231,15 +223,8 @@ proptest! {
 #[test]
 fn two_futures_differ_only_by_what_is_done_to_one_of_them() {
     let mut sim = world(1, 3, Network::default());
-    sim.command_at(
-        ms(0),
-        Peer(0),
-        Order::Send {
-            to: Peer(1),
-            word: Word::Ask(1),
-        },
-    )
-    .unwrap();
+    sim.command_at(ms(0), Peer(0), send(1, Word::Ask(1)))
+        .unwrap();
     sim.run_until(ms(10));
     let mut what_if = sim.fork(Vec::new());
     what_if.crash_at(ms(20), Peer(1)).unwrap();
@@ -268,15 +253,8 @@ fn a_run_can_be_replayed_up_to_any_record() {
     let records = |limit| {
         let mut sim = world(3, 10, Network::default());
         for i in 0..10 {
-            sim.command_at(
-                ms(1),
-                Peer(i),
-                Order::Send {
-                    to: Peer(0),
-                    word: Word::Flood { hops: 4, fanout: 2 },
-                },
-            )
-            .unwrap();
+            sim.command_at(ms(1), Peer(i), send(0, Word::Flood { hops: 4, fanout: 2 }))
+                .unwrap();
         }
         sim.run_to_record(limit);
         sim.into_recorder().unwrap()

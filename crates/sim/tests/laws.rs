@@ -1,15 +1,10 @@
 //! Laws over whole runs: they hold whatever goes wrong, stop a run where they are broken, and
 //! change nothing of it.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
 use core::time::Duration;
 use std::sync::Arc;
 
-use crate::common::{Ear, Order, Puppet, Stage, Word, ms, wire_len};
+use crate::common::{Ear, Order, Puppet, Stage, Word, ms, say, send, send_many, wire_len};
 use peerglass_core::{Peer, Time};
 use peerglass_record::{Capture, Counting, Off, Record, Recorder, What};
 use peerglass_sim::laws::{Breach, Conservation, NoPanic, Silence, Verdict, View};
@@ -60,10 +55,7 @@ fn storm<R: Recorder>(seed: u64, recorder: R) -> Watched<R> {
         sim.command_at(
             ms(40 + 20 * i),
             Peer(i as u32),
-            Order::Send {
-                to: Peer((seed % 30) as u32),
-                word,
-            },
+            send((seed % 30) as u32, word),
         )
         .unwrap();
         let struck = Peer((seed * 7 + i * 3) as u32 % 30);
@@ -142,24 +134,10 @@ fn under_laws_it_is_the_same_run() {
 /// What is recorded of a run in which a peer panics over a message, and the violation.
 fn poisoned<R: Recorder>(recorder: R) -> Watched<R> {
     let mut sim = storm(5, recorder);
-    sim.command_at(
-        ms(800),
-        Peer(29),
-        Order::Send {
-            to: Peer(28),
-            word: Word::Poison,
-        },
-    )
-    .unwrap();
-    sim.command_at(
-        ms(801),
-        Peer(29),
-        Order::Send {
-            to: Peer(28),
-            word: Word::Poison,
-        },
-    )
-    .unwrap();
+    sim.command_at(ms(800), Peer(29), send(28, Word::Poison))
+        .unwrap();
+    sim.command_at(ms(801), Peer(29), send(28, Word::Poison))
+        .unwrap();
     sim
 }
 
@@ -276,15 +254,8 @@ fn chatter(every: Option<Duration>) -> Watched<Off> {
         sim.join_at(Time::ZERO, Puppet::default(), Ear::default());
     }
     for i in 0..20 {
-        sim.command_at(
-            ms(100 * i),
-            Peer(0),
-            Order::Send {
-                to: Peer(1),
-                word: Word::Say { value: i, bytes: 1 },
-            },
-        )
-        .unwrap();
+        sim.command_at(ms(100 * i), Peer(0), send(1, say(i)))
+            .unwrap();
     }
     sim
 }
@@ -324,18 +295,8 @@ impl Law<Puppet, Ear> for Weather {
         let mut calm = view.calm();
         let before = calm.totals().all();
         for i in 0..10u32 {
-            calm.command_at(
-                calm.now(),
-                Peer(0),
-                Order::Send {
-                    to: Peer(i),
-                    word: Word::Say {
-                        value: 777,
-                        bytes: 1,
-                    },
-                },
-            )
-            .unwrap();
+            calm.command_at(calm.now(), Peer(0), send(i, say(777)))
+                .unwrap();
         }
         calm.run_until(calm.now() + Duration::from_millis(200));
         let heard = (0..10u32)
@@ -402,16 +363,8 @@ fn a_calm_day_is_a_fork_in_which_nothing_goes_wrong_and_the_run_knows_nothing_of
             },
         )
         .unwrap();
-        sim.command_at(
-            ms(1100),
-            Peer(0),
-            Order::SendMany {
-                to: Peer(1),
-                count: 20,
-                bytes: 1,
-            },
-        )
-        .unwrap();
+        sim.command_at(ms(1100), Peer(0), send_many(Peer(1), 20, 1))
+            .unwrap();
         let broken = sim.run_watched(Time::from_secs(2)).cloned();
         (broken, sim.into_recorder().unwrap().into_inner())
     };

@@ -1,14 +1,9 @@
 //! The network: moments of latencies, rates of loss, exact serialisation on links. Queues of random
 //! arrivals: `theory/queueing.rs`.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
 use core::time::Duration;
 
-use crate::common::{Order, ms, world};
+use crate::common::{heard_by, ms, send_many, world};
 use peerglass_core::{Peer, Time};
 use peerglass_record::DropCause;
 use peerglass_sim::network::latency::of_pair;
@@ -27,23 +22,10 @@ fn delays(seed: u64, latency: Latency) -> Vec<f64> {
             ..Network::default()
         },
     );
-    sim.command_at(
-        Time::ZERO,
-        Peer(0),
-        Order::SendMany {
-            to: Peer(1),
-            count: N,
-            bytes: 100,
-        },
-    )
-    .unwrap();
+    sim.command_at(Time::ZERO, Peer(0), send_many(Peer(1), N, 100))
+        .unwrap();
     sim.run_until_idle(2 * N);
-    sim.peer(Peer(1))
-        .unwrap()
-        .heard
-        .iter()
-        .map(|heard| heard.0.as_secs_f64())
-        .collect()
+    heard_by(&sim, 1, |heard| heard.0.as_secs_f64())
 }
 
 fn mean(values: &[f64]) -> f64 {
@@ -151,16 +133,8 @@ fn the_rate_of_loss_is_the_one_asked_for() {
                 ..Network::default()
             },
         );
-        sim.command_at(
-            Time::ZERO,
-            Peer(0),
-            Order::SendMany {
-                to: Peer(1),
-                count: N,
-                bytes: 1,
-            },
-        )
-        .unwrap();
+        sim.command_at(Time::ZERO, Peer(0), send_many(Peer(1), N, 1))
+            .unwrap();
         sim.run_until_idle(2 * N);
         let lost = sim.totals().drops(DropCause::Loss) as f64 / N as f64;
         let error = (loss * (1.0 - loss) / N as f64).sqrt();
@@ -187,24 +161,10 @@ fn equal_packets_serialise_exactly_on_the_uplink_and_again_on_the_downlink() {
             ..Network::default()
         },
     );
-    sim.command_at(
-        ms(100),
-        Peer(0),
-        Order::SendMany {
-            to: Peer(1),
-            count: 10,
-            bytes: 1_000,
-        },
-    )
-    .unwrap();
+    sim.command_at(ms(100), Peer(0), send_many(Peer(1), 10, 1_000))
+        .unwrap();
     sim.run_until_idle(1_000);
-    let heard: Vec<(Time, u64)> = sim
-        .peer(Peer(1))
-        .unwrap()
-        .heard
-        .iter()
-        .map(|h| (h.0, h.2))
-        .collect();
+    let heard: Vec<(Time, u64)> = heard_by(&sim, 1, |h| (h.0, h.2));
     // The first leaves at 101, arrives at 151 and is in at 155; the downlink is the bottleneck from
     // then on.
     assert_eq!(
@@ -226,34 +186,12 @@ fn two_senders_share_a_downlink_in_order_of_arrival() {
             ..Network::default()
         },
     );
-    sim.command_at(
-        ms(0),
-        Peer(1),
-        Order::SendMany {
-            to: Peer(0),
-            count: 3,
-            bytes: 10_000,
-        },
-    )
-    .unwrap();
-    sim.command_at(
-        ms(5),
-        Peer(2),
-        Order::SendMany {
-            to: Peer(0),
-            count: 1,
-            bytes: 1_000,
-        },
-    )
-    .unwrap();
+    sim.command_at(ms(0), Peer(1), send_many(Peer(0), 3, 10_000))
+        .unwrap();
+    sim.command_at(ms(5), Peer(2), send_many(Peer(0), 1, 1_000))
+        .unwrap();
     sim.run_until_idle(1_000);
-    let heard: Vec<(Time, u32)> = sim
-        .peer(Peer(0))
-        .unwrap()
-        .heard
-        .iter()
-        .map(|h| (h.0, h.1.0))
-        .collect();
+    let heard: Vec<(Time, u32)> = heard_by(&sim, 0, |h| (h.0, h.1.0));
     assert_eq!(heard, [(ms(60), 1), (ms(70), 1), (ms(80), 1), (ms(81), 2)]);
 }
 
@@ -274,35 +212,13 @@ fn a_full_buffer_drops_the_tail() {
             ..Network::default()
         },
     );
-    sim.command_at(
-        ms(0),
-        Peer(0),
-        Order::SendMany {
-            to: Peer(1),
-            count: 10,
-            bytes: 1_000,
-        },
-    )
-    .unwrap();
+    sim.command_at(ms(0), Peer(0), send_many(Peer(1), 10, 1_000))
+        .unwrap();
     // 2 ms later two have left and there is room for two more.
-    sim.command_at(
-        ms(2),
-        Peer(0),
-        Order::SendMany {
-            to: Peer(1),
-            count: 10,
-            bytes: 1_000,
-        },
-    )
-    .unwrap();
+    sim.command_at(ms(2), Peer(0), send_many(Peer(1), 10, 1_000))
+        .unwrap();
     sim.run_until_idle(1_000);
-    let heard: Vec<(Time, u64)> = sim
-        .peer(Peer(1))
-        .unwrap()
-        .heard
-        .iter()
-        .map(|h| (h.0, h.2))
-        .collect();
+    let heard: Vec<(Time, u64)> = heard_by(&sim, 1, |h| (h.0, h.2));
     assert_eq!(
         heard,
         [
@@ -343,34 +259,12 @@ fn packets_without_bytes_keep_their_order_on_a_link() {
 fn a_peer_with_a_link_of_its_own_is_as_slow_as_that() {
     let mut sim = world(1, 3, Network::default());
     sim.set_access(Peer(1), Access::of(8_000, 8_000)).unwrap();
-    sim.command_at(
-        ms(0),
-        Peer(1),
-        Order::SendMany {
-            to: Peer(0),
-            count: 1,
-            bytes: 1_000,
-        },
-    )
-    .unwrap();
-    sim.command_at(
-        ms(0),
-        Peer(2),
-        Order::SendMany {
-            to: Peer(0),
-            count: 1,
-            bytes: 1_000,
-        },
-    )
-    .unwrap();
+    sim.command_at(ms(0), Peer(1), send_many(Peer(0), 1, 1_000))
+        .unwrap();
+    sim.command_at(ms(0), Peer(2), send_many(Peer(0), 1, 1_000))
+        .unwrap();
     sim.run_until_idle(100);
-    let heard: Vec<(Time, u32)> = sim
-        .peer(Peer(0))
-        .unwrap()
-        .heard
-        .iter()
-        .map(|h| (h.0, h.1.0))
-        .collect();
+    let heard: Vec<(Time, u32)> = heard_by(&sim, 0, |h| (h.0, h.1.0));
     assert_eq!(heard, [(ms(50), 2), (ms(1050), 1)]);
 }
 

@@ -1,28 +1,16 @@
 //! Joins, crashes, panics, hosts, timers, unreachable peers and pathological worlds.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
 use core::time::Duration;
 
-use crate::common::{Ear, Order, Puppet, Stage, Word, ms, wire_len, world};
+use crate::common::{
+    Ear, Order, Puppet, Stage, Word, calm, heard_by, ms, say, send, send_many, wire_len, world,
+};
 use peerglass_core::{Effect, Peer, Rng, Time};
 use peerglass_record::{DropCause, Record, What};
 use peerglass_sim::{
     Access, Adversary, Altered, ControlError, Detection, Frames, Latency, Limits, Link, Loss,
     Network, SetupError, Simulation, Start, Stop,
 };
-
-/// 50 ms between any two peers.
-fn calm() -> Network {
-    Network::default()
-}
-
-fn send(to: u32, word: Word) -> Order {
-    Order::Send { to: Peer(to), word }
-}
 
 fn down(records: &[Record], peer: Peer) -> String {
     let why = records.iter().find_map(|record| match &record.what {
@@ -53,10 +41,8 @@ fn a_crashed_peer_gets_nothing_and_its_timers_die() {
     let mut sim = world(1, 2, calm());
     sim.command_at(ms(0), Peer(1), Order::Wake(Duration::from_millis(100), 7))
         .unwrap();
-    sim.command_at(ms(10), Peer(0), send(1, Word::Say { value: 1, bytes: 1 }))
-        .unwrap();
-    sim.command_at(ms(50), Peer(0), send(1, Word::Say { value: 2, bytes: 1 }))
-        .unwrap();
+    sim.command_at(ms(10), Peer(0), send(1, say(1))).unwrap();
+    sim.command_at(ms(50), Peer(0), send(1, say(2))).unwrap();
     sim.crash_at(ms(100), Peer(1)).unwrap();
     sim.command_at(ms(120), Peer(1), Order::Emit(1, None))
         .unwrap();
@@ -72,8 +58,7 @@ fn a_crashed_peer_gets_nothing_and_its_timers_die() {
 #[test]
 fn a_message_that_left_before_its_sender_crashed_still_arrives() {
     let mut sim = world(1, 2, calm());
-    sim.command_at(ms(0), Peer(0), send(1, Word::Say { value: 1, bytes: 1 }))
-        .unwrap();
+    sim.command_at(ms(0), Peer(0), send(1, say(1))).unwrap();
     sim.crash_at(ms(1), Peer(0)).unwrap();
     sim.run_until_idle(100);
     assert_eq!(sim.peer(Peer(1)).unwrap().heard.len(), 1);
@@ -203,10 +188,7 @@ impl Adversary<Puppet> for TwoFaced {
             out.push(effect);
             out.push(Effect::Send {
                 to,
-                message: Word::Say {
-                    value: 1_000 + rng.below(10),
-                    bytes: 1,
-                },
+                message: say(1_000 + rng.below(10)),
             });
         }
     }
@@ -226,13 +208,7 @@ fn a_byzantine_peers_effects_are_changed_and_nobody_elses() {
             .unwrap();
     }
     sim.run_until_idle(100);
-    let heard: Vec<(u32, u64)> = sim
-        .peer(Peer(0))
-        .unwrap()
-        .heard
-        .iter()
-        .map(|heard| (heard.1.0, heard.2))
-        .collect();
+    let heard: Vec<(u32, u64)> = heard_by(&sim, 0, |heard| (heard.1.0, heard.2));
     assert!(
         matches!(heard[..], [(1, 1), (1, 1_000..1_010), (2, 2)]),
         "{heard:?}"
@@ -285,16 +261,8 @@ fn causes_lead_from_an_answer_back_to_the_command() {
 #[test]
 fn a_run_stops_for_the_right_reason_at_the_right_time() {
     let mut sim = world(1, 2, calm());
-    sim.command_at(
-        ms(100),
-        Peer(0),
-        Order::SendMany {
-            to: Peer(1),
-            count: 3,
-            bytes: 1,
-        },
-    )
-    .unwrap();
+    sim.command_at(ms(100), Peer(0), send_many(Peer(1), 3, 1))
+        .unwrap();
     assert_eq!(sim.run_until(ms(70)), Stop::Time);
     assert_eq!(sim.now(), ms(70));
     assert_eq!(sim.run(Limits::events(2)), Stop::Events);
@@ -375,16 +343,8 @@ fn with_all_packets_lost_nothing_arrives_and_the_run_ends() {
         },
     );
     for i in 0..5 {
-        sim.command_at(
-            ms(0),
-            Peer(i),
-            Order::SendMany {
-                to: Peer((i + 1) % 5),
-                count: 20,
-                bytes: 10,
-            },
-        )
-        .unwrap();
+        sim.command_at(ms(0), Peer(i), send_many(Peer((i + 1) % 5), 20, 10))
+            .unwrap();
     }
     assert_eq!(sim.run_until_idle(1000), Stop::Idle);
     let all = sim.totals().all();
@@ -397,16 +357,8 @@ fn with_all_packets_lost_nothing_arrives_and_the_run_ends() {
 #[test]
 fn a_message_too_long_for_any_frame_is_dropped_as_such() {
     let mut sim = world(1, 2, calm());
-    sim.command_at(
-        ms(0),
-        Peer(0),
-        Order::SendMany {
-            to: Peer(1),
-            count: 1,
-            bytes: 1 << 32,
-        },
-    )
-    .unwrap();
+    sim.command_at(ms(0), Peer(0), send_many(Peer(1), 1, 1 << 32))
+        .unwrap();
     sim.run_until_idle(10);
     assert_eq!(sim.totals().drops(DropCause::TooLong), 1);
 }
@@ -442,6 +394,9 @@ fn peers_that_do_not_exist_and_parameters_that_cannot_be_are_errors() {
             .expect("refused")
             .to_string()
     };
+    let bad_loss = |loss| refused(Network { loss, ..calm() });
+    let bad_latency = |latency| refused(Network { latency, ..calm() });
+    let bad_access = |access| refused(Network { access, ..calm() });
     let log_normal = |median, sigma| Latency::LogNormal {
         median: Duration::from_millis(median),
         sigma,
@@ -451,62 +406,14 @@ fn peers_that_do_not_exist_and_parameters_that_cannot_be_are_errors() {
         from: Duration::from_millis(from),
         to: Duration::from_millis(to),
     };
-    assert!(
-        refused(Network {
-            loss: Loss::Bernoulli(f64::NAN),
-            ..calm()
-        })
-        .contains("loss is NaN")
-    );
-    assert!(
-        refused(Network {
-            loss: Loss::Bernoulli(-0.1),
-            ..calm()
-        })
-        .contains("from 0 to 1")
-    );
-    assert!(
-        refused(Network {
-            loss: Loss::Bernoulli(1.1),
-            ..calm()
-        })
-        .contains("from 0 to 1")
-    );
-    assert!(
-        refused(Network {
-            latency: log_normal(10, -1.0),
-            ..calm()
-        })
-        .contains("sigma")
-    );
-    assert!(
-        refused(Network {
-            latency: log_normal(10, f64::INFINITY),
-            ..calm()
-        })
-        .contains("finite")
-    );
-    assert!(
-        refused(Network {
-            latency: log_normal(0, 1.0),
-            ..calm()
-        })
-        .contains("median")
-    );
-    assert!(
-        refused(Network {
-            latency: uniform(5, 1),
-            ..calm()
-        })
-        .contains("smaller one first")
-    );
-    assert!(
-        refused(Network {
-            access: Access::of(1, 0),
-            ..calm()
-        })
-        .contains("rate of an access link is zero")
-    );
+    assert!(bad_loss(Loss::Bernoulli(f64::NAN)).contains("loss is NaN"));
+    assert!(bad_loss(Loss::Bernoulli(-0.1)).contains("from 0 to 1"));
+    assert!(bad_loss(Loss::Bernoulli(1.1)).contains("from 0 to 1"));
+    assert!(bad_latency(log_normal(10, -1.0)).contains("sigma"));
+    assert!(bad_latency(log_normal(10, f64::INFINITY)).contains("finite"));
+    assert!(bad_latency(log_normal(0, 1.0)).contains("median"));
+    assert!(bad_latency(uniform(5, 1)).contains("smaller one first"));
+    assert!(bad_access(Access::of(1, 0)).contains("rate of an access link is zero"));
     let blocked = Access {
         up: Link {
             rate: Some(1),
@@ -514,13 +421,7 @@ fn peers_that_do_not_exist_and_parameters_that_cannot_be_are_errors() {
         },
         ..Access::default()
     };
-    assert!(
-        refused(Network {
-            access: blocked,
-            ..calm()
-        })
-        .contains("buffer")
-    );
+    assert!(bad_access(blocked).contains("buffer"));
 }
 
 #[test]

@@ -1,10 +1,5 @@
 //! What a protocol saves survives a crash, and nothing else does.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
 use core::time::Duration;
 
 use peerglass_core::{Compose, Cx, Describe, Peer, Protocol, Save, Saved, Time};

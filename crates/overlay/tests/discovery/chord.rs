@@ -3,9 +3,11 @@
 use peerglass_core::Peer;
 use peerglass_overlay::Chord;
 use peerglass_overlay::chord::Config;
-use peerglass_sim::{Detection, Network, PeerFault};
+use peerglass_sim::PeerFault;
 
-use super::world::{World, announce, churn, find, run, searching, steps, world, world_of};
+use super::world::{
+    World, announce, churn, find, no_detection, run, searching, steps, world, world_of,
+};
 
 /// Peers that do not know who comes next on the ring of all living ones.
 fn astray(sim: &World<Chord>) -> Vec<Peer> {
@@ -62,11 +64,7 @@ fn a_search_takes_half_as_many_steps_as_the_number_of_peers_has_bits_and_one_mor
 
 #[test]
 fn the_ring_closes_again_whoever_goes_and_things_are_found_meanwhile() {
-    let network = Network {
-        detection: Detection::Never,
-        ..Network::default()
-    };
-    let mut sim = world_of::<Chord>(100, 3, Config::default(), network);
+    let mut sim = world_of::<Chord>(100, 3, Config::default(), no_detection());
     run(&mut sim, 90);
     let found = churn(&mut sim, 10);
     assert!(found > 0.97, "{found} were found");

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use peerglass_core::Peer;
 use peerglass_overlay::Cyclon;
 use peerglass_overlay::cyclon::{Config, Message};
-use peerglass_sim::{Detection, Network, PeerFault};
+use peerglass_sim::PeerFault;
 
 use super::world::{
-    World, announce, churn, find, reached, run, searching, steps, thing, world, world_of,
+    World, announce, churn, find, no_detection, reached, run, searching, steps, thing, world,
+    world_of,
 };
 
 /// In how many views of living peers each peer is that is in one.
@@ -22,11 +23,7 @@ fn popularity(sim: &World<Cyclon>) -> BTreeMap<Peer, u32> {
 
 #[test]
 fn all_are_in_about_as_many_views_and_who_has_gone_is_soon_in_none() {
-    let network = Network {
-        detection: Detection::Never,
-        ..Network::default()
-    };
-    let mut sim = world_of::<Cyclon>(300, 1, Config::default(), network);
+    let mut sim = world_of::<Cyclon>(300, 1, Config::default(), no_detection());
     run(&mut sim, 300);
     let views = popularity(&sim);
     let (least, most) = (views.values().min(), views.values().max());
@@ -97,11 +94,7 @@ fn a_question_reaches_no_more_peers_however_many_it_claims_to_be_for() {
 
 #[test]
 fn things_are_found_while_peers_come_and_go() {
-    let network = Network {
-        detection: Detection::Never,
-        ..Network::default()
-    };
-    let mut sim = world_of::<Cyclon>(100, 4, Config::default(), network);
+    let mut sim = world_of::<Cyclon>(100, 4, Config::default(), no_detection());
     run(&mut sim, 90);
     let found = churn(&mut sim, 10);
     assert!(found > 0.97, "{found} were found");

@@ -1,11 +1,6 @@
 //! The ways to find things, in the simulator: what all of them keep to (`suite`), with one line for
 //! each, and what is each one's own.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
 mod chord;
 mod cyclon;
 mod graph;

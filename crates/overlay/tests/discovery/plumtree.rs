@@ -4,9 +4,11 @@ use peerglass_core::Peer;
 use peerglass_overlay::Plumtree;
 use peerglass_overlay::discovery::Event;
 use peerglass_overlay::plumtree::Config;
-use peerglass_sim::{Detection, Network, PeerFault};
+use peerglass_sim::PeerFault;
 
-use super::world::{World, announce, churn, ends, find, reached, run, searching, world, world_of};
+use super::world::{
+    World, announce, churn, ends, find, no_detection, reached, run, searching, world, world_of,
+};
 
 fn neighbours(plumtree: &Plumtree) -> Vec<Peer> {
     plumtree.neighbours().map(|(peer, _)| peer).collect()
@@ -34,11 +36,7 @@ fn holds_together(sim: &World<Plumtree>) {
 
 #[test]
 fn neighbours_know_each_other_and_hold_together_when_a_third_goes() {
-    let network = Network {
-        detection: Detection::Never,
-        ..Network::default()
-    };
-    let mut sim = world_of::<Plumtree>(300, 1, Config::default(), network);
+    let mut sim = world_of::<Plumtree>(300, 1, Config::default(), no_detection());
     run(&mut sim, 120);
     holds_together(&sim);
     for peer in (0..300).step_by(3).map(Peer) {
@@ -71,11 +69,7 @@ fn the_first_news_is_a_flood_and_leaves_a_tree_that_brings_the_next_to_each_peer
 /// Hints mend the tree: nobody misses the news, although nobody knows yet who has gone.
 #[test]
 fn news_comes_to_all_even_if_a_fifth_has_just_gone() {
-    let network = Network {
-        detection: Detection::Never,
-        ..Network::default()
-    };
-    let mut sim = world_of::<Plumtree>(300, 3, Config::default(), network);
+    let mut sim = world_of::<Plumtree>(300, 3, Config::default(), no_detection());
     run(&mut sim, 120);
     announce(&mut sim, Peer(7), 1);
     run(&mut sim, 10);
@@ -126,11 +120,7 @@ fn who_comes_late_asks_its_neighbours() {
 
 #[test]
 fn things_are_found_while_peers_come_and_go() {
-    let network = Network {
-        detection: Detection::Never,
-        ..Network::default()
-    };
-    let mut sim = world_of::<Plumtree>(100, 5, Config::default(), network);
+    let mut sim = world_of::<Plumtree>(100, 5, Config::default(), no_detection());
     run(&mut sim, 90);
     let found = churn(&mut sim, 10);
     assert!(found > 0.97, "{found} were found");

@@ -7,7 +7,7 @@ use peerglass_core::{Key, Peer, Protocol, Rng, Time};
 use peerglass_overlay::Discovery;
 use peerglass_overlay::discovery::{Command, Event};
 use peerglass_record::{Off, Recorder};
-use peerglass_sim::{Frames, Host, HostCx, Network, PeerFault, Simulation, Start};
+use peerglass_sim::{Detection, Frames, Host, HostCx, Network, PeerFault, Simulation, Start};
 
 /// Writes down what its protocol tells.
 #[derive(Clone, Debug, Default)]
@@ -64,6 +64,14 @@ pub(crate) fn world_of<D: Discovery>(
 
 pub(crate) fn world<D: Discovery>(peers: u32, seed: u64, config: D::Config) -> World<D> {
     world_of(peers, seed, config, Network::default())
+}
+
+/// A network that never reports a crashed receiver to the sender.
+pub(crate) fn no_detection() -> Network {
+    Network {
+        detection: Detection::Never,
+        ..Network::default()
+    }
 }
 
 pub(crate) fn run<D: Discovery, R: Recorder>(sim: &mut World<D, R>, secs: u64) {

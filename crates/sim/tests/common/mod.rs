@@ -229,3 +229,31 @@ pub fn world(seed: u64, peers: u32, network: Network) -> Sim {
 pub fn ms(millis: u64) -> Time {
     Time::from_millis(millis)
 }
+
+/// 50 ms between any two peers.
+pub fn calm() -> Network {
+    Network::default()
+}
+
+pub fn say(value: u64) -> Word {
+    Word::Say { value, bytes: 1 }
+}
+
+pub fn send(to: u32, word: Word) -> Order {
+    Order::Send { to: Peer(to), word }
+}
+
+/// Sends the numbers below `count`, in messages of `bytes` each.
+pub fn send_many(to: Peer, count: u64, bytes: u64) -> Order {
+    Order::SendMany { to, count, bytes }
+}
+
+/// Returns `part` of the time, sender and value of each message that `peer` received.
+pub fn heard_by<T>(sim: &Sim, peer: u32, part: impl Fn(&(Time, Peer, u64)) -> T) -> Vec<T> {
+    let puppet = sim.peer(Peer(peer)).unwrap();
+    puppet.heard.iter().map(part).collect()
+}
+
+pub fn arrivals(sim: &Sim, peer: u32) -> Vec<Time> {
+    heard_by(sim, peer, |heard| heard.0)
+}

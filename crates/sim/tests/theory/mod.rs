@@ -12,11 +12,6 @@
 //! Seeds are fixed, so the verdict is the same every time. What needs the real stack is in
 //! `crates/lab/tests/theory`.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that unwraps nothing fails, as it should"
-)]
-
 mod gossip;
 mod loss;
 mod queueing;
