@@ -1,7 +1,7 @@
 //! Why a run cannot be written or read.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use peerglass_trace::RunHeader;
 use thiserror::Error;
@@ -49,6 +49,16 @@ pub enum OpenError {
         /// What is wrong with it.
         why: String,
     },
+}
+
+impl OpenError {
+    /// Returns a function for `map_err` that attributes an I/O error to `path`.
+    pub(crate) fn io(path: &Path) -> impl Fn(io::Error) -> Self + Copy {
+        move |source| Self::Io {
+            path: path.to_owned(),
+            source,
+        }
+    }
 }
 
 /// Why records cannot be read.

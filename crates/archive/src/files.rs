@@ -56,10 +56,7 @@ pub(crate) enum Found {
 impl Found {
     /// Looks into `dir`, which shall take a run from `source`.
     pub(crate) fn in_dir(dir: &Path, source: Source) -> Result<Self, OpenError> {
-        let blame = |source| OpenError::Io {
-            path: dir.to_owned(),
-            source,
-        };
+        let blame = OpenError::io(dir);
         let occupied = || OpenError::Occupied(dir.to_owned());
         let Some(manifest) = Manifest::read(dir).map_err(blame)? else {
             for name in [RECORDS, OPERATIONS, manifest::NAME] {
@@ -86,10 +83,7 @@ impl Files {
         number: u32,
         kept: u64,
     ) -> Result<Self, OpenError> {
-        let blame = |source| OpenError::Io {
-            path: dir.to_owned(),
-            source,
-        };
+        let blame = OpenError::io(dir);
         for name in [RECORDS, OPERATIONS] {
             fs::create_dir_all(dir.join(name)).map_err(blame)?;
         }

@@ -81,10 +81,7 @@ impl Recording {
         let manifest = Manifest::begin(header, capture);
         let files = Files::create(dir, &manifest, 0, 0)?;
         if begun != Begun::OverEarlier {
-            manifest.write(dir, None).map_err(|source| OpenError::Io {
-                path: dir.to_owned(),
-                source,
-            })?;
+            manifest.write(dir, None).map_err(OpenError::io(dir))?;
         }
         let mut recording = Self::start(files, manifest, capture)?;
         recording.begun = begun;
@@ -97,10 +94,7 @@ impl Recording {
         header: RunHeader,
         capture: Capture,
     ) -> Result<Self, OpenError> {
-        let blame = |source| OpenError::Io {
-            path: dir.to_owned(),
-            source,
-        };
+        let blame = OpenError::io(dir);
         let earlier = Earlier::find(dir, header.source)?;
         let manifest = Manifest::begin(header, capture);
         let files = Files::create(dir, &manifest, earlier.files, earlier.records)?;
@@ -128,10 +122,7 @@ impl Recording {
         let thread = std::thread::Builder::new()
             .name("records".to_owned())
             .spawn(move || write_all(files, &messages, &back, &fault));
-        let thread = thread.map_err(|source| OpenError::Io {
-            path: dir.clone(),
-            source,
-        })?;
+        let thread = thread.map_err(OpenError::io(&dir))?;
         Ok(Self {
             dir,
             manifest,

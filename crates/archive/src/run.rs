@@ -57,10 +57,7 @@ impl Run {
     ///
     /// When there is none, it is of another schema, or a file of it is damaged.
     pub fn open(dir: &Path) -> Result<Self, OpenError> {
-        let blame = |source| OpenError::Io {
-            path: dir.to_owned(),
-            source,
-        };
+        let blame = OpenError::io(dir);
         let manifest = Manifest::read(dir)
             .map_err(blame)?
             .ok_or_else(|| OpenError::NotARun(dir.to_owned()))?;
@@ -71,10 +68,7 @@ impl Run {
             });
         }
         let folder = dir.join(RECORDS);
-        let paths = list(&folder).map_err(|source| OpenError::Io {
-            path: folder,
-            source,
-        })?;
+        let paths = list(&folder).map_err(OpenError::io(&folder))?;
         let files = paths
             .into_iter()
             .map(RecordFile::open)
@@ -266,10 +260,7 @@ impl RecordFile {
             path: path.clone(),
             why,
         };
-        let file = File::open(&path).map_err(|source| OpenError::Io {
-            path: path.clone(),
-            source,
-        })?;
+        let file = File::open(&path).map_err(OpenError::io(&path))?;
         let metadata = ArrowReaderMetadata::load(&file, ArrowReaderOptions::new())
             .map_err(|error| damaged(error.to_string()))?;
         let groups = groups::of(&metadata)

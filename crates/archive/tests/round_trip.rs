@@ -140,7 +140,7 @@ fn a_run_over_several_row_groups_and_files_is_filtered_as_its_rows_are() {
     assert_eq!(fs::read_dir(dir.path().join("records")).unwrap().count(), 2);
     let run = Run::open(dir.path()).unwrap();
     assert_eq!(run.len(), MANY);
-    for text in [
+    let texts = [
         "seq in 65530..65545",
         "time > 1048s && kind == sent",
         "peer == 3 && type == NODES && size > 1MiB",
@@ -150,13 +150,16 @@ fn a_run_over_several_row_groups_and_files_is_filtered_as_its_rows_are() {
         "proto == transfer && seq <= 3000",
         "type == nothing",
         "from == 4 && to == 6 && seq < 400",
-    ] {
-        let filter: Filter = text.parse().unwrap();
-        let expected: Vec<u64> = (0..MANY)
-            .map(record)
-            .filter(|record| filter.matches(&Row::from(record)))
-            .map(|record| record.seq)
-            .collect();
+    ];
+    let mut cases = texts.map(|text| (text, text.parse::<Filter>().unwrap(), Vec::new()));
+    for row in (0..MANY).map(|seq| Row::from(&record(seq))) {
+        for (_, filter, expected) in &mut cases {
+            if filter.matches(&row) {
+                expected.push(row.seq);
+            }
+        }
+    }
+    for (text, filter, expected) in cases {
         let found: Vec<u64> = rows(&run, Some(text))
             .into_iter()
             .map(|row| row.seq)
@@ -295,7 +298,7 @@ fn what_is_no_run_is_told_apart() {
     let refused = Recording::create(dir.path(), RunHeader::sim("x", 1), Capture::Full);
     assert!(matches!(refused, Err(OpenError::Occupied(_))));
     fs::remove_file(dir.path().join("run.json")).unwrap();
-    recorded_over(dir.path());
+    recorded(dir.path(), (0..10).map(record));
     let text = fs::read_to_string(dir.path().join("run.json")).unwrap();
     fs::write(
         dir.path().join("run.json"),
@@ -313,10 +316,6 @@ fn what_is_no_run_is_told_apart() {
         panic!("a damaged file is told")
     };
     assert!(path.ends_with("records/000000.parquet"));
-}
-
-fn recorded_over(dir: &Path) {
-    recorded(dir, (0..10).map(record));
 }
 
 #[test]

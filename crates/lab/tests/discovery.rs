@@ -3,15 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use peerglass_core::{Key, Peer, Time, Value};
 use peerglass_lab::experiment::{Cell, Comparison, Experiment, Options, Shard};
 use peerglass_lab::summary::{Amount, Report};
 use peerglass_lab::{Findings, Scenario};
-use peerglass_trace::{Capture, Described, Record, Recorder, What};
+use peerglass_trace::{Capture, Described, Record, What};
 
-use crate::measures::told::mean;
+use crate::keep::Keep;
+use crate::measures::told::{mean, number};
 
 /// Every way that scenarios can name, with the messages that its searches are made of.
 const WAYS: &[(&str, &[&str])] = &[
@@ -64,20 +65,6 @@ until = "100 s"
 /// The end of its initialisation.
 const MEASURED: Time = Time::from_secs(60);
 
-/// Keeps all records.
-#[derive(Clone, Default)]
-struct Keep(Arc<Mutex<Vec<Record>>>);
-
-impl Recorder for Keep {
-    fn wants(&self) -> Capture {
-        Capture::Full
-    }
-
-    fn record(&mut self, record: &Record) {
-        self.0.lock().expect("one thread").push(record.clone());
-    }
-}
-
 fn run(protocol: &str, seed: u64) -> (Report, Vec<Record>) {
     run_of(SCENARIO, protocol, seed)
 }
@@ -85,7 +72,7 @@ fn run(protocol: &str, seed: u64) -> (Report, Vec<Record>) {
 fn run_of(scenario: &str, protocol: &str, seed: u64) -> (Report, Vec<Record>) {
     let text = format!("protocol = \"{protocol}\"\n{scenario}");
     let scenario = Scenario::parse(&text, Path::new("discovery.toml")).expect("it is right");
-    let keep = Keep::default();
+    let keep = Keep::new(Capture::Full);
     let mut run = scenario
         .start(seed, Box::new(keep.clone()), None)
         .expect("it can be run");
@@ -93,7 +80,7 @@ fn run_of(scenario: &str, protocol: &str, seed: u64) -> (Report, Vec<Record>) {
     let Findings::Other(report) = run.findings() else {
         panic!("it shares no files");
     };
-    let records = std::mem::take(&mut *keep.0.lock().expect("one thread"));
+    let records = keep.take();
     (*report, records)
 }
 
@@ -102,13 +89,6 @@ fn measured(report: &Report, name: &str) -> f64 {
     match named.map(|measure| &measure.amount) {
         Some(Amount::Number(number) | Amount::Mean(Some(number))) => *number,
         Some(Amount::Seconds(Some(seconds))) => seconds.mean,
-        other => panic!("{name}: {other:?}"),
-    }
-}
-
-fn number(of: &Described, name: &str) -> u64 {
-    match of.fields.get(name) {
-        Some(Value::Number(number)) => number,
         other => panic!("{name}: {other:?}"),
     }
 }
@@ -395,14 +375,17 @@ fn parameters_are_read_by_their_names_and_mistakes_are_explained() {
     assert!(error.to_string().contains("kind = \"announce\""), "{error}");
 }
 
-/// Runs the lab, changed like this.
-fn lab(runs: u32, (from, to): (&str, &str)) -> Comparison {
+/// Loads the lab, with `from` replaced by `to`.
+fn lab(from: &str, to: &str) -> Experiment {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../labs/discovery.toml");
     let text = std::fs::read_to_string(&file).expect("the lab is there");
     assert!(text.contains(from), "{from}");
     let changed = tempfile::NamedTempFile::new().expect("there is room");
     std::fs::write(&changed, text.replacen(from, to, 1)).expect("there is room");
-    let lab = Experiment::load(changed.path()).expect("the lab is right");
+    Experiment::load(changed.path()).expect("the lab is right")
+}
+
+fn compare(lab: Experiment, runs: u32) -> Comparison {
     let options = Options {
         threads: 2,
         shard: Shard::WHOLE,
@@ -434,7 +417,7 @@ fn of(found: &Comparison, session: &str, measure: &str, variant: &str) -> f64 {
 
 #[test]
 fn the_lab_shows_what_its_lesson_says() {
-    let found = lab(6, ("", ""));
+    let found = compare(lab("", ""), 6);
     println!("{found}");
     let calm = |measure, variant| of(&found, CALM, measure, variant);
     let busy = |measure, variant| of(&found, BUSY, measure, variant);
@@ -466,8 +449,12 @@ fn the_lab_shows_what_its_lesson_says() {
 
 #[test]
 fn rings_and_walks_gain_by_what_many_have_and_a_flood_does_not() {
-    let popular = ("\"copy\"\ncount = 0", "\"copy\"\ncount = 900");
-    let [rare, popular] = [("", ""), popular].map(|change| lab(2, change));
+    // The test above runs the other variants of the unchanged lab.
+    let (mut rare, ways) = (lab("", ""), ["ring", "walk", "flood"]);
+    rare.variants
+        .retain(|it| ways.contains(&&*it.name) && it.setting[0].1 == CALM);
+    let popular = lab("\"copy\"\ncount = 0", "\"copy\"\ncount = 900");
+    let [rare, popular] = [rare, popular].map(|lab| compare(lab, 2));
     let part = |way| of(&popular, CALM, "messages", way) / of(&rare, CALM, "messages", way);
     println!("{popular}");
     assert!(part("ring") < 0.5 && part("walk") < 0.5);

@@ -7,6 +7,7 @@ mod discovery;
 mod experiment;
 mod filters;
 mod first_look;
+mod keep;
 mod labs;
 mod measures;
 mod model;

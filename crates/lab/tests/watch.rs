@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::{Arc, Mutex};
 
 use peerglass_core::{KeySeed, Peer, Time};
 use peerglass_lab::formula::Numbers;
 use peerglass_lab::{Findings, Scenario};
-use peerglass_trace::{Capture, Off, Record, Recorder, What};
+use peerglass_trace::{Capture, Off, Record, What};
 
+use crate::keep::Keep;
 use crate::measures::told::mean;
 
 /// Peers that come and go, and two halves that cannot reach each other for a while.
@@ -49,20 +49,6 @@ kind = "lookup"
 rate = "4 /s"
 "#;
 
-/// Keeps all records.
-#[derive(Clone, Default)]
-struct Keep(Arc<Mutex<Vec<Record>>>);
-
-impl Recorder for Keep {
-    fn wants(&self) -> Capture {
-        Capture::Full
-    }
-
-    fn record(&mut self, record: &Record) {
-        self.0.lock().expect("one thread").push(record.clone());
-    }
-}
-
 fn numbers(findings: &Findings) -> Numbers {
     Numbers::of(&serde_json::to_value(findings).expect("it is JSON"))
 }
@@ -70,7 +56,7 @@ fn numbers(findings: &Findings) -> Numbers {
 fn run(protocol: &str, asked: &str) -> (Numbers, Vec<Record>) {
     let text = format!("{protocol}\n{SCENARIO}\n{asked}");
     let scenario = Scenario::parse(&text, Path::new("watch.toml")).expect("it is right");
-    let keep = Keep::default();
+    let keep = Keep::new(Capture::Full);
     let mut run = scenario
         .clone()
         .start(3, Box::new(keep.clone()), None)
@@ -84,7 +70,7 @@ fn run(protocol: &str, asked: &str) -> (Numbers, Vec<Record>) {
         numbers_kept,
         "also when nothing is recorded"
     );
-    let records = std::mem::take(&mut *keep.0.lock().expect("one thread"));
+    let records = keep.take();
     (numbers_kept, records)
 }
 

@@ -1,11 +1,6 @@
 //! What is on the disk counts, whatever anybody remembers of it: files that others have written to,
 //! cut, moved or deleted are completed, and nothing is called whole that is not.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 mod copied;
 mod versions;
 

@@ -75,13 +75,10 @@ fn report(text: &str) {
 
 /// Sizes on both sides of what the index holds itself.
 fn block(thread: u32, number: u32) -> Block {
-    let size = [10, 1000, 65_000, 70_000, 300_000][(number % 5) as usize];
-    let bytes: Vec<u8> = [thread, number]
-        .iter()
-        .flat_map(|n| n.to_le_bytes())
-        .cycle()
-        .take(size)
-        .collect();
+    let size: usize = [10, 1000, 65_000, 70_000, 300_000][(number % 5) as usize];
+    let pattern = [thread, number].map(u32::to_le_bytes).concat();
+    let mut bytes = pattern.repeat(size.div_ceil(pattern.len()));
+    bytes.truncate(size);
     Block::new(cid::RAW, HashKind::Blake3, Bytes::from(bytes))
 }
 
@@ -168,13 +165,7 @@ impl Content {
 
     fn import(&self) -> (MemoryStore, Imported) {
         let memory = MemoryStore::new();
-        let options = ImportOptions {
-            shape: Shape {
-                chunk: self.chunk,
-                width: 10,
-            },
-            ..ImportOptions::default()
-        };
+        let options = shaped(self.chunk, 10);
         let made = import::import_reader(&mut &self.bytes[..], &options, &mut &memory, &mut quiet)
             .unwrap();
         (memory, made)

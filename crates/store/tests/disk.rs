@@ -1,10 +1,5 @@
 //! The store on disk: what it keeps, what it refuses to serve, and what it says then.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 #[cfg(unix)]
 mod private;
 
@@ -201,13 +196,7 @@ fn unshared_blocks_are_collected_and_shared_ones_stay() {
     fs::write(&two, noise("two", 9000)).unwrap();
     let store = store(&dir.path().join("store"));
     let kept = store.share(&one, &small(), 0, &mut quiet).unwrap();
-    let wide = ImportOptions {
-        shape: Shape {
-            chunk: 200_000,
-            width: 3,
-        },
-        ..small()
-    };
+    let wide = shaped(200_000, 3);
     let copied = store
         .copy_stream(&mut &noise("three", 400_000)[..], "three", &wide, 0)
         .unwrap();

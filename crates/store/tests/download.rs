@@ -1,10 +1,5 @@
 //! Downloads into place: order, repetition, resumption, and all that can stand in the way.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 use crate::support;
 
 use std::fs;

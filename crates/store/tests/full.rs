@@ -1,10 +1,5 @@
 //! A disk that really is full: a file system of a few MiB in memory, where the test may mount one.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 use std::path::Path;
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
@@ -97,13 +92,7 @@ fn a_download_that_fills_the_disk_resumes_when_there_is_room() {
     let home = tempfile::tempdir().unwrap();
     let bytes = noise("full", 3_000_000);
     let source = MemoryStore::new();
-    let options = ImportOptions {
-        shape: Shape {
-            chunk: 100_000,
-            width: 100,
-        },
-        ..ImportOptions::default()
-    };
+    let options = shaped(100_000, 100);
     let root = import::import_reader(&mut &bytes[..], &options, &mut &source, &mut quiet)
         .unwrap()
         .root;

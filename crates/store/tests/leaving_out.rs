@@ -1,10 +1,6 @@
 //! What is never shared, what cannot be, and that everything else still is.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use crate::support;
 

@@ -1,10 +1,6 @@
 //! What files have beside their bytes: whether they are programs, when they were changed, and holes.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{FileExt, PermissionsExt};

@@ -1,10 +1,5 @@
 //! A home directory that has moved keeps its shares and downloads.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 use std::fs;
 
 use crate::support::*;

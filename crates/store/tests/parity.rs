@@ -1,7 +1,5 @@
 //! What a disk lost is made again from parity, bit for bit, and nothing of the user's is destroyed.
 
-#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
-
 mod again;
 mod random;
 
@@ -20,10 +18,7 @@ const CHUNK: usize = 70_000;
 
 fn chunks(width: usize) -> ImportOptions {
     let chunk = if width > 1024 { 100 } else { CHUNK };
-    ImportOptions {
-        shape: Shape { chunk, width },
-        ..ImportOptions::default()
-    }
+    shaped(chunk, width)
 }
 
 /// A store, and files that are shared from beside it.

@@ -6,10 +6,6 @@
 //! found wherever the test puts it.
 
 #![cfg(unix)]
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
 
 use std::fmt::Write;
 use std::fs::{self, File};

@@ -1,10 +1,5 @@
 //! What goes in comes out: random trees, imported, kept, exported and downloaded.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -82,7 +77,7 @@ proptest! {
     fn any_range_of_a_file_is_read(length in 0usize..20_000, range in any::<(u16, u16)>(), chunk in 1usize..3000, width in 2usize..5) {
         let bytes = noise("range", length);
         let memory = MemoryStore::new();
-        let options = ImportOptions { shape: Shape { chunk, width }, ..ImportOptions::default() };
+        let options = shaped(chunk, width);
         let made = import::import_reader(&mut &bytes[..], &options, &mut &memory, &mut quiet).unwrap();
         prop_assert_eq!(export::stat(&memory, &made.root).unwrap(), export::Stat::File(length as u64));
         let (from, to) = (u64::from(range.0), u64::from(range.1));

@@ -1,11 +1,6 @@
 //! The published CIDs of the profile `unixfs-v1-2025` come out, byte for byte. The two of 1 GiB are
 //! in `examples/measure.rs`.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 use std::path::Path;
 
 use crate::support::*;

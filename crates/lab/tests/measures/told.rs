@@ -2,26 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
 
 use peerglass_core::{Key, Peer, Time, Value};
 use peerglass_lab::Scenario;
 use peerglass_lab::formula::Numbers;
-use peerglass_trace::{Capture, Described, Record, Recorder, What};
+use peerglass_trace::{Capture, Described, Record, What};
 
-/// Keeps all records, with the bytes of messages.
-#[derive(Clone, Default)]
-struct Keep(Arc<Mutex<Vec<Record>>>);
-
-impl Recorder for Keep {
-    fn wants(&self) -> Capture {
-        Capture::Wire
-    }
-
-    fn record(&mut self, record: &Record) {
-        self.0.lock().expect("one thread").push(record.clone());
-    }
-}
+use crate::keep::Keep;
 
 /// What was recorded of a run, and the numbers of its summary.
 pub(crate) struct Told {
@@ -44,13 +31,13 @@ pub(crate) struct Absence {
 impl Told {
     pub(crate) fn of(scenario: &str, seed: u64) -> Self {
         let scenario = Scenario::parse(scenario, Path::new("x.toml")).expect("it is right");
-        let (keep, end) = (Keep::default(), Time::ZERO + scenario.duration.0);
+        let (keep, end) = (Keep::new(Capture::Wire), Time::ZERO + scenario.duration.0);
         let mut run = scenario
             .start(seed, Box::new(keep.clone()), None)
             .expect("it can be run");
         run.run(1, &mut |_| true);
         let summary = serde_json::to_value(run.findings()).expect("it is JSON");
-        let records = std::mem::take(&mut *keep.0.lock().expect("one thread"));
+        let records = keep.take();
         let mut lives: BTreeMap<Peer, Vec<(Time, bool)>> = BTreeMap::new();
         for record in &records {
             if let What::Up | What::Down { .. } = record.what {

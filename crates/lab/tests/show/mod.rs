@@ -7,15 +7,15 @@ mod files;
 mod protocols;
 mod views;
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::rc::Rc;
 
 use peerglass_core::describe::Step;
 use peerglass_core::{Acquaintances, Peer, Show, Shown, Time, Value};
 use peerglass_lab::Scenario;
-use peerglass_trace::{Capture, Record, Recorder, What};
+use peerglass_trace::{Capture, Record, What};
+
+use crate::keep::Keep;
 
 /// One peer's state: the last step of each field and part.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -71,26 +71,13 @@ fn list<T: Into<Value>>(values: impl IntoIterator<Item = T>) -> Option<Value> {
     Some(Value::List(values.into_iter().map(Into::into).collect()))
 }
 
-/// Keeps the records of a run that owns its recorder.
-#[derive(Clone)]
-struct Shared(Capture, Rc<RefCell<Vec<Record>>>);
-
-impl Recorder for Shared {
-    fn wants(&self) -> Capture {
-        self.0
-    }
-    fn record(&mut self, record: &Record) {
-        self.1.borrow_mut().push(record.clone());
-    }
-}
-
 /// Returns the findings of a scenario as text, and its records.
 fn run(text: &str, capture: Capture) -> (String, Vec<Record>) {
     let scenario = Scenario::parse(text, Path::new("show.toml"));
     let scenario = scenario.unwrap_or_else(|error| panic!("{error}"));
-    let records = Shared(capture, Rc::default());
+    let records = Keep::new(capture);
     let mut run = scenario.start(1, Box::new(records.clone()), None).unwrap();
     run.run(1, &mut |_| true);
     assert_eq!(run.panics(), []);
-    (format!("{:?}", run.findings()), records.1.take())
+    (format!("{:?}", run.findings()), records.take())
 }

@@ -10,10 +10,12 @@
 //! lookup ends at, not what liars make of it. Lookups in one network share its Sybils, so a network
 //! is one observation, and each has marks of its own.
 
-use peerglass_core::{Peer, Rng};
+use std::collections::BTreeMap;
+
+use peerglass_core::Rng;
 use peerglass_sim::statistics::{Comparison, Interval, Tolerance, mean, t_interval};
 
-use super::lookups::{exact, look_up};
+use super::lookups::{Lookup, exact, look_up};
 use super::settled::settled;
 use super::{EXACT, claim};
 
@@ -24,36 +26,40 @@ const NETWORKS: u64 = 40;
 /// Sets the dice that mark Sybils apart from all others.
 const MARKS: u64 = 0x7379_6269_6c21;
 
-/// The share of lookups that ended at Sybils alone.
-fn captured(k: usize, f: f64) -> Interval {
-    let mut right = Vec::new();
-    let shares: Vec<f64> = (1..=NETWORKS)
-        .map(|seed| {
-            let mut dice = Rng::new(seed ^ MARKS);
-            let sybils: Vec<bool> = (0..PEERS).map(|_| dice.chance(f)).collect();
-            let mut sim = settled(seed, PEERS, k);
-            let found = look_up(&mut sim, LOOKUPS, seed);
-            right.push(exact(&found, sim.config().everybody(), k));
-            let all_sybils = |closest: &[Peer]| {
-                closest.len() == k && closest.iter().all(|peer| sybils[peer.index()])
-            };
-            found
-                .iter()
-                .filter(|lookup| all_sybils(&lookup.closest))
-                .count() as f64
-                / f64::from(LOOKUPS)
-        })
-        .collect();
+/// The lookups of each network. They do not depend on which peers are Sybils.
+fn lookups(k: usize) -> Vec<Vec<Lookup>> {
+    let (mut right, mut networks) = (Vec::new(), Vec::new());
+    for seed in 1..=NETWORKS {
+        let mut sim = settled(seed, PEERS, k);
+        let found = look_up(&mut sim, LOOKUPS, seed);
+        right.push(exact(&found, sim.config().everybody(), k));
+        networks.push(found);
+    }
     assert!(
         mean(&right) >= 0.99,
         "k = {k}: only {} of the lookups found the k closest",
         mean(&right)
     );
+    networks
+}
+
+/// The share of lookups that ended at Sybils alone.
+fn captured(networks: &[Vec<Lookup>], k: usize, f: f64) -> Interval {
+    let mut shares = Vec::new();
+    for (seed, found) in (1..).zip(networks) {
+        let mut rng = Rng::new(seed ^ MARKS);
+        let sybils: Vec<bool> = (0..PEERS).map(|_| rng.chance(f)).collect();
+        let captured = found.iter().filter(|Lookup { closest, .. }| {
+            closest.len() == k && closest.iter().all(|peer| sybils[peer.index()])
+        });
+        shares.push(captured.count() as f64 / f64::from(LOOKUPS));
+    }
     t_interval(&shares, EXACT).expect("two networks or more")
 }
 
 #[test]
 fn all_closest_peers_are_sybils_as_often_as_chance_says() {
+    let mut by_k = BTreeMap::new();
     // The rarer a capture, the less exactly it is counted: some 350 of 6,000 lookups leave a fifth
     // of it on each side.
     for (k, f, widest) in [
@@ -65,7 +71,7 @@ fn all_closest_peers_are_sybils_as_often_as_chance_says() {
     ] {
         let comparison = Comparison {
             quantity: format!("P(all k closest are Sybils), k = {k}, f = {f}, {PEERS} peers"),
-            simulated: captured(k, f),
+            simulated: captured(by_k.entry(k).or_insert_with(|| lookups(k)), k, f),
             theory: f.powi(k as i32),
             formula: "f^k",
             source: "docs/theory.md",

@@ -107,15 +107,17 @@ pub fn sha256() -> ImportOptions {
     }
 }
 
-/// Small chunks and narrow nodes: deep trees from few bytes.
-pub fn small() -> ImportOptions {
+/// Chunks of `chunk` bytes, and at most `width` links a node.
+pub fn shaped(chunk: usize, width: usize) -> ImportOptions {
     ImportOptions {
-        shape: Shape {
-            chunk: 1000,
-            width: 3,
-        },
+        shape: Shape { chunk, width },
         ..ImportOptions::default()
     }
+}
+
+/// Small chunks and narrow nodes: deep trees from few bytes.
+pub fn small() -> ImportOptions {
+    shaped(1000, 3)
 }
 
 /// Bytes that no chunk repeats.

@@ -5,7 +5,7 @@ use peerglass_trace::export::Options;
 use peerglass_trace::{Reader, Row, RunHeader};
 use proptest::prelude::*;
 
-use super::samples::{NASTY, bytes_of, header, made_up};
+use super::samples::{NASTY, bytes_of, header, made_up, with_steps};
 use super::{chrome, mermaid, otlp, pcapng, shiviz, vega};
 use crate::cells::cells;
 
@@ -41,10 +41,7 @@ fn rows() -> impl Strategy<Value = Vec<Row>> {
 }
 
 fn text_of(header: &RunHeader, format: &str, rows: &[Row]) -> String {
-    let options = Options {
-        steps: true,
-        ..Options::default()
-    };
+    let options = with_steps();
     String::from_utf8(bytes_of(header, format, rows, None, &options).unwrap()).unwrap()
 }
 

@@ -8,7 +8,7 @@ use peerglass_trace::export::{ExportError, Options};
 use serde_json::Value;
 use test_support::outside;
 
-use super::samples::{exported, made_up, nasty, row};
+use super::samples::{exported, made_up, nasty, row, with_steps};
 
 const LIMIT: usize = 50_000;
 
@@ -175,18 +175,7 @@ fn every_message_stands_once_and_notes_only_where_they_are_wanted() {
             .filter(|row| ["fault", "timer"].contains(&&*row.kind))
             .count()
     );
-    let with_steps = parse(
-        &exported(
-            "mermaid",
-            &rows,
-            None,
-            &Options {
-                steps: true,
-                ..Options::default()
-            },
-        )
-        .unwrap(),
-    );
+    let with_steps = parse(&exported("mermaid", &rows, None, &with_steps()).unwrap());
     assert_eq!(
         with_steps.notes.len(),
         rows.iter()
@@ -263,10 +252,7 @@ fn in_parts_every_message_stands_in_one_chart_of_a_length_that_is_drawn() {
         nasty(6, 8, 2_000),
         made_up(6, 300, 4_000),
     ] {
-        let options = Options {
-            steps: true,
-            ..Options::default()
-        };
+        let options = with_steps();
         let page = exported("mermaid:parts", &rows, None, &options).unwrap();
         let blocks: Vec<&str> = page
             .split("```mermaid\n")
@@ -306,16 +292,7 @@ fn in_parts_every_message_stands_in_one_chart_of_a_length_that_is_drawn() {
 #[test]
 fn more_charts_than_anybody_looks_at_are_refused() {
     let rows = made_up(7, 8, 300_000);
-    let why = exported(
-        "mermaid:parts",
-        &rows,
-        None,
-        &Options {
-            steps: true,
-            ..Options::default()
-        },
-    )
-    .unwrap_err();
+    let why = exported("mermaid:parts", &rows, None, &with_steps()).unwrap_err();
     assert!(
         matches!(
             why,
@@ -333,18 +310,7 @@ fn more_charts_than_anybody_looks_at_are_refused() {
 fn nothing_in_a_label_is_more_than_text() {
     for seed in 0..20 {
         let rows = nasty(seed, 5, 60);
-        let chart = parse(
-            &exported(
-                "mermaid",
-                &rows,
-                None,
-                &Options {
-                    steps: true,
-                    ..Options::default()
-                },
-            )
-            .unwrap(),
-        );
+        let chart = parse(&exported("mermaid", &rows, None, &with_steps()).unwrap());
         assert!(chart.arrows.len() > 5 && chart.notes.len() > 5);
     }
 }
@@ -441,19 +407,8 @@ fn mermaid_finds_every_record_between_its_peers() {
         ("made-up.md", page, made_up(6, 8, 2_000)),
         ("nasty.md", page, nasty(6, 8, 1_000)),
     ] {
-        let Some(charts) = in_mermaid(
-            name,
-            &exported(
-                format,
-                &rows,
-                None,
-                &Options {
-                    steps: true,
-                    ..Options::default()
-                },
-            )
-            .unwrap(),
-        ) else {
+        let Some(charts) = in_mermaid(name, &exported(format, &rows, None, &with_steps()).unwrap())
+        else {
             let why = "there is no Node here, or it has no Mermaid; `cargo xtask test` installs \
                        that in target/node";
             return test_support::skip(why);

@@ -265,3 +265,11 @@ pub(crate) fn nasty(seed: u64, peers: u32, length: usize) -> Vec<Row> {
     }
     rows
 }
+
+/// Options that include the steps of operations.
+pub(crate) fn with_steps() -> Options {
+    Options {
+        steps: true,
+        ..Options::default()
+    }
+}

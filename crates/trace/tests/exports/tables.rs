@@ -6,7 +6,7 @@ use peerglass_trace::export::{self, ExportError, Format, Options};
 use peerglass_trace::{Filter, ReadError, Reader};
 use test_support::outside;
 
-use super::samples::{bytes, exported, header, made_up, nasty, row};
+use super::samples::{bytes, exported, header, made_up, nasty, row, with_steps};
 
 #[test]
 fn json_lines_are_the_records_again_with_the_filter_in_their_header() {
@@ -128,10 +128,7 @@ fn the_same_rows_give_the_same_bytes_and_a_limit_is_kept() {
     let rows = made_up(4, 4, 150);
     for format in Format::ALL {
         let name = format.name();
-        let options = Options {
-            steps: true,
-            ..Options::default()
-        };
+        let options = with_steps();
         assert_eq!(
             bytes(name, &rows, None, &options).unwrap(),
             bytes(name, &rows, None, &options).unwrap(),

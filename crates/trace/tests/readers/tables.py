@@ -5,6 +5,7 @@ Usage: tables.py RUN RUN.jsonl. Prints what they agree on: how many records, the
 them, and what the files say of themselves.
 """
 
+import functools
 import glob
 import hashlib
 import json
@@ -38,12 +39,12 @@ def plain(value):
     """A value as JSON has it, whatever the program took it for: a missing one may be a float that
     is no number.
     """
-    if value is None or value is pandas.NA or value != value:
+    if value is None or isinstance(value, (int, str)):
+        return value
+    if value is pandas.NA or value != value:
         return None
     if isinstance(value, (bytes, bytearray)):
         return bytes(value).hex()
-    if isinstance(value, str):
-        return value
     assert int(value) == value, value
     return int(value)
 
@@ -69,12 +70,18 @@ def from_lines():
             yield [record.get(column) for column in COLUMNS]
 
 
+@functools.cache
+def respelled(text):
+    """JSON in one spelling. Cached, because all five readers yield the same texts."""
+    return json.dumps(json.loads(text))
+
+
 def content(rows):
     """Contents as what they say: spelling may differ."""
     at = COLUMNS.index("fields")
     for row in rows:
         row = list(row)
-        row[at] = None if plain(row[at]) is None else json.dumps(json.loads(row[at]))
+        row[at] = None if plain(row[at]) is None else respelled(row[at])
         yield row
 
 

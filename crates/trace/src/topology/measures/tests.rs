@@ -1,7 +1,7 @@
 //! Whatever comes and goes, the measures are those of their definitions, computed here from nothing
 //! and without a thought of speed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::{Key, KeySeed, Peer};
 use proptest::prelude::*;
@@ -159,17 +159,17 @@ impl Plain {
         let key = |node: u32| Key::derived(SEED, Peer(node));
         let (mut held, mut possible) = (0, 0);
         for node in &self.nodes {
-            for bucket in 0..16 {
-                let in_bucket = || {
-                    self.nodes
-                        .iter()
-                        .filter(|other| key(*node).common_prefix(key(**other)) == bucket)
-                };
-                possible += in_bucket().count().min(K as usize);
-                held += in_bucket()
-                    .filter(|other| self.links.contains(&(*node, **other)))
-                    .count()
-                    .min(K as usize);
+            // For each bucket, whether the node links to each peer that belongs there.
+            let mut buckets = BTreeMap::<_, Vec<bool>>::new();
+            for other in &self.nodes {
+                let bucket = buckets.entry(key(*node).common_prefix(key(*other)));
+                bucket
+                    .or_default()
+                    .push(self.links.contains(&(*node, *other)));
+            }
+            for (_, linked) in buckets.range(0..16) {
+                possible += linked.len().min(K as usize);
+                held += linked.iter().filter(|is| **is).count().min(K as usize);
             }
         }
         if possible > 0 {
@@ -189,19 +189,13 @@ impl Plain {
             .map(|(_, hops)| hops)
             .filter(|hops| *hops > 0)
             .collect();
-        let parts: BTreeSet<Vec<u32>> = self
-            .nodes
-            .iter()
-            .map(|node| {
-                let mut part: Vec<u32> = self
-                    .hops(*node, |one, other| self.near(one, other))
-                    .into_iter()
-                    .map(|(node, _)| node)
-                    .collect();
-                part.sort_unstable();
-                part
-            })
-            .collect();
+        let mut parts: Vec<Vec<u32>> = Vec::new();
+        for node in &self.nodes {
+            if !parts.iter().any(|part| part.contains(node)) {
+                let part = self.hops(*node, |one, other| self.near(one, other));
+                parts.push(part.into_iter().map(|(node, _)| node).collect());
+            }
+        }
         Measures {
             nodes: self.nodes.len(),
             links: self.links.len(),
