@@ -51,12 +51,9 @@ fn a_file_arrives_between_every_pair_of_routers() {
 
 #[test]
 fn with_a_remembered_relay_the_code_alone_crosses_two_routers() {
-    std::thread::scope(|scope| {
-        for (way, router) in [("punched", "home"), ("relayed", "symmetric")] {
-            let arguments = [way, router, "home", "settings"];
-            scope.spawn(move || in_a_namespace("lan/routers.sh", &arguments));
-        }
-    });
+    for (way, router) in [("punched", "home"), ("relayed", "symmetric")] {
+        in_a_namespace("lan/routers.sh", &[way, router, "home", "settings"]);
+    }
 }
 
 #[test]

@@ -298,6 +298,7 @@ fn what_was_never_shared_is_never_written_to() {
     // Nor does a file that somebody added to pass for what was shared.
     std::fs::remove_file(home.path("album/in")).unwrap();
     home.run(&["repair", "album/in/song"]).fine();
+    assert!(home.read("album/in/song") == content);
     home.write("album/in/song", [&content[..], b"more"].concat());
     let verified = home.run(&["verify", "album"]).fine();
     assert!(verified.out.contains("written to"), "{verified:#?}");
