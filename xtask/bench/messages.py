@@ -2,7 +2,8 @@
 
     pip install rns==1.5.7 lxmf==1.2.1
     cargo build --release -p peerglass-net --example pace
-    unshare -rn sh -c 'ip link set lo up; python xtask/bench/messages.py target/release/examples/pace'
+    unshare -rn sh -c 'ip link set lo up
+        python xtask/bench/messages.py target/release/examples/pace'
 
 The gateway of each system joins TCP and UDP. LXMF runs as one process for each peer, because
 Reticulum allows no other way.
