@@ -5,13 +5,28 @@
 //! too and do not know this command line.
 
 use std::fmt::Display;
+use std::path::Path;
 
-pub(crate) use peerglass_files::internal::{Hint, local_name, word};
+pub(crate) use peerglass_core::escape::word;
+use peerglass_core::plain::is_obeyed;
+pub(crate) use peerglass_files::internal::Hint;
 
 use crate::flags;
 
 /// What a command in a message begins with.
 const OPENING: &str = "`peerglass ";
+
+/// Returns the command that fetches `ticket` into the current directory, under the last name of
+/// `path`. Strangers may have chosen both.
+pub(crate) fn get(ticket: &str, path: &Path) -> Hint {
+    Hint::new("get").arg(ticket).flag("-o", local_name(path))
+}
+
+/// Returns the last name of `path`, as a name for the file on another machine.
+pub(crate) fn local_name(path: &Path) -> String {
+    let name = path.file_name().map(|name| name.to_string_lossy());
+    name.map_or_else(|| "shared".to_owned(), |name| name.replace(is_obeyed, "_"))
+}
 
 /// Returns `hint` with the flags that are needed again. [`complete`] does that for a command in
 /// backticks.
@@ -44,4 +59,16 @@ fn repeated(name: &str, arguments: &str) -> String {
         }
     }
     text
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_strangers_ticket_and_name_stay_one_word_each() {
+        let hint = get("pg1; touch x", "../a/b\nc".as_ref());
+        assert_eq!(hint.to_string(), "peerglass get 'pg1; touch x' -o b_c");
+        assert_eq!(local_name("/".as_ref()), "shared");
+    }
 }

@@ -3,7 +3,8 @@
 
 use clap::Args;
 use indicatif::HumanBytes;
-use peerglass_files::internal::{self, DataDir, Quota, Usage};
+use peerglass_files::Files;
+use peerglass_files::internal::Quota;
 use serde_json::Value;
 
 use crate::args::{DataArgs, LimitArgs};
@@ -28,7 +29,7 @@ pub(crate) fn run(args: &ChangeArgs, output: Output) -> Result<(), Failure> {
     let limits = args.limits.resolve();
     if let Some(quota) = args.quota {
         let usage = files.quota(quota)?;
-        output.result(&usage, text(&usage))?;
+        output.result(&usage, text(usage.kept, usage.quota))?;
         if limits.is_none() {
             return Ok(());
         }
@@ -39,12 +40,12 @@ pub(crate) fn run(args: &ChangeArgs, output: Output) -> Result<(), Failure> {
 }
 
 /// Has the node in the background keep to limits that were named together with something else.
-pub(crate) fn hand_over(limits: LimitArgs, dir: &DataDir, output: Output) -> Result<(), Failure> {
+pub(crate) fn hand_over(limits: LimitArgs, files: &Files, output: Output) -> Result<(), Failure> {
     let limits = limits.resolve();
     if limits.is_none() {
         return Ok(());
     }
-    if let Some(limits) = internal::set_daemon_limits(dir, limits)? {
+    if let Some(limits) = files.limit(limits)? {
         output.say(format_args!(
             "the node in the background now {}",
             in_words(&limits)
@@ -53,9 +54,9 @@ pub(crate) fn hand_over(limits: LimitArgs, dir: &DataDir, output: Output) -> Res
     Ok(())
 }
 
-fn text(usage: &Usage) -> String {
-    let kept = HumanBytes(usage.kept);
-    match usage.quota {
+fn text(kept: u64, quota: Option<u64>) -> String {
+    let kept = HumanBytes(kept);
+    match quota {
         None => format!("{kept} of copies and parity are kept, and there may be any number"),
         Some(quota) => {
             let quota = HumanBytes(quota);

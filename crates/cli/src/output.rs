@@ -16,7 +16,7 @@ use std::path::Path;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use peerglass_core::plain::{is_obeyed, lines, one_line};
 use peerglass_core::redact;
-use peerglass_files::internal::{DataDir, Meter, Reporter};
+use peerglass_files::internal::Reporter;
 pub(crate) use peerglass_files::internal::{count, name};
 use peerglass_files::{Files, Message, Stage};
 use serde::Serialize;
@@ -90,14 +90,20 @@ impl Output {
         warn(text);
     }
 
-    /// Returns what prints the messages and draws the progress of file operations.
-    pub(crate) fn reporter(self) -> Reporter {
-        let messages = move |message| match message {
+    /// Prints a message of the library.
+    pub(crate) fn message(self, message: Message) {
+        match message {
             Message::Info(text) => self.say(text),
             Message::Warning(text) => self.warn(text),
             _ => {}
-        };
-        let meters = move |stage, total| -> Meter {
+        }
+    }
+
+    /// Returns a handle to the `named` data directory, or the platform's. Its operations print
+    /// their messages and draw their progress here.
+    pub(crate) fn files(self, named: Option<&Path>) -> Result<Files, Failure> {
+        let reporter = Reporter::default().with_messages(move |message| self.message(message));
+        let reporter = reporter.with_meters(move |stage, total| {
             let what = match stage {
                 Stage::RemoteReading => "read there",
                 Stage::Comparing => "comparing",
@@ -107,20 +113,8 @@ impl Output {
             };
             let bar = self.bar(what, Units::Bytes, total);
             Box::new(move |done, total| bar.set(done, total))
-        };
-        Reporter::default()
-            .with_messages(messages)
-            .with_meters(meters)
-    }
-
-    /// Returns the `named` data directory, or the platform's. Its operations report here.
-    pub(crate) fn data_dir(self, named: Option<&Path>) -> Result<DataDir, Failure> {
-        DataDir::new(named, self.reporter())
-    }
-
-    /// Returns a handle to that directory, for operations that need no network.
-    pub(crate) fn files(self, named: Option<&Path>) -> Result<Files, Failure> {
-        self.data_dir(named).map(Files::for_command)
+        });
+        Files::for_command(named, reporter)
     }
 
     /// A bar for work of so many units. It draws on standard error, only when that is a terminal,

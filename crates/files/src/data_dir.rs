@@ -21,7 +21,7 @@ const SHARING: &str = "share";
 
 /// A directory with a node's key and store, and the reporter of the operation that uses it.
 #[derive(Clone)]
-pub struct DataDir {
+pub(crate) struct DataDir {
     path: PathBuf,
     /// Whether the user chose it.
     is_named: bool,
@@ -34,7 +34,7 @@ pub struct DataDir {
 
 impl DataDir {
     /// Returns the `named` directory, or the platform's.
-    pub fn new(named: Option<&Path>, reporter: Reporter) -> Result<Self, Error> {
+    pub(crate) fn new(named: Option<&Path>, reporter: Reporter) -> Result<Self, Error> {
         let path = match named {
             Some(path) => path.to_owned(),
             None => platform_data_dir()?,
@@ -54,12 +54,12 @@ impl DataDir {
     }
 
     /// Returns its path.
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
     /// Returns whether it belongs to one operation.
-    pub fn is_temporary(&self) -> bool {
+    pub(crate) fn is_temporary(&self) -> bool {
         self.is_temporary
     }
 

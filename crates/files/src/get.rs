@@ -26,12 +26,13 @@ use self::remedy::{Omissions, part_exists};
 use crate::data_dir::DataDir;
 use crate::diagnosis::explain_fetch;
 use crate::error::{Code, Error, While};
-use crate::node::{Launcher, blocking, run_leased};
+use crate::node::Launcher;
 use crate::piped::{MAX_TEXT, text_too_long};
 use crate::report::{Emit, Stage};
 use crate::share::outcome::LeftOut;
 use crate::source::Source;
 use crate::status::count_ways;
+use crate::tasks::blocking;
 use crate::text::name;
 
 /// How long a cancelled fetch may take to flush and release its target.
@@ -89,9 +90,7 @@ pub(crate) struct Fetcher<'a> {
     /// The data directory.
     pub(crate) dir: &'a DataDir,
     /// The provider of nodes.
-    pub(crate) launcher: &'a dyn Launcher,
-    /// How long to wait for a block or an answer.
-    pub(crate) timeout: Duration,
+    pub(crate) launcher: &'a Launcher,
     /// Whether existing files may be replaced.
     pub(crate) overwrite: bool,
 }
@@ -195,11 +194,10 @@ impl Fetcher<'_> {
     /// Sends an outcome without fetching.
     pub(crate) async fn tell(&self, job: &Job, outcome: Outcome) -> Result<Reply, Error> {
         let dir = self.dir.for_fetch(&format!("{}-report", job.what.id()));
-        let lease = self.launcher.launch(&dir, Some(self.timeout)).await?;
-        let telling = async { Ok(finish(job.report(lease.node()), outcome).await) };
-        let reply = run_leased(&*lease, telling).await;
-        dir.release();
-        reply
+        let timeout = Some(self.launcher.timeout());
+        let lease = self.launcher.launch(&dir, timeout).await?;
+        let telling = async { Ok(finish(job.report(&lease.node), outcome).await) };
+        lease.run(telling).await
     }
 
     async fn save(&self, job: &Job, out: &Path) -> Result<(Fetched, Reply), Error> {
@@ -258,8 +256,9 @@ impl Fetcher<'_> {
             return Err(Error::new(Code::NotFound, "fetch by the code", why));
         }
         let dir = self.dir.for_fetch(&job.what.id());
-        let lease = self.launcher.launch(&dir, Some(self.timeout)).await?;
-        let node = lease.node();
+        let timeout = Some(self.launcher.timeout());
+        let lease = self.launcher.launch(&dir, timeout).await?;
+        let node = &lease.node;
         let fetching = async {
             let reporting = job.report(node);
             let fetched = self.download(node, job, to, reporting.as_ref()).await;
@@ -277,7 +276,7 @@ impl Fetcher<'_> {
             }
             fetched.map(|fetched| (fetched, reply))
         };
-        let fetched = run_leased(&*lease, fetching).await;
+        let fetched = lease.run_keeping_dir(fetching).await;
         // An incomplete download is kept so that it can be resumed.
         if !node
             .store()

@@ -7,10 +7,8 @@
 
 use std::ffi::OsStr;
 use std::fmt::{self, Display};
-use std::path::Path;
 
-pub use peerglass_core::escape::word;
-use peerglass_core::plain::is_obeyed;
+use peerglass_core::escape::word;
 
 /// A command line with quoted arguments.
 #[derive(Debug)]
@@ -42,12 +40,6 @@ impl Hint {
     pub fn flag(self, flag: &str, value: impl AsRef<OsStr>) -> Self {
         self.switch(flag).arg(value)
     }
-
-    /// Returns the command that fetches `ticket` into the current directory, under the last name of
-    /// `path`. Strangers may have chosen both.
-    pub fn get(ticket: &str, path: &Path) -> Self {
-        Self::new("get").arg(ticket).flag("-o", local_name(path))
-    }
 }
 
 impl Display for Hint {
@@ -56,16 +48,12 @@ impl Display for Hint {
     }
 }
 
-/// Returns the last name of `path`, as a name for the file on another machine.
-pub fn local_name(path: &Path) -> String {
-    let name = path.file_name().map(OsStr::to_string_lossy);
-    name.map_or_else(|| "shared".to_owned(), |name| name.replace(is_obeyed, "_"))
-}
-
 #[cfg(all(test, unix))]
 mod tests {
     use std::os::unix::ffi::OsStrExt;
     use std::process::Command;
+
+    use peerglass_core::plain::is_obeyed;
 
     use super::*;
 
@@ -96,12 +84,5 @@ mod tests {
             let start = if name.starts_with(b"-") { "1./" } else { "1" };
             assert_eq!(read.stdout, [start.as_bytes(), name].concat(), "{word}");
         }
-    }
-
-    #[test]
-    fn a_strangers_ticket_and_name_stay_one_word_each() {
-        let hint = Hint::get("pg1; touch x", "../a/b\nc".as_ref());
-        assert_eq!(hint.to_string(), "peerglass get 'pg1; touch x' -o b_c");
-        assert_eq!(local_name("/".as_ref()), "shared");
     }
 }

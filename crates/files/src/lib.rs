@@ -67,6 +67,7 @@ mod share;
 mod source;
 mod status;
 mod stores;
+mod tasks;
 mod text;
 mod transfers;
 mod verify;

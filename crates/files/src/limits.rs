@@ -6,10 +6,6 @@ use peerglass_node::rate::{Amount, Rate, RateError, Rates};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::data_dir::DataDir;
-use crate::error::Error;
-use crate::requests::Request;
-
 /// A change of the rate limits. `None` leaves a limit as it is.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Serialize)]
 pub struct RateLimits {
@@ -100,13 +96,6 @@ pub struct Usage {
     pub kept: u64,
     /// The quota in bytes.
     pub quota: Option<u64>,
-}
-
-/// Changes the limits of the one process that uses `dir`, if any, and returns the new limits.
-pub fn set_daemon_limits(dir: &DataDir, limits: RateLimits) -> Result<Option<Value>, Error> {
-    Ok(dir
-        .ask(&Request::Limit(limits))?
-        .and_then(|mut all| all.pop()))
 }
 
 #[cfg(test)]

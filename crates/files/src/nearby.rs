@@ -11,7 +11,7 @@ use tokio::sync::OnceCell;
 use crate::codes::{Offer, from_parcel, to_parcel};
 use crate::data_dir::DataDir;
 use crate::error::{Error, While};
-use crate::node::{Launcher, run_leased};
+use crate::node::{Launcher, Lease};
 use crate::report::Emit;
 
 /// A machine on the LAN with listed shares.
@@ -29,15 +29,14 @@ pub struct Neighbor {
 /// Emits the machines that answer within `timeout`. Returns how many were asked.
 pub(crate) async fn nearby(
     dir: &DataDir,
-    launcher: &dyn Launcher,
+    launcher: &Launcher,
     timeout: Duration,
     emit: Emit<'_, Neighbor>,
 ) -> Result<u32, Error> {
     let doing = || "list the shares on the local network".to_owned();
-    let temporary = dir.temporary();
-    let lease = launcher.launch(&temporary, None).await?;
+    let lease = launcher.launch(&dir.temporary(), None).await?;
     let work = async {
-        let near = near_of(&temporary, lease.node()).await.while_doing(doing)?;
+        let near = near_of(&lease).await.while_doing(doing)?;
         let mut emitted = Ok(());
         let seen = |seen: Seen| {
             if emitted.is_ok() {
@@ -51,13 +50,11 @@ pub(crate) async fn nearby(
         let asked = near.look(timeout, seen).await.while_doing(doing)?;
         emitted.map(|()| asked)
     };
-    let asked = run_leased(&*lease, work).await;
-    temporary.release();
-    asked
+    lease.run(work).await
 }
 
 /// Returns the listing protocol of `node`. A node runs it once, so a handle's is reused.
-pub(crate) async fn near_of(dir: &DataDir, node: &Node) -> Result<Near, RunError> {
+pub(crate) async fn near_of(Lease { dir, node, .. }: &Lease) -> Result<Near, RunError> {
     match &dir.service {
         Some(service) => service.listed.near(node).await,
         None => node.near().await,

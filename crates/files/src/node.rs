@@ -1,207 +1,252 @@
 //! Starting and stopping nodes.
 //!
-//! An operation that needs the network borrows a node from a [`Launcher`]. A command starts one for
-//! the operation and aborts it on Ctrl-C; a handle lends its own.
+//! An operation that needs the network takes a [`Lease`] from the [`Launcher`]: on the handle's own
+//! node if it has one, otherwise on a node that is started for the operation.
 
 use std::collections::BTreeSet;
-use std::future::Future;
-use std::pin::Pin;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use peerglass_core::plain::one_line;
-use peerglass_node::{Node, Notice, Options, StartError};
+use peerglass_node::{Multiaddr, Node, Notice, Options, StartError};
 use peerglass_store::{DiskStore, OpenError};
-use tokio::sync::broadcast::error::RecvError;
-use tokio::task::JoinHandle;
+use tokio::sync::OnceCell;
+use tokio::sync::broadcast::{Receiver, error::RecvError};
 
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
 use crate::piped::{forget_piped, remove_leftovers};
 use crate::report::Reporter;
-use crate::scratch::Scratch;
+use crate::tasks::{Pending, blocking};
 
 /// The maximum interval between searches for the sources of a fetch.
 const SEARCH_AGAIN: Duration = Duration::from_secs(5);
-
-/// A boxed future.
-pub type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
-
-/// A provider of nodes for single operations.
-pub trait Launcher: Send + Sync {
-    /// Returns a node in `dir`. With a `timeout`, its fetches give up after that long without a block.
-    fn launch<'a>(
-        &'a self,
-        dir: &'a DataDir,
-        timeout: Option<Duration>,
-    ) -> Pending<'a, Result<Box<dyn Lease>, Error>>;
-}
-
-/// A node that an operation may use.
-pub trait Lease: Send + Sync {
-    /// Returns the node.
-    fn node(&self) -> &Node;
-
-    /// Resolves if the operation must be aborted.
-    fn aborted(&self) -> Pending<'_, Error>;
-
-    /// Ends the use of the node.
-    fn release(&self) -> Pending<'_, Result<(), Error>>;
-}
-
 /// How long the ports of a node may stay in use after it has ended: QUIC still closes connections.
 const PORT_WAIT: Duration = Duration::from_secs(5);
 
-/// A handle lends its own node, or starts a temporary one if it is attached.
-impl Launcher for crate::Options {
-    fn launch<'a>(
-        &'a self,
-        dir: &'a DataDir,
-        timeout: Option<Duration>,
-    ) -> Pending<'a, Result<Box<dyn Lease>, Error>> {
-        Box::pin(async move {
-            let node = match &dir.service {
-                Some(service) => service.node.clone(),
-                None => start_client(dir, timeout, true, &|dir| self.for_node(dir)).await?,
-            };
-            let is_temporary = dir.service.is_none();
-            Ok(Box::new(HandleLease { node, is_temporary }) as Box<dyn Lease>)
-        })
-    }
+/// What a command adds to the nodes of its handle.
+pub trait Hooks: Send + Sync {
+    /// Runs before the relays and bootstrap peers are first contacted.
+    fn resolving(&self);
+
+    /// Adjusts the options for each attempt to start a node.
+    fn configure(&self, options: &mut Options) -> Result<(), Error>;
+
+    /// Begins to observe a node that has started.
+    fn observe(&self, node: Node) -> Pending<'_, Result<Box<dyn Observer>, Error>>;
 }
 
-struct HandleLease {
-    node: Node,
-    is_temporary: bool,
+/// A command's side of a running node.
+pub trait Observer: Send + Sync {
+    /// Returns the command's flags and the address of the control port, for the status.
+    fn describe(&self) -> (Vec<String>, Option<SocketAddr>);
+
+    /// Reports on the node until the user interrupts the command. It is called once.
+    fn interrupted(&self) -> Pending<'_, Error>;
+
+    /// Runs when the node has `stopped`.
+    fn finish(&self, stopped: io::Result<()>) -> Pending<'_, Result<(), Error>>;
 }
 
-impl Lease for HandleLease {
-    fn node(&self) -> &Node {
-        &self.node
-    }
-
-    fn aborted(&self) -> Pending<'_, Error> {
-        Box::pin(std::future::pending())
-    }
-
-    fn release(&self) -> Pending<'_, Result<(), Error>> {
-        Box::pin(async {
-            match self.is_temporary {
-                true => stop_node(&self.node).await,
-                false => Ok(()),
-            }
-        })
-    }
+/// Starts the nodes of a handle.
+pub(crate) struct Launcher {
+    pub(crate) options: crate::Options,
+    /// The handle's directory, which holds the pinned keys of relays.
+    home: DataDir,
+    hooks: Option<Arc<dyn Hooks>>,
+    /// The relays and the bootstrap peers, once a node has needed them.
+    peers: OnceCell<[Vec<Multiaddr>; 2]>,
+    /// Whether an earlier node of this process may still hold the ports. Only a command knows that
+    /// there was none.
+    follows_another: AtomicBool,
 }
 
-pub(crate) async fn stop_node(node: &Node) -> Result<(), Error> {
-    node.shutdown()
-        .await
-        .while_doing(|| "stop the node".to_owned())
-}
-
-/// A task that ends when this is dropped.
-pub(crate) struct AbortOnDrop(pub(crate) JoinHandle<()>);
-
-impl Drop for AbortOnDrop {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
-
-/// Runs `work` until it ends or is aborted, then releases the node.
-pub(crate) async fn run_leased<T>(
-    lease: &dyn Lease,
-    work: impl Future<Output = Result<T, Error>>,
-) -> Result<T, Error> {
-    let result = tokio::select! {
-        result = work => result,
-        error = lease.aborted() => Err(error),
-    };
-    let released = lease.release().await;
-    result.and_then(|value| released.map(|()| value))
-}
-
-/// Creates the options of a node in a directory. Each attempt to start consumes one set.
-pub(crate) type Configure<'a> = &'a (dyn Fn(&DataDir) -> Result<Options, Error> + Sync);
-
-/// Starts a long-lived node.
-pub async fn start_node(dir: &DataDir, options: Options) -> Result<Node, Error> {
-    remove_piped(dir).await?;
-    Node::start(options).await.while_doing(starting)
-}
-
-/// Starts a node that shares. If another process uses the platform's directory, the node gets a
-/// temporary one, whose shares the next user of the platform's directory adopts. With `scratch`,
-/// the store is there. Returns the directory that is used.
-pub async fn start_sharing(
-    dir: &DataDir,
-    scratch: Option<&Scratch>,
-    configure: Configure<'_>,
-) -> Result<(Node, DataDir), Error> {
-    remove_piped(dir).await?;
-    let mut used = match scratch {
-        Some(scratch) => dir.temporary_at(scratch.path().to_owned()),
-        None => dir.clone(),
-    };
-    let mut started = Node::start(configure(&used)?).await;
-    if !dir.is_named() && matches!(started, Err(StartError::Store(OpenError::InUse(_)))) {
-        used = used.temporary();
-        started = Node::start(configure(&used)?).await;
-    }
-    Ok((started.while_doing(starting)?, used))
-}
-
-/// Starts a short-lived node for [`Launcher::launch`]. It is a DHT client, because peers would
-/// keep querying a server after it has gone. A node that fetches retries busy ports if it
-/// `follows_another` of this process.
-pub async fn start_client(
-    dir: &DataDir,
-    timeout: Option<Duration>,
-    follows_another: bool,
-    configure: Configure<'_>,
-) -> Result<Node, Error> {
-    let client = || {
-        configure(dir).map(|options| Options {
-            server: Some(false),
-            ..options
-        })
-    };
-    let Some(timeout) = timeout else {
-        return start_node(dir, client()?).await;
-    };
-    let began = Instant::now();
-    let started = loop {
-        match Node::start(with_timeout(client()?, timeout)).await {
-            Err(StartError::PortInUse { .. } | StartError::Listen { .. })
-                if follows_another && began.elapsed() < PORT_WAIT =>
-            {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-            started => break started,
+impl Launcher {
+    pub(crate) fn new(
+        home: DataDir,
+        options: crate::Options,
+        hooks: Option<Arc<dyn Hooks>>,
+    ) -> Self {
+        Self {
+            follows_another: hooks.is_none().into(),
+            peers: OnceCell::new(),
+            options,
+            home,
+            hooks,
         }
-    };
-    if dir.is_temporary() && matches!(started, Err(StartError::Store(OpenError::InUse(_)))) {
-        let why = "another command of yours fetches the same: wait until it is done, or end it";
-        return Err(Error::new(Code::Failed, "begin", why));
     }
-    started.while_doing(starting)
+
+    /// Returns how long an operation waits for a block or an answer.
+    pub(crate) fn timeout(&self) -> Duration {
+        self.options.timeout
+    }
+
+    /// Returns a node in `dir` for one operation. `timeout` is as for [`Launcher::configure`].
+    pub(crate) async fn launch(
+        &self,
+        dir: &DataDir,
+        timeout: Option<Duration>,
+    ) -> Result<Lease, Error> {
+        match &dir.service {
+            Some(service) => Ok(Lease::new(service.node.clone(), dir)),
+            // Boxed, because the nesting of futures counts towards the caller's `recursion_limit`.
+            None => (Box::pin(self.start_client(dir, timeout)) as Pending<'_, _>).await,
+        }
+    }
+
+    /// Starts a long-lived node in `dir`. If that is in use and the node `may_move`, it gets a
+    /// temporary directory, whose shares the next user of `dir` adopts.
+    pub(crate) async fn start(
+        &self,
+        mut dir: DataDir,
+        timeout: Option<Duration>,
+        may_move: bool,
+    ) -> Result<Lease, Error> {
+        let options = self.configure(&dir, timeout).await?;
+        remove_piped(&self.home).await?;
+        let mut started = Node::start(options).await;
+        if may_move && matches!(started, Err(StartError::Store(OpenError::InUse(_)))) {
+            dir = dir.temporary();
+            started = Node::start(self.configure(&dir, timeout).await?).await;
+        }
+        self.lease(started, &dir).await
+    }
+
+    /// Starts a short-lived node. It is a DHT client, because peers would keep querying a server
+    /// after it has gone.
+    async fn start_client(&self, dir: &DataDir, timeout: Option<Duration>) -> Result<Lease, Error> {
+        let (began, fetches) = (Instant::now(), timeout.is_some());
+        let retries = fetches && self.follows_another.load(Ordering::Relaxed);
+        loop {
+            let mut options = self.configure(dir, timeout).await?;
+            options.server = Some(false);
+            if !fetches {
+                remove_piped(dir).await?;
+            }
+            match Node::start(options).await {
+                Err(StartError::PortInUse { .. } | StartError::Listen { .. })
+                    if retries && began.elapsed() < PORT_WAIT =>
+                {
+                    tokio::time::sleep(Duration::from_millis(50)).await;
+                }
+                Err(StartError::Store(OpenError::InUse(_))) if fetches && dir.is_temporary() => {
+                    let why = "another command of yours fetches the same: wait until it is done, \
+                               or end it";
+                    return Err(Error::new(Code::Failed, "begin", why));
+                }
+                started => return self.lease(started, dir).await,
+            }
+        }
+    }
+
+    /// Returns the options of a node in `dir`. With a `timeout`, its fetches give up after that
+    /// long without a block.
+    pub(crate) async fn configure(
+        &self,
+        dir: &DataDir,
+        timeout: Option<Duration>,
+    ) -> Result<Options, Error> {
+        let resolve = || {
+            self.hooks.iter().for_each(|hooks| hooks.resolving());
+            self.options.resolve(&self.home)
+        };
+        let peers = self.peers.get_or_try_init(resolve).await?;
+        let mut options = self.options.for_node(dir)?;
+        [options.relays, options.bootstrap] = peers.clone();
+        if let Some(timeout) = timeout {
+            let config = options.stack.insert(options.network.stack_config());
+            config.transfer.patience = timeout;
+            // Also without a source: one may appear later, and is found soon after.
+            config.transfer.patience_alone = timeout;
+            config.transfer.retry_max = SEARCH_AGAIN;
+        }
+        if let Some(hooks) = &self.hooks {
+            hooks.configure(&mut options)?;
+        }
+        Ok(options)
+    }
+
+    async fn lease(
+        &self,
+        started: Result<Node, StartError>,
+        dir: &DataDir,
+    ) -> Result<Lease, Error> {
+        let mut lease = Lease::new(started.while_doing(|| "start the node".to_owned())?, dir);
+        self.follows_another.store(true, Ordering::Relaxed);
+        self.options.set_relay_budget(&lease.node);
+        if let Some(hooks) = &self.hooks {
+            let observer = hooks.observe(lease.node.clone()).await;
+            if observer.is_err() {
+                // The first error is the one to report.
+                let _ = lease.stop().await;
+            }
+            lease.observer = Some(observer?);
+        }
+        Ok(lease)
+    }
 }
 
-/// Makes fetches give up after `timeout` without a block.
-pub(crate) fn with_timeout(options: Options, timeout: Duration) -> Options {
-    let mut config = options.network.stack_config();
-    config.transfer.patience = timeout;
-    // Also without a source: one may appear later, and is found soon after.
-    config.transfer.patience_alone = timeout;
-    config.transfer.retry_max = SEARCH_AGAIN;
-    Options {
-        stack: Some(config),
-        ..options
-    }
+/// The use of a node and its directory.
+pub(crate) struct Lease {
+    pub(crate) node: Node,
+    pub(crate) dir: DataDir,
+    pub(crate) observer: Option<Box<dyn Observer>>,
 }
 
-fn starting() -> String {
-    "start the node".to_owned()
+impl Lease {
+    fn new(node: Node, dir: &DataDir) -> Self {
+        Self {
+            node,
+            dir: dir.clone(),
+            observer: None,
+        }
+    }
+
+    /// Runs `work` until it ends or is interrupted. Then releases the node and its directory.
+    pub(crate) async fn run<T>(
+        &self,
+        work: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        let result = self.run_keeping_dir(work).await;
+        self.dir.release();
+        result
+    }
+
+    pub(crate) async fn run_keeping_dir<T>(
+        &self,
+        work: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        let notices = report_notices(self.node.notices(), self.dir.reporter.clone());
+        let result = tokio::select! {
+            result = work => result,
+            error = self.interrupted() => Err(error),
+            error = notices, if self.observer.is_some() => Err(error),
+        };
+        let stopped = self.stop().await;
+        result.and_then(|value| stopped.map(|()| value))
+    }
+
+    pub(crate) async fn interrupted(&self) -> Error {
+        match &self.observer {
+            Some(observer) => observer.interrupted().await,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Stops the node, unless it is borrowed from the handle.
+    pub(crate) async fn stop(&self) -> Result<(), Error> {
+        if self.dir.service.is_some() {
+            return Ok(());
+        }
+        let stopped = self.node.shutdown().await;
+        match &self.observer {
+            Some(observer) => observer.finish(stopped).await,
+            None => stopped.while_doing(|| "stop the node".to_owned()),
+        }
+    }
 }
 
 /// Removes what killed commands have left of their piped input, so that no node serves it.
@@ -216,9 +261,8 @@ async fn remove_piped(dir: &DataDir) -> Result<(), Error> {
     .await
 }
 
-/// Reports the problems that `node` notices, until it stops.
-pub async fn report_notices(node: &Node, reporter: &Reporter) -> Error {
-    let mut notices = node.notices();
+/// Reports the problems that a node notices, until it stops.
+pub(crate) async fn report_notices(mut notices: Receiver<Notice>, reporter: Reporter) -> Error {
     let mut told = BTreeSet::new();
     loop {
         match notices.recv().await {
@@ -256,18 +300,8 @@ pub async fn report_notices(node: &Node, reporter: &Reporter) -> Error {
     }
 }
 
-/// Runs blocking work on the runtime's thread pool.
-pub async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, Error> + Send + 'static,
-) -> Result<T, Error> {
-    match tokio::task::spawn_blocking(work).await {
-        Ok(result) => result,
-        Err(error) => Err(Error::new(Code::Failed, "look at what is shared", error)),
-    }
-}
-
 /// Returns the seconds since the Unix epoch.
-pub fn unix_seconds() -> u64 {
+pub(crate) fn unix_seconds() -> u64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     now.unwrap_or_default().as_secs()
 }

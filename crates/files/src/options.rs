@@ -12,11 +12,11 @@ use crate::codes::issue::Terms;
 use crate::data_dir::DataDir;
 use crate::error::{Error, While};
 use crate::limits::Quota;
-use crate::node::blocking;
 use crate::report::{Message, Reporter};
 use crate::settings::Settings;
 use crate::settings::peers::{is_own, resolve_bootstrap, resolve_relays};
 use crate::settings::values::{Connectivity, NONE, Values};
+use crate::tasks::blocking;
 use crate::text::hex;
 
 /// Options for [`Files::open_with`](crate::Files::open_with). Addresses are multiaddrs, such as
@@ -32,9 +32,6 @@ pub struct Options {
     remembered: Option<Values>,
     listen: Vec<String>,
     announce: Vec<String>,
-    /// The multiaddrs of the bootstrap peers and the relays, after [`Options::resolve`].
-    bootstrap: Vec<Multiaddr>,
-    relays: Vec<Multiaddr>,
     relaying: bool,
     invitation: Option<PathBuf>,
     mdns: Option<bool>,
@@ -53,8 +50,6 @@ impl Default for Options {
             remembered: None,
             listen: Vec::new(),
             announce: Vec::new(),
-            bootstrap: Vec::new(),
-            relays: Vec::new(),
             relaying: true,
             invitation: None,
             mdns: None,
@@ -203,41 +198,33 @@ impl Options {
     }
 
     /// Finds the multiaddrs of the relays and the bootstrap peers. Keys are pinned in `dir`.
-    #[doc(hidden)]
-    pub async fn resolve(mut self, dir: &DataDir) -> Result<Self, Error> {
-        let (mut peers, own) = (
-            self.connectivity(),
-            [&self.listen[..], &self.announce].concat(),
-        );
+    pub(crate) async fn resolve(&self, dir: &DataDir) -> Result<[Vec<Multiaddr>; 2], Error> {
+        let mut peers = self.connectivity();
+        let own = [&self.listen[..], &self.announce].concat();
         // The settings of a relay's machine may name that relay.
         let others = move || {
             peers.relays.retain(|relay| !is_own(relay, &own));
             Ok(peers)
         };
         let peers = blocking(others).await?;
-        self.relays = resolve_relays(&peers, dir).await?;
-        self.bootstrap = resolve_bootstrap(&peers).await?;
-        Ok(self)
+        let relays = resolve_relays(&peers, dir).await?;
+        Ok([relays, resolve_bootstrap(&peers).await?])
     }
 
     /// Applies the remembered relay budget, which only a running node has.
-    #[doc(hidden)]
-    pub fn set_relay_budget(&self, node: &Node) {
+    pub(crate) fn set_relay_budget(&self, node: &Node) {
         if let Some(Quota { bytes }) = self.remembered.as_ref().and_then(|it| it.relay_budget) {
             node.relay_budget().set_limit(bytes);
         }
     }
 
-    /// Returns the options of a node in `dir`. It has peers only after [`Options::resolve`].
-    #[doc(hidden)]
-    pub fn for_node(&self, dir: &DataDir) -> Result<peerglass_node::Options, Error> {
+    /// Returns the options of a node in `dir`, without relays and bootstrap peers.
+    pub(crate) fn for_node(&self, dir: &DataDir) -> Result<peerglass_node::Options, Error> {
         let peers = self.connectivity();
         let mut node = peerglass_node::Options::new(dir.path());
         node.network = self.network;
         node.listen = parse_addresses(&self.listen, "--listen")?;
         node.announce = parse_addresses(&self.announce, "--announce")?;
-        node.bootstrap = self.bootstrap.clone();
-        node.relays = self.relays.clone();
         node.forwarding = peers.upnp;
         node.helps = self.relaying && !self.download_only;
         node.invitation = self.load_invitation()?;

@@ -27,7 +27,7 @@ pub(crate) const MAX_TEXT: u64 = 1 << 20;
 const RELEASED_PREFIX: &str = "peerglass-piped-";
 
 /// Creates the directory for the store of a `share` that shares only piped input.
-pub fn temporary_store(dir: &DataDir) -> Result<Scratch, Error> {
+pub(crate) fn temporary_store(dir: &DataDir) -> Result<Scratch, Error> {
     let parent = dir.piped();
     let made = make_directory(&parent).and_then(|()| Scratch::new(&parent));
     made.while_doing(|| "make a store for what is piped".to_owned())

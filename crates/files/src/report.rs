@@ -55,7 +55,7 @@ pub enum Stage {
 }
 
 /// Receives the bytes done and the total of one stage. It is dropped when the stage ends.
-pub type Meter = Box<dyn Fn(u64, u64) + Send + Sync>;
+pub(crate) type Meter = Box<dyn Fn(u64, u64) + Send + Sync>;
 
 /// The destination of messages and progress. The default discards both.
 #[derive(Clone, Default)]

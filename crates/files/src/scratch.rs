@@ -20,7 +20,7 @@ const PREFIX: &str = "peerglass-pipe-";
 
 /// A directory that only its owner can open.
 #[derive(Debug)]
-pub struct Scratch {
+pub(crate) struct Scratch {
     // Fields are dropped in this order.
     directory: TempDir,
     _lock: Option<File>,

@@ -12,7 +12,7 @@ use crate::error::{Code, Error, While};
 use crate::follow::followed::{Followed, load_followed};
 use crate::follow::refresh;
 use crate::nearby::near_of;
-use crate::node::{Launcher, run_leased};
+use crate::node::Launcher;
 use crate::options::SearchOptions;
 use crate::report::Emit;
 use crate::text::count;
@@ -51,7 +51,7 @@ impl Match {
 /// Emits the files whose paths contain all `terms`. Fails with `NotFound` if there is none.
 pub(crate) async fn search(
     dir: &DataDir,
-    launcher: &dyn Launcher,
+    launcher: &Launcher,
     terms: &[String],
     options: &SearchOptions,
     emit: Emit<'_, Match>,
@@ -62,13 +62,12 @@ pub(crate) async fn search(
         words.iter().all(|word| path.contains(word.as_str()))
     };
     let all = load_followed(dir)?;
-    let temporary = dir.temporary();
-    let lease = launcher.launch(&temporary, None).await?;
-    let node = lease.node();
+    let lease = launcher.launch(&dir.temporary(), None).await?;
+    let node = &lease.node;
     let looking = async {
         let doing = || "search".to_owned();
 
-        let near = near_of(&temporary, node).await.while_doing(doing)?;
+        let near = near_of(&lease).await.while_doing(doing)?;
         let (around, followed, strangers) = tokio::join!(
             around(&near, options.timeout),
             refresh(node, all, options.timeout),
@@ -99,9 +98,7 @@ pub(crate) async fn search(
         }
         found.into_iter().try_for_each(emit)
     };
-    let done = run_leased(&*lease, looking).await;
-    temporary.release();
-    done
+    lease.run(looking).await
 }
 
 /// Returns the shares that are listed on the LAN.

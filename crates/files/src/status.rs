@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use crate::data_dir::DataDir;
 use crate::error::{Error, LOOKING, While};
 use crate::limits::rates_as_json;
-use crate::node::blocking;
 use crate::requests::Request;
 use crate::service::Service;
+use crate::tasks::blocking;
 use crate::text::hex;
 use crate::transfers::Transfer;
 use crate::verify::LastCheck;
@@ -35,7 +35,9 @@ pub struct Status {
     pub group: Option<String>,
     /// Whether the node is a daemon.
     pub background: bool,
-    pub(crate) flags: Vec<String>,
+    /// The flags of the command that started the node.
+    #[doc(hidden)]
+    pub flags: Vec<String>,
     control: Option<String>,
     /// The multiaddrs at which the node is reachable.
     pub addresses: Vec<String>,
@@ -81,7 +83,7 @@ pub struct PeerStats {
 
 impl Status {
     pub(crate) async fn of(service: &Service) -> Result<Self, Error> {
-        let Service { node, role, .. } = service;
+        let node = &service.node;
         let status = node
             .status()
             .await
@@ -97,9 +99,9 @@ impl Status {
             process: std::process::id(),
             network: status.network.to_string(),
             group: node.group().map(|group| hex(&group)),
-            background: role.is_daemon,
-            flags: role.flags.clone(),
-            control: role.control.map(|address| address.to_string()),
+            background: service.is_daemon,
+            flags: service.flags.clone(),
+            control: service.control.map(|address| address.to_string()),
             addresses: status
                 .reachable_at
                 .iter()

@@ -290,15 +290,15 @@ const LAST_CHECK: &str = "checked.json";
 
 /// The result of the last verification of all content.
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub struct LastCheck {
+pub(crate) struct LastCheck {
     /// The time, in seconds since the Unix epoch.
-    pub when: u64,
+    pub(crate) when: u64,
     /// Bytes read.
-    pub bytes: u64,
+    pub(crate) bytes: u64,
     /// The number of files read.
-    pub files: u64,
+    pub(crate) files: u64,
     /// The corrupt files, and the shares that have lost other blocks.
-    pub damaged: Vec<String>,
+    pub(crate) damaged: Vec<String>,
 }
 
 impl LastCheck {

@@ -72,7 +72,7 @@ pub(crate) fn run(args: &ConfigArgs, output: Output) -> Result<(), Failure> {
             output.result(&json!({ "path": path.display().to_string() }), name(&path))
         }
         Action::Forget { relay } => {
-            Settings::forget_relay(output.data_dir(args.data_dir.as_deref())?.path(), relay)?;
+            Settings::forget_relay(output.files(args.data_dir.as_deref())?.dir(), relay)?;
             output.result(
                 &json!({ "relay": relay }),
                 format_args!("the key of {relay} is forgotten; its next use pins a new one"),

@@ -1,7 +1,5 @@
 //! `peerglass follow` and `unfollow`: what people publish whom one knows.
 
-use std::time::Duration;
-
 use clap::Args;
 use indicatif::HumanBytes;
 use peerglass_files::Publisher;
@@ -9,7 +7,7 @@ use peerglass_files::Publisher;
 use crate::args::{DataArgs, NodeArgs};
 use crate::failure::Failure;
 use crate::output::{Output, count};
-use crate::running::{Nodes, block_on};
+use crate::running::{block_on, client};
 
 #[derive(Debug, Args)]
 pub(crate) struct FollowArgs {
@@ -38,8 +36,7 @@ pub(crate) struct UnfollowArgs {
 
 /// Runs `peerglass follow`.
 pub(crate) async fn follow(args: &FollowArgs, output: Output) -> Result<(), Failure> {
-    let timeout = Duration::from_secs(args.seconds);
-    let files = Nodes::new(&args.node, output)?.into_files(timeout);
+    let files = client(&args.node, args.seconds, output)?;
     let who = args.who.as_deref().map(|who| (who, args.name.as_deref()));
     let mut is_empty = true;
     let print = &mut |one: Publisher| {

@@ -4,14 +4,13 @@ use std::fmt::Display;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, IsTerminal, Stdin, Write};
 use std::sync::{LazyLock, Mutex, PoisonError};
-use std::time::Duration;
 
 use indicatif::HumanBytes;
 use peerglass_core::pasted;
 use peerglass_core::plain::{lines, one_line};
 use peerglass_core::text::Decoder;
-use peerglass_files::internal::{Confirm, Delivery, Query, read_text};
-use peerglass_files::{Fetched, Offer};
+use peerglass_files::internal::{Accept, Delivery, Query, read_text};
+use peerglass_files::{Fetched, GetOptions, Offer};
 use peerglass_node::ticket::{Ticket, TicketError};
 use serde_json::json;
 
@@ -20,7 +19,7 @@ use crate::commands::piped;
 use crate::failure::{Code, Failure, While};
 use crate::output::{Output, count};
 use crate::routers::in_words;
-use crate::running::Nodes;
+use crate::running::client;
 use crate::signals;
 
 /// The environment variable that replaces the argument.
@@ -36,10 +35,10 @@ pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
         None => ask_for_code().await?,
     };
     let query = Query::of(without_command(&what)?, &args.inside)?;
-    let files = Nodes::new(&args.node, output)?.into_files(Duration::from_secs(args.patience));
-    let ask: Confirm = match args.yes {
-        true => |_, _| Box::pin(async { Ok(true) }),
-        false => |code, offers| Box::pin(confirm(code, offers)),
+    let files = client(&args.node, args.patience, output)?;
+    let accept = match args.yes {
+        true => Accept::Confirmed(|_, _| Box::pin(async { Ok(true) })),
+        false => Accept::Confirmed(|code, offers| Box::pin(confirm(code, offers))),
     };
     let print = &mut |it: Delivery| match it.content {
         Some(file) if it.is_text => print_text(&it.fetched, file, output),
@@ -47,7 +46,8 @@ pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
         None => output.result(&it.fetched, text(&it.fetched)),
     };
     let out = args.out.as_deref();
-    files.get_each(query, out, args.overwrite, ask, print).await
+    let options = GetOptions::new().overwrite(args.overwrite);
+    files.get_each(query, out, options, accept, print).await
 }
 
 /// Returns the code from the environment, or else from standard input.

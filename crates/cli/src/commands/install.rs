@@ -3,12 +3,11 @@
 
 use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Command};
 use clap_complete::Shell;
 use peerglass_core::plain::is_obeyed;
-use peerglass_files::internal::DataDir;
 use serde_json::json;
 
 use crate::failure::{Code, Failure, While};
@@ -70,10 +69,10 @@ pub(crate) fn man(args: &ManArgs, program: Command, output: Output) -> Result<()
 }
 
 /// Runs `peerglass node --service`: prints a unit that starts this node as this command line says.
-pub(crate) fn service(home: &DataDir, output: Output) -> Result<(), Failure> {
+pub(crate) fn service(home: &Path, output: Output) -> Result<(), Failure> {
     let doing = || "make a service of this node".to_owned();
     let program = std::env::current_exe().while_doing(doing)?;
-    let home = std::path::absolute(home.path()).while_doing(doing)?;
+    let home = std::path::absolute(home).while_doing(doing)?;
     let mut words: Vec<OsString> = vec!["node".into(), "--data-dir".into(), home.into()];
     words.extend(flags::of_this_command());
     let unit = unit(program.as_os_str(), &words).ok_or_else(|| {

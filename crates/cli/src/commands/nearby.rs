@@ -8,13 +8,13 @@ use peerglass_files::{Neighbor, Offer};
 
 use crate::args::ListArgs;
 use crate::failure::Failure;
-use crate::hint::{Hint, here};
+use crate::hint::{self, here};
 use crate::output::{Output, count};
-use crate::running::Nodes;
+use crate::running::client;
 
 fn text(neighbor: &Neighbor) -> String {
     let line = |offer: &Offer| {
-        let get = here(&Hint::get(&offer.ticket, offer.name.as_ref()));
+        let get = here(&hint::get(&offer.ticket, offer.name.as_ref()));
         let (name, size) = (one_line(&offer.name), HumanBytes(offer.bytes));
         format!("\n  {name}  {size}\n    {get}")
     };
@@ -25,7 +25,7 @@ fn text(neighbor: &Neighbor) -> String {
 /// Runs the command.
 pub(crate) async fn run(args: &ListArgs, output: Output) -> Result<(), Failure> {
     let timeout = Duration::from_secs(args.seconds);
-    let files = Nodes::new(&args.node, output)?.into_files(timeout);
+    let files = client(&args.node, args.seconds, output)?;
     let mut is_empty = true;
     let print = &mut |neighbor| {
         is_empty = false;

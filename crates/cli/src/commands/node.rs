@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use peerglass_core::plain::one_line;
-use peerglass_files::Network;
-use peerglass_files::internal::{self, Maintenance};
+use peerglass_files::internal::Purpose;
+use peerglass_files::{Network, Options};
 use peerglass_node::Multiaddr;
 use peerglass_node::reach::{HostPort, worth_telling};
 use peerglass_store::DiskStore;
@@ -16,7 +16,7 @@ use crate::commands::{install, status};
 use crate::failure::{Failure, While};
 use crate::hint::Hint;
 use crate::output::Output;
-use crate::running::Nodes;
+use crate::running::{Nodes, daemon, serve};
 use crate::{flags, signals};
 
 #[derive(Serialize)]
@@ -65,7 +65,7 @@ async fn tell_problems(store: DiskStore, shares: Vec<Root>, output: Output) {
 
 /// Returns whether the node relays for others, and does not need a relay itself.
 fn offers_relaying(nodes: &Nodes, args: &NodeCommandArgs) -> bool {
-    let peers = nodes.options.connectivity();
+    let peers = &nodes.peers;
     peers.network == Network::Private && peers.relays.is_empty() && !args.node.routers.no_relaying
 }
 
@@ -98,16 +98,22 @@ fn tell_of_relaying(addresses: &[String], output: Output) {
 
 /// Runs the command.
 pub(crate) async fn run(args: &NodeCommandArgs, output: Output) -> Result<(), Failure> {
-    let nodes = Nodes::new(&args.node, output)?;
+    let adapt = |options: Options| options.daemon(true).earlier_shares(!args.new_only);
+    let (files, nodes) = Nodes::open(&args.node, &adapt, output)?;
     if args.service {
-        return install::service(&nodes.dir, output);
+        return install::service(files.dir(), output);
     }
     if args.background {
-        internal::ensure_daemon(&nodes.dir, &flags::of_this_command())?;
+        daemon::ensure(&files, &flags::of_this_command())?;
         let data_dir = args.node.data_dir.clone();
         return status::status(&DataArgs { data_dir }, output);
     }
-    let node = nodes.start_serving(!args.new_only).await?;
+    if args.detached {
+        signals::outlive_the_terminal();
+    }
+    let every = Duration::from_secs(args.check_every.saturating_mul(3600));
+    let server = files.serve(Purpose::Daemon(every)).await?;
+    let node = server.node();
     let first = async {
         let info = node
             .info()
@@ -165,11 +171,5 @@ pub(crate) async fn run(args: &NodeCommandArgs, output: Output) -> Result<(), Fa
         tell_problems(node.store().clone(), roots, output).await;
         Ok(())
     };
-    let every = Duration::from_secs(args.check_every.saturating_mul(3600));
-    let service = node.service(true);
-    let _maintenance = Maintenance::start(&service, every);
-    if args.detached {
-        signals::outlive_the_terminal();
-    }
-    node.serve(&service, &nodes.dir, first).await
+    serve(&server, first, std::future::pending(), output).await
 }

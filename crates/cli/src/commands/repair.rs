@@ -1,7 +1,6 @@
 //! `peerglass repair`: mend what is damaged, from parity first, then from peers.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::{Args, value_parser};
 use peerglass_core::plain::one_line;
@@ -10,7 +9,7 @@ use peerglass_files::{Repair, RepairSource, RepairState};
 use crate::args::NodeArgs;
 use crate::failure::{Code, Failure};
 use crate::output::{Output, count};
-use crate::running::Nodes;
+use crate::running::client;
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct RepairArgs {
@@ -27,8 +26,7 @@ pub(crate) struct RepairArgs {
 
 /// Runs the command.
 pub(crate) async fn run(args: &RepairArgs, output: Output) -> Result<(), Failure> {
-    let timeout = Duration::from_secs(args.patience);
-    let files = Nodes::new(&args.node, output)?.into_files(timeout);
+    let files = client(&args.node, args.patience, output)?;
     let mut printer = Printer::new(output);
     let report = &mut |repair| printer.print(&repair);
     files.repair_each(&args.what, report).await?;

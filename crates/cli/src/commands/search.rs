@@ -9,9 +9,9 @@ use peerglass_files::{Match, SearchOptions};
 
 use crate::args::NodeArgs;
 use crate::failure::Failure;
-use crate::hint::{Hint, here};
+use crate::hint::{self, here};
 use crate::output::Output;
-use crate::running::Nodes;
+use crate::running::client;
 
 #[derive(Debug, Args)]
 pub(crate) struct SearchArgs {
@@ -31,13 +31,13 @@ pub(crate) struct SearchArgs {
 /// Runs the command.
 pub(crate) async fn run(args: &SearchArgs, output: Output) -> Result<(), Failure> {
     let timeout = Duration::from_secs(args.seconds);
-    let files = Nodes::new(&args.node, output)?.into_files(timeout);
+    let files = client(&args.node, args.seconds, output)?;
     let options = SearchOptions::new()
         .everywhere(args.everywhere)
         .timeout(timeout);
     let print = &mut |found: Match| {
         let (path, who) = (one_line(&found.path), one_line(&found.who));
-        let get = here(&Hint::get(&found.ticket, found.path.as_ref()));
+        let get = here(&hint::get(&found.ticket, found.path.as_ref()));
         output.item(
             &found,
             format_args!("{path}  {}  ({who})\n  {get}", HumanBytes(found.bytes)),

@@ -7,21 +7,21 @@ use std::path::Path;
 use std::time::Duration;
 
 use peerglass_core::plain::one_line;
-use peerglass_files::internal::{self, DataDir, Piped, Plan, Service, Snapshot, Step, Watch};
-use peerglass_files::{Hash, LeftOut, Share, ShareOptions, Suspect};
+use peerglass_files::internal::{self, Piped, Plan, Purpose, Server, Snapshot, Step, Watch};
+use peerglass_files::{Files, Hash, LeftOut, Share, ShareOptions, Suspect};
 use peerglass_node::Node;
-use tokio::sync::watch;
+use tokio::sync::SetOnce;
 
 use self::receivers::Receivers;
 pub(crate) use self::receivers::describe;
 use crate::args::ShareArgs;
 use crate::commands::{parity, piped};
 use crate::failure::{Code, Failure};
-use crate::hint::Hint;
+use crate::hint::{self, Hint};
 use crate::left_out::are_all_taken;
 use crate::output::{Output, count};
-use crate::running::Nodes;
-use crate::{args, reach, signals};
+use crate::running::{Nodes, serve};
+use crate::{args, limits, reach, signals};
 
 /// Reasons that are spelled out, with a path each. There may be as many as files.
 const MAX_NAMED: usize = 20;
@@ -48,38 +48,40 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
             *name = Path::new(args.name.as_deref().unwrap_or(piped_name));
         }
     }
-    let nodes = Nodes::new(&args.node, output)?;
-    let mut plan = Plan::new(&nodes.dir, &paths, &nodes.options, options(args))?;
+    let (files, nodes) = Nodes::open(&args.node, &|options| options, output)?;
+    let mut plan = files.plan(&paths, options(args))?;
     if args.text.is_some() {
         plan = plan.into_text()?;
     }
-    if piped.is_none() && hand_over(args, &nodes, &plan, output).await? {
+    if piped.is_none() && hand_over(args, &files, &nodes, &plan).await? {
         return Ok(());
     }
-    // A temporary store leaves earlier shares as they are, and keeps nothing after `kill -9`.
-    let scratch = match args.once || piped.is_some() && paths.len() == 1 {
-        true => Some(internal::temporary_store(&nodes.dir)?),
-        false => None,
+    let purpose = match args.once || piped.is_some() && paths.len() == 1 {
+        true => Purpose::TemporaryShares,
+        false => Purpose::Shares,
     };
-    let (node, dir) = nodes.start_sharing(scratch.as_ref()).await?;
+    let server = files.serve(purpose).await?;
+    let has_moved = purpose == Purpose::Shares && server.files.dir() != files.dir();
     if plan.publishes()
-        && let Err(why) = may_publish(&dir, piped.is_some())
+        && let Err(why) = may_publish(piped.is_some(), has_moved)
     {
-        return node.stop(Err(why)).await;
+        // The first error is the one to report.
+        let _ = server.files.close().await;
+        return Err(why);
     }
-    let service = node.service(false);
     let (mut shares, mut protected) = (Vec::new(), 0);
-    let issued = watch::Sender::new(None);
+    let issued = SetOnce::new();
     let first = async {
         let on_step = &mut |step: Step<'_>| {
-            print_step(&step, args, &nodes, output)?;
+            print_step(&step, args, &nodes)?;
             match step {
                 Step::Shared(share) => {
                     tell_left_out(share, output);
                     // The same holds for all that is shared together.
-                    if shares.is_empty() {
+                    if let Some(code) = &share.code
+                        && issued.set(server.files.watch(code)?).is_ok()
+                    {
                         tell_reach(share, output);
-                        issued.send_replace(share.code.clone());
                     }
                     shares.push(share.clone());
                 }
@@ -88,9 +90,8 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
             }
             Ok(())
         };
-        plan.serve(&service, &names, &output.reporter(), on_step)
-            .await?;
-        if dir.is_temporary() && scratch.is_none() {
+        server.share(&plan, &names, on_step).await?;
+        if has_moved {
             output.say(
                 "another peerglass is using the data directory: `peerglass node` will know of \
                  these shares when it is started again",
@@ -101,52 +102,38 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
         }
         Ok(())
     };
-    let serving = node.serve(&service, &dir, first);
-    let served = show_receivers(serving, (&service, &dir), &issued, args.once, output).await;
+    let served = serve_receivers(&server, first, &issued, args.once, output).await;
     if served.is_ok() && args.parity.is_some() && protected < paths.len() {
         output.warn("the parity was not finished: the same command makes it");
     }
     if piped.is_some() {
         // If this fails, the next command that opens the store does it.
-        let _ = internal::forget_piped(node.store());
+        let _ = internal::forget_piped(server.node().store());
     }
     match (served?, args.once) {
         (last, true) => once::conclude(last.as_ref(), output)?,
-        (_, false) => tell_what_stays(&node, &shares, &paths, output),
+        (_, false) => tell_what_stays(server.node(), &shares, &paths, output),
     }
     are_all_shared(&shares)
 }
 
-/// Shows the receivers of the code that is `issued`, until `serving` ends. With `once`, it stops
-/// the service when they are done. Returns the last snapshot.
-async fn show_receivers(
-    serving: impl Future<Output = Result<(), Failure>>,
-    (service, dir): (&Service, &DataDir),
-    issued: &watch::Sender<Option<String>>,
+/// Serves, and shows the receivers of the code once it is `issued`. With `once`, it ends when they
+/// are done. Returns the last snapshot.
+async fn serve_receivers(
+    server: &Server,
+    first: impl Future<Output = Result<(), Failure>>,
+    issued: &SetOnce<Watch>,
     once: bool,
     output: Output,
 ) -> Result<Option<Snapshot>, Failure> {
-    let (receivers, mut followed) = (Receivers::new(output), Ok(()));
-    let watch = || {
-        let code = issued.borrow().clone()?;
-        Watch::new(dir, Some(service), &code).ok()
-    };
+    let receivers = Receivers::new(output);
     let following = async {
-        // The sender of the channel outlives this.
-        let _ = issued.subscribe().wait_for(Option::is_some).await;
-        if let Some(watch) = watch() {
-            let is_last = |snapshot: &Snapshot| once && snapshot.outcome().is_some();
-            followed = receivers.follow(&watch, is_last).await.map(drop);
-            service.request_stop();
-        }
-        std::future::pending().await
+        let is_last = |snapshot: &Snapshot| once && snapshot.outcome().is_some();
+        let watch = issued.wait().await;
+        receivers.follow(watch, is_last).await.map(drop)
     };
-    tokio::select! {
-        served = serving => served?,
-        () = following => {}
-    }
-    followed?;
-    let Some(watch) = watch() else {
+    serve(server, first, following, output).await?;
+    let Some(watch) = issued.get() else {
         return Ok(None);
     };
     let last = watch.now().await?;
@@ -182,30 +169,29 @@ fn options(args: &ShareArgs) -> ShareOptions {
 /// Has the daemon share it, if there is one or is to be one. Returns whether it did.
 async fn hand_over(
     args: &ShareArgs,
+    files: &Files,
     nodes: &Nodes,
     plan: &Plan,
-    output: Output,
 ) -> Result<bool, Failure> {
-    let Some(daemon) = nodes.find_daemon(args.keep)? else {
+    let Some(daemon) = nodes.find_daemon(files, args.keep)? else {
         return Ok(false);
     };
-    let (dir, mut awaited) = (&nodes.dir, None);
-    let shares = plan.submit(dir, daemon, &mut |step| {
-        print_step(&step, args, nodes, output)?;
+    let (output, mut awaited) = (nodes.output, None);
+    limits::hand_over(args.node.limits, files, output)?;
+    let shares = files.submit(plan, daemon, &mut |step| {
+        print_step(&step, args, nodes)?;
         match step {
             Step::Issued(code) if args.once && !args.keep => {
-                awaited = Some(once::InDaemon::new(dir, code)?);
+                awaited = Some(once::InDaemon::new(files.watch(code)?));
             }
             Step::Shared(share) => {
-                share
-                    .left_out
-                    .iter()
-                    .take(MAX_NAMED)
-                    .for_each(|left| warn_left_out(left, output));
+                for left in share.left_out.iter().take(MAX_NAMED) {
+                    warn_left_out(left, output);
+                }
                 tell_hidden(share.hidden, output);
                 tell_reach(share, output);
             }
-            Step::Submitted => internal::report_daemon(dir, daemon)?,
+            Step::Submitted => tell_of_nat(files, output)?,
             _ => {}
         }
         Ok(())
@@ -217,19 +203,27 @@ async fn hand_over(
     are_all_shared(&shares).map(|()| true)
 }
 
+/// Reports the state of the daemon's NAT traversal, which only its log has.
+fn tell_of_nat(files: &Files, output: Output) -> Result<(), Failure> {
+    let status = files.status_if_served()?.unwrap_or_default();
+    if !status.router.is_empty() {
+        output.say(one_line(&status.router));
+    }
+    for problem in &status.relay_problems {
+        output.warn(one_line(problem));
+    }
+    Ok(())
+}
+
 fn are_all_shared(shares: &[Share]) -> Result<(), Failure> {
     let failed = shares.iter().map(|share| share.failed).sum();
     are_all_taken(failed, "share all of it", "shared")
 }
 
-fn print_step(
-    step: &Step<'_>,
-    args: &ShareArgs,
-    nodes: &Nodes,
-    output: Output,
-) -> Result<(), Failure> {
+fn print_step(step: &Step<'_>, args: &ShareArgs, nodes: &Nodes) -> Result<(), Failure> {
+    let output = nodes.output;
     match step {
-        Step::Shared(share) => print_share(Share::clone(share), args, nodes, output)?,
+        Step::Shared(share) => print_share(Share::clone(share), args, nodes)?,
         Step::Protected(share, made) => parity::tell(made, share, output)?,
         Step::Published(share) => tell_of_following(&share.ticket, nodes, output),
         Step::Unannounced(ticket) => output.say(reach::unannounced(ticket)),
@@ -238,15 +232,11 @@ fn print_step(
     Ok(())
 }
 
-fn print_share(
-    mut share: Share,
-    args: &ShareArgs,
-    nodes: &Nodes,
-    output: Output,
-) -> Result<(), Failure> {
+fn print_share(mut share: Share, args: &ShareArgs, nodes: &Nodes) -> Result<(), Failure> {
+    let output = nodes.output;
     let by_ticket = match args.text {
         Some(_) => Hint::new("get").arg(&share.ticket).switch("-o -"),
-        None => Hint::get(
+        None => hint::get(
             &share.ticket,
             args.name.as_ref().unwrap_or(&share.path).as_ref(),
         ),
@@ -356,8 +346,8 @@ fn tell_what_stays(node: &Node, shares: &[Share], paths: &[&Path], output: Outpu
 }
 
 /// Whether what is shared here can be published: that lasts longer than this command.
-fn may_publish(dir: &DataDir, is_piped: bool) -> Result<(), Failure> {
-    let why = match (is_piped, dir.is_temporary()) {
+fn may_publish(is_piped: bool, has_moved: bool) -> Result<(), Failure> {
+    let why = match (is_piped, has_moved) {
         (true, _) => "what is piped in is gone when this command ends: save it as a file first",
         (_, true) => {
             "another peerglass uses the data directory: end it, or have it share with --keep"

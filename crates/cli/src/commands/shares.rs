@@ -12,7 +12,7 @@ use crate::output::Output;
 
 /// Runs `peerglass list`.
 pub(crate) fn list(data_dir: Option<&Path>, output: Output) -> Result<(), Failure> {
-    let (shares, outcome) = output.files(data_dir)?.list_readable();
+    let (shares, outcome) = output.files(data_dir)?.list_readable()?;
     if shares.is_empty() && outcome.is_ok() {
         output.say("nothing is shared");
     }

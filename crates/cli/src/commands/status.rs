@@ -1,10 +1,9 @@
 //! `peerglass status` and `peerglass stop`: the node in the background, and every running `share`.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use indicatif::{HumanBytes, HumanDuration};
 use peerglass_core::plain::one_line;
-use peerglass_files::internal::{self, LastCheck};
 use peerglass_files::{PeerStats, Transfer, TransferState};
 use serde_json::Value;
 
@@ -48,11 +47,8 @@ fn text(status: &Value) -> String {
     let addresses: String = texts(&status["addresses"])
         .map(|address| format!("\n  {}{id}", address.trim_end_matches(&id)))
         .collect();
-    let checked = serde_json::from_value::<Option<LastCheck>>(status["checked"].clone());
-    let checked = match checked {
-        Ok(Some(last)) => check_line(&last),
-        _ => "not checked yet whether all that is kept is whole".to_owned(),
-    };
+    let checked = check_line(&status["checked"]);
+    let checked = checked.unwrap_or("not checked yet whether all that is kept is whole".into());
     let ways = status["ways"].as_object().into_iter().flatten();
     let ways: Vec<String> = ways
         .map(|(way, count)| format!("{count} {}", one_line(way)))
@@ -150,20 +146,21 @@ fn peer_line(stats: &PeerStats) -> String {
     format!("\n  {peer} ({way}): given {given}, taken {taken}{bad}")
 }
 
-fn check_line(last: &LastCheck) -> String {
-    let ago = Duration::from_secs(internal::unix_seconds().saturating_sub(last.when));
-    let (ago, files) = (HumanDuration(ago), count(last.files, "file"));
-    match last.damaged.len() as u64 {
+fn check_line(last: &Value) -> Option<String> {
+    let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    let ago = Duration::from_secs(now.saturating_sub(last["when"].as_u64()?));
+    let (ago, files) = (HumanDuration(ago), count(last["files"].as_u64()?, "file"));
+    Some(match last["damaged"].as_array()?.len() as u64 {
         0 => format!(
             "checked {ago} ago: {files}, {}, all whole",
-            HumanBytes(last.bytes)
+            HumanBytes(last["bytes"].as_u64()?)
         ),
         damaged => format!(
             "checked {ago} ago: {} damaged (`peerglass verify` names all, `peerglass repair` \
              restores them)",
             count(damaged, "thing")
         ),
-    }
+    })
 }
 
 /// Runs `peerglass stop`.

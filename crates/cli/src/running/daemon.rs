@@ -1,55 +1,167 @@
-//! Decides whether the daemon can serve a share in place of a node of this command.
+//! Finds and starts the daemon. All functions block.
+
+use std::ffi::OsString;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 use peerglass_files::Files;
-use peerglass_files::internal::{self, Daemon, Requirements};
+use peerglass_files::internal::Daemon;
+use peerglass_store::{DiskStore, OpenError, make_directory, private};
 
 use super::Nodes;
-use crate::failure::{Code, Failure};
-use crate::{flags, limits};
+use crate::failure::{Code, Failure, While};
+use crate::flags;
+use crate::output::name;
+
+/// How long a daemon may take until it answers.
+const STARTING: Duration = Duration::from_secs(20);
+/// The file with the daemon's output.
+const LOG: &str = "node.log";
 
 impl Nodes {
     /// Returns the daemon that takes a share, and starts one if the share is to `keep`. Returns
     /// `None` if this command must serve the share itself.
-    pub(crate) fn find_daemon(&self, keep: bool) -> Result<Option<Daemon>, Failure> {
+    pub(crate) fn find_daemon(&self, files: &Files, keep: bool) -> Result<Option<Daemon>, Failure> {
+        let refuse = |why: &str| Err(Failure::new(Code::Usage, "keep the share", why));
         if !keep && !self.args.takes_any() {
             return Ok(None);
         }
-        if let Some(flag) = self.setting_that_daemon_lacks() {
+        if let Some(flag) = self.setting_that_daemon_lacks(files) {
             let why = format!("the daemon was started without {flag}, which the settings select");
             if keep {
                 let why = format!("{why}: end it with `peerglass stop` first, or add --no-config");
-                return Err(Failure::new(Code::Usage, "keep the share", why));
+                return refuse(&why);
             }
             self.output
                 .say(format_args!("{why}, so this command serves the share"));
             return Ok(None);
         }
+        let flags = flags::of_this_command();
+        let status = match files.status_if_served() {
+            Ok(Some(status)) => status,
+            Ok(None) if keep => {
+                spawn(files, &[flags, vec!["--new-only".into()]].concat())?;
+                return Ok(Some(Daemon::Started));
+            }
+            Ok(None) => return Ok(None),
+            Err(silence) if keep => return Err(silence),
+            // A process that does not answer must not keep this one from sharing.
+            Err(silence) => {
+                self.output.warn(silence);
+                return Ok(None);
+            }
+        };
+        let conflict = match status.background {
+            true => files.mismatch(&status)?,
+            false => Some(
+                "the data directory is in use by a command in another terminal, which ends with \
+                 that: end it with Ctrl-C, and share all of it with --keep",
+            ),
+        };
         // The invitation is compared by its content.
         let mut node = self.args.clone();
         node.routers.invited = None;
-        let needs = Requirements {
-            options: &self.options,
-            keep,
-            is_customized: !node.takes_any(),
-            flags: &flags::of_this_command(),
-        };
-        let daemon = internal::find_daemon(&self.dir, &needs)?;
-        if daemon.is_some() {
-            limits::hand_over(self.args.limits, &self.dir, self.output)?;
+        let has_flag = |flag: &OsString| status.flags.contains(&flag.to_string_lossy().into());
+        match conflict {
+            Some(_) if !keep => Ok(None),
+            Some(why) => refuse(why),
+            None if node.takes_any() || flags.iter().all(has_flag) => Ok(Some(Daemon::Existing)),
+            None => refuse(
+                "a node runs already, and keeps its original options: omit the address, relay and \
+                 recording options, or end that node with `peerglass stop` first",
+            ),
         }
-        Ok(daemon)
     }
 
     /// Returns a remembered relay, bootstrap peer or UPnP that a running daemon does not use. The
     /// receiver would look for the code there in vain.
-    fn setting_that_daemon_lacks(&self) -> Option<String> {
+    fn setting_that_daemon_lacks(&self, files: &Files) -> Option<String> {
         if self.remembered.is_empty() {
             return None;
         }
-        let (status, ..) = Files::for_command(self.dir.clone()).status_of_all().ok()?;
+        let (status, ..) = files.status_of_all().ok()?;
         let flags = status["flags"].as_array()?;
         let mut lacking = self.remembered.iter();
         let lacking = lacking.find(|flag| flags.iter().all(|its| its != *flag));
         lacking.filter(|_| status["background"] == true).cloned()
+    }
+}
+
+/// Starts a daemon with `flags`, unless a suitable one is running.
+pub(crate) fn ensure(files: &Files, flags: &[OsString]) -> Result<(), Failure> {
+    let Some(status) = files.status_if_served()? else {
+        return spawn(files, flags);
+    };
+    let why = match status.background {
+        true if flags.is_empty() => return Ok(()),
+        true => {
+            "one runs already, and keeps its original options: end it with `peerglass stop`, then \
+             run this command again"
+        }
+        false => {
+            "a command that shares uses the data directory: end that one first, or name another \
+             directory with --data-dir"
+        }
+    };
+    let doing = "start a node in the background";
+    Err(Failure::new(Code::Usage, doing, why))
+}
+
+/// Runs this program as `peerglass node` with `flags`, detached from the terminal, and waits until
+/// it answers.
+fn spawn(files: &Files, flags: &[OsString]) -> Result<(), Failure> {
+    let doing = || "start a node in the background".to_owned();
+    if !cfg!(unix) {
+        let why = "other commands could not reach or stop it on this system: leave out --keep and \
+                   --background, and keep the terminal open";
+        return Err(Failure::new(Code::Usage, doing(), why));
+    }
+    let home = &std::path::absolute(files.dir()).while_doing(doing)?;
+    make_directory(home).while_doing(doing)?;
+    let log = home.join(LOG);
+    let mut options = std::fs::File::options();
+    let out = private::open(&log, options.write(true).create(true).truncate(true));
+    let out = out.while_doing(doing)?;
+    let program = std::env::current_exe().while_doing(doing)?;
+    let mut command = Command::new(program);
+    command.args(["node", "--detached", "--data-dir"]).arg(home);
+    command.args(flags);
+    // Its working directory would keep a removable disk busy.
+    command
+        .current_dir("/")
+        .stdin(Stdio::null())
+        .stdout(out.try_clone().while_doing(doing)?)
+        .stderr(out);
+    // Ctrl-C in this terminal must not reach the daemon.
+    #[cfg(unix)]
+    std::os::unix::process::CommandExt::process_group(&mut command, 0);
+    let mut node = command.spawn().while_doing(doing)?;
+    let began = Instant::now();
+    while matches!(files.status_if_served(), Ok(None)) {
+        let ended = node.try_wait().while_doing(doing)?;
+        // A daemon that another command has just started is as good.
+        let others = || matches!(DiskStore::open(home), Err(OpenError::InUse(_)));
+        if ended.is_some() && !others() || began.elapsed() > STARTING {
+            return Err(Failure::new(Code::Failed, doing(), exit_reason(&log)));
+        }
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    Ok(())
+}
+
+/// Returns why a daemon exited, as far as its log tells.
+fn exit_reason(log: &Path) -> String {
+    let said = std::fs::read_to_string(log).unwrap_or_default();
+    let at = name(log);
+    if !said.trim().is_empty() {
+        return format!("{} ({at})", said.trim());
+    }
+    let write = || std::fs::write(log, "nothing was said\n");
+    match write() {
+        Err(error) => format!("it could not even write to {at}: {error}. Free some space there"),
+        Ok(()) => {
+            format!("it exited without logging an error in {at}: `peerglass node` shows more")
+        }
     }
 }

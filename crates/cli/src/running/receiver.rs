@@ -13,7 +13,7 @@ impl Nodes {
     /// A code holds no address. It is looked for among the peers that the receiver knows, and on a
     /// private network those must be named. If the code `is_required`, the sender is named.
     pub(crate) fn get_by_code(&self, share: &Share, is_required: bool) -> Option<Hint> {
-        let mut peers = self.options.connectivity();
+        let mut peers = self.peers.clone();
         if peers.network == Network::Private && peers.relays.is_empty() {
             let sender = own_address(&share.ticket).filter(|_| peers.upnp || is_required)?;
             peers.bootstrap = vec![sender.to_string()];
@@ -31,7 +31,7 @@ impl Nodes {
 
     /// Adds the flags with which the receiver joins the same network and group.
     pub(crate) fn among(&self, hint: Hint) -> Hint {
-        self.in_group(match self.options.connectivity().network {
+        self.in_group(match self.peers.network {
             Network::Lan => hint,
             network => hint.flag("--network", network.to_string()),
         })

@@ -6,12 +6,17 @@
 //! ```
 
 pub(crate) mod issue;
+mod note;
+pub(crate) mod query;
 pub(crate) mod redeem;
+mod targets;
 
 use peerglass_node::Ticket;
-use peerglass_node::codes::{Item, Parcel};
+use peerglass_node::codes::{Code, Item, Parcel};
 use peerglass_store::Cid;
 use serde::{Deserialize, Serialize};
+
+use crate::error::{Error, While};
 
 /// A share, as a code or a listing describes it.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq, Serialize)]
@@ -53,16 +58,16 @@ impl Offer {
     }
 }
 
+pub(crate) fn parse_code(text: &str) -> Result<Code, Error> {
+    text.parse().blaming_input(|| "read the code".to_owned())
+}
+
 /// Converts offers to their wire form.
 pub(crate) fn to_parcel(offers: Vec<Offer>) -> Parcel {
-    let item = |Offer {
-                    name,
-                    bytes,
-                    ticket,
-                }| Item {
-        name,
-        bytes,
-        ticket,
+    let item = |offer: Offer| Item {
+        name: offer.name,
+        bytes: offer.bytes,
+        ticket: offer.ticket,
     };
     Parcel {
         items: offers.into_iter().map(item).collect(),
@@ -71,14 +76,10 @@ pub(crate) fn to_parcel(offers: Vec<Offer>) -> Parcel {
 
 /// Converts offers from their wire form.
 pub(crate) fn from_parcel(parcel: Parcel) -> Vec<Offer> {
-    let offer = |Item {
-                     name,
-                     bytes,
-                     ticket,
-                 }| Offer {
-        name,
-        bytes,
-        ticket,
+    let offer = |item: Item| Offer {
+        name: item.name,
+        bytes: item.bytes,
+        ticket: item.ticket,
     };
     parcel.items.into_iter().map(offer).collect()
 }

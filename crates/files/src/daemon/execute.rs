@@ -3,35 +3,33 @@
 //! Requests from the socket and calls of a [`Files`](crate::Files) in this process take this same
 //! path.
 
-use peerglass_node::Node;
-use peerglass_node::codes::Code as ShortCode;
 use peerglass_store::parse_cid;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::codes::parse_code;
 use crate::copies::execute_on_store;
 use crate::error::{Error, While};
 use crate::limits::rates_as_json;
-use crate::node::blocking;
 use crate::repair::{Peers, repair_store};
 use crate::report::Reporter;
 use crate::requests::{Request, ShareRequest};
-use crate::service::{Role, Service};
+use crate::service::Service;
 use crate::share::outcome::Share;
 use crate::share::{import_share, protect, publish};
 use crate::status::Status;
 use crate::stores::entry::entries;
 use crate::stores::remove::Collection;
+use crate::tasks::blocking;
 use crate::verify::verify_store;
 
 impl Service {
-    /// Wraps `node`. Must be called within the node's runtime.
-    pub fn new(node: Node, role: Role, reporter: &Reporter) -> Self {
-        Self::with_executor(node, role, reporter, Self::execute_blocking)
-    }
-
     /// Executes `request` from a blocking thread.
-    fn execute_blocking(&self, request: Request, reporter: &Reporter) -> Result<Vec<Value>, Error> {
+    pub(super) fn execute_blocking(
+        &self,
+        request: Request,
+        reporter: &Reporter,
+    ) -> Result<Vec<Value>, Error> {
         // These change what the node serves in several steps, and must not stop between them.
         let must_finish = matches!(
             request,
@@ -149,10 +147,6 @@ impl Service {
         tokio::spawn(async move { node.announce(root).await });
         Ok(share)
     }
-}
-
-fn parse_code(code: &str) -> Result<ShortCode, Error> {
-    code.parse().blaming_input(|| "read the code".to_owned())
 }
 
 fn values(items: impl IntoIterator<Item = impl Serialize>) -> Result<Vec<Value>, Error> {

@@ -5,63 +5,44 @@
 
 use std::ops::ControlFlow;
 use std::path::PathBuf;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
 use peerglass_core::plain::one_line;
 use peerglass_store::DiskStore;
 
 use crate::error::Error;
-use crate::node::{AbortOnDrop, unix_seconds};
+use crate::node::unix_seconds;
 use crate::report::Reporter;
 use crate::service::Service;
 use crate::share::republish;
+use crate::tasks::AbortOnDrop;
 use crate::verify::{LastCheck, read_targets, select};
 
 /// The interval between publications. A record is valid for a week; the DHT drops it after two days.
 const REPUBLISH: Duration = Duration::from_secs(12 * 3600);
-
-/// The periodic work. Dropping it ends the work.
-pub struct Maintenance {
-    _scrubber: Option<Scrubber>,
-    _publisher: AbortOnDrop,
-}
-
-impl Maintenance {
-    /// Starts republishing, and scrubbing once in `scrub_interval` unless that is zero.
-    pub fn start(service: &Service, scrub_interval: Duration) -> Self {
-        let (node, reporter) = (service.node.clone(), service.reporter.clone());
-        let scrub = || Scrubber::start(node.store().clone(), scrub_interval, reporter.clone());
-        Self {
-            _scrubber: (!scrub_interval.is_zero()).then(scrub),
-            _publisher: AbortOnDrop(tokio::spawn(async move {
-                node.joined().await;
-                loop {
-                    republish(&node, &reporter);
-                    tokio::time::sleep(REPUBLISH).await;
-                }
-            })),
-        }
-    }
-}
 
 /// The scrubbing rate in bytes a second: at most a tenth of a disk's speed.
 const SPEED: f64 = 20e6;
 /// The maximum sleep before the clock is read again, because it may have been set.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(600);
 
-/// The scrubbing thread, which ends when this is dropped.
-struct Scrubber {
-    _alive: Sender<()>,
-}
-
-impl Scrubber {
-    /// Verifies `store` once in `every`.
-    fn start(store: DiskStore, every: Duration, reporter: Reporter) -> Self {
-        let (alive, ended) = channel();
+/// Republishes, and scrubs once in `every` unless that is zero, until the result is dropped.
+pub(super) fn start(service: &Service, every: Duration) -> Box<dyn Send> {
+    let (node, reporter) = (service.node.clone(), service.reporter.clone());
+    let (alive, ended) = channel();
+    if !every.is_zero() {
+        let (store, reporter) = (node.store().clone(), reporter.clone());
         std::thread::spawn(move || scrub_periodically(&store, every, &ended, &reporter));
-        Self { _alive: alive }
     }
+    let publisher = AbortOnDrop(tokio::spawn(async move {
+        node.joined().await;
+        loop {
+            republish(&node, &reporter);
+            tokio::time::sleep(REPUBLISH).await;
+        }
+    }));
+    Box::new((alive, publisher))
 }
 
 fn scrub_periodically(
@@ -117,7 +98,7 @@ fn check(store: &DiskStore, ended: &Receiver<()>) -> Result<LastCheck, Error> {
     Ok(LastCheck::of(&verified))
 }
 
-/// Waits, and returns whether the scrubber was dropped meanwhile.
+/// Waits, and returns whether the maintenance has ended meanwhile.
 fn wait_for_end(ended: &Receiver<()>, wait: Duration) -> bool {
     ended.recv_timeout(wait) != Err(RecvTimeoutError::Timeout)
 }

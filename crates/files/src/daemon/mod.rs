@@ -1,31 +1,43 @@
 //! The daemon: answers [requests](crate::requests) by calling the operations, none of which
 //! imports it.
 
-pub(crate) mod control;
 mod execute;
-pub(crate) mod maintenance;
+mod maintenance;
 #[cfg(unix)]
 mod server;
 
-use crate::data_dir::DataDir;
-use crate::node::AbortOnDrop;
-use crate::service::Service;
+use std::time::Duration;
 
-/// Answers other processes in `dir`, and follows the receivers of shares, until the result is
-/// dropped. If there is no socket, it warns.
-pub fn listen(service: &Service, dir: &DataDir) -> Box<dyn Send> {
+use crate::node::{Lease, report_notices};
+use crate::options::Options;
+use crate::service::Service;
+use crate::tasks::AbortOnDrop;
+
+/// The socket, the tasks and the threads of a service, which end when they are dropped.
+pub(crate) type Background = Vec<Box<dyn Send>>;
+
+/// Answers other processes, follows the receivers of shares and, for a daemon, starts the
+/// [maintenance]. If there is no socket, it warns.
+pub(crate) fn start(
+    lease: &Lease,
+    options: &Options,
+    scrub_interval: Duration,
+) -> (Service, Background) {
+    let service = Service::new(lease, options, Service::execute_blocking);
+    let notices = report_notices(lease.node.notices(), service.reporter.clone());
     let sender = service.clone();
-    let following = AbortOnDrop(tokio::spawn(async move {
-        tokio::join!(sender.read_reports(), sender.end_shares_when_due());
-    }));
+    let mut background: Background = vec![Box::new(AbortOnDrop(tokio::spawn(async move {
+        tokio::join!(notices, sender.read_reports(), sender.end_shares_when_due());
+    })))];
     #[cfg(unix)]
-    match server::Listener::start(service, dir) {
-        Ok(listener) => return Box::new((listener, following)),
-        Err(why) => dir.reporter.warn(format_args!(
+    match server::Listener::start(&service, &lease.dir) {
+        Ok(listener) => background.push(Box::new(listener)),
+        Err(why) => service.reporter.warn(format_args!(
             "other commands cannot ask about what is shared here: {why}"
         )),
     }
-    #[cfg(not(unix))]
-    let _ = dir;
-    Box::new(following)
+    if service.is_daemon {
+        background.push(maintenance::start(&service, scrub_interval));
+    }
+    (service, background)
 }

@@ -65,7 +65,7 @@ async fn accept(listener: UnixListener, path: PathBuf, service: Service) {
                 tokio::spawn(answer(stream, service.clone()));
             }
             () = sleep(CHECK_INTERVAL) => {
-                if service.role.is_daemon && !path.exists() {
+                if service.is_daemon && !path.exists() {
                     let dir = name(path.parent().unwrap_or(&path));
                     service.reporter.warn(format!("{dir} is gone, and with it what is shared"));
                     service.request_stop();
@@ -87,7 +87,7 @@ async fn answer(stream: UnixStream, service: Service) {
         return;
     }
     let replies = match serde_json::from_str(&line) {
-        Ok(Request::Share(_)) if !service.role.is_daemon => {
+        Ok(Request::Share(_)) if !service.is_daemon => {
             let why = "the peerglass that uses the data directory ends with what it shares";
             Err(Error::new(Code::Failed, "hand the share over", why))
         }

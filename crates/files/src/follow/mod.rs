@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error};
 use crate::follow::followed::{Followed, load_followed};
-use crate::node::{Launcher, run_leased};
+use crate::node::Launcher;
 use crate::report::Emit;
 
 /// A followed peer.
@@ -35,9 +35,8 @@ pub struct Publisher {
 /// peers.
 pub(crate) async fn follow(
     dir: &DataDir,
-    launcher: &dyn Launcher,
+    launcher: &Launcher,
     who: Option<(&str, Option<&str>)>,
-    timeout: Duration,
     emit: Emit<'_, Publisher>,
 ) -> Result<(), Error> {
     let known = load_followed(dir)?;
@@ -64,10 +63,9 @@ pub(crate) async fn follow(
     if all.is_empty() {
         return Ok(());
     }
-    let temporary = dir.temporary();
-    let lease = launcher.launch(&temporary, None).await?;
+    let lease = launcher.launch(&dir.temporary(), None).await?;
     let looking = async {
-        for (one, asked) in refresh(lease.node(), all, timeout).await {
+        for (one, asked) in refresh(&lease.node, all, launcher.timeout()).await {
             if new.is_some() && !asked {
                 let why = "no reachable peer knows what they publish. They must run `share \
                     --publish` on the same network as you";
@@ -93,9 +91,7 @@ pub(crate) async fn follow(
         }
         Ok(())
     };
-    let done = run_leased(&*lease, looking).await;
-    temporary.release();
-    done
+    lease.run(looking).await
 }
 
 /// Stops following the peer called `name`.

@@ -18,10 +18,11 @@ use tokio::sync::watch;
 
 use crate::error::{Error, While};
 use crate::hint::Hint;
-use crate::node::{blocking, unix_seconds};
+use crate::node::unix_seconds;
 use crate::repair::outcome::{Repair, RepairSource, RepairState};
 use crate::repair::passes::OnRepair;
 use crate::requests::RawPath;
+use crate::tasks::blocking;
 use crate::text::name;
 use crate::verify::{LastCheck, Target, select};
 

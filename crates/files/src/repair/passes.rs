@@ -7,13 +7,14 @@ use peerglass_core::plain::one_line;
 
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
-use crate::node::{Launcher, blocking, run_leased};
+use crate::node::Launcher;
 use crate::repair::outcome::Repair;
 use crate::repair::{Peers, repair_store};
 use crate::report::Reporter;
 use crate::requests::{RawPath, Request};
 use crate::stores::remove::Collection;
 use crate::stores::{Store, Stores};
+use crate::tasks::blocking;
 use crate::verify::verify_in;
 
 /// Receives each outcome as soon as it is known, so that an interruption cannot hide a change.
@@ -29,12 +30,11 @@ struct Unrepaired {
     files: Vec<String>,
 }
 
-/// Repairs `what`, or everything, in all stores. Peers are given up on after `timeout` of silence.
+/// Repairs `what`, or everything, in all stores.
 pub(crate) async fn repair(
     dir: &DataDir,
-    launcher: &dyn Launcher,
+    launcher: &Launcher,
     what: &[PathBuf],
-    timeout: Duration,
     report: OnRepair<'_>,
 ) -> Result<(), Error> {
     let (at, what) = (dir.clone(), what.to_vec());
@@ -60,7 +60,7 @@ pub(crate) async fn repair(
                 one_line(file)
             ));
         }
-        let rest = from_peers(store, launcher, timeout, report).await?;
+        let rest = from_peers(store, launcher, report).await?;
         rest.into_iter().for_each(&mut *report);
     }
     Ok(())
@@ -119,26 +119,21 @@ async fn from_local_data(
 /// Reports what is repaired, and returns the rest.
 async fn from_peers(
     store: Unrepaired,
-    launcher: &dyn Launcher,
-    timeout: Duration,
+    launcher: &Launcher,
     report: OnRepair<'_>,
 ) -> Result<Vec<Repair>, Error> {
+    let timeout = launcher.timeout();
     if store.is_served {
         return request_pass(store.dir, store.names, Some(timeout), report).await;
     }
     let lease = launcher.launch(&store.dir, Some(timeout)).await?;
-    let node = lease.node();
+    let node = &lease.node;
     let work = async {
         node.joined().await;
-        repair_store(
-            node.store(),
-            Some(Peers { node, timeout }),
-            store.names,
-            report,
-        )
-        .await
+        let peers = Some(Peers { node, timeout });
+        repair_store(node.store(), peers, store.names, report).await
     };
-    run_leased(&*lease, work).await
+    lease.run(work).await
 }
 
 /// Has the node in `dir` do one pass. Reports what it has changed, and returns the rest.

@@ -19,7 +19,7 @@ use super::values::{Connectivity, NONE};
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
 use crate::hint::Hint;
-use crate::node::blocking;
+use crate::tasks::blocking;
 use crate::text::name;
 
 /// The file with a line `HOST:PORT PEERID` for each relay.
@@ -72,7 +72,10 @@ pub fn check_address(text: &str) -> Result<String, String> {
 
 /// Returns the multiaddrs of the relays. One that is unknown and does not answer is skipped with a
 /// warning, unless no relay is left.
-pub async fn resolve_relays(peers: &Connectivity, dir: &DataDir) -> Result<Vec<Multiaddr>, Error> {
+pub(crate) async fn resolve_relays(
+    peers: &Connectivity,
+    dir: &DataDir,
+) -> Result<Vec<Multiaddr>, Error> {
     let (mut all, mut silent) = (Vec::new(), Vec::new());
     for text in &peers.relays {
         let doing = || format!("use the relay {text}");

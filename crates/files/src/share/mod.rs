@@ -12,13 +12,13 @@ use peerglass_store::{HashKind, ImportOptions, parse_cid, unixfs};
 
 use crate::codes::Offer;
 use crate::error::{Error, While};
-use crate::node::blocking;
 use crate::options::{Hash, ShareOptions};
 use crate::report::{Reporter, Stage};
 use crate::requests::{RawPath, ShareRequest};
 use crate::service::Service;
 use crate::share::outcome::{Protected, Share};
 use crate::stores::entry::{Entry, cids};
+use crate::tasks::blocking;
 
 impl ShareRequest {
     /// Measures `path`, so that a mistyped one is reported before anything is served.
@@ -65,7 +65,7 @@ pub(crate) async fn import_share(
         meter(bytes, total);
         on_read(bytes);
     };
-    let options = request.import_options(service.role.network);
+    let options = request.import_options(service.network);
     let shared = node
         .share_as(path, options, request.once.is_some(), progress)
         .await

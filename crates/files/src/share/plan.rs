@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use peerglass_core::plain::one_line;
 use peerglass_node::{Node, Ticket};
 use peerglass_store::unixfs::safe_name;
 
@@ -55,7 +54,7 @@ pub enum Step<'a> {
 }
 
 /// Receives each step. An error ends the operation.
-type OnStep<'a> = &'a mut dyn FnMut(Step<'_>) -> Result<(), Error>;
+pub(crate) type OnStep<'a> = &'a mut dyn FnMut(Step<'_>) -> Result<(), Error>;
 
 /// Paths that were checked and are ready to be shared.
 pub struct Plan {
@@ -65,7 +64,7 @@ pub struct Plan {
 
 impl Plan {
     /// Checks `paths`, and reconciles them with the other processes of `dir`. It blocks.
-    pub fn new(
+    pub(crate) fn new(
         dir: &DataDir,
         paths: &[&Path],
         node: &Options,
@@ -98,7 +97,7 @@ impl Plan {
     }
 
     /// Hands the shares to the node in `dir`. It blocks.
-    pub fn submit(
+    pub(crate) fn submit(
         &self,
         dir: &DataDir,
         daemon: Daemon,
@@ -161,6 +160,9 @@ impl Plan {
             shares.push(share);
         }
         on_step(Step::Submitted)?;
+        if daemon == Daemon::Started {
+            report_dormant(dir)?;
+        }
         let offers: Vec<Offer> = shares.iter().map(|share| self.offer(share)).collect();
         if options.listed {
             dir.ask(&Request::Offer(offers.clone()))?;
@@ -184,7 +186,7 @@ impl Plan {
     }
 
     /// Shares on `service`, always with a code. `names` replace the paths in the results.
-    pub async fn serve(
+    pub(crate) async fn serve(
         &self,
         service: &Service,
         names: &[&Path],
@@ -305,19 +307,8 @@ async fn announce(
     Ok(())
 }
 
-/// Reports what a daemon's log hides from the user: the state of NAT traversal, and the earlier
-/// shares that a new daemon does not serve.
-pub fn report_daemon(dir: &DataDir, daemon: Daemon) -> Result<(), Error> {
-    let status = dir.status()?.unwrap_or_default();
-    if !status.router.is_empty() {
-        dir.reporter.info(one_line(&status.router));
-    }
-    for problem in &status.relay_problems {
-        dir.reporter.warn(one_line(problem));
-    }
-    if daemon == Daemon::Existing {
-        return Ok(());
-    }
+/// Reports the earlier shares that a new daemon does not serve.
+fn report_dormant(dir: &DataDir) -> Result<(), Error> {
     let entries = dir.query::<Entry>(&Request::List)?;
     let dormant = entries.iter().filter(|entry| entry.is_dormant()).count();
     if dormant > 0 {

@@ -99,14 +99,6 @@ impl Stores {
     }
 }
 
-/// Returns the entries of all stores, and an error if one of them could not be asked.
-pub(crate) fn list(dir: &DataDir) -> (Vec<Entry>, Result<(), Error>) {
-    match Stores::open(dir, Collection::Shares) {
-        Ok(stores) => stores.list(),
-        Err(error) => (Vec::new(), Err(error)),
-    }
-}
-
 /// Adds `new`, as one entry with the same share of another store.
 fn merge(all: &mut Vec<Entry>, new: Entry) {
     let is_same = |old: &&mut Entry| (&old.cid, &old.path) == (&new.cid, &new.path);

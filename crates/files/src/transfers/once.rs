@@ -12,10 +12,10 @@ use peerglass_store::disk::{Root, RootKind};
 
 use super::table::Table;
 use crate::error::{Error, LOOKING, While};
-use crate::node::blocking;
 use crate::service::Service;
 use crate::stores::entry::Entry;
 use crate::stores::resolved;
+use crate::tasks::blocking;
 
 impl Service {
     /// Returns the CIDs of the ordinary shares at `path`.
@@ -51,7 +51,7 @@ impl Service {
     }
 
     /// Ends all temporary shares. Their codes do not survive the node, so call this before it stops.
-    pub async fn end_temporary_shares(&self) {
+    pub(crate) async fn end_temporary_shares(&self) {
         self.update(|table| {
             for issued in &mut table.codes {
                 issued.is_withdrawn |= !issued.temporary.is_empty() && issued.ending().is_none();

@@ -1,6 +1,5 @@
 //! Snapshots of the transfers, and [`Watch`], which polls them in this process or in the daemon.
 
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use peerglass_node::Status;
@@ -12,9 +11,9 @@ use super::table::{Ending, Table};
 use super::{Transfer, TransferState};
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
-use crate::node::blocking;
 use crate::requests::Request;
 use crate::service::Service;
+use crate::tasks::blocking;
 
 /// The interval between snapshots.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -97,19 +96,11 @@ fn unconfirmed(table: &Table, status: &Status) -> Vec<Transfer> {
 /// Follows the transfers of one code.
 #[derive(Clone)]
 pub struct Watch {
-    dir: DataDir,
-    code: ShortCode,
+    pub(crate) dir: DataDir,
+    pub(crate) code: ShortCode,
 }
 
 impl Watch {
-    /// Follows a code of `service`, or else of the process that serves `dir`.
-    pub fn new(dir: &DataDir, service: Option<&Service>, code: &str) -> Result<Self, Error> {
-        let mut dir = dir.clone();
-        dir.service = service.cloned().map(Arc::new).or(dir.service);
-        let code = code.parse().blaming_input(|| "read the code".to_owned())?;
-        Ok(Self { dir, code })
-    }
-
     /// Returns a snapshot after a short pause.
     pub async fn next(&self) -> Result<Snapshot, Error> {
         tokio::time::sleep(INTERVAL).await;

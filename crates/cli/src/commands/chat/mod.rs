@@ -162,8 +162,8 @@ fn login() -> String {
 /// Where one name's key and history are. Nobody else may read them.
 fn folder(args: &ChatArgs, name: &str, is_anonymous: bool) -> Result<PathBuf, Failure> {
     let mut folder = Output { json: false }
-        .data_dir(args.data_dir.as_deref())?
-        .path()
+        .files(args.data_dir.as_deref())?
+        .dir()
         .join("chat")
         .join(file_name(name));
     if is_anonymous {

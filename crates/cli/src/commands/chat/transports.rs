@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use peerglass_files::internal::{self, Connectivity, DataDir};
+use peerglass_files::Files;
+use peerglass_files::internal::Connectivity;
 use peerglass_net::chat::Lan;
 use peerglass_net::connect::Mode;
 use peerglass_net::{Settings, SettingsError};
@@ -25,7 +26,7 @@ pub(super) struct Transports {
     /// The relays and UPnP.
     peers: Connectivity,
     /// The data directory, which holds the pinned keys of relays.
-    dir: DataDir,
+    files: Files,
 }
 
 impl Transports {
@@ -53,7 +54,7 @@ impl Transports {
             names,
             are_required: are_selected || has_friends || is_concealed || args.no_lan,
             peers: config.options(relays, args.upnp)?.connectivity(),
-            dir: output.data_dir(args.data_dir.as_deref())?,
+            files: output.files(args.data_dir.as_deref())?,
         })
     }
 
@@ -67,7 +68,7 @@ impl Transports {
         let (mut settings, mut relays) = (Settings::new(""), Vec::new());
         if !lan.is_beyond() {
             settings = read(self.settings.as_deref(), &self.carriers).blaming_input(doing)?;
-            relays = internal::resolve_relays(&self.peers, &self.dir).await?;
+            relays = self.files.resolve_relays(&self.peers).await?;
         }
         let options = || Options {
             relays: relays.clone(),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use peerglass_files::TransferState;
-use peerglass_files::internal::{DataDir, Snapshot, Watch};
+use peerglass_files::internal::{Snapshot, Watch};
 
 use super::receivers::Receivers;
 use crate::failure::{Code, Failure};
@@ -25,19 +25,19 @@ pub(super) struct InDaemon {
 
 impl InDaemon {
     /// From now on, Ctrl-C withdraws the share and ends the program, also while the daemon hashes.
-    pub(super) fn new(dir: &DataDir, code: &str) -> Result<Self, Failure> {
-        let (watch, is_interrupted) = (Watch::new(dir, None, code)?, Arc::default());
-        let (share, flag): (_, Arc<AtomicBool>) = (watch.clone(), Arc::clone(&is_interrupted));
+    pub(super) fn new(watch: Watch) -> Self {
+        let is_interrupted = Arc::new(AtomicBool::new(false));
+        let (share, flag) = (watch.clone(), Arc::clone(&is_interrupted));
         when_interrupted(move || {
             flag.store(true, Ordering::SeqCst);
             let failure = share.withdraw().err().unwrap_or_else(interrupted);
             crate::output::error(&failure);
             std::process::exit(Code::Interrupted as i32);
         });
-        Ok(Self {
+        Self {
             watch,
             is_interrupted,
-        })
+        }
     }
 
     /// Shows the receivers until they are done.

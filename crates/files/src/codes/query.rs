@@ -1,0 +1,90 @@
+//! Tells a code from a ticket or CID.
+
+use peerglass_node::codes::Code as ShortCode;
+
+use super::parse_code;
+use crate::error::{Code, Error};
+use crate::source::rejoin;
+
+/// The parsed argument of `get`.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Query {
+    /// A code, and a path inside its share.
+    Code(ShortCode, String),
+    /// A ticket or a CID, with its path.
+    Other(String),
+}
+
+impl Query {
+    /// Parses arguments. The words of a code may be separate arguments.
+    pub fn of(what: &str, rest: &[String]) -> Result<Self, Error> {
+        let bare = peerglass_core::pasted::trim(what);
+        let is_number = !bare.is_empty() && bare.bytes().all(|byte| byte.is_ascii_digit());
+        let (what, rest) = match is_number {
+            true => ([&[what.to_owned()], rest].concat().join(" "), &[][..]),
+            false => rejoin(what, rest),
+        };
+        let path = match rest {
+            [] => "",
+            [path] => path,
+            [_, second, ..] => {
+                let doing = format!("get {second} too");
+                return Err(Error::new(Code::Usage, doing, "one path at a time"));
+            }
+        };
+        if is_number || ShortCode::is_meant(&what) {
+            return Ok(Self::Code(parse_code(&what)?, path.to_owned()));
+        }
+        Ok(Self::Other(within(&what, path)))
+    }
+}
+
+/// Appends a path to a ticket or CID.
+pub(super) fn within(what: &str, path: &str) -> String {
+    match path {
+        "" => what.to_owned(),
+        // The trailing slash keeps spaces at the end of a name from being trimmed.
+        path => format!("{}/{path}/", what.trim()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn codes_are_read_as_they_are_said_and_paths_go_with_what_they_are_in() {
+        let asked = |all: &[&str]| {
+            let all: Vec<String> = all.iter().map(|one| (*one).to_owned()).collect();
+            Query::of(&all[0], &all[1..])
+        };
+        let code: ShortCode = "417-ocean-violin".parse().unwrap();
+        let whole = Query::Code(code.clone(), String::new());
+        for all in [
+            &["417-ocean-violin"][..],
+            &["417", "Ocean", "violin"],
+            &["417 ocean violin"],
+        ] {
+            assert_eq!(asked(all).unwrap(), whole);
+        }
+        assert_eq!(
+            asked(&["417-ocean-violin", "a/b.jpg"]).unwrap(),
+            Query::Code(code, "a/b.jpg".to_owned())
+        );
+        assert_eq!(
+            asked(&["pg1abc"]).unwrap(),
+            Query::Other("pg1abc".to_owned())
+        );
+        assert_eq!(
+            asked(&["pg1abc", "a/b"]).unwrap(),
+            Query::Other("pg1abc/a/b/".to_owned())
+        );
+        assert!(asked(&["pg1abc", "a", "b"]).is_err());
+        assert!(
+            asked(&["417", "ocean"])
+                .unwrap_err()
+                .to_string()
+                .contains("two words")
+        );
+    }
+}

@@ -1,0 +1,192 @@
+//! Chooses the paths for the offers of a code, whose names are untrusted and may collide.
+
+use std::path::{Path, PathBuf};
+
+use peerglass_core::plain::{is_obeyed, one_line};
+use peerglass_store::download::outputs_collide;
+use peerglass_store::unixfs::safe_name;
+
+use super::Offer;
+use crate::error::{Code, Error};
+use crate::get::{is_folder, make_folder};
+use crate::report::Reporter;
+use crate::text::{count, name};
+
+/// Returns the target of each offer. Names from the sender are sanitized.
+pub(super) fn targets(out: Option<&Path>, offers: &[Offer]) -> Result<Vec<PathBuf>, Error> {
+    let named = |offer: &Offer| {
+        let name = offer.file_name().replace(is_obeyed, "_");
+        match name.as_str() {
+            // `-` would be standard output.
+            "-" => PathBuf::from("./-"),
+            name if safe_name(name.as_bytes()) => PathBuf::from(name),
+            _ => PathBuf::from("fetched"),
+        }
+    };
+    // Files from different directories can have the same name.
+    let names = || {
+        let mut names: Vec<PathBuf> = Vec::new();
+        for offer in offers {
+            let (own, mut number) = (named(offer), names.len());
+            let mut name = own.clone();
+            // A download also needs the name of its temporary file.
+            while names.contains(&name) || names.contains(&name.with_added_extension("part")) {
+                number += 1;
+                name = numbered(&own, number);
+            }
+            names.push(name);
+        }
+        names
+    };
+    match (out, offers) {
+        (None, _) => Ok(names()),
+        (Some(out), _) if is_folder(out) => {
+            make_folder(out)?;
+            Ok(names().into_iter().map(|name| out.join(name)).collect())
+        }
+        (Some(out), [_]) => Ok(vec![out.to_owned()]),
+        (Some(out), _) => {
+            let what = format!(
+                "put {} into {}",
+                count(offers.len() as u64, "thing"),
+                out.display()
+            );
+            let why = "the code is for several: name an existing folder with -o";
+            Err(Error::new(Code::Usage, what, why))
+        }
+    }
+}
+
+/// Returns `place`, or a numbered name beside it if an earlier offer occupies it. Only the disk can
+/// tell: it may ignore case. `earlier` has their places, and whether each arrived whole.
+pub(super) fn unclaimed(
+    place: &Path,
+    earlier: &[(PathBuf, bool)],
+    planned: &[Option<PathBuf>],
+) -> PathBuf {
+    let is_claimed = |place: &Path| {
+        earlier.iter().any(|(other, is_whole)| {
+            // An offer that has failed needs its temporary name to resume.
+            let part = other.with_added_extension("part").into_os_string();
+            other == place
+                || !is_whole && part.eq_ignore_ascii_case(place)
+                || outputs_collide(other, place)
+        })
+    };
+    let own = Path::new(place.file_name().unwrap_or_default());
+    let (mut free, mut number) = (place.to_owned(), earlier.len());
+    while is_claimed(&free) || free != place && planned.iter().flatten().any(|it| *it == free) {
+        number += 1;
+        free = place.with_file_name(numbered(own, number));
+    }
+    free
+}
+
+/// Prefixes a duplicate name with a number. A long name loses its beginning.
+fn numbered(name: &Path, number: usize) -> PathBuf {
+    /// The file name limit, less the suffix of an incomplete download.
+    const LONGEST: usize = 250;
+    let (before, name) = (format!("{number}-"), name.display().to_string());
+    let ends = name.char_indices().map(|(at, _)| &name[at..]);
+    let mut ends = ends.skip_while(|end| before.len() + end.len() > LONGEST);
+    format!("{before}{}", ends.next().unwrap_or_default()).into()
+}
+
+/// Warns if an offer is not saved under its own name, unless the user chose another.
+pub(super) fn warn_of_renaming(
+    out: Option<&Path>,
+    offer: &Offer,
+    place: &Path,
+    reporter: &Reporter,
+) {
+    let is_chosen = out.is_some_and(|out| !is_folder(out));
+    let is_same = place.file_name() == Some(offer.file_name().as_ref());
+    // A name that is not UTF-8 arrives with replacement characters.
+    let is_whole = !offer.name.contains(char::REPLACEMENT_CHARACTER);
+    let (own, place) = (one_line(&offer.name), name(place));
+    match (is_same, is_whole) {
+        _ if is_chosen => {}
+        (false, _) => reporter.warn(format_args!(
+            "{own} is saved as {place}: its own name cannot be used here"
+        )),
+        (true, false) => reporter.warn(format_args!(
+            "it is saved as {place}: its original name is not valid Unicode"
+        )),
+        (true, true) => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_second_file_of_a_name_has_one_that_disks_take() {
+        assert_eq!(numbered("a.txt".as_ref(), 2), Path::new("2-a.txt"));
+        let long = "ä".repeat(125) + ".txt";
+        let name = numbered(long.as_ref(), 12).display().to_string();
+        assert!(name.len() <= 250 && name.len() > 240, "{name}");
+        assert!(
+            name.starts_with("12-ä") && name.ends_with("ä.txt"),
+            "{name}"
+        );
+    }
+
+    fn offer(name: &str) -> Offer {
+        Offer {
+            name: name.to_owned(),
+            bytes: 1,
+            ticket: "pg1".to_owned(),
+        }
+    }
+
+    #[test]
+    fn names_from_the_other_side_stay_in_the_folder_and_command_no_terminal() {
+        let place = |name: &str| targets(None, &[offer(name)]).unwrap().remove(0);
+        assert_eq!(place("holiday.mp4"), Path::new("holiday.mp4"));
+        assert_eq!(place("-"), Path::new("./-"));
+        assert_eq!(place("a\n\x1b[2J"), Path::new("a__[2J"));
+        for name in [
+            "",
+            ".",
+            "..",
+            "../x",
+            "/etc/passwd",
+            "a/b",
+            &"x".repeat(256),
+        ] {
+            assert_eq!(place(name), Path::new("fetched"), "{name:?}");
+        }
+    }
+
+    #[test]
+    fn no_offer_takes_the_place_of_another() {
+        let places = |names: [&str; 3]| targets(None, &names.map(offer)).unwrap();
+        assert_eq!(
+            places(["3-n", "n", "n"]),
+            ["3-n", "n", "4-n"].map(Path::new)
+        );
+        assert_eq!(
+            places(["n", "n", "2-n"]),
+            ["n", "2-n", "3-2-n"].map(Path::new)
+        );
+        assert_eq!(
+            places(["n.part", "n", "m"]),
+            ["n.part", "2-n", "m"].map(Path::new)
+        );
+    }
+
+    #[test]
+    fn several_things_go_into_a_folder_and_one_where_it_is_wanted() {
+        let (one, two) = (offer("one"), offer("two"));
+        let out = Path::new("nowhere/new");
+        assert_eq!(
+            targets(Some(out), std::slice::from_ref(&one)).unwrap(),
+            [out]
+        );
+        assert!(targets(Some(out), &[one.clone(), two.clone()]).is_err());
+        let folder = std::env::temp_dir();
+        let all = targets(Some(&folder), &[one.clone(), two, one]).unwrap();
+        assert_eq!(all, ["one", "two", "3-one"].map(|name| folder.join(name)));
+    }
+}

@@ -1,0 +1,163 @@
+//! The operations on what the stores hold.
+
+use std::path::{Path, PathBuf};
+
+use super::{Files, push_to};
+use crate::copies::{Cleaned, Retrieved, Stored, dispatch, retrieve};
+use crate::error::Error;
+use crate::limits::{Quota, Usage};
+use crate::options::GetOptions;
+use crate::repair::outcome::Repair;
+use crate::repair::passes::{OnRepair, repair};
+use crate::report::Emit;
+use crate::requests::{RawPath, Request};
+use crate::stores::Stores;
+use crate::stores::entry::Entry;
+use crate::stores::remove::{Collection, remove};
+use crate::verify::{Verified, verify};
+
+impl Files {
+    /// Lists shares, downloads and copies.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a store cannot be read.
+    pub async fn list(&self) -> Result<Vec<Entry>, Error> {
+        let (entries, outcome) = self.blocking(Self::list_readable).await?;
+        outcome.map(|()| entries)
+    }
+
+    /// Ends the shares with a path or CID, and returns them. The files stay.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`ErrorKind::NotFound`] if there is no such share.
+    pub async fn unshare(&self, what: impl AsRef<Path>) -> Result<Vec<Entry>, Error> {
+        self.remove(Collection::Shares, what.as_ref().to_owned())
+            .await
+    }
+
+    /// Keeps a private copy of `path` in the store, optionally with `parity` such as `32+4`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `path` cannot be read or the quota would be exceeded.
+    pub async fn store(
+        &self,
+        path: impl AsRef<Path>,
+        parity: Option<&str>,
+    ) -> Result<Stored, Error> {
+        let request = Request::Store(RawPath::here(path.as_ref()), parity.map(str::to_owned));
+        self.blocking(move |files| dispatch(&files.dir, &request))
+            .await
+    }
+
+    /// Writes the content with a name or CID from the store to `target`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the name is unknown or ambiguous, too many blocks are lost, or other content is in
+    /// the way.
+    pub async fn retrieve(
+        &self,
+        what: impl AsRef<Path>,
+        target: impl AsRef<Path>,
+        options: GetOptions,
+    ) -> Result<Retrieved, Error> {
+        let (what, target) = (what.as_ref().to_owned(), target.as_ref().to_owned());
+        self.blocking(move |files| retrieve(&files.dir, &what, &target, options.overwrite))
+            .await
+    }
+
+    /// Deletes the copy with a name or CID, and returns it.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the name is unknown or ambiguous.
+    pub async fn discard(&self, what: impl AsRef<Path>) -> Result<Vec<Entry>, Error> {
+        self.remove(Collection::Copies, what.as_ref().to_owned())
+            .await
+    }
+
+    /// Removes the blocks that no share or copy needs.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the store cannot be changed.
+    pub async fn clean(&self) -> Result<Cleaned, Error> {
+        self.blocking(|files| dispatch(&files.dir, &Request::Clean))
+            .await
+    }
+
+    /// Reads the content with these paths, names or CIDs, or all content if `what` is empty, and
+    /// compares it with its hashes. Corruption is a result, not an error.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is unknown or a store cannot be read.
+    pub async fn verify(&self, what: &[PathBuf]) -> Result<Vec<Verified>, Error> {
+        let what = what.to_vec();
+        self.blocking(move |files| {
+            let mut all = Vec::new();
+            files.verify_each(&what, &mut push_to(&mut all))?;
+            Ok(all)
+        })
+        .await
+    }
+
+    /// Repairs the content with these paths, names or CIDs from parity, then from peers. If `what`
+    /// is empty, it repairs all corruption and leaves modified or deleted files alone. What cannot
+    /// be repaired is a result with [`RepairState::Lost`](crate::RepairState::Lost).
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is unknown or a store cannot be read.
+    pub async fn repair(&self, what: &[PathBuf]) -> Result<Vec<Repair>, Error> {
+        let mut all = Vec::new();
+        self.repair_each(what, &mut |one| all.push(one)).await?;
+        Ok(all)
+    }
+
+    async fn remove(&self, collection: Collection, what: PathBuf) -> Result<Vec<Entry>, Error> {
+        self.blocking(move |files| {
+            let mut all = Vec::new();
+            files.remove_each(collection, &[what], &mut push_to(&mut all))?;
+            Ok(all)
+        })
+        .await
+    }
+}
+
+#[doc(hidden)]
+impl Files {
+    /// As [`Files::list`], but keeps the entries of the other stores if one cannot be read.
+    pub fn list_readable(&self) -> Result<(Vec<Entry>, Result<(), Error>), Error> {
+        Ok(Stores::open(&self.dir, Collection::Shares)?.list())
+    }
+
+    /// As [`Files::unshare`] or [`Files::discard`].
+    pub fn remove_each(
+        &self,
+        from: Collection,
+        what: &[PathBuf],
+        emit: Emit<'_, Entry>,
+    ) -> Result<(), Error> {
+        remove(&self.dir, from, what, emit)
+    }
+
+    /// As [`Files::verify`].
+    pub fn verify_each(&self, what: &[PathBuf], emit: Emit<'_, Verified>) -> Result<(), Error> {
+        verify(&self.dir, what, emit)
+    }
+
+    /// As [`Files::repair`].
+    pub async fn repair_each(&self, what: &[PathBuf], report: OnRepair<'_>) -> Result<(), Error> {
+        let (files, _guard) = self.operation()?;
+        repair(&files.dir, &self.launcher, what, report).await
+    }
+
+    /// Sets the quota if one is given, and returns the usage.
+    pub fn quota(&self, quota: Option<Quota>) -> Result<Usage, Error> {
+        dispatch(&self.dir, &Request::Quota(quota))
+    }
+}

@@ -1,0 +1,126 @@
+//! The status, the limits and the end of the process that serves the data directory.
+
+use std::time::{Duration, Instant};
+
+use peerglass_node::Rate;
+use peerglass_store::{DiskStore, OpenError};
+use serde_json::Value;
+
+use super::Files;
+use crate::data_dir::DataDir;
+use crate::error::{Code, Error, While};
+use crate::limits::{Ceiling, RateLimits};
+use crate::requests::Request;
+use crate::requests::client::{Answers, ask_all, none_runs};
+use crate::status::Status;
+
+/// How long a daemon may take to stop.
+const ENDING: Duration = Duration::from_secs(30);
+
+impl Files {
+    /// Returns the status of the node, with the traffic of each peer.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the process to which the handle is attached has ended.
+    pub async fn status(&self) -> Result<Status, Error> {
+        let status = self.blocking(Self::status_if_served).await?;
+        status.ok_or_else(|| none_runs(&self.dir, "look at the node"))
+    }
+
+    /// Limits the bytes of content per second that the node sends and receives. `None` is unlimited.
+    /// The temporary nodes of an attached handle are not limited.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a limit is too low, or the process to which the handle is attached has ended.
+    pub async fn set_rate_limits(&self, up: Option<u64>, down: Option<u64>) -> Result<(), Error> {
+        let doing = "change the limits";
+        let ceiling = |bytes: Option<u64>| {
+            let rate = bytes.map(Rate::new).transpose();
+            rate.map(Ceiling).blaming_input(|| doing.to_owned())
+        };
+        let limits = RateLimits {
+            up: Some(ceiling(up)?),
+            down: Some(ceiling(down)?),
+        };
+        let set = self.blocking(move |files| files.limit(limits)).await?;
+        set.map(drop).ok_or_else(|| none_runs(&self.dir, doing))
+    }
+}
+
+#[doc(hidden)]
+impl Files {
+    /// As [`Files::status`], but `None` if no process serves the directory.
+    pub fn status_if_served(&self) -> Result<Option<Status>, Error> {
+        self.dir.status()
+    }
+
+    /// Changes the limits of that process, and returns the new limits.
+    pub fn limit(&self, limits: RateLimits) -> Result<Option<Value>, Error> {
+        let answer = self.dir.ask(&Request::Limit(limits))?;
+        Ok(answer.and_then(|mut items| items.pop()))
+    }
+
+    /// Returns the status of every process that serves from the directory, as it was sent.
+    pub fn status_of_all(&self) -> Result<Answers, Error> {
+        ask_all(&self.dir, &Request::Status, "look at the node")
+    }
+
+    /// Changes the limits of those processes. The answers are the new limits.
+    pub fn limit_all(&self, limits: RateLimits) -> Result<Answers, Error> {
+        ask_all(&self.dir, &Request::Limit(limits), "change the limits")
+    }
+
+    /// Describes why the process with `status` serves other peers than this handle, if it does.
+    pub fn mismatch(&self, status: &Status) -> Result<Option<&'static str>, Error> {
+        let options = &self.launcher.options;
+        Ok(if status.network != options.network.to_string() {
+            Some(
+                "the node that uses the data directory is on another network: name that with \
+                 --network, or another directory with --data-dir",
+            )
+        } else if status.group != options.group()? {
+            Some(
+                "the node that uses the data directory is for others: it is public, or in a \
+                 different closed group. End it with `peerglass stop`, name its invitation with \
+                 --invited, or name another directory with --data-dir",
+            )
+        } else {
+            None
+        })
+    }
+
+    /// Stops the daemon, and waits until it has released the data directory.
+    pub fn stop_daemon(&self) -> Result<(), Error> {
+        let (dir, doing) = (&self.dir, "stop the node");
+        let is_any_nested = || dir.nested().iter().any(DataDir::is_served);
+        match dir.status()? {
+            Some(status) if status.background => {}
+            None if !is_any_nested() => return Err(none_runs(dir, doing)),
+            _ => {
+                let why = "none runs in the background. What is shared from a terminal ends with \
+                           Ctrl-C there";
+                return Err(Error::new(Code::NotFound, doing, why));
+            }
+        }
+        dir.ask(&Request::Stop)?;
+        // The next daemon must find the data directory unlocked.
+        let began = Instant::now();
+        while matches!(DiskStore::open(dir.path()), Err(OpenError::InUse(_))) {
+            if began.elapsed() > ENDING {
+                let why = "it received the stop request, but still holds its data directory";
+                let doing = "wait until the node has ended";
+                return Err(Error::new(Code::Failed, doing, why));
+            }
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        dir.reporter
+            .info("it has ended; its shares stay registered");
+        if is_any_nested() {
+            dir.reporter
+                .info("`share` still runs in another terminal: `peerglass status` shows it");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,120 @@
+//! The receiver's operations.
+
+use std::path::Path;
+
+use super::{Files, push_to};
+use crate::codes::query::Query;
+use crate::codes::redeem::{Accept, Redeemed};
+use crate::codes::{Offer, parse_code};
+use crate::error::{Error, While};
+use crate::get::{Delivery, Fetched, Fetcher};
+use crate::options::GetOptions;
+use crate::piped::read_text;
+use crate::report::Emit;
+use crate::tasks::Pending;
+
+impl Files {
+    /// Fetches and verifies `source`: a code, or a ticket or CID with an optional `/PATH`.
+    ///
+    /// # Errors
+    ///
+    /// As [`Files::get_with`].
+    pub async fn get(&self, source: &str, target: impl AsRef<Path>) -> Result<Vec<Fetched>, Error> {
+        self.get_with(source, target, GetOptions::default()).await
+    }
+
+    /// Fetches and verifies `source`. Returns one result, or one for each offer of a code.
+    ///
+    /// `target` is a new path, or a directory into which a file goes. Content that is already there
+    /// is not fetched again. A code is accepted unseen; [`Files::redeem`] shows its offers first.
+    /// The handle's own node serves the download to peers that know its CID, unless it is
+    /// [download-only](Options::download_only).
+    ///
+    /// # Errors
+    ///
+    /// Fails if `source` is invalid, no peer provides it within [`Options::timeout`], or other
+    /// content is in the way. If only some entries of a directory or offers of a code fail, the
+    /// others are delivered, and the error names each one that is missing.
+    pub async fn get_with(
+        &self,
+        source: &str,
+        target: impl AsRef<Path>,
+        options: GetOptions,
+    ) -> Result<Vec<Fetched>, Error> {
+        let out = std::path::absolute(target).blaming_input(|| "use the target path".to_owned())?;
+        let (query, accept, mut all) = (Query::of(source, &[])?, Accept::Anything, Vec::new());
+        self.get_each(query, Some(&out), options, accept, &mut push_to(&mut all))
+            .await?;
+        Ok(all.into_iter().map(|delivery| delivery.fetched).collect())
+    }
+
+    /// Fetches a code or ticket as a text of up to 1 MiB. The text is untrusted: escape its control
+    /// characters before you print it.
+    ///
+    /// # Errors
+    ///
+    /// As [`Files::get_with`]; also if the content is not one such text in UTF-8.
+    pub async fn get_text(&self, source: &str) -> Result<String, Error> {
+        let (query, mut text) = (Query::of(source, &[])?, String::new());
+        let emit = &mut |Delivery { content, .. }| {
+            text = content.map(read_text).transpose()?.unwrap_or_default();
+            Ok(())
+        };
+        self.get_each(query, None, GetOptions::new(), Accept::Text, emit)
+            .await?;
+        Ok(text)
+    }
+
+    /// As [`Files::get_with`]. `out` defaults to the content's name, and `-` is standard output.
+    #[doc(hidden)]
+    pub fn get_each<'a>(
+        &'a self,
+        query: Query,
+        out: Option<&'a Path>,
+        options: GetOptions,
+        accept: Accept,
+        emit: Emit<'a, Delivery>,
+    ) -> Pending<'a, Result<(), Error>> {
+        // Boxed, because the nesting of futures counts towards the caller's `recursion_limit`.
+        Box::pin(async move {
+            let (files, _guard) = self.operation()?;
+            let fetcher = files.fetcher(options.overwrite);
+            fetcher.get(query, out, accept, emit).await
+        })
+    }
+
+    /// Exchanges a code for its offers without fetching them. They are saved for a week, so
+    /// [`Files::get`] still accepts the code.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the code is malformed or wrong, or its creator is not found.
+    pub async fn redeem(&self, code: &str) -> Result<Vec<Offer>, Error> {
+        let code = parse_code(code)?;
+        let (files, _guard) = self.operation()?;
+        let redeemed = Redeemed::new(&files.fetcher(false), &code).await?;
+        Ok(redeemed.offers().to_vec())
+    }
+
+    /// Tells the sender of a code that its offers are not wanted. It redeems the code if
+    /// [`Files::redeem`] has not. A sender that cannot be reached causes a warning.
+    ///
+    /// # Errors
+    ///
+    /// As [`Files::redeem`].
+    pub async fn decline(&self, code: &str) -> Result<(), Error> {
+        let code = parse_code(code)?;
+        let (files, _guard) = self.operation()?;
+        let fetcher = files.fetcher(false);
+        let mut redeemed = Redeemed::new(&fetcher, &code).await?;
+        redeemed.decline(&fetcher).await
+    }
+
+    fn fetcher(&self, overwrite: bool) -> Fetcher<'_> {
+        Fetcher {
+            dir: &self.dir,
+            launcher: &self.launcher,
+            overwrite,
+        }
+    }
+}

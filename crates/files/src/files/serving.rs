@@ -1,0 +1,133 @@
+//! Starts and stops a handle's own node, for [`Files::open`] and the commands `node` and `share`.
+
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use peerglass_node::Node;
+
+use super::{Files, Mode, State};
+use crate::daemon::{self, Background};
+use crate::error::Error;
+use crate::node::Lease;
+use crate::piped::temporary_store;
+use crate::scratch::Scratch;
+use crate::service::Service;
+use crate::share::plan::{OnStep, Plan};
+
+/// The interval between a daemon's verifications of its content.
+const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+
+/// What a node is started for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// All operations of a handle.
+    Handle,
+    /// `peerglass node`, which verifies its content at this interval unless that is zero.
+    Daemon(Duration),
+    /// `peerglass share`, which also runs if another process uses the default directory.
+    Shares,
+    /// The same, with a store that has no earlier shares and keeps nothing after `kill -9`.
+    TemporaryShares,
+}
+
+pub(super) struct OwnNode {
+    pub(super) service: Arc<Service>,
+    lease: Arc<Lease>,
+    background: Background,
+}
+
+impl Files {
+    /// Starts a node, and returns it with a new handle that owns it.
+    #[doc(hidden)]
+    pub async fn serve(&self, purpose: Purpose) -> Result<Server, Error> {
+        let (mut dir, mut scratch) = (self.dir.clone(), None);
+        if purpose == Purpose::TemporaryShares {
+            dir = dir.temporary_at(scratch.insert(temporary_store(&dir)?).path().to_owned());
+        }
+        let timeout = (purpose == Purpose::Handle).then(|| self.launcher.timeout());
+        let may_move = purpose == Purpose::Shares && !dir.is_named();
+        let lease = Arc::new(self.launcher.start(dir, timeout, may_move).await?);
+        let scrub_interval = match purpose {
+            Purpose::Daemon(interval) => interval,
+            _ => SCRUB_INTERVAL,
+        };
+        let (service, background) = daemon::start(&lease, &self.launcher.options, scrub_interval);
+        let node = Some(OwnNode {
+            service: Arc::new(service.clone()),
+            lease: Arc::clone(&lease),
+            background,
+        });
+        let texts = Vec::new();
+        let files = Self {
+            dir: lease.dir.clone(),
+            launcher: Arc::clone(&self.launcher),
+            mode: Mode::Own,
+            state: Arc::new(Mutex::new(Some(State { node, texts }))),
+        };
+        Ok(Server {
+            files,
+            service,
+            lease,
+            _scratch: scratch,
+        })
+    }
+
+    /// Waits until the handle's own node is closed or, as a [daemon](Options::daemon), receives
+    /// `peerglass stop`. Call [`Files::close`] then. For an attached handle it returns at once.
+    pub async fn stop_requested(&self) {
+        if let Some(service) = self.dir_with_node().ok().and_then(|dir| dir.service) {
+            service.stop_requested().await;
+        }
+    }
+
+    /// Stops the handle's own node; an attached process keeps running. Later operations of all
+    /// clones fail with [`ErrorKind::Closed`]. The data directory is unlocked once running
+    /// operations and background verification have ended, which can be after this returns.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the node did not shut down cleanly.
+    pub async fn close(&self) -> Result<(), Error> {
+        self.end_texts().await;
+        let Some(node) = self.state().take().and_then(|state| state.node) else {
+            return Ok(());
+        };
+        drop(node.background);
+        node.service.request_stop();
+        node.service.end_temporary_shares().await;
+        node.lease.stop().await
+    }
+}
+
+/// A command's access to a handle's own node. The store stays open until this is dropped.
+pub struct Server {
+    /// The handle.
+    pub files: Files,
+    service: Service,
+    lease: Arc<Lease>,
+    _scratch: Option<Scratch>,
+}
+
+impl Server {
+    /// Returns the node.
+    pub fn node(&self) -> &Node {
+        &self.lease.node
+    }
+
+    /// Waits until the user interrupts the command.
+    pub async fn interrupted(&self) {
+        self.lease.interrupted().await;
+    }
+
+    /// Shares with a code, and waits for the DHT. `names` replace the paths in the results.
+    pub async fn share(
+        &self,
+        plan: &Plan,
+        names: &[&Path],
+        on_step: OnStep<'_>,
+    ) -> Result<(), Error> {
+        let reporter = &self.files.dir.reporter;
+        plan.serve(&self.service, names, reporter, on_step).await
+    }
+}

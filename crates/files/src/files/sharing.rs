@@ -1,0 +1,156 @@
+//! The sender's operations.
+
+use std::path::Path;
+
+use super::{Files, single};
+use crate::codes::parse_code;
+use crate::error::{Code, Error};
+use crate::options::ShareOptions;
+use crate::piped::Piped;
+use crate::report::Stage;
+use crate::requests::client::none_runs;
+use crate::requests::{RawPath, Request};
+use crate::share::outcome::Share;
+use crate::share::plan::{Daemon, OnStep, Plan};
+use crate::transfers::Transfer;
+use crate::transfers::watch::Watch;
+
+impl Files {
+    /// Shares a file or directory in place, without copying it.
+    ///
+    /// # Errors
+    ///
+    /// As [`Files::share_with`].
+    pub async fn share(&self, path: impl AsRef<Path>) -> Result<Share, Error> {
+        self.share_with(path, ShareOptions::default()).await
+    }
+
+    /// Shares a file or directory in place. Unreadable entries are listed in [`Share::left_out`].
+    ///
+    /// # Errors
+    ///
+    /// Fails if `path` cannot be read, the handle is download-only, or it is attached to a process
+    /// that is not a daemon.
+    pub async fn share_with(
+        &self,
+        path: impl AsRef<Path>,
+        options: ShareOptions,
+    ) -> Result<Share, Error> {
+        self.share_one(path.as_ref(), options, Ok).await
+    }
+
+    /// Shares a text of up to 1 MiB until the handle is closed, always with a code. The command
+    /// `peerglass get CODE` prints it instead of saving a file.
+    ///
+    /// # Errors
+    ///
+    /// As [`Files::share_with`]; also if the text is too long, or `options` name, list or publish it.
+    pub async fn share_text(&self, text: &str, options: ShareOptions) -> Result<Share, Error> {
+        let text = text.to_owned();
+        let file = self.blocking(move |_| Piped::with_text(&text)).await?;
+        let share = self
+            .share_one(file.path(), options, Plan::into_text)
+            .await?;
+        if let Some(state) = &mut *self.state() {
+            state.texts.push(file);
+        }
+        Ok(share)
+    }
+
+    /// Waits until each receiver of a `code` of this node has everything or has declined, and
+    /// returns one transfer for each. A receiver that is interrupted or fails is waited for, because
+    /// it can resume. [`Status::transfers`](crate::Status::transfers) has the states in between.
+    ///
+    /// A receiver of a release without receipts never ends the wait.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the node did not issue the code, wrong guesses close it, or the share or the node
+    /// ends first.
+    pub async fn wait_for_receivers(&self, code: &str) -> Result<Vec<Transfer>, Error> {
+        let meter = self.dir.reporter.meter(Stage::Sending, 0);
+        let mut reported = (0, 0);
+        loop {
+            // Each round is an operation, so that closing the handle ends the wait.
+            let (files, _guard) = self.operation()?;
+            let snapshot = files.watch(code)?.next().await?;
+            let add = |(done, total), it: &Transfer| (done + it.done, total + it.total);
+            let progress = snapshot.receivers().fold((0, 0), add);
+            if progress != std::mem::replace(&mut reported, progress) {
+                meter(progress.0, progress.1);
+            }
+            if let Some(outcome) = snapshot.outcome() {
+                return outcome.map(|()| snapshot.receivers().cloned().collect());
+            }
+        }
+    }
+
+    /// Checks `paths`, and reconciles them with the other processes of the directory.
+    #[doc(hidden)]
+    pub fn plan(&self, paths: &[&Path], options: ShareOptions) -> Result<Plan, Error> {
+        Plan::new(&self.dir, paths, &self.launcher.options, options)
+    }
+
+    /// Hands the shares to the node that serves the directory.
+    #[doc(hidden)]
+    pub fn submit(
+        &self,
+        plan: &Plan,
+        daemon: Daemon,
+        on_step: OnStep<'_>,
+    ) -> Result<Vec<Share>, Error> {
+        plan.submit(&self.dir, daemon, on_step)
+    }
+
+    /// Follows the transfers of a code, also after the handle is closed.
+    #[doc(hidden)]
+    pub fn watch(&self, code: &str) -> Result<Watch, Error> {
+        let (dir, code) = (self.dir_with_node()?, parse_code(code)?);
+        Ok(Watch { dir, code })
+    }
+
+    async fn share_one(
+        &self,
+        path: &Path,
+        options: ShareOptions,
+        adapt: fn(Plan) -> Result<Plan, Error>,
+    ) -> Result<Share, Error> {
+        if self.launcher.options.download_only {
+            let why = "the handle is download-only: open one without that option";
+            return Err(Error::new(Code::Usage, "share", why));
+        }
+        let path = path.to_owned();
+        self.blocking(move |files| {
+            let dir = &files.dir;
+            // The process may have been replaced since the handle was opened.
+            let status = dir.status()?.ok_or_else(|| none_runs(dir, "share"))?;
+            if let Some(why) = files.mismatch(&status)? {
+                return Err(Error::new(Code::Usage, "share", why));
+            }
+            if dir.service.is_none() && !status.background {
+                let why = format!(
+                    "process {} uses the data directory and is not a daemon: stop it, or open \
+                     another directory",
+                    status.process
+                );
+                return Err(Error::new(Code::Usage, "share", why));
+            }
+            let plan = adapt(files.plan(&[&path], options)?)?;
+            single(files.submit(&plan, Daemon::Existing, &mut |_| Ok(()))?)
+        })
+        .await
+    }
+
+    /// Ends the shares of texts, whose files are about to be deleted.
+    pub(super) async fn end_texts(&self) {
+        let texts = self
+            .state()
+            .as_mut()
+            .map(|it| std::mem::take(&mut it.texts));
+        for text in texts.into_iter().flatten() {
+            let request = Request::Unshare(RawPath::of(text.path()));
+            // It may have ended already. Otherwise the next start of a node removes it.
+            let _ = self.blocking(move |files| files.dir.ask(&request)).await;
+        }
+    }
+}
