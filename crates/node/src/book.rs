@@ -162,11 +162,17 @@ impl Book {
     /// The handle of a peer whom the user names. It stays valid as long as the node runs. `None`
     /// when the book is full.
     pub fn meet(&mut self, info: &PeerInfo) -> Option<Peer> {
+        let peer = self.enter(info)?;
+        self.met.insert(peer);
+        Some(peer)
+    }
+
+    /// Like [`Book::meet`], but a sweep may remove the peer.
+    pub(crate) fn enter(&mut self, info: &PeerInfo) -> Option<Peer> {
         let peer = self.peer(info.id)?;
         for address in &info.addresses {
             self.learn(peer, address, Source::User);
         }
-        self.met.insert(peer);
         Some(peer)
     }
 

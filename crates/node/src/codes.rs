@@ -202,8 +202,8 @@ impl Codes {
     /// Has those asked too whom the DHT names for a number. Never ends by itself.
     async fn search(&self, number: u32) {
         // At first there is nobody to ask: a relay is still being dialled.
-        let mut pause = SEARCH / 16;
-        loop {
+        let first = SEARCH / 16;
+        for searches in 0.. {
             let now = hour();
             for hour in [now, now - 1] {
                 let (search, mut found) = (Ask::FindPlace(place(number, hour)), Found::default());
@@ -216,8 +216,7 @@ impl Codes {
                     }
                 }
             }
-            tokio::time::sleep(pause).await;
-            pause = SEARCH.min(pause * 2);
+            tokio::time::sleep(peerglass_core::backoff::delay(first, searches, SEARCH)).await;
         }
     }
 }

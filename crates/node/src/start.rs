@@ -15,9 +15,8 @@ use libp2p::identity::Keypair;
 use libp2p::multiaddr::Protocol;
 use libp2p::swarm::SwarmEvent;
 use libp2p::{Multiaddr, PeerId, Swarm};
-use peerglass_core::Key;
+use peerglass_core::{Key, backoff};
 use peerglass_store::DiskStore;
-use peerglass_trace::Off;
 use tokio::sync::{Semaphore, broadcast, mpsc, oneshot, watch};
 
 use crate::disk::Disk;
@@ -35,7 +34,7 @@ use crate::options::Options;
 use crate::profile::{BITSWAP, Network};
 use crate::reach::unfit_to_announce;
 use crate::scope::ip_of;
-use crate::status::peer_id_of;
+use crate::status::{peer_id_of, place_of};
 use crate::streams::proof;
 use crate::swarm::failure::{innermost, io_kind};
 use crate::swarm::security::knows_the_day;
@@ -81,7 +80,6 @@ impl Node {
         for address in &announced {
             swarm.add_external_address(address.clone());
         }
-        let recorder = options.recorder.take().unwrap_or_else(|| Box::new(Off));
         let (requests, asked) = mpsc::channel(REQUESTS);
         let (notices, _) = broadcast::channel(NOTICES);
         let (told, forwarding) = watch::channel(Forwarding::default());
@@ -90,18 +88,12 @@ impl Node {
             swarm,
             early,
             config,
-            network: options.network,
-            group: std::mem::take(&mut options.group),
             adapts: adapts(&options),
             announced,
             relays,
-            forwarding: (options.forwarding, told),
+            forwarding: told,
             nat: Arc::clone(&nat),
-            limits: options.limits,
-            rates: options.rates.clone(),
-            invitation: options.invitation.clone(),
             disk: Arc::clone(&disk),
-            recorder,
             seed: seed(&key),
             requests: asked,
             notices: notices.clone(),
@@ -112,7 +104,7 @@ impl Node {
             addresses: bootstrap.clone(),
             reply,
         });
-        let task = tokio::spawn(Driver::new(parts).run());
+        let task = Driver::spawn(parts, &mut options);
         let inner = Inner {
             id: key.public().to_peer_id(),
             key,
@@ -143,7 +135,7 @@ impl Node {
     fn join_again(&self, mut addresses: Vec<Multiaddr>) {
         let (joined, requests) = (self.inner.joined.clone(), self.inner.requests.downgrade());
         tokio::spawn(async move {
-            let [mut pause, longest] = JOIN_AGAIN;
+            let ([first, longest], mut failures) = (JOIN_AGAIN, 0);
             let mut report = joined.await;
             while report.contacts == 0 {
                 // Whoever was reached under an address without an id is connected already.
@@ -153,8 +145,8 @@ impl Node {
                 if addresses.is_empty() {
                     return;
                 }
-                tokio::time::sleep(pause).await;
-                pause = (2 * pause).min(longest);
+                tokio::time::sleep(backoff::delay(first, failures, longest)).await;
+                failures += 1;
                 let Some(requests) = requests.upgrade() else {
                     return;
                 };
@@ -186,15 +178,9 @@ impl Node {
                     return;
                 };
                 let (waiter, _) = mpsc::unbounded_channel();
-                if requests
-                    .send(Request::Ask {
-                        tag,
-                        ask: Ask::Share { root },
-                        waiter,
-                    })
-                    .await
-                    .is_err()
-                {
+                let ask = Ask::Share { root };
+                let request = Request::Ask { tag, ask, waiter };
+                if requests.send(request).await.is_err() {
                     return;
                 }
             }
@@ -227,11 +213,7 @@ fn open_store(
 fn bootstrap(options: &Options) -> Result<Vec<Multiaddr>, StartError> {
     let network = options.network;
     for address in &options.bootstrap {
-        let mut place = address.clone();
-        if peer_id_of(address).is_some() {
-            place.pop();
-        }
-        if !network.scope().admits(&place) {
+        if !network.scope().admits(&place_of(address)) {
             return Err(StartError::Bootstrap {
                 address: address.clone(),
                 network,
@@ -267,14 +249,10 @@ fn relays(options: &Options) -> Result<Vec<PeerInfo>, StartError> {
 fn announced(options: &Options, key: &Keypair) -> Result<Vec<Multiaddr>, StartError> {
     let me = key.public().to_peer_id();
     let checked = options.announce.iter().map(|address| {
-        let mut bare = address.clone();
+        let bare = place_of(address);
         let why = match peer_id_of(address) {
             Some(id) if id != me => Some("it ends in the id of another peer"),
-            Some(_) => {
-                bare.pop();
-                unfit_to_announce(&bare)
-            }
-            None => unfit_to_announce(&bare),
+            _ => unfit_to_announce(&bare),
         };
         why.map_or(Ok(bare), |why| {
             Err(StartError::Announce {

@@ -40,6 +40,20 @@ pub(crate) fn peer_id_of(address: &Multiaddr) -> Option<PeerId> {
     }
 }
 
+/// Returns `address` without the peer id at its end, if it has one.
+pub(crate) fn place_of(address: &Multiaddr) -> Multiaddr {
+    peer_id_of(address).map_or_else(|| address.clone(), |id| without_id(address, id))
+}
+
+/// Returns `address` without `id` at its end.
+pub(crate) fn without_id(address: &Multiaddr, id: PeerId) -> Multiaddr {
+    let mut bare = address.clone();
+    if bare.iter().last() == Some(Protocol::P2p(id)) {
+        bare.pop();
+    }
+    bare
+}
+
 /// How a join went.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct JoinReport {

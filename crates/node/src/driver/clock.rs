@@ -29,6 +29,10 @@ impl Clock {
         Time::ZERO + self.epoch + self.anchor.elapsed()
     }
 
+    pub(crate) fn uptime(&self) -> Duration {
+        self.anchor.elapsed()
+    }
+
     /// When `time` is, on tokio's clock.
     pub(crate) fn instant(&self, time: Time) -> Instant {
         self.anchor + time.since(Time::ZERO + self.epoch)

@@ -133,6 +133,12 @@ impl Entry {
         Some(quic.unwrap_or(newest).id)
     }
 
+    /// Returns the streams to open on connection `id`, for those who waited.
+    fn attempts(&mut self, peer: Peer, id: ConnectionId) -> Vec<Attempt> {
+        let waiting = std::mem::take(&mut self.waiting).into_iter();
+        waiting.map(|opening| attempt(peer, id, opening)).collect()
+    }
+
     /// Whether there is a connection that is not to be used yet.
     fn is_held(&self) -> bool {
         self.connections.iter().any(|connection| connection.held)
@@ -230,8 +236,7 @@ impl Connections {
         if held {
             return Vec::new();
         }
-        let waiting = std::mem::take(&mut entry.waiting).into_iter();
-        waiting.map(|opening| attempt(peer, id, opening)).collect()
+        entry.attempts(peer, id)
     }
 
     /// Nobody is to wait for `peer` any more. Returns those who did.
@@ -256,20 +261,13 @@ impl Connections {
         for connection in &mut entry.connections {
             connection.held = false;
         }
-        let Some(best) = entry.best() else {
-            return Vec::new();
-        };
-        let waiting = std::mem::take(&mut entry.waiting).into_iter();
-        waiting
-            .map(|opening| attempt(peer, best, opening))
-            .collect()
+        let best = entry.best();
+        best.map_or_else(Vec::new, |best| entry.attempts(peer, best))
     }
 
     /// This connection goes through a hole in both routers.
     pub(crate) fn punched(&mut self, peer: Peer, id: ConnectionId) {
-        let connections = self.peers.get_mut(&peer).into_iter();
-        let mut connections = connections.flat_map(|entry| &mut entry.connections);
-        if let Some(connection) = connections.find(|connection| connection.id == id) {
+        if let Some(connection) = self.find(peer, id) {
             connection.way = Way::Punched;
         }
     }
@@ -297,12 +295,7 @@ impl Connections {
 
     /// A stream could not be opened on this connection, or a ping on it was answered.
     pub(crate) fn doubt(&mut self, peer: Peer, id: ConnectionId, doubted: bool) {
-        let connections = self
-            .peers
-            .get_mut(&peer)
-            .map(|entry| &mut entry.connections);
-        let connection = connections.and_then(|all| all.iter_mut().find(|one| one.id == id));
-        if let Some(connection) = connection {
+        if let Some(connection) = self.find(peer, id) {
             connection.doubted = doubted;
         }
     }
@@ -374,6 +367,11 @@ impl Connections {
         Some(before)
     }
 
+    fn find(&mut self, peer: Peer, id: ConnectionId) -> Option<&mut Connection> {
+        let connections = &mut self.peers.get_mut(&peer)?.connections;
+        connections.iter_mut().find(|one| one.id == id)
+    }
+
     fn dial_ended(&mut self, peer: Peer) {
         if let Some(entry) = self.peers.get_mut(&peer).filter(|entry| entry.dialling) {
             entry.dialling = false;
@@ -401,7 +399,12 @@ impl Connections {
         !self.of(peer).is_empty()
     }
 
-    /// Everybody connected.
+    /// Returns the connected peers.
+    pub(crate) fn peers(&self) -> Vec<Peer> {
+        self.connected_peers().map(|(peer, _)| peer).collect()
+    }
+
+    /// Returns the connected peers with their connections.
     pub(crate) fn connected_peers(&self) -> impl Iterator<Item = (Peer, &[Connection])> {
         self.peers
             .iter()

@@ -3,33 +3,37 @@
 use peerglass_core::{Effect, Peer, Time};
 use peerglass_stack::{Command, Event, Message, Stack};
 use peerglass_trace::Cause;
+use peerglass_transfer as transfer;
 
 use super::Driver;
 use super::requests::Answer;
 use crate::notice::Notice;
-use crate::swarm::Streams;
 
 impl Driver {
     pub(super) fn apply(&mut self, effect: Effect<Stack>, now: Time, cause: Cause) {
         match effect {
-            Effect::Send {
-                to,
-                message: Message::Kad(message),
-            } => self.send_kad(to, message, cause),
-            Effect::Send {
-                to,
-                message: Message::Transfer(message),
-            } => self.send_transfer(to, message, cause),
+            Effect::Send { to, message } => match message {
+                Message::Kad(message) => self.kad.send(&mut self.env, to, message, cause),
+                Message::Transfer(message) => self.send_transfer(to, message, cause),
+            },
             Effect::Wake { delay, timer } => self.timers.set(now + delay, timer, cause),
             Effect::Event(event) => self.emit(*event, cause),
-            Effect::Step(mut told) => {
-                self.log.step(now, cause, &mut told);
-            }
+            Effect::Step(mut told) => self.env.log.step(now, cause, &mut told),
         }
     }
 
+    pub(super) fn send_transfer(
+        &mut self,
+        to: Peer,
+        message: Box<transfer::Message>,
+        cause: Cause,
+    ) {
+        self.sending
+            .send(&mut self.env, &mut self.stack, to, message, cause);
+    }
+
     fn emit(&mut self, event: Event, cause: Cause) {
-        let cause = self.log.event(self.clock.now(), cause, &event);
+        let cause = self.env.log.event(self.env.log.now(), cause, &event);
         match event {
             Event::Lookup { cid } => {
                 // The queue holds more lookups than the stack has open at once; should it be full
@@ -40,7 +44,7 @@ impl Driver {
                 }
             }
             Event::Joined { contacts } => {
-                self.waiters.joined(contacts);
+                self.dialer.joins().joined(contacts);
                 if contacts > 0 && self.stack.is_fetching() {
                     self.later.push_back((Command::SearchAgain, cause));
                 }
@@ -55,7 +59,7 @@ impl Driver {
             }
             Event::Misbehaved { peer, why } => self.shut_out(peer, why),
             Event::Arrived { tag, from, .. } => {
-                let from = self.book.id_of(from);
+                let from = self.env.book.id_of(from);
                 self.waiters.answer(tag, Answer::Arrived { from });
             }
             Event::Shared { tag, replicas } => self.waiters.last(tag, Answer::Shared { replicas }),
@@ -66,36 +70,36 @@ impl Driver {
             }
             Event::Value { tag, value } => self.waiters.last(tag, Answer::Value { value }),
             Event::Rejected { tag, why } => self.waiters.last(tag, Answer::Rejected { why }),
-            Event::Nodes { tag, .. } if self.searched(tag, cause) => {}
+            Event::Nodes { tag, .. } if self.searches.contains(tag) => {
+                if let Some(peer) = self.searches.end(&self.env.book, tag) {
+                    self.request_proofs(peer);
+                    let peers = vec![peer];
+                    self.later.push_back((Command::Neighbours { peers }, cause));
+                }
+            }
             Event::Nodes {
                 tag,
                 closest,
                 hops,
                 requests,
             } => {
-                let peers = self.described(&closest);
-                self.waiters.last(
-                    tag,
-                    Answer::Peers {
-                        peers,
-                        done: true,
-                        hops,
-                        requests,
-                    },
-                );
+                let answer = Answer::Peers {
+                    peers: self.described(&closest),
+                    done: true,
+                    hops,
+                    requests,
+                };
+                self.waiters.last(tag, answer);
             }
-            Event::Providers {
-                tag,
-                providers,
-                done,
-                ..
-            } if self.proofs.is_fetch(tag) => self.on_candidates(&providers, done),
             Event::Providers {
                 tag,
                 providers,
                 done,
                 hops,
             } => {
+                if self.proofs.is_fetch(tag) {
+                    return self.on_candidates(&providers, done);
+                }
                 let answer = Answer::Peers {
                     peers: self.described(&providers),
                     done,
@@ -111,6 +115,15 @@ impl Driver {
         }
     }
 
+    /// Requests proofs from the providers that a confined fetch has found. When the search is
+    /// `done`, connected peers are asked again: they may have obtained the content meanwhile.
+    fn on_candidates(&mut self, providers: &[Peer], done: bool) {
+        let neighbours = done.then(|| self.dialer.connections().peers());
+        for peer in providers.iter().chain(neighbours.iter().flatten()) {
+            self.request_proofs(*peer);
+        }
+    }
+
     /// The protocols that peers may open streams of, as the mode wants it.
     pub(super) fn serve(&mut self) {
         let mut protocols = vec![crate::profile::BITSWAP, crate::streams::proof::PROTOCOL];
@@ -119,14 +132,14 @@ impl Driver {
         }
         protocols.extend(self.reports.as_ref().map(|_| crate::reports::PROTOCOL));
         protocols.extend(self.guests.protocols());
-        Streams::serve(&mut self.swarm.behaviour_mut().streams, protocols);
+        self.dialer.swarm().behaviour_mut().streams.serve(protocols);
     }
 
     /// Peers with their ids and addresses, for the outside.
     fn described(&self, peers: &[Peer]) -> Vec<crate::status::PeerInfo> {
         peers
             .iter()
-            .filter_map(|peer| self.book.info(*peer))
+            .filter_map(|peer| self.env.book.info(*peer))
             .collect()
     }
 

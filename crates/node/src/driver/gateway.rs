@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use libp2p::Swarm;
 use tokio::sync::{mpsc, watch};
 
-use super::Driver;
 use super::inputs::Input;
 use crate::forwarding::{Asker, Forwarding};
 use crate::nat::Nat;
 use crate::profile::Network;
+use crate::swarm::Driven;
 
 /// What the driver knows of it.
 #[derive(Debug)]
@@ -56,31 +57,29 @@ impl Gateway {
             asker.close().await;
         }
     }
-}
 
-impl Driver {
     /// Where we listen may have changed, and the router should know.
-    pub(super) fn tell_router(&self) {
-        if let Some(asker) = &self.gateway.asker {
-            asker.listens(self.swarm.listeners());
+    pub(super) fn tell_router(&self, swarm: &Swarm<Driven>) {
+        if let Some(asker) = &self.asker {
+            asker.listens(swarm.listeners());
         }
     }
 
-    /// The router has answered, or did not.
-    pub(super) fn on_forwarding(&mut self, news: Forwarding) {
-        let old = self.gateway.told.borrow().clone();
+    /// The router has answered, or did not. Returns whether that changes anything.
+    pub(super) fn on_forwarding(&mut self, swarm: &mut Swarm<Driven>, news: Forwarding) -> bool {
+        let old = self.told.borrow().clone();
         if old == news {
-            return;
+            return false;
         }
         for address in old.addresses() {
             if !news.addresses().contains(address) {
-                self.swarm.remove_external_address(address);
+                swarm.remove_external_address(address);
             }
         }
         for address in news.addresses() {
-            self.swarm.add_external_address(address.clone());
+            swarm.add_external_address(address.clone());
         }
-        self.gateway.told.send_replace(news);
-        self.own_addresses();
+        self.told.send_replace(news);
+        true
     }
 }

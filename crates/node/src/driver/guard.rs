@@ -5,19 +5,15 @@
 //! but for relays: they pass on what they cannot read.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
+use libp2p::PeerId;
 use peerglass_core::Peer;
 
-use super::Driver;
-use super::inputs::Later;
 use crate::invitation::Invitation;
 use crate::swarm::{OpenError, Substream};
 
 /// Streams of one newcomer that wait.
 const WAITING: usize = 32;
-/// How long those without an invitation are kept off.
-const KEPT_OFF: Duration = Duration::from_secs(60);
 
 /// Who is in, and who waits.
 #[derive(Debug, Default)]
@@ -29,6 +25,17 @@ pub(crate) struct Guard {
     carriers: BTreeSet<Peer>,
     /// Those of them that have no invitation.
     barred: BTreeSet<Peer>,
+}
+
+/// What becomes of a peer that has identified itself.
+pub(super) enum Verdict {
+    /// It could talk to us before.
+    Inside,
+    /// It is invited. These streams of it have waited.
+    Admitted(Vec<Substream>),
+    /// It is not invited, but stays as a relay.
+    Barred,
+    Refused,
 }
 
 /// Why a stream is not opened.
@@ -81,42 +88,21 @@ impl Guard {
         self.barred.remove(&peer);
         self.waiting.remove(&peer);
     }
-}
 
-impl Driver {
-    /// `peer` has said what its software is, and so whether it is invited. Whether it may stay.
-    pub(super) fn check_invitation(&mut self, peer: Peer, agent: &str) -> bool {
-        let Some(id) = self.book.id_of(peer) else {
-            return false;
+    /// `peer` has said what its software is, and so whether it is invited.
+    pub(super) fn check(&mut self, peer: Peer, id: PeerId, agent: &str) -> Verdict {
+        let Some(invitation) = self.invitation.as_ref().filter(|_| !self.lets_in(peer)) else {
+            return Verdict::Inside;
         };
-        let Some(invitation) = &self.guard.invitation else {
-            return true;
-        };
-        if self.guard.inside.contains(&peer) {
-            return true;
-        }
+        let waiting = self.waiting.remove(&peer).unwrap_or_default();
         if invitation.admits(id, agent) {
-            self.guard.inside.insert(peer);
-            // A connection through a relay still waits for a better one.
-            self.later(self.patience_with(peer), Later::Release(peer));
-            let waiting = self.guard.waiting.remove(&peer).unwrap_or_default();
-            waiting
-                .into_iter()
-                .for_each(|stream| self.inbound(id, stream));
-            return true;
+            self.inside.insert(peer);
+            Verdict::Admitted(waiting)
+        } else if self.carriers.contains(&peer) {
+            self.barred.insert(peer);
+            Verdict::Barred
+        } else {
+            Verdict::Refused
         }
-        self.guard.waiting.remove(&peer);
-        for opening in self.connections.take_waiting(peer) {
-            opening.answer(Err(not_invited()));
-        }
-        if self.guard.carriers.contains(&peer) {
-            self.guard.barred.insert(peer);
-            return true;
-        }
-        let until = self.clock.now() + KEPT_OFF;
-        self.connections.shut_out(peer, until);
-        // It may have gone by itself.
-        let _ = self.swarm.disconnect_peer_id(id);
-        false
     }
 }

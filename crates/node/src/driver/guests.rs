@@ -18,14 +18,14 @@ use std::sync::Arc;
 
 use libp2p::StreamProtocol;
 use peerglass_core::{Describe, Fields, Peer, Rng, Save, Saved, Time};
-use peerglass_store::{SavedError, SavedFile};
-use peerglass_trace::{Cause, Described, DropCause, What};
+use peerglass_store::SavedFile;
+use peerglass_trace::{Cause, DropCause, What};
 use peerglass_wired::{AnyPeer, Frame, Note, Peers, Turn, World};
 use tokio::sync::oneshot;
 
-use super::Driver;
+use super::env::Env;
 use super::inputs::Input;
-use super::record::Log;
+use super::record::{Log, Sent};
 use crate::book::Book;
 use crate::error::{Ended, RunError};
 use crate::streams::frame;
@@ -58,6 +58,13 @@ pub(crate) enum Occasion {
     Timer,
     Command(Box<dyn Any + Send>),
     Unreachable(Peer, Cause),
+}
+
+/// What went wrong in a guest's turn.
+pub(super) enum Fault {
+    /// This peer sent an invalid frame.
+    Violation(Peer, String),
+    Panic(String),
 }
 
 struct Running {
@@ -128,19 +135,17 @@ impl Guests {
     pub(super) fn disconnected(&mut self, peer: Peer) {
         self.served.remove(&peer);
     }
-}
 
-impl Driver {
-    /// A guest comes.
-    pub(super) fn run_guest(&mut self, guest: Guest) -> Result<(), RunError> {
+    /// Adds a guest. Returns the occasion that starts it.
+    pub(super) fn add(&mut self, guest: Guest) -> Result<Occasion, RunError> {
         let name = guest.machine.name();
         let protocol = protocol_of(name).ok_or(RunError::Name(name))?;
-        if self.guests.runs(name) {
+        if self.runs(name) {
             return Err(RunError::Twice(name));
         }
         let running = Running {
             machine: guest.machine,
-            protocol: protocol.clone(),
+            protocol,
             disk: Arc::new(guest.disk),
             writes: false,
             waiting: VecDeque::new(),
@@ -148,111 +153,92 @@ impl Driver {
             met: guest.met,
             ended: guest.ended,
         };
-        self.guests.running.insert(name, running);
-        self.serve();
-        self.befall(name, Occasion::Start(guest.saved));
-        let serves = |(peer, served): (&Peer, &BTreeSet<String>)| {
-            served.contains(protocol.as_ref()).then_some(*peer)
-        };
-        let there: Vec<Peer> = self.guests.served.iter().filter_map(serves).collect();
-        if let Some(guest) = self.guests.running.get_mut(name) {
-            there.into_iter().for_each(|peer| (guest.met)(peer));
+        self.running.insert(name, running);
+        Ok(Occasion::Start(guest.saved))
+    }
+
+    /// Tells a new guest of the connected peers that run its protocol.
+    pub(super) fn introduce_peers(&mut self, name: &str) {
+        if let Some(guest) = self.running.get_mut(name) {
+            let all = self.served.iter();
+            let same = all.filter(|(_, served)| served.contains(guest.protocol.as_ref()));
+            same.for_each(|(peer, _)| (guest.met)(*peer));
         }
-        Ok(())
     }
 
     /// A guest goes. Its last state, if it was there.
-    pub(super) fn end_guest(&mut self, name: &str, why: Ended) -> Option<Box<dyn AnyPeer>> {
-        let guest = self.guests.running.remove(name)?;
+    pub(super) fn end(&mut self, name: &str, why: Ended) -> Option<Box<dyn AnyPeer>> {
+        let guest = self.running.remove(name)?;
         // Whoever ran it may have gone.
         let _ = guest.ended.send(why);
-        self.serve();
         Some(guest.machine)
     }
 
     /// A peer serves these protocols too, or no longer.
-    pub(super) fn guests_served(&mut self, peer: Peer, added: bool, protocols: &[StreamProtocol]) {
+    pub(super) fn served(&mut self, peer: Peer, added: bool, protocols: &[StreamProtocol]) {
         for protocol in protocols {
             if !protocol.as_ref().starts_with(PREFIX) {
                 continue;
             }
-            let served = self.guests.served.entry(peer).or_default();
+            let served = self.served.entry(peer).or_default();
             if !added {
                 served.remove(protocol.as_ref());
             } else if served.insert(protocol.as_ref().to_owned()) {
                 let same = |guest: &&mut Running| guest.protocol == *protocol;
-                if let Some(guest) = self.guests.running.values_mut().find(same) {
+                if let Some(guest) = self.running.values_mut().find(same) {
                     (guest.met)(peer);
                 }
             }
         }
     }
 
-    /// Fires the timers of guests that are due.
-    pub(super) fn on_guest_timers(&mut self) {
-        let now = self.clock.now();
-        loop {
-            let due = |(name, guest): (&&'static str, &Running)| {
-                let due = guest.machine.next_timer().is_some_and(|time| time <= now);
-                (due && !guest.writes).then_some(*name)
-            };
-            let Some(name) = self.guests.running.iter().find_map(due) else {
-                return;
-            };
-            self.befall(name, Occasion::Timer);
-        }
+    /// Returns a guest whose timer is due.
+    pub(super) fn due(&self, now: Time) -> Option<&'static str> {
+        self.running.iter().find_map(|(name, guest)| {
+            let due = guest.machine.next_timer().is_some_and(|time| time <= now);
+            (due && !guest.writes).then_some(*name)
+        })
     }
 
     /// Something happens to a guest: now, or when its disk has written.
-    pub(super) fn befall(&mut self, name: &'static str, occasion: Occasion) {
-        let Some(guest) = self.guests.running.get_mut(name) else {
-            return;
-        };
+    pub(super) fn befall(
+        &mut self,
+        env: &mut Env,
+        name: &str,
+        occasion: Occasion,
+    ) -> Option<Fault> {
+        let guest = self.running.get_mut(name)?;
         if !guest.writes {
-            return self.turn(name, occasion);
+            return guest.turn(env, occasion);
         }
-        let is_frame = matches!(occasion, Occasion::Frame(..));
-        if !is_frame || guest.waiting.len() < WAITING {
-            return guest.waiting.push_back(occasion);
+        if !matches!(occasion, Occasion::Frame(..)) || guest.waiting.len() < WAITING {
+            guest.waiting.push_back(occasion);
+        } else {
+            let why = "its disk is slower than its peers; a message is lost";
+            env.log.fault("overrun", format_args!("{name}: {why}"));
         }
-        let detail = format!("{name}: its disk is slower than its peers; a message is lost");
-        self.log
-            .note(self.clock.now(), Cause::NONE, |_| What::Fault {
-                name: "overrun",
-                detail: detail.into(),
-            });
+        None
     }
 
-    /// What a guest had saved is on disk, or not.
-    pub(super) fn guest_saved(&mut self, name: &'static str, result: Result<(), SavedError>) {
-        if let Err(error) = result {
-            self.end_guest(name, Ended::Disk(error));
-            return;
-        }
-        let _done = self.with_guest(name, |machine, world| {
-            machine.saved(world);
-            Turn::Done
-        });
-        if let Some(guest) = self.guests.running.get_mut(name) {
+    /// What a guest had saved is on disk.
+    pub(super) fn saved(&mut self, env: &mut Env, name: &str) {
+        if let Some(guest) = self.running.get_mut(name) {
+            guest.call(env, |machine, world| machine.saved(world));
             guest.writes = false;
         }
-        loop {
-            let Some(guest) = self.guests.running.get_mut(name) else {
-                return;
-            };
-            if guest.writes {
-                return;
-            }
-            let Some(occasion) = guest.waiting.pop_front() else {
-                return;
-            };
-            self.turn(name, occasion);
-        }
     }
 
-    fn turn(&mut self, name: &'static str, occasion: Occasion) {
-        let (mut from, clock) = (None, self.clock);
-        let turn = self.with_guest(name, |machine, world| match occasion {
+    /// Takes the next occasion that has waited for a guest's disk, unless that writes again.
+    pub(super) fn next_waiting(&mut self, name: &str) -> Option<Occasion> {
+        let guest = self.running.get_mut(name).filter(|guest| !guest.writes)?;
+        guest.waiting.pop_front()
+    }
+}
+
+impl Running {
+    fn turn(&mut self, env: &mut Env, occasion: Occasion) -> Option<Fault> {
+        let mut from = None;
+        let turn = self.call(env, |machine, world| match occasion {
             Occasion::Start(saved) => machine.start(&saved, world, Cause::NONE),
             Occasion::Frame(peer, frame) => {
                 from = Some(peer);
@@ -264,114 +250,72 @@ impl Driver {
         });
         match turn {
             Turn::Done => {}
-            Turn::Save(saves) => self.save_for(name, saves),
-            Turn::Invalid(error) => {
-                if let Some(peer) = from {
-                    self.violation(peer, name, &error.to_string());
-                }
-            }
-            Turn::Panicked(why) => {
-                let detail = format!("{name} panicked: {why}");
-                self.log.note(clock.now(), Cause::NONE, |_| What::Fault {
-                    name: "panic",
-                    detail: detail.into(),
-                });
-                self.end_guest(name, Ended::Panicked(why));
-            }
+            Turn::Save(saves) => self.save(env, saves),
+            Turn::Invalid(error) => return Some(Fault::Violation(from?, error.to_string())),
+            Turn::Panicked(why) => return Some(Fault::Panic(why)),
         }
+        None
     }
 
     /// Lends a guest the world for a call, and sends what it wants sent.
-    fn with_guest(
+    fn call<T>(
         &mut self,
-        name: &'static str,
-        call: impl FnOnce(&mut dyn AnyPeer, &mut dyn World) -> Turn,
-    ) -> Turn {
-        let Some(guest) = self.guests.running.get_mut(name) else {
-            return Turn::Done;
-        };
-        self.calls += 1;
+        env: &mut Env,
+        call: impl FnOnce(&mut dyn AnyPeer, &mut dyn World) -> T,
+    ) -> T {
         let mut world = Lent {
-            name,
-            now: self.clock.now(),
-            dice: Rng::for_step(self.seed, self.book.me(), self.calls),
-            book: &mut self.book,
-            log: &mut self.log,
+            name: self.machine.name(),
+            now: env.log.now(),
+            dice: env.next_rng(),
+            book: &mut env.book,
+            log: &mut env.log,
             frames: Vec::new(),
         };
-        let turn = call(&mut *guest.machine, &mut world);
-        for frame in world.frames {
-            self.send_frame(name, frame);
+        let result = call(&mut *self.machine, &mut world);
+        for (sent, frame) in world.frames {
+            if let Err(why) = self.enqueue(env, sent.to, frame) {
+                env.log.dropped(env.log.now(), sent, why);
+            }
         }
-        turn
+        result
     }
 
-    fn send_frame(&mut self, name: &'static str, frame: Outgoing) {
-        let Outgoing {
-            to,
-            bytes,
-            told,
-            cause,
-        } = frame;
-        let length = bytes.len() as u64;
-        if let Err(why) = self.enqueue_frame(name, to, bytes) {
-            let now = self.clock.now();
-            self.log.dropped(now, cause, to, told, length, why);
-        }
-    }
-
-    fn enqueue_frame(
-        &mut self,
-        name: &'static str,
-        to: Peer,
-        frame: Vec<u8>,
-    ) -> Result<(), DropCause> {
-        let is_me = to == self.book.me();
-        if !is_me && self.book.id_of(to).is_none() {
+    fn enqueue(&mut self, env: &mut Env, to: Peer, frame: Vec<u8>) -> Result<(), DropCause> {
+        let is_me = to == env.book.me();
+        if !is_me && env.book.id_of(to).is_none() {
             return Err(DropCause::NoSuchPeer);
         }
-        let link = self.link(to);
-        let guest = self.guests.running.get_mut(name).ok_or(DropCause::Closed)?;
         if frame.len() > guest::LIMIT {
             return Err(DropCause::TooLong);
         }
-        guest.sending.retain(|_, pipe| pipe.is_open());
-        let pipe = guest.sending.entry(to).or_insert_with(|| {
+        self.sending.retain(|_, pipe| pipe.is_open());
+        let pipe = self.sending.entry(to).or_insert_with(|| {
             let (pipe, frames) = Pipe::new();
+            let (link, name) = (env.link(to), self.machine.name());
             if is_me {
-                self.tasks.spawn(guest::send_back(link, name, frames));
+                env.tasks.spawn(guest::send_back(link, name, frames));
             } else {
-                let sending = guest::send(link, name, guest.protocol.clone(), frames);
-                self.tasks.spawn(sending);
+                let sending = guest::send(link, name, self.protocol.clone(), frames);
+                env.tasks.spawn(sending);
             }
             pipe
         });
         pipe.put(frame).then_some(()).ok_or(DropCause::QueueFull)
     }
 
-    fn save_for(&mut self, name: &'static str, saves: Vec<Save>) {
-        let Some(guest) = self.guests.running.get_mut(name) else {
-            return;
-        };
-        guest.writes = true;
-        let (disk, inputs) = (Arc::clone(&guest.disk), self.inputs.0.clone());
-        self.tasks.spawn(async move {
+    fn save(&mut self, env: &mut Env, saves: Vec<Save>) {
+        self.writes = true;
+        let (disk, of) = (Arc::clone(&self.disk), self.machine.name());
+        let link = env.link(env.book.me());
+        env.tasks.spawn(async move {
             let write = tokio::task::spawn_blocking(move || disk.write(saves));
             // Nothing cancels it. If it panicked, the guest waits for ever, as after a crash.
             if let Ok(result) = write.await {
                 // If the driver is gone, so is the guest.
-                let _ = inputs.send(Input::GuestSaved { of: name, result }).await;
+                let _ = link.send(Input::GuestSaved { of, result }).await;
             }
         });
     }
-}
-
-/// A frame that a guest wants sent.
-struct Outgoing {
-    to: Peer,
-    bytes: Vec<u8>,
-    told: Described,
-    cause: Cause,
 }
 
 /// The node's world, lent to a guest.
@@ -381,25 +325,19 @@ struct Lent<'a> {
     dice: Rng,
     book: &'a mut Book,
     log: &'a mut Log,
-    frames: Vec<Outgoing>,
+    frames: Vec<(Sent, Vec<u8>)>,
 }
 
 impl Lent<'_> {
     /// Records that a frame was sent.
-    fn sent(&mut self, frame: Frame<'_>, cause: Cause) -> Outgoing {
+    fn sent(&mut self, frame: Frame<'_>, cause: Cause) -> (Sent, Vec<u8>) {
         let Frame { to, message, bytes } = frame;
         let message = Whose {
             name: self.name,
             thing: message,
         };
         let wire = OnWire::frame(&bytes, self.log.watches_wire());
-        let cause = self.log.sent(self.now, cause, to, &message, wire);
-        Outgoing {
-            to,
-            bytes,
-            told: Described::name_of(&message),
-            cause,
-        }
+        (self.log.sent(self.now, cause, to, &message, wire), bytes)
     }
 }
 
@@ -432,7 +370,7 @@ impl World for Lent<'_> {
         let (now, name) = (self.now, self.name);
         let whose = |thing| Whose { name, thing };
         match note {
-            Note::Command(command) => self.log.note(now, cause, |words| {
+            Note::Command(command) => self.log.note_at(now, cause, |words| {
                 What::Command(words.describe(&whose(command)))
             }),
             Note::Event(event) => self.log.event(now, cause, &whose(event)),
@@ -447,7 +385,7 @@ impl World for Lent<'_> {
             }
             Note::Unreachable(peer) => {
                 let what = |_: &mut _| What::Unreachable { peer };
-                self.log.note(now, cause, what)
+                self.log.note_at(now, cause, what)
             }
             Note::Step(told) => {
                 self.log.step(now, cause, told);
@@ -462,10 +400,8 @@ impl World for Lent<'_> {
     }
 
     fn lose(&mut self, frame: Frame<'_>, cause: Cause, why: DropCause) {
-        let lost = self.sent(frame, cause);
-        let (length, now) = (lost.bytes.len() as u64, self.now);
-        self.log
-            .dropped(now, lost.cause, lost.to, lost.told, length, why);
+        let (sent, _) = self.sent(frame, cause);
+        self.log.dropped(self.now, sent, why);
     }
 }
 

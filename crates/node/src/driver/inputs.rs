@@ -16,6 +16,9 @@ use crate::streams::frame::Frame;
 use crate::streams::link::OnWire;
 use crate::swarm::{OpenError, Substream};
 
+/// Inputs from stream tasks that may wait. Small: a full queue is how backpressure begins.
+pub(super) const INPUTS: usize = 256;
+
 /// Something that happened outside the driver.
 #[derive(Debug)]
 pub(crate) enum Input {
@@ -77,8 +80,6 @@ pub(crate) enum Input {
         protocol: StreamProtocol,
         reply: oneshot::Sender<Result<Substream, OpenError>>,
     },
-    /// The moment to wait before a peer is dialled again is over.
-    DialAgain { peer: Peer },
     /// It is time for this.
     Later(Later),
     /// The router lets others in, or does not.
@@ -123,6 +124,8 @@ impl Input {
 /// Something that is to be done in a while.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Later {
+    /// Dial this peer again.
+    Dial(Peer),
     /// Use the connection through a relay after all.
     Release(Peer),
     /// Close the connection through a relay if there is a direct one.

@@ -1,18 +1,26 @@
 //! What a task reports goes to the stack, or to the part of the driver that it concerns.
 
+use libp2p::PeerId;
 use peerglass_core::{Peer, Protocol};
-use peerglass_stack::{Command, Message};
+use peerglass_kad::{self as kad, wire::response_from_wire};
+use peerglass_stack::{Command, Message, Tag};
+use peerglass_store::Cid;
 use peerglass_trace::{Cause, What};
+use peerglass_transfer::{self as transfer, Want};
 
 use super::Driver;
 use super::connections::Opening;
-use super::guests::Occasion;
-use super::inputs::Input;
+use super::guests::{Fault, Occasion};
+use super::inputs::{Input, Silence};
+use super::proofs::Admitted;
+use crate::error::Ended;
 use crate::notice::Notice;
+use crate::streams::link::OnWire;
 use crate::swarm::OpenError;
 
 impl Driver {
     pub(super) fn on_input(&mut self, input: Input) {
+        let env = &mut self.env;
         match input {
             Input::KadRequest {
                 peer,
@@ -21,7 +29,9 @@ impl Driver {
                 memory,
                 reply,
             } => {
-                self.on_kad_request(peer, *message, arrived, reply);
+                if let Some(message) = self.kad.accept(&mut env.book, peer, *message, reply) {
+                    self.receive_kad(peer, message, arrived, Cause::NONE);
+                }
                 drop(memory);
             }
             Input::KadAnswer {
@@ -30,50 +40,58 @@ impl Driver {
                 request,
                 message,
                 arrived,
-            } => self.on_kad_answer(peer, id, &request, *message, arrived),
+            } => {
+                let cause = self.kad.finish(peer, id);
+                let answer = response_from_wire(*message, &request, peer, id, &mut env.book);
+                // An answer to something else, or a PUT_VALUE that was not echoed: that is how some
+                // implementations refuse.
+                self.receive_kad(peer, answer.unwrap_or(rejection(id)), arrived, cause);
+            }
             Input::KadSilent { peer, id, why } => self.on_kad_silent(peer, id, why),
             Input::Transfer {
                 peer,
                 message,
                 arrived,
-            } => {
-                self.note_wants(peer, &message.wants);
-                self.apply_cancels(peer, &message);
-                let mut message = Message::Transfer(Box::new(message));
-                let cause =
-                    self.log
-                        .received(self.clock.now(), Cause::NONE, peer, &message, arrived);
-                if let Message::Transfer(message) = &mut message {
-                    self.note_presences(peer, message);
-                }
-                self.feed(cause, |stack, cx| stack.on_message(peer, message, cx));
-            }
+            } => self.on_transfer(peer, message, arrived),
             Input::Receiving { peer } => {
                 self.feed(Cause::NONE, |stack, cx| stack.on_receiving(peer, cx));
             }
             Input::TransferLost { peer, why } => self.on_transfer_lost(peer, &why),
             Input::Proved { id, cid } => self.on_proved(id, cid),
-            Input::ProofEnded { peer, unreachable } => self.on_proof_ended(peer, unreachable),
+            Input::ProofEnded { peer, unreachable } => {
+                self.proofs.ended(env, peer, unreachable);
+                if unreachable && env.book.id_of(peer).is_some() {
+                    self.search_for(peer, Cause::NONE);
+                }
+            }
             Input::Guest { of, peer, frame } => self.befall(of, Occasion::Frame(peer, frame)),
             Input::GuestLost { of, peer, why } => {
-                let detail = format!("{of} cannot reach {peer}: {why}");
-                let cause = self
-                    .log
-                    .note(self.clock.now(), Cause::NONE, |_| What::Fault {
-                        name: "stream_lost",
-                        detail: detail.into(),
-                    });
+                let detail = format_args!("{of} cannot reach {peer}: {why}");
+                let cause = env.log.fault("stream_lost", detail);
                 self.befall(of, Occasion::Unreachable(peer, cause));
             }
-            Input::GuestSaved { of, result } => self.guest_saved(of, result),
+            Input::GuestSaved { of, result } => {
+                match result {
+                    Ok(()) => self.guests.saved(env, of),
+                    Err(error) => drop(self.end_guest(of, Ended::Disk(error))),
+                }
+                while let Some(occasion) = self.guests.next_waiting(of) {
+                    self.befall(of, occasion);
+                }
+            }
             Input::Open {
                 peer,
                 protocol,
                 reply,
-            } => self.open(peer, Opening::new(protocol, reply)),
-            Input::DialAgain { peer } => self.dial_again(peer),
-            Input::Later(what) => self.on_later(what),
-            Input::Forwarding(news) => self.on_forwarding(news),
+            } => self.dialer.open(env, peer, Opening::new(protocol, reply)),
+            Input::Later(what) => self
+                .dialer
+                .on_later(env, what, self.reaching.is_translated()),
+            Input::Forwarding(news) => {
+                if self.gateway.on_forwarding(self.dialer.swarm(), news) {
+                    self.own_addresses();
+                }
+            }
             Input::Violation {
                 peer,
                 protocol,
@@ -96,21 +114,161 @@ impl Driver {
         }
     }
 
+    fn on_kad_silent(&mut self, peer: Peer, id: u64, why: Silence) {
+        let cause = self.kad.finish(peer, id);
+        match why {
+            // The peer is there and ended the stream: the wire's way to say no.
+            Silence::Reset if self.dialer.connections().is_connected(peer) => {
+                self.receive_kad(peer, rejection(id), OnWire::default(), cause);
+            }
+            Silence::Unopened(OpenError::Unsupported) => {
+                let server = false;
+                self.command(Command::Contact { peer, server }, cause);
+                self.receive_kad(peer, rejection(id), OnWire::default(), cause);
+            }
+            Silence::Reset | Silence::Unopened(_) => self.unreachable(peer, cause),
+            // The protocol has a timer of its own for this.
+            Silence::Slow => {}
+        }
+    }
+
+    fn receive_kad(&mut self, from: Peer, message: kad::Message, arrived: OnWire, cause: Cause) {
+        let message = Message::Kad(message);
+        let log = &mut self.env.log;
+        let cause = log.received(log.now(), cause, from, &message, arrived);
+        self.feed(cause, |stack, cx| stack.on_message(from, message, cx));
+    }
+
+    fn on_transfer(&mut self, peer: Peer, message: transfer::Message, arrived: OnWire) {
+        self.note_wants(peer, &message.wants);
+        let (env, stack) = (&mut self.env, &mut self.stack);
+        self.sending.apply_cancels(env, stack, peer, &message);
+        let (mut message, now) = (Message::Transfer(Box::new(message)), env.log.now());
+        let cause = env.log.received(now, Cause::NONE, peer, &message, arrived);
+        if let (Message::Transfer(message), Some(id)) = (&mut message, env.book.id_of(peer)) {
+            let (fetching, waiters) = (stack.is_fetching(), &self.waiters);
+            for batch in self.surveys.note_presences(id, message, fetching, waiters) {
+                self.send_transfer(peer, Box::new(batch), Cause::NONE);
+            }
+        }
+        self.feed(cause, |stack, cx| stack.on_message(peer, message, cx));
+    }
+
     /// Messages of block exchange with `peer` were lost. If only the stream failed, the peer is still
     /// good for Kademlia.
     fn on_transfer_lost(&mut self, peer: Peer, why: &OpenError) {
-        if !self.connections.is_connected(peer) || matches!(why, OpenError::Unreachable(_)) {
+        if !self.dialer.connections().is_connected(peer) || matches!(why, OpenError::Unreachable(_))
+        {
             return self.unreachable(peer, Cause::NONE);
         }
         // The requests to this peer may have been lost, so they are sent again.
         if self.disk.asked().lost(peer) {
-            let cause = self
-                .log
-                .note(self.clock.now(), Cause::NONE, |_| What::Fault {
-                    name: "stream_lost",
-                    detail: format!("block exchange with {peer} ended: {why}").into(),
-                });
+            let detail = format_args!("block exchange with {peer} ended: {why}");
+            let cause = self.env.log.fault("stream_lost", detail);
             self.feed(cause, |stack, cx| stack.on_source_lost(peer, cx));
         }
     }
+
+    /// The stack hears that a peer cannot be reached, or was lost.
+    pub(super) fn unreachable(&mut self, peer: Peer, cause: Cause) {
+        let cause = self.env.log.note(cause, |_| What::Unreachable { peer });
+        let owes = self.disk.asked().lost(peer);
+        self.feed(cause, |stack, cx| stack.on_unreachable(peer, cx));
+        if owes {
+            self.search_for(peer, cause);
+        }
+    }
+
+    /// `peer` cannot be reached where it was said to be, and owes us blocks: it is searched for in
+    /// the DHT. Peers that searches themselves come across are not, or there would be no end.
+    fn search_for(&mut self, peer: Peer, cause: Cause) {
+        let now = self.env.log.now();
+        if self.stack.kad().contacts() > 0 {
+            let search = self.searches.begin(&self.env.book, peer, now);
+            self.later.extend(search.map(|search| (search, cause)));
+        }
+    }
+
+    /// Finds out whether `peer` knows the CIDs of the confined fetches that exclude it.
+    pub(super) fn request_proofs(&mut self, peer: Peer) {
+        let Some(id) = self.env.remote_id(peer) else {
+            return;
+        };
+        for cid in self.proofs.unproved(&id) {
+            match self.proofs.has_wanted(&id, &cid) {
+                true => self.on_proved(id, cid),
+                false => self.proofs.request(&mut self.env, peer, id, cid),
+            }
+        }
+    }
+
+    /// Takes wants from `peer` as evidence that it knows their CIDs.
+    fn note_wants(&mut self, peer: Peer, wants: &[Want]) {
+        let Some(id) = self.env.book.id_of(peer).filter(|_| !wants.is_empty()) else {
+            return;
+        };
+        let unproved = self.proofs.unproved(&id);
+        for Want { cid, .. } in wants {
+            self.proofs.note_want(id, cid);
+            if unproved.contains(cid) {
+                self.on_proved(id, *cid);
+            }
+        }
+    }
+
+    /// Admits a peer that knows `cid` to the confined fetches of that content.
+    fn on_proved(&mut self, id: PeerId, cid: Cid) {
+        let Some(peer) = self.env.book.find(&id) else {
+            return;
+        };
+        for tag in self.proofs.admit(id, cid, self.config.transfer.sources) {
+            let log = &mut self.env.log;
+            let cause = log.event(log.now(), Cause::NONE, &Admitted { tag, peer });
+            if self.surveys.contains(tag) {
+                self.survey_peer(tag, peer);
+                continue;
+            }
+            self.feed(cause, |stack, cx| stack.admit(tag, peer, cx));
+            self.bypass_unconnected(tag, cause);
+        }
+    }
+
+    /// Takes a fetch's wants back from its sources that are not connected, for an admitted peer.
+    ///
+    /// A named source is preferred to an admitted peer, so each level of the DAG would wait for a
+    /// timeout if the ticket's peer has ended. A source that connects later is asked again
+    /// ([`Driver::ask_neighbours`]).
+    fn bypass_unconnected(&mut self, tag: Tag, cause: Cause) {
+        let ids = self.proofs.admitted(tag);
+        let mut peers: Vec<_> = ids.filter_map(|id| self.env.book.find(id)).collect();
+        peers.retain(|peer| !self.dialer.connections().is_connected(*peer));
+        for peer in peers {
+            self.feed(cause, |stack, cx| stack.on_source_lost(peer, cx));
+        }
+    }
+
+    /// Passes `occasion` to the guest called `name`.
+    pub(super) fn befall(&mut self, name: &str, occasion: Occasion) {
+        match self.guests.befall(&mut self.env, name, occasion) {
+            Some(Fault::Violation(peer, why)) => self.violation(peer, name, &why),
+            Some(Fault::Panic(why)) => {
+                let detail = format_args!("{name} panicked: {why}");
+                self.env.log.fault("panic", detail);
+                self.end_guest(name, Ended::Panicked(why));
+            }
+            None => {}
+        }
+    }
+
+    fn violation(&mut self, peer: Peer, protocol: &str, why: &str) {
+        let detail = format!("{protocol}: {why}");
+        if self.offences.violation(&mut self.env.log, peer, &detail) {
+            self.shut_out(peer, &detail);
+        }
+    }
+}
+
+fn rejection(id: u64) -> kad::Message {
+    let response = kad::Response::Rejected;
+    kad::Message::Response { id, response }
 }

@@ -13,125 +13,117 @@
 //! message that does not fit into a queue is dropped, as a network would drop it, and recorded with
 //! the reason.
 //!
-//! | module | contents |
+//! Besides this file, four implement `Driver`. They route events between the stack and the parts:
+//!
+//! | module | routes |
 //! |---|---|
-//! | `inputs`, `messages` | reports from stream tasks; their dispatch |
 //! | `network` | swarm events: connections, streams, supported protocols |
-//! | `kad` | Kademlia messages, between streams and the stack |
-//! | `sending` | the queues of block exchange, and cancels |
-//! | `effects` | execution of the stack's effects |
+//! | `messages` | the `inputs` from stream tasks |
+//! | `api` | the `requests` of the API |
+//! | `effects` | the stack's effects |
+//!
+//! A part keeps its state private and never sees the driver. It borrows what a call needs, and
+//! returns what concerns other parts.
+//!
+//! | part | contents |
+//! |---|---|
+//! | `env`, `clock`, `record`, `watchers` | what parts borrow: address book, tasks, time, records |
+//! | `kad`, `sending` | the queues of Kademlia and of block exchange |
 //! | `guests` | hosted protocols that run beside the stack |
-//! | `requests` | API requests, and the callers that wait for them |
-//! | `reaching` | reachability, sources for fetches, rediscovery of lost peers |
-//! | `proofs` | which peers may learn the CIDs of a fetch |
-//! | `surveys` | which blocks peers have |
+//! | `proofs`, `surveys` | which peers may learn the CIDs of a fetch; which blocks peers have |
+//! | `searches`, `offences` | peers that were lost; peers that misbehave |
+//! | `reaching`, `gateway` | reachability; port forwarding on the local router |
+//! | `dialer` | the swarm, and the parts below |
+//! | `connections`, `tries` | the connections and the paths to a peer |
+//! | `relays`, `relay_problems` | reservations; which relays are unavailable or limited |
 //! | `guard` | access control in a closed group |
-//! | `relays`, `tries` | NAT traversal on either side; the paths to a peer |
-//! | `relay_problems` | which relays are unavailable or limited |
-//! | `gateway` | port forwarding on the local router |
-//! | `attempts` | outcomes of dialling the peers that the user specified |
-//! | `watchers` | subscribers to live records |
-//! | `connections`, `clock`, `record` | the state behind these |
+//! | `attempts`, `joins` | outcomes of dialling the peers that the user specified |
 
+mod api;
 pub(crate) mod attempts;
 mod clock;
 mod connections;
+mod dialer;
 mod effects;
+mod env;
 mod gateway;
 mod guard;
 pub(crate) mod guests;
 pub(crate) mod inputs;
+mod joins;
 mod kad;
 mod messages;
 mod network;
+mod offences;
 mod proofs;
 mod reaching;
-pub(crate) mod record;
+mod record;
 mod relay_problems;
-pub(crate) mod relays;
+mod relays;
 pub(crate) mod requests;
+mod searches;
 mod sending;
 mod surveys;
 mod tries;
 pub(crate) mod watchers;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
 use libp2p::swarm::SwarmEvent;
 use libp2p::{Multiaddr, Swarm};
-use peerglass_core::{
-    Acquaintances, Cx, Describe, Effect, Fields, Peer, Protocol, Rng, Shown, Sink, Time,
-};
+use peerglass_core::{Acquaintances, Cx, Describe, Effect, Fields, Protocol, Shown, Sink};
 use peerglass_stack::{Command, Privacy, Stack};
-use peerglass_trace::{Capture, Cause, What};
+use peerglass_trace::{Cause, What};
 use peerglass_wired::Timers;
 use tokio::sync::{broadcast, mpsc, watch};
-use tokio::task::JoinSet;
+use tokio::task::JoinHandle;
 
-use crate::book::Book;
-use crate::disk::Disk;
+use crate::disk::{Disk, librarian};
 use crate::forwarding::Forwarding;
-use crate::invitation::Invitation;
 use crate::nat::Nat;
 use crate::notice::Notice;
-use crate::options::{BoxedRecorder, Limits};
+use crate::options::{Limits, Options};
 use crate::profile::Network;
-use crate::rate::Rates;
 use crate::status::PeerInfo;
-use crate::streams::frame::Budget;
-use crate::streams::link::Link;
 use crate::swarm::{BaseEvent, Driven};
 
-use attempts::Attempts;
-use clock::Clock;
-use connections::Connections;
+use dialer::Dialer;
+use env::Env;
 use gateway::Gateway;
-use guard::Guard;
-use guests::Guests;
-use inputs::Input;
-use kad::{Answering, Asking};
-use network::{Offences, Openings};
+use guests::{Guests, Occasion};
+use inputs::{INPUTS, Input};
+use kad::KadStreams;
+use offences::Offences;
 use proofs::Proofs;
 use reaching::Reaching;
-use record::Log;
-use relays::Relays;
+use relay_problems::RelayProblems;
 use requests::{Request, Waiters};
+use searches::Searches;
 use sending::Sending;
-use surveys::Survey;
-use tries::Tries;
+use surveys::Surveys;
 
-/// Inputs from stream tasks that may wait. Small: a full queue is how backpressure begins.
-const INPUTS: usize = 256;
 /// Inputs handled before others get a turn.
 const BURST: usize = 64;
 
-/// What a driver is made of.
+/// What a driver is made of, besides the [`Options`].
 pub(crate) struct Parts {
     pub(crate) swarm: Swarm<Driven>,
     /// What the swarm reported before there was a driver.
     pub(crate) early: Vec<SwarmEvent<BaseEvent>>,
     pub(crate) config: peerglass_stack::Config,
-    pub(crate) network: Network,
-    /// Peers that have handles from the start.
-    pub(crate) group: Vec<PeerInfo>,
     /// Addresses that others reach us at, the user says.
     pub(crate) announced: Vec<Multiaddr>,
     /// Peers that pass others on to us.
     pub(crate) relays: Vec<PeerInfo>,
-    /// Whether the router is asked to let others in, and where it is told what came of that.
-    pub(crate) forwarding: (bool, watch::Sender<Forwarding>),
+    /// Where the router's answer about port forwarding goes.
+    pub(crate) forwarding: watch::Sender<Forwarding>,
     pub(crate) nat: Arc<Nat>,
     /// Whether Kademlia is served only while others can reach us.
     pub(crate) adapts: bool,
-    pub(crate) limits: Limits,
-    pub(crate) rates: Rates,
-    /// What peers must have to talk to us.
-    pub(crate) invitation: Option<Invitation>,
     pub(crate) disk: Arc<Disk>,
-    pub(crate) recorder: BoxedRecorder,
     pub(crate) seed: u64,
     pub(crate) requests: mpsc::Receiver<Request>,
     pub(crate) notices: broadcast::Sender<Notice>,
@@ -139,117 +131,84 @@ pub(crate) struct Parts {
 
 /// The task's state.
 pub(crate) struct Driver {
-    swarm: Swarm<Driven>,
-    early: Vec<SwarmEvent<BaseEvent>>,
     stack: Stack,
     /// What the stack showed last.
     shown: Shown,
     config: peerglass_stack::Config,
-    network: Network,
-    limits: Limits,
-    book: Book,
-    disk: Arc<Disk>,
-    clock: Clock,
-    started: Time,
     timers: Timers<peerglass_stack::Timer>,
-    log: Log,
-    seed: u64,
-    /// Counts the calls of handlers: each has dice of its own.
-    calls: u64,
-    guests: Guests,
-    connections: Connections,
-    reaching: Reaching,
-    proofs: Proofs,
-    /// The queue for inbound streams of reports, if the application reads them.
-    reports: Option<mpsc::Sender<crate::reports::Incoming>>,
-    surveys: BTreeMap<peerglass_stack::Tag, Survey>,
-    relays: Relays,
-    gateway: Gateway,
-    nat: Arc<Nat>,
-    guard: Guard,
-    tries: Tries,
-    attempts: Attempts,
-    opening: Openings,
-    asking: Asking,
-    answering: Answering,
-    sending: Sending,
-    offences: Offences,
-    waiters: Waiters,
     /// Commands that events led to: fed once the effects before them have taken hold.
     later: VecDeque<(Command, Cause)>,
-    inputs: (mpsc::Sender<Input>, mpsc::Receiver<Input>),
-    requests: mpsc::Receiver<Request>,
-    notices: broadcast::Sender<Notice>,
-    budget: Budget,
-    rates: Rates,
-    tasks: JoinSet<()>,
+    network: Network,
+    limits: Limits,
+    disk: Arc<Disk>,
     lookups: mpsc::Sender<(peerglass_store::Cid, Cause)>,
+    /// The queue for inbound streams of reports, if the application reads them.
+    reports: Option<mpsc::Sender<crate::reports::Incoming>>,
+    notices: broadcast::Sender<Notice>,
+    env: Env,
+    dialer: Dialer,
+    reaching: Reaching,
+    gateway: Gateway,
+    kad: KadStreams,
+    sending: Sending,
+    guests: Guests,
+    proofs: Proofs,
+    surveys: Surveys,
+    searches: Searches,
+    offences: Offences,
+    waiters: Waiters,
 }
 
 impl Driver {
-    pub(crate) fn new(parts: Parts) -> Self {
-        let (network, limits, disk) = (parts.network, parts.limits, parts.disk);
-        let (asks, told) = parts.forwarding;
-        let inputs = mpsc::channel(INPUTS);
-        let mut tasks = JoinSet::new();
-        let lookups = crate::disk::librarian(Arc::clone(&disk), inputs.0.clone(), &mut tasks);
-        let me = *parts.swarm.local_peer_id();
-        let clock = Clock::start();
-        let mut book = Book::of_group(me, &parts.group, network.scope(), limits.book);
-        book.announce(parts.announced);
-        Self {
-            swarm: parts.swarm,
-            early: parts.early,
+    /// Starts the task, which takes the recorder out of `options`.
+    pub(crate) fn spawn(parts: Parts, options: &mut Options) -> JoinHandle<std::io::Result<()>> {
+        let (network, disk, nat) = (options.network, parts.disk, parts.nat);
+        let (sender, inputs) = mpsc::channel(INPUTS);
+        let id = *parts.swarm.local_peer_id();
+        let mut env = Env::new(options, id, parts.seed, sender.clone());
+        env.book.announce(parts.announced);
+        let mut driver = Self {
             stack: Stack::new(&parts.config),
             shown: Shown::default(),
-            config: parts.config,
-            network,
-            limits,
-            log: Log::new(parts.recorder, book.me()),
-            book,
-            disk,
-            started: clock.now(),
-            clock,
             timers: Timers::new(),
-            seed: parts.seed,
-            calls: 0,
-            guests: Guests::default(),
-            connections: Connections::default(),
-            reaching: Reaching::new(parts.adapts),
-            proofs: Proofs::default(),
+            later: VecDeque::new(),
+            network,
+            limits: options.limits,
+            lookups: librarian(Arc::clone(&disk), sender.clone(), &mut env.tasks),
             reports: None,
-            surveys: BTreeMap::new(),
-            relays: Relays::new(parts.relays),
-            gateway: Gateway::new(told, asks, network, &inputs.0, &parts.nat),
-            nat: parts.nat,
-            guard: Guard::new(parts.invitation),
-            tries: Tries::default(),
-            attempts: Attempts::default(),
-            opening: Openings::default(),
-            asking: Asking::default(),
-            answering: Answering::default(),
-            sending: Sending::default(),
+            notices: parts.notices,
+            env,
+            gateway: Gateway::new(parts.forwarding, options.forwarding, network, &sender, &nat),
+            dialer: Dialer::new(parts.swarm, options, RelayProblems::new(nat)),
+            reaching: Reaching::new(network, parts.adapts),
+            kad: KadStreams::new(network.kad_protocol(), parts.config.kad.request_timeout),
+            sending: Sending::new(Arc::clone(&disk)),
+            guests: Guests::default(),
+            proofs: Proofs::default(),
+            surveys: Surveys::default(),
+            searches: Searches::default(),
             offences: Offences::default(),
             waiters: Waiters::default(),
-            later: VecDeque::new(),
-            inputs,
-            requests: parts.requests,
-            notices: parts.notices,
-            budget: Budget::new(limits.stream_memory),
-            rates: parts.rates,
-            tasks,
-            lookups,
-        }
+            config: parts.config,
+            disk,
+        };
+        tokio::spawn(async move {
+            driver.start(parts.early, &parts.relays);
+            driver.run(inputs, parts.requests).await
+        })
     }
 
     /// Runs until the API asks it to end, or nobody is left who could. Returns whether all records
     /// could be written.
-    pub(crate) async fn run(mut self) -> std::io::Result<()> {
-        self.start();
+    async fn run(
+        mut self,
+        mut inputs: mpsc::Receiver<Input>,
+        mut requests: mpsc::Receiver<Request>,
+    ) -> std::io::Result<()> {
         loop {
             let timers = [self.timers.next(), self.guests.next_timer()];
             let wake = timers.into_iter().flatten().min();
-            let wake = wake.map(|time| self.clock.instant(time));
+            let wake = wake.map(|time| self.env.log.clock().instant(time));
             let alarm = async {
                 match wake {
                     Some(instant) => tokio::time::sleep_until(instant).await,
@@ -257,52 +216,49 @@ impl Driver {
                 }
             };
             tokio::select! {
-                event = self.swarm.select_next_some() => self.on_swarm(event),
-                Some(input) = self.inputs.1.recv() => self.on_inputs(input),
-                request = self.requests.recv() => match request {
+                event = self.dialer.swarm().select_next_some() => self.on_swarm(event),
+                Some(input) = inputs.recv() => {
+                    self.on_input(input);
+                    let burst = (0..BURST).map_while(|_| inputs.try_recv().ok());
+                    burst.for_each(|input| self.on_input(input));
+                }
+                request = requests.recv() => match request {
                     None | Some(Request::Shutdown) => break,
                     Some(request) => self.on_request(request),
                 },
                 () = alarm => self.on_timers(),
-                Some(_) = self.tasks.join_next() => {}
+                Some(_) = self.env.tasks.join_next() => {}
             }
             self.tidy();
         }
         self.close().await
     }
 
-    fn start(&mut self) {
-        let cause = self.log.note(self.clock.now(), Cause::NONE, |_| What::Up);
-        let id = self.swarm.local_peer_id().to_string();
+    fn start(&mut self, early: Vec<SwarmEvent<BaseEvent>>, relays: &[PeerInfo]) {
+        let cause = self.env.log.note(Cause::NONE, |_| What::Up);
+        let id = self.env.id.to_string();
         // Whose records these are, for whoever puts runs of several nodes together.
-        self.log.note(self.clock.now(), cause, |words| {
-            What::Event(words.describe(&Identity { id }))
-        });
+        self.env
+            .log
+            .note(cause, |words| What::Event(words.describe(&Identity { id })));
         self.feed(cause, |stack, cx| stack.start(cx));
         self.own_addresses();
-        for event in std::mem::take(&mut self.early) {
+        for event in early {
             self.on_swarm(event);
         }
-        self.call_relays();
-    }
-
-    fn on_inputs(&mut self, input: Input) {
-        self.on_input(input);
-        for _ in 0..BURST {
-            match self.inputs.1.try_recv() {
-                Ok(input) => self.on_input(input),
-                Err(_) => break,
-            }
-        }
+        self.dialer.call_relays(&mut self.env, relays);
     }
 
     fn on_timers(&mut self) {
-        let now = self.clock.now();
+        let now = self.env.log.now();
         while let Some((timer, cause)) = self.timers.due(now) {
-            let cause = self.log.timer(self.clock.now(), cause, &timer);
+            let cause = self.env.log.timer(self.env.log.now(), cause, &timer);
             self.feed(cause, |stack, cx| stack.on_timer(timer, cx));
         }
-        self.on_guest_timers();
+        let now = self.env.log.now();
+        while let Some(name) = self.guests.due(now) {
+            self.befall(name, Occasion::Timer);
+        }
     }
 
     /// The local application asks.
@@ -312,145 +268,94 @@ impl Driver {
 
     /// The same with another privacy than the network's.
     fn command_with(&mut self, command: Command, privacy: Privacy, cause: Cause) {
-        let cause = self.log.note(self.clock.now(), cause, |words| {
-            What::Command(words.describe(&command))
-        });
+        let cause = self
+            .env
+            .log
+            .note(cause, |words| What::Command(words.describe(&command)));
         self.feed(cause, |stack, cx| {
             stack.on_command_with(command, privacy, cx)
         });
     }
 
-    /// The stack hears that a peer cannot be reached, or was lost.
-    fn unreachable(&mut self, peer: Peer, cause: Cause) {
-        let cause = self
-            .log
-            .note(self.clock.now(), cause, |_| What::Unreachable { peer });
-        let owes = self.disk.asked().lost(peer);
-        self.feed(cause, |stack, cx| stack.on_unreachable(peer, cx));
-        if owes {
-            self.search_for(peer, cause);
-        }
-    }
-
     /// One call of a handler, then its effects in their order.
     fn feed(&mut self, cause: Cause, run: impl FnOnce(&mut Stack, &mut Cx<'_, Stack>)) {
-        self.calls += 1;
-        let mut rng = Rng::for_step(self.seed, self.book.me(), self.calls);
+        let mut rng = self.env.next_rng();
         let mut effects = Effects {
             list: Vec::new(),
-            watched: self.log.watches_steps(),
+            watched: self.env.log.watches_steps(),
         };
-        let now = self.clock.now();
-        let mut cx = Cx::new(
-            now,
-            self.book.me(),
-            &self.config,
-            Acquaintances::Known(&self.book),
-            &mut rng,
-            &mut effects,
-        );
+        let now = self.env.log.now();
+        let (me, known) = (self.env.book.me(), Acquaintances::Known(&self.env.book));
+        let mut cx = Cx::new(now, me, &self.config, known, &mut rng, &mut effects);
         run(&mut self.stack, &mut cx);
         for effect in effects.list {
             self.apply(effect, now, cause);
         }
-        if self.log.watches_steps() {
+        if self.env.log.watches_steps() {
             self.record_state(cause);
         }
     }
 
     /// Records the fields of the stack that have changed.
     fn record_state(&mut self, cause: Cause) {
-        let now = self.clock.now();
+        let now = self.env.log.now();
         self.shown.update(
             now,
-            self.book.me(),
-            Acquaintances::Known(&self.book),
+            self.env.book.me(),
+            Acquaintances::Known(&self.env.book),
             |show| self.stack.show(&self.config, show),
-            |mut told| self.log.step(now, cause, &mut told),
+            |mut told| self.env.log.step(now, cause, &mut told),
         );
-    }
-
-    /// Adds a watcher. It has missed the earlier changes, so all fields are recorded again.
-    fn watch(&mut self, wants: Capture) -> Option<mpsc::Receiver<watchers::Watched>> {
-        let records = self.log.watch(wants)?;
-        if wants.contents() {
-            self.shown = Shown::default();
-            self.record_state(Cause::NONE);
-        }
-        Some(records)
-    }
-
-    fn link(&self, peer: Peer) -> Link {
-        Link {
-            peer,
-            inputs: self.inputs.0.clone(),
-            budget: self.budget.clone(),
-            rates: self.rates.clone(),
-            keeps_bytes: self.log.watches_wire(),
-        }
     }
 
     /// Feeds what events led to, and forgets what nobody holds any more.
     fn tidy(&mut self) {
-        self.log.tidy();
-        self.tell_settled();
+        self.env.log.tidy();
+        if !self.gateway.is_undecided() {
+            let router = self.reaching.is_translated();
+            self.dialer.relays().tell_settled(router);
+        }
         self.proofs.retain(|tag| self.waiters.waits_for(tag));
-        self.surveys.retain(|tag, _| self.waiters.waits_for(*tag));
-        if let Some(why) = self.log.news() {
+        self.surveys.retain(|tag| self.waiters.waits_for(tag));
+        if let Some(why) = self.env.log.news() {
             self.tell(Notice::RecordingEnded { why });
         }
         while let Some((command, cause)) = self.later.pop_front() {
             self.command(command, cause);
         }
-        if self.book.wants_sweep() {
-            self.book.sweep(|visit| {
+        if self.env.book.wants_sweep() {
+            self.env.book.sweep(|visit| {
                 self.stack.peers(visit);
                 self.guests.visit(visit);
-                self.connections.visit(visit);
-                self.reaching.visit(visit);
+                self.dialer.visit(visit);
+                self.searches.visit(visit);
                 self.proofs.visit(visit);
-                self.attempts.visit(visit);
-                self.relays.visit(visit);
-                self.tries.visit(visit);
-                self.guard.visit(visit);
                 self.waiters.visit(visit);
-                let queued = self.asking.peers().chain(self.sending.peers());
+                let queued = self.kad.peers().chain(self.sending.peers());
                 queued.for_each(visit);
             });
-            self.offences.sweep(&self.book);
+            self.offences.sweep(&self.env.book);
         }
-        self.answering.tidy();
-        let queues = self.asking.peers().len() + self.sending.peers().len();
+        self.kad.tidy();
+        let queues = self.kad.peers().len() + self.sending.peers().len();
         if queues > self.limits.connections as usize * 2 {
-            self.asking.forget_closed();
+            self.kad.forget_closed();
             self.sending.forget_closed();
         }
     }
 
     /// Ends tidily: no more streams, connections closed, records written.
     async fn close(mut self) -> std::io::Result<()> {
-        self.log
-            .note(self.clock.now(), Cause::NONE, |_| What::Down {
-                why: "leave".into(),
-            });
-        drop((self.asking, self.sending, self.answering));
-        let peers: Vec<_> = self.swarm.connected_peers().copied().collect();
-        for peer in peers {
-            // It may have gone by itself in between.
-            let _ = self.swarm.disconnect_peer_id(peer);
-        }
-        let swarm = &mut self.swarm;
-        let closing = async {
-            while swarm.network_info().num_peers() > 0 {
-                swarm.select_next_some().await;
-            }
-        };
+        self.env.log.note(Cause::NONE, |_| What::Down {
+            why: "leave".into(),
+        });
+        drop((self.kad, self.sending));
         // A remote that does not answer must not keep us.
-        let closing = tokio::time::timeout(Duration::from_secs(2), closing);
+        let closing = tokio::time::timeout(Duration::from_secs(2), self.dialer.close());
         let _ = tokio::join!(closing, self.gateway.close());
-        drop(self.swarm);
-        self.tasks.shutdown().await;
-        self.log.finish()
+        drop(self.dialer);
+        self.env.tasks.shutdown().await;
+        self.env.log.finish()
     }
 }
 

@@ -15,11 +15,10 @@ use libp2p::PeerId;
 use peerglass_core::{Describe, Fields, Peer};
 use peerglass_stack::{Privacy, Tag};
 use peerglass_store::Cid;
-use peerglass_trace::Cause;
-use peerglass_transfer::Want;
 
-use super::Driver;
+use super::env::Env;
 use super::requests::Wanted;
+use crate::disk::Disk;
 use crate::proof::Ends;
 use crate::streams::proof;
 use crate::swarm::Substream;
@@ -99,106 +98,72 @@ impl Proofs {
     }
 
     /// Returns the CIDs by which the peer could be admitted to a further fetch.
-    fn unproved(&self, id: &PeerId) -> BTreeSet<Cid> {
+    pub(super) fn unproved(&self, id: &PeerId) -> BTreeSet<Cid> {
         let fetches = self.fetches.values().filter(|fetch| fetch.excludes(id));
         fetches.flat_map(|fetch| &fetch.roots).copied().collect()
     }
 
-    fn has_wanted(&self, id: &PeerId, root: &Cid) -> bool {
+    pub(super) fn has_wanted(&self, id: &PeerId, root: &Cid) -> bool {
         self.wanters.get(root).is_some_and(|ids| ids.contains(id))
     }
-}
 
-impl Driver {
-    /// Finds out whether `peer` knows the CIDs of the confined fetches that exclude it.
-    pub(super) fn request_proofs(&mut self, peer: Peer) {
-        let Some(id) = self.book.id_of(peer).filter(|_| peer != self.book.me()) else {
+    /// Remembers that a peer has wanted `cid`, if that is an announced root.
+    pub(super) fn note_want(&mut self, id: PeerId, cid: &Cid) {
+        if let Some(ids) = self.wanters.get_mut(cid)
+            && !ids.contains(&id)
+        {
+            ids.truncate(WANTERS - 1);
+            ids.push_front(id);
+        }
+    }
+
+    /// Requests a proof of `cid`, after the requests that are queued for `peer`.
+    pub(super) fn request(&mut self, env: &mut Env, peer: Peer, id: PeerId, cid: Cid) {
+        let queue = self.requests.entry(peer).or_default();
+        if !queue.contains(&cid) {
+            queue.push_back(cid);
+            if queue.len() == 1 {
+                send_request(env, peer, id, cid);
+            }
+        }
+    }
+
+    /// Ends the request in flight and, unless `peer` is `unreachable`, sends the next that is still
+    /// needed.
+    pub(super) fn ended(&mut self, env: &mut Env, peer: Peer, unreachable: bool) {
+        let mut queue = self.requests.remove(&peer).unwrap_or_default();
+        let Some(id) = env.book.id_of(peer).filter(|_| !unreachable) else {
             return;
         };
-        for cid in self.proofs.unproved(&id) {
-            if self.proofs.has_wanted(&id, &cid) {
-                self.on_proved(id, cid);
-                continue;
-            }
-            let queue = self.proofs.requests.entry(peer).or_default();
-            if !queue.contains(&cid) {
-                queue.push_back(cid);
-                if queue.len() == 1 {
-                    self.send_proof_request(peer, id, cid);
-                }
-            }
-        }
-    }
-
-    /// Requests proofs from the providers that a confined fetch has found. When the search is
-    /// `done`, connected peers are asked again: they may have obtained the content meanwhile.
-    pub(super) fn on_candidates(&mut self, providers: &[Peer], done: bool) {
-        let neighbours = if done { self.neighbours() } else { Vec::new() };
-        for peer in providers.iter().chain(&neighbours) {
-            self.request_proofs(*peer);
-        }
-    }
-
-    fn send_proof_request(&mut self, peer: Peer, id: PeerId, cid: Cid) {
-        let request = proof::request(self.link(peer), self.ends(id), cid);
-        self.tasks.spawn(request);
-    }
-
-    /// Sends the next request that is still needed. A provider that is `unreachable` is looked up
-    /// in the DHT, because provider records keep addresses only briefly.
-    pub(super) fn on_proof_ended(&mut self, peer: Peer, unreachable: bool) {
-        let mut queue = self.proofs.requests.remove(&peer).unwrap_or_default();
-        let Some(id) = self.book.id_of(peer) else {
-            return;
-        };
-        if unreachable {
-            return self.search_for(peer, Cause::NONE);
-        }
         queue.pop_front();
-        let needed = self.proofs.unproved(&id);
+        let needed = self.unproved(&id);
         queue.retain(|cid| needed.contains(cid));
         if let Some(&cid) = queue.front() {
-            self.proofs.requests.insert(peer, queue);
-            self.send_proof_request(peer, id, cid);
+            self.requests.insert(peer, queue);
+            send_request(env, peer, id, cid);
         }
     }
 
     /// Answers a request for a proof. Fetches count, so that receivers help each other.
-    pub(super) fn serve_proof(&mut self, peer: Peer, id: PeerId, stream: Substream) {
-        let fetches = self.proofs.fetches.values();
+    pub(super) fn serve(
+        &self,
+        env: &mut Env,
+        disk: Arc<Disk>,
+        peer: Peer,
+        id: PeerId,
+        stream: Substream,
+    ) {
+        let fetches = self.fetches.values();
         let fetching = fetches.flat_map(|fetch| &fetch.roots).copied().collect();
-        let (link, ends, disk) = (self.link(peer), self.ends(id), Arc::clone(&self.disk));
-        self.tasks
-            .spawn(proof::serve(stream, link, ends, fetching, disk));
+        let task = proof::serve(stream, env.link(peer), ends(env, id), fetching, disk);
+        env.tasks.spawn(task);
     }
 
-    /// Takes wants from `peer` as evidence that it knows their CIDs.
-    pub(super) fn note_wants(&mut self, peer: Peer, wants: &[Want]) {
-        let Some(id) = self.book.id_of(peer).filter(|_| !wants.is_empty()) else {
-            return;
-        };
-        let unproved = self.proofs.unproved(&id);
-        for Want { cid, .. } in wants {
-            if let Some(ids) = self.proofs.wanters.get_mut(cid)
-                && !ids.contains(&id)
-            {
-                ids.truncate(WANTERS - 1);
-                ids.push_front(id);
-            }
-            if unproved.contains(cid) {
-                self.on_proved(id, *cid);
-            }
-        }
-    }
-
-    /// Admits a peer that knows `cid` to the confined fetches of that content.
-    pub(super) fn on_proved(&mut self, id: PeerId, cid: Cid) {
-        let Some(peer) = self.book.find(&id) else {
-            return;
-        };
-        let limit = self.config.transfer.sources;
+    /// Admits a peer that knows `cid` to the confined fetches of that content that have fewer than
+    /// `limit` sources. Returns those fetches.
+    pub(super) fn admit(&mut self, id: PeerId, cid: Cid, limit: usize) -> Vec<Tag> {
         let mut tags = Vec::new();
-        for (tag, fetch) in &mut self.proofs.fetches {
+        for (tag, fetch) in &mut self.fetches {
             if let Some(admitted) = &mut fetch.admitted
                 && fetch.roots.contains(&cid)
                 && admitted.len() < limit
@@ -207,43 +172,30 @@ impl Driver {
                 tags.push(*tag);
             }
         }
-        for tag in tags {
-            let admitted = Admitted { tag, peer };
-            let cause = self.log.event(self.clock.now(), Cause::NONE, &admitted);
-            if self.surveys.contains_key(&tag) {
-                self.survey_peer(tag, peer);
-                continue;
-            }
-            self.feed(cause, |stack, cx| stack.admit(tag, peer, cx));
-            self.bypass_unconnected(tag, cause);
-        }
+        tags
     }
 
-    /// Takes a fetch's wants back from its sources that are not connected, for an admitted peer.
-    ///
-    /// A named source is preferred to an admitted peer, so each level of the DAG would wait for a
-    /// timeout if the ticket's peer has ended. A source that connects later is asked again
-    /// ([`Driver::neighbour`]).
-    fn bypass_unconnected(&mut self, tag: Tag, cause: Cause) {
-        let admitted = self.proofs.fetches.get(&tag);
-        let ids = admitted.into_iter().flat_map(|fetch| &fetch.admitted);
-        let mut peers: Vec<_> = ids.flatten().filter_map(|id| self.book.find(id)).collect();
-        peers.retain(|peer| !self.connections.is_connected(*peer));
-        for peer in peers {
-            self.feed(cause, |stack, cx| stack.on_source_lost(peer, cx));
-        }
-    }
-
-    fn ends(&self, remote: PeerId) -> Ends {
-        let local = *self.swarm.local_peer_id();
-        Ends { local, remote }
+    /// Returns the peers that a confined fetch may ask.
+    pub(super) fn admitted(&self, tag: Tag) -> impl Iterator<Item = &PeerId> {
+        let fetch = self.fetches.get(&tag).into_iter();
+        fetch.flat_map(|fetch| &fetch.admitted).flatten()
     }
 }
 
+fn send_request(env: &mut Env, peer: Peer, id: PeerId, cid: Cid) {
+    let request = proof::request(env.link(peer), ends(env, id), cid);
+    env.tasks.spawn(request);
+}
+
+fn ends(env: &Env, remote: PeerId) -> Ends {
+    let local = env.id;
+    Ends { local, remote }
+}
+
 /// The record of an admission.
-struct Admitted {
-    tag: Tag,
-    peer: Peer,
+pub(super) struct Admitted {
+    pub(super) tag: Tag,
+    pub(super) peer: Peer,
 }
 
 impl Describe for Admitted {

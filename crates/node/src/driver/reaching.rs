@@ -1,36 +1,31 @@
-//! Who can reach this node, whom fetches ask, and where peers are whose addresses do not lead to
-//! them.
+//! Whether and where other peers can reach this node.
 //!
-//! Three questions that no protocol asks, because none knows of connections and addresses:
-//!
-//! - *Do others come through to us?* Then we serve Kademlia; else we would only fill their routing
-//!   tables with somebody who never answers ([`crate::reach`]).
-//! - *Who is connected?* A fetch asks them all, be they in the DHT or not; a confined one asks
-//!   them for a proof first (`proofs`).
-//! - *Where is that provider?* Provider records hold addresses for a short time, or none. Then the
-//!   peer itself is looked up in the DHT, and asked again if it turned up elsewhere.
+//! It serves Kademlia and relays only if they can. Otherwise it would fill their routing tables
+//! with a peer that never answers ([`crate::reach`]).
 
-use std::collections::BTreeMap;
-use std::time::Duration;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
-use libp2p::Multiaddr;
-use libp2p::swarm::ConnectionId;
-use peerglass_core::{Peer, Time};
-use peerglass_kad::{Mode, Target};
-use peerglass_stack::{Command, Tag};
-use peerglass_trace::Cause;
+use libp2p::multiaddr::Protocol;
+use libp2p::{Multiaddr, PeerId, Swarm};
+use peerglass_core::Peer;
+use peerglass_kad::Mode;
 
-use super::Driver;
+use super::connections::{Connection, Connections};
+use crate::book::Book;
 use crate::interfaces::internal_addresses;
-use crate::reach::Evidence;
-use crate::way::Way;
+use crate::profile::Network;
+use crate::reach::{Evidence, Reach};
+use crate::scope::{ip_of, is_global};
+use crate::status::without_id;
+use crate::swarm::Driven;
+use crate::way::{is_relayed, relay_of};
 
-/// Searches for the addresses of peers at once.
-const SEARCHES: usize = 8;
-/// How long a peer that was searched for is not searched for again.
-const AGAIN: Duration = Duration::from_secs(10);
-/// The tags of these searches count from here: no operation of the API gets so far.
-const TAGS: Tag = 1 << 62;
+/// Addresses through one relay that are told: over QUIC, and over TCP.
+const OF_ONE: usize = 2;
+/// Addresses at which others came in, as they say, that are believed: of public and of private
+/// ones each, so that peers on the LAN leave room for the public address.
+const DOORS: usize = 4;
 
 /// What the driver knows of who reaches whom.
 #[derive(Debug)]
@@ -38,136 +33,143 @@ pub(crate) struct Reaching {
     evidence: Evidence,
     /// Whether the mode of Kademlia follows the evidence.
     adapts: bool,
-    /// Peers that are searched for.
-    searches: BTreeMap<Tag, Search>,
-    searched: BTreeMap<Peer, Time>,
-    last: Tag,
-}
-
-#[derive(Debug)]
-struct Search {
-    peer: Peer,
-    /// The addresses that were known before.
-    known: Vec<Multiaddr>,
+    network: Network,
 }
 
 impl Reaching {
-    pub(super) fn new(adapts: bool) -> Self {
+    pub(super) fn new(network: Network, adapts: bool) -> Self {
         Self {
             evidence: Evidence::default(),
             adapts,
-            searches: BTreeMap::new(),
-            searched: BTreeMap::new(),
-            last: TAGS,
+            network,
         }
     }
 
-    pub(super) fn evidence(&self) -> &Evidence {
-        &self.evidence
+    /// Returns whether this node is behind a NAT.
+    pub(super) fn is_translated(&self) -> bool {
+        self.evidence.is_translated()
     }
 
-    /// Shows the peers that are searched for.
-    pub(super) fn visit(&self, visit: &mut dyn FnMut(Peer)) {
-        self.searches.values().for_each(|search| visit(search.peer));
+    /// Updates the addresses at which this node listens, and those that it tells others.
+    pub(super) fn update(&mut self, swarm: &mut Swarm<Driven>, book: &mut Book) {
+        let listened: Vec<_> = swarm.listeners().cloned().collect();
+        self.evidence.listens(&listened);
+        self.help(swarm);
+        book.set_internal(internal_addresses());
+        book.set_own(&told_addresses(swarm));
+    }
+
+    /// `peer` says at which address it sees us on a direct `link`.
+    pub(super) fn seen_at(&mut self, peer: Peer, link: &Connection, observed: &Multiaddr) {
+        self.evidence
+            .seen(peer, &link.address, observed, link.dialled);
+    }
+
+    /// Forgets the evidence of peers that have gone. Returns Kademlia's mode, if that adapts.
+    pub(super) fn adapt(&mut self, connections: &Connections, is_forwarded: bool) -> Option<Mode> {
+        self.evidence.retain(|peer| connections.is_connected(peer));
+        let serves = is_forwarded || self.evidence.is_reachable();
+        let mode = if serves { Mode::Server } else { Mode::Client };
+        self.adapts.then_some(mode)
+    }
+
+    /// Others may reach us at `observed`, where a peer sees us on `link`. It is `alone` if all
+    /// connections to that peer are direct. Returns whether an external address was added.
+    pub(super) fn seen_outside(
+        &self,
+        swarm: &mut Swarm<Driven>,
+        link: &Connection,
+        alone: bool,
+        observed: &Multiaddr,
+    ) -> bool {
+        let Some(ip) = ip_of(observed).filter(|ip| !ip.is_loopback()) else {
+            return false;
+        };
+        if !link.dialled {
+            let alike = |address: &&Multiaddr| Reach::of(address) == Reach::of(observed);
+            let doors = swarm.external_addresses().filter(alike).count();
+            // It came in there, so others can: a machine in a data centre, a forwarded port, or a
+            // relay inside a company network or VPN.
+            if alone && self.network == Network::Private && doors < DOORS {
+                swarm.add_external_address(observed.clone());
+                return true;
+            }
+            return false;
+        }
+        if !is_global(ip) {
+            return false;
+        }
+        // Where to punch: over QUIC the port that the router gave us, which identify does not tell.
+        // Over TCP only the machine address is worth something; most routers keep the port.
+        let is_quic = |address: &Multiaddr| address.iter().any(|part| part == Protocol::QuicV1);
+        let holes: Vec<Multiaddr> = match is_quic(observed) {
+            true => vec![observed.clone()],
+            false => {
+                let listeners = swarm.listeners();
+                let quic = listeners.filter(|address| is_quic(address) && !is_relayed(address));
+                let quic =
+                    quic.filter(|own| ip_of(own).is_some_and(|own| own.is_ipv4() == ip.is_ipv4()));
+                quic.filter_map(|own| own.replace(0, |_| Some(ip.into())))
+                    .collect()
+            }
+        };
+        let streams = &mut swarm.behaviour_mut().streams;
+        holes.into_iter().for_each(|hole| streams.suggest(hole));
+        false
+    }
+
+    /// Helps others as long as they can reach us.
+    pub(super) fn help(&self, swarm: &mut Swarm<Driven>) {
+        if self.network == Network::Lan {
+            return;
+        }
+        let is_open = !self.is_translated() && self.evidence.is_reachable();
+        if self.network == Network::Private && is_open {
+            let listened: Vec<Multiaddr> = swarm.listeners().cloned().collect();
+            let known: BTreeSet<Multiaddr> = swarm.external_addresses().cloned().collect();
+            let open = listened.into_iter().filter(|address| {
+                ip_of(address).is_some_and(is_global) && !known.contains(address)
+            });
+            // Those whom we help are told to find us there.
+            open.for_each(|address| swarm.add_external_address(address));
+        }
+        let offers = swarm
+            .external_addresses()
+            .any(|address| !is_relayed(address));
+        swarm.behaviour_mut().routers.offer(offers);
     }
 }
 
-impl Driver {
-    /// Where we listen may have changed.
-    pub(super) fn own_addresses(&mut self) {
-        let listened: Vec<_> = self.swarm.listeners().cloned().collect();
-        self.reaching.evidence.listens(&listened);
-        self.tell_router();
-        self.help();
-        self.book.set_internal(internal_addresses());
-        self.book.set_own(&self.told_addresses());
-        self.adapt();
-    }
-
-    /// `peer` says at which address it sees us.
-    pub(super) fn seen_at(&mut self, peer: Peer, connection: ConnectionId, observed: &Multiaddr) {
-        let connections = self.connections.of(peer);
-        // Who came through a punched hole, or a relay, proves nothing for others.
-        let mut direct = connections.iter().filter(|link| link.way == Way::Direct);
-        if let Some(link) = direct.find(|link| link.id == connection) {
-            let (remote, dialled) = (&link.address, link.dialled);
-            self.reaching.evidence.seen(peer, remote, observed, dialled);
-            self.adapt();
-            self.help();
+/// Our addresses in the form in which they are told: without our id, and of each relay only as many
+/// as are of use.
+fn told_addresses(swarm: &Swarm<Driven>) -> Vec<Multiaddr> {
+    let me = *swarm.local_peer_id();
+    let external = swarm.external_addresses();
+    let outside =
+        |address: &&Multiaddr| is_relayed(address) || ip_of(address).is_none_or(is_global);
+    let all = external.filter(outside).chain(swarm.listeners());
+    let (mut relayed, mut told) = (BTreeSet::new(), Vec::new());
+    for address in all.map(|address| without_id(address, me)) {
+        match is_relayed(&address) {
+            true => drop(relayed.insert(address)),
+            false => told.push(address),
         }
     }
-
-    /// Serves Kademlia if others can reach us, and only then.
-    fn adapt(&mut self) {
-        let connections = &self.connections;
-        self.reaching
-            .evidence
-            .retain(|peer| connections.is_connected(peer));
-        let mode = if self.gateway.is_open() || self.reaching.evidence.is_reachable() {
-            Mode::Server
-        } else {
-            Mode::Client
-        };
-        if self.reaching.adapts && self.stack.kad().mode() != mode {
-            self.command(Command::SetMode { mode }, Cause::NONE);
+    let mut relays: BTreeMap<PeerId, Vec<Multiaddr>> = BTreeMap::new();
+    for address in relayed {
+        if let Some((relay, _)) = relay_of(&address) {
+            relays.entry(relay).or_default().push(address);
         }
     }
-
-    /// A fetch has begun: everybody connected may have what it wants.
-    pub(super) fn ask_neighbours(&mut self) {
-        let peers = self.neighbours();
-        peers.iter().for_each(|peer| self.request_proofs(*peer));
-        if !peers.is_empty() {
-            self.command(Command::Neighbours { peers }, Cause::NONE);
-        }
+    // The address at which we reached the relay is the only one that is known to work.
+    let external = swarm.external_addresses();
+    let proven: Vec<Multiaddr> = external.map(|address| without_id(address, me)).collect();
+    for mut ways in relays.into_values() {
+        ways.sort_by_key(|way| {
+            let is_tcp = way.iter().any(|part| matches!(part, Protocol::Tcp(_)));
+            (!proven.contains(way), Reverse(Reach::of(way)), is_tcp)
+        });
+        told.extend(ways.into_iter().take(OF_ONE));
     }
-
-    /// Returns the connected peers.
-    pub(super) fn neighbours(&self) -> Vec<Peer> {
-        let connected = self.connections.connected_peers();
-        connected.map(|(peer, _)| peer).collect()
-    }
-
-    /// `peer` turned out to exchange blocks.
-    pub(super) fn neighbour(&mut self, peer: Peer) {
-        if self.stack.is_fetching() {
-            self.request_proofs(peer);
-            self.command(Command::Neighbours { peers: vec![peer] }, Cause::NONE);
-        }
-    }
-
-    /// `peer` cannot be reached where it was said to be, and owes us blocks: it is searched for in
-    /// the DHT. Peers that searches themselves come across are not, or there would be no end.
-    pub(super) fn search_for(&mut self, peer: Peer, cause: Cause) {
-        let now = self.clock.now();
-        let reaching = &mut self.reaching;
-        reaching.searched.retain(|_, at| now.since(*at) < AGAIN);
-        let known = reaching.searched.contains_key(&peer);
-        if known || reaching.searches.len() >= SEARCHES || self.stack.kad().contacts() == 0 {
-            return;
-        }
-        reaching.last += 1;
-        let tag = reaching.last;
-        reaching.searched.insert(peer, now);
-        let known = self.book.addresses_of(peer);
-        reaching.searches.insert(tag, Search { peer, known });
-        let target = Target::Peer(peer);
-        self.later
-            .push_back((Command::FindNode { tag, target }, cause));
-    }
-
-    /// Whether the search that ended is one of these. If it found an address that was not known, the
-    /// peer is asked again.
-    pub(super) fn searched(&mut self, tag: Tag, cause: Cause) -> bool {
-        let Some(Search { peer, known }) = self.reaching.searches.remove(&tag) else {
-            return false;
-        };
-        let addresses = self.book.addresses_of(peer);
-        if addresses.iter().any(|address| !known.contains(address)) {
-            self.request_proofs(peer);
-            let peers = vec![peer];
-            self.later.push_back((Command::Neighbours { peers }, cause));
-        }
-        true
-    }
+    told
 }

@@ -4,7 +4,7 @@
 //! an answer the question. What came from outside has no cause here. Counts are kept even when
 //! nobody records.
 
-use std::io;
+use std::{fmt, io};
 
 use peerglass_core::{Describe, Peer, Time, Told};
 use peerglass_trace::{
@@ -12,12 +12,22 @@ use peerglass_trace::{
 };
 use tokio::sync::mpsc;
 
+use super::clock::Clock;
 use super::watchers::{Recorders, Watched};
 use crate::options::BoxedRecorder;
 use crate::status::RecordingStatus;
 use crate::streams::link::OnWire;
 
+/// A message that was recorded as sent, and may still be dropped.
+pub(crate) struct Sent {
+    pub(crate) to: Peer,
+    pub(crate) cause: Cause,
+    message: Described,
+    bytes: u64,
+}
+
 pub(crate) struct Log {
+    clock: Clock,
     me: Peer,
     journal: Journal<Recorders>,
     totals: Totals,
@@ -28,11 +38,20 @@ pub(crate) struct Log {
 impl Log {
     pub(crate) fn new(recorder: BoxedRecorder, me: Peer) -> Self {
         Self {
+            clock: Clock::start(),
             me,
             journal: Journal::new(Recorders::new(recorder)),
             totals: Totals::new(),
             told: false,
         }
+    }
+
+    pub(crate) fn clock(&self) -> Clock {
+        self.clock
+    }
+
+    pub(crate) fn now(&self) -> Time {
+        self.clock.now()
     }
 
     /// Whether the steps of operations are wanted.
@@ -46,7 +65,18 @@ impl Log {
     }
 
     /// Records what `what` builds; builds nothing when recording is off.
-    pub(crate) fn note(
+    pub(crate) fn note(&mut self, cause: Cause, what: impl FnOnce(&mut Words) -> What) -> Cause {
+        self.note_at(self.now(), cause, what)
+    }
+
+    pub(crate) fn fault(&mut self, name: &'static str, detail: fmt::Arguments<'_>) -> Cause {
+        self.note(Cause::NONE, |_| What::Fault {
+            name,
+            detail: detail.to_string().into(),
+        })
+    }
+
+    pub(crate) fn note_at(
         &mut self,
         time: Time,
         cause: Cause,
@@ -72,18 +102,20 @@ impl Log {
         to: Peer,
         message: &impl Describe,
         wire: OnWire,
-    ) -> Cause {
-        let kind = self.totals.kind(message.name());
-        self.totals.sent(kind, wire.bytes);
-        self.journal
-            .note_traffic(time, self.me, cause, |words| What::Sent {
-                to,
-                bytes: wire.bytes,
-                message: Described {
-                    wire: wire.kept,
-                    ..words.describe(message)
-                },
-            })
+    ) -> Sent {
+        let (kind, bytes) = (self.totals.kind(message.name()), wire.bytes);
+        self.totals.sent(kind, bytes);
+        let cause = self.journal.note_traffic(time, self.me, cause, |words| {
+            let mut message = words.describe(message);
+            message.wire = wire.kept;
+            What::Sent { to, bytes, message }
+        });
+        Sent {
+            to,
+            cause,
+            message: Described::name_of(message),
+            bytes,
+        }
     }
 
     pub(crate) fn received(
@@ -108,29 +140,21 @@ impl Log {
             })
     }
 
-    pub(crate) fn dropped(
-        &mut self,
-        time: Time,
-        cause: Cause,
-        to: Peer,
-        message: Described,
-        bytes: u64,
-        why: DropCause,
-    ) {
-        let kind = self.totals.kind(message.name);
+    pub(crate) fn dropped(&mut self, time: Time, sent: Sent, why: DropCause) {
+        let kind = self.totals.kind(sent.message.name);
         self.totals.dropped(kind, why);
         self.journal
-            .note_traffic(time, self.me, cause, |_| What::Dropped {
-                to,
-                message,
-                bytes,
+            .note_traffic(time, self.me, sent.cause, |_| What::Dropped {
+                to: sent.to,
+                message: sent.message,
+                bytes: sent.bytes,
                 why,
             });
     }
 
     pub(crate) fn event(&mut self, time: Time, cause: Cause, event: &impl Describe) -> Cause {
         self.totals.event(event.name());
-        self.note(time, cause, |words| What::Event(words.describe(event)))
+        self.note_at(time, cause, |words| What::Event(words.describe(event)))
     }
 
     /// Lets somebody watch ([`Recorders::watch`]).

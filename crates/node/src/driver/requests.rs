@@ -6,25 +6,20 @@ use std::sync::Arc;
 
 use libp2p::{Multiaddr, PeerId, StreamProtocol};
 use peerglass_core::Peer;
-use peerglass_kad::Target;
-use peerglass_stack::{Command, Privacy, Rejection, Tag};
+use peerglass_stack::{Privacy, Rejection, Tag};
 use peerglass_store::Cid;
-use peerglass_trace::{Capture, Cause, Totals};
-use peerglass_transfer::{FetchError, FetchSummary, Ledger, Transfer};
+use peerglass_trace::{Capture, Totals};
+use peerglass_transfer::{FetchError, FetchSummary};
 use peerglass_wired::AnyPeer;
 use tokio::sync::{mpsc, oneshot};
 
-use super::Driver;
-use super::attempts::{Attempt, Role};
-use super::connections::Opening;
-use super::guests::{Guest, Occasion};
-use super::proofs::Fetch;
+use super::attempts::Attempt;
+use super::guests::Guest;
 use super::watchers::Watched;
-use crate::book::Source;
-use crate::error::{Ended, RunError};
+use crate::error::RunError;
 use crate::profile::Network;
 use crate::reports::Incoming;
-use crate::status::{ConnectionInfo, ContactInfo, JoinReport, PeerInfo, Status, peer_id_of};
+use crate::status::{ContactInfo, JoinReport, PeerInfo, Status};
 use crate::swarm::{OpenError, Substream};
 
 /// Something that the API asks.
@@ -146,7 +141,7 @@ pub(crate) enum Ask {
 
 impl Ask {
     /// Returns what the operation may disclose on `network`.
-    fn privacy(&self, network: Network) -> Privacy {
+    pub(super) fn privacy(&self, network: Network) -> Privacy {
         let usual = network.privacy();
         match self {
             Ask::Fetch(wanted) | Ask::FetchBlock(wanted) | Ask::Survey { wanted, .. } => {
@@ -218,26 +213,12 @@ struct Waiter {
     peers: Vec<Peer>,
 }
 
-/// Somebody who waits for a join.
-#[derive(Debug)]
-struct Joining {
-    reply: oneshot::Sender<JoinReport>,
-    addresses: Vec<Multiaddr>,
-    failures: Vec<(Multiaddr, String)>,
-    /// Whether the stack was told to join. It is not while the only addresses are those of nobody
-    /// knows whom.
-    begun: bool,
-}
-
 /// Who waits for what.
 #[derive(Debug, Default)]
-pub(crate) struct Waiters {
-    tags: BTreeMap<Tag, Waiter>,
-    joining: Vec<Joining>,
-}
+pub(crate) struct Waiters(BTreeMap<Tag, Waiter>);
 
 impl Waiters {
-    fn add(
+    pub(super) fn add(
         &mut self,
         tag: Tag,
         answers: mpsc::UnboundedSender<Answer>,
@@ -249,12 +230,12 @@ impl Waiters {
             is_fetch,
             peers,
         };
-        self.tags.insert(tag, waiter);
+        self.0.insert(tag, waiter);
     }
 
     /// An answer that others may follow.
-    pub(super) fn answer(&mut self, tag: Tag, answer: Answer) {
-        if let Some(waiter) = self.tags.get(&tag) {
+    pub(super) fn answer(&self, tag: Tag, answer: Answer) {
+        if let Some(waiter) = self.0.get(&tag) {
             // Whoever waited may have gone; its cancellation is on the way.
             let _ = waiter.answers.send(answer);
         }
@@ -262,330 +243,35 @@ impl Waiters {
 
     /// Returns whether the operation is still running.
     pub(super) fn waits_for(&self, tag: Tag) -> bool {
-        self.tags.contains_key(&tag)
+        self.0.contains_key(&tag)
+    }
+
+    /// Returns whether the operation was still running.
+    pub(super) fn cancel(&mut self, tag: Tag) -> bool {
+        self.0.remove(&tag).is_some()
     }
 
     /// The last answer.
     pub(super) fn last(&mut self, tag: Tag, answer: Answer) {
         self.answer(tag, answer);
-        self.tags.remove(&tag);
+        self.0.remove(&tag);
     }
 
     /// No block can be stored any more: all fetches end. Returns their tags.
     pub(super) fn disk_failed(&mut self, why: &str) -> Vec<Tag> {
-        let fetches: Vec<Tag> = self
-            .tags
-            .iter()
-            .filter(|(_, waiter)| waiter.is_fetch)
-            .map(|(tag, _)| *tag)
-            .collect();
-        for tag in &fetches {
-            self.last(
-                *tag,
-                Answer::DiskFailed {
-                    why: why.to_owned(),
-                },
-            );
-        }
-        fetches
-    }
-
-    /// A join is over.
-    pub(super) fn joined(&mut self, contacts: usize) {
-        for joining in self.joining.extract_if(.., |joining| joining.begun) {
-            let _ = joining.reply.send(JoinReport {
-                contacts,
-                failures: joining.failures,
-            });
-        }
-    }
-
-    /// A connection to `address`, of which nobody knew whose it is, is up. Whether a join waits for
-    /// that.
-    pub(super) fn bootstrap_reached(&mut self, address: &Multiaddr) -> bool {
-        let mut place = address.clone();
-        if peer_id_of(&place).is_some() {
-            place.pop();
-        }
-        let waiting = self
-            .joining
-            .iter_mut()
-            .filter(|joining| !joining.begun && joining.addresses.contains(&place));
-        waiting.map(|joining| joining.begun = true).count() > 0
-    }
-
-    /// A dial failed that a join may wait for.
-    pub(super) fn bootstrap_failed(&mut self, id: Option<PeerId>, why: &str) {
-        for joining in &mut self.joining {
-            let told =
-                |address: &Multiaddr| joining.failures.iter().any(|(failed, _)| failed == address);
-            let concerned = joining
-                .addresses
-                .iter()
-                .find(|address| peer_id_of(address) == id && !told(address))
-                .cloned();
-            joining
-                .failures
-                .extend(concerned.map(|address| (address, why.to_owned())));
-        }
-        // If the stack was not told to join yet, nothing more will come of it.
-        for joining in self.joining.extract_if(.., |joining| {
-            !joining.begun && joining.failures.len() == joining.addresses.len()
-        }) {
-            let _ = joining.reply.send(JoinReport {
-                contacts: 0,
-                failures: joining.failures,
-            });
-        }
+        let fail = |(tag, waiter): (Tag, Waiter)| {
+            let _ = waiter.answers.send(Answer::DiskFailed { why: why.into() });
+            tag
+        };
+        let fetches = self.0.extract_if(.., |_, waiter| waiter.is_fetch);
+        fetches.map(fail).collect()
     }
 
     /// Shows the peers that answers still name.
     pub(super) fn visit(&self, visit: &mut dyn FnMut(Peer)) {
-        self.tags
+        self.0
             .values()
             .flat_map(|waiter| &waiter.peers)
             .for_each(|peer| visit(*peer));
-    }
-}
-
-impl Driver {
-    pub(super) fn on_request(&mut self, request: Request) {
-        match request {
-            Request::Ask { tag, ask, waiter } => self.ask(tag, ask, waiter),
-            Request::Cancel { tag } => {
-                if self.waiters.tags.remove(&tag).is_some() {
-                    self.give_up_on(tag);
-                }
-            }
-            Request::Unshare { root } => {
-                self.proofs.withdrawn(&root);
-                self.command(Command::Unshare { root }, Cause::NONE);
-            }
-            Request::LeavePlace(root) => {
-                self.command_with(Command::Unshare { root }, Privacy::PUBLIC, Cause::NONE);
-            }
-            Request::Join { addresses, reply } => self.join(addresses, reply),
-            Request::Status { reply } => {
-                let _ = reply.send(self.status());
-            }
-            Request::Settle { reply } => self.settle(reply),
-            Request::Attempts { reply } => {
-                let _ = reply.send(self.attempts.told(&self.book));
-            }
-            Request::Contacts { reply } => {
-                let _ = reply.send(self.contacts());
-            }
-            Request::Watch { wants, reply } => {
-                let _ = reply.send(self.watch(wants));
-            }
-            Request::Totals { reply } => {
-                let _ = reply.send(self.log.totals().clone());
-            }
-            Request::Run { guest, reply } => drop(reply.send(self.run_guest(guest))),
-            Request::Runs { of, reply } => drop(reply.send(self.guests.runs(of))),
-            Request::Command { of, command } => self.befall(of, Occasion::Command(command)),
-            Request::EndGuest { of, reply } => {
-                let last = self.end_guest(of, Ended::Stopped);
-                if let Some(reply) = reply {
-                    drop(reply.send(last));
-                }
-            }
-            Request::Meet { peer, reply } => drop(reply.send(self.book.meet(&peer))),
-            Request::Who { peer, reply } => drop(reply.send(self.book.info(peer))),
-            Request::Open {
-                peer,
-                protocol,
-                reply,
-            } => self.open_to(&peer, Opening::new(protocol, reply)),
-            Request::AcceptReports(queue) => {
-                self.reports = Some(queue);
-                self.serve();
-            }
-            // The loop sees to it.
-            Request::Shutdown => {}
-        }
-    }
-
-    fn ask(&mut self, tag: Tag, ask: Ask, answers: mpsc::UnboundedSender<Answer>) {
-        let is_fetch = matches!(ask, Ask::Fetch(_) | Ask::FetchBlock(_));
-        let privacy = ask.privacy(self.network);
-        let (command, peers) = match ask {
-            Ask::Share { root } => {
-                self.proofs.announced(root);
-                (Command::Share { tag, root }, Vec::new())
-            }
-            Ask::JoinPlace(root) => (Command::Share { tag, root }, Vec::new()),
-            Ask::FindPlace(cid) => (
-                Command::FindProviders {
-                    tag,
-                    cid,
-                    wanted: 0,
-                },
-                Vec::new(),
-            ),
-            Ask::Fetch(wanted) => {
-                self.proofs.begin(tag, Fetch::of_dag(&wanted, privacy));
-                let peers = self.introduce_all(&wanted.sources);
-                let (root, sources) = (wanted.cid, peers.clone());
-                (Command::Fetch { tag, root, sources }, peers)
-            }
-            Ask::FetchBlock(wanted) => {
-                self.proofs.begin(tag, Fetch::of_block(&wanted, privacy));
-                let peers = self.introduce_all(&wanted.sources);
-                let (cid, sources) = (wanted.cid, peers.clone());
-                (Command::FetchBlock { tag, cid, sources }, peers)
-            }
-            Ask::Survey {
-                wanted,
-                blocks,
-                providers,
-            } => {
-                self.waiters.add(tag, answers, false, Vec::new());
-                return self.survey(tag, (&wanted, privacy), blocks, &providers);
-            }
-            Ask::FindPeer { id } => match self.book.peer(id) {
-                Some(peer) => (
-                    Command::FindNode {
-                        tag,
-                        target: Target::Peer(peer),
-                    },
-                    vec![peer],
-                ),
-                None => {
-                    return drop(answers.send(Answer::Rejected {
-                        why: Rejection::Busy,
-                    }));
-                }
-            },
-            Ask::FindProviders { cid, wanted } => {
-                (Command::FindProviders { tag, cid, wanted }, Vec::new())
-            }
-            Ask::PutValue { key, value } => (Command::PutValue { tag, key, value }, Vec::new()),
-            Ask::GetValue { key } => (Command::GetValue { tag, key }, Vec::new()),
-        };
-        self.waiters.add(tag, answers, is_fetch, peers);
-        self.command_with(command, privacy, Cause::NONE);
-        if is_fetch {
-            self.stack.skip_unavailable(tag);
-            self.ask_neighbours();
-        }
-    }
-
-    fn open_to(&mut self, info: &PeerInfo, opening: Opening) {
-        let Some(peer) = self.book.peer(info.id) else {
-            return opening.answer(Err(OpenError::Closed));
-        };
-        for address in &info.addresses {
-            self.book.learn(peer, address, Source::User);
-        }
-        self.open(peer, opening);
-    }
-
-    pub(super) fn introduce_all(&mut self, sources: &[PeerInfo]) -> Vec<Peer> {
-        sources
-            .iter()
-            .filter_map(|source| self.introduce(source, Role::Source))
-            .collect()
-    }
-
-    /// The handle of a peer that the user named.
-    pub(super) fn introduce(&mut self, info: &PeerInfo, role: Role) -> Option<Peer> {
-        let peer = self.book.peer(info.id)?;
-        let connected = self.connections.is_connected(peer);
-        self.attempts.begin(peer, role, connected);
-        for address in &info.addresses {
-            self.book.learn(peer, address, Source::User);
-        }
-        Some(peer)
-    }
-
-    fn join(&mut self, addresses: Vec<Multiaddr>, reply: oneshot::Sender<JoinReport>) {
-        let mut contacts = Vec::new();
-        let mut unknown = Vec::new();
-        for address in &addresses {
-            match peer_id_of(address) {
-                Some(id) => {
-                    let addresses = vec![address.clone()];
-                    contacts.extend(self.introduce(&PeerInfo { id, addresses }, Role::Bootstrap));
-                }
-                None => unknown.push(address.clone()),
-            }
-        }
-        contacts.retain(|peer| *peer != self.book.me());
-        contacts.dedup();
-        for peer in &contacts {
-            self.may_relay(*peer, false);
-        }
-        let begun = !contacts.is_empty() || unknown.is_empty();
-        self.waiters.joining.push(Joining {
-            reply,
-            addresses,
-            failures: Vec::new(),
-            begun,
-        });
-        unknown
-            .into_iter()
-            .for_each(|address| self.dial_unknown(address));
-        if begun {
-            self.command(Command::Join { contacts }, Cause::NONE);
-        }
-    }
-
-    fn status(&self) -> Status {
-        let ways = self.connections.connected_peers();
-        let ways = ways.filter_map(|(peer, connections)| {
-            let way = connections.iter().map(|connection| connection.way).min();
-            Some((self.book.id_of(peer)?, way?))
-        });
-        let peers = self
-            .connections
-            .connected_peers()
-            .filter_map(|(peer, connections)| {
-                let info = |connection: &super::connections::Connection| ConnectionInfo {
-                    address: connection.address.clone(),
-                    dialled: connection.dialled,
-                    for_the_last: self.clock.now().since(connection.since),
-                };
-                Some((
-                    self.book.id_of(peer)?,
-                    connections.iter().map(info).collect(),
-                ))
-            });
-        let ledgers = self.stack.transfer().into_iter().map(Transfer::ledger);
-        let accounts = ledgers.flat_map(Ledger::accounts);
-        let accounts =
-            accounts.filter_map(|(peer, account)| Some((self.book.id_of(peer)?, *account)));
-        Status {
-            accounts: accounts.collect(),
-            id: *self.swarm.local_peer_id(),
-            network: self.network,
-            addresses: self.swarm.listeners().cloned().collect(),
-            reachable_at: self.book.addresses_of(self.book.me()),
-            invitation: self.book.invitation().to_vec(),
-            peers: peers.collect(),
-            ways: ways.collect(),
-            contacts: self.stack.kad().contacts(),
-            known_peers: self.book.len(),
-            mode: self.stack.kad().mode(),
-            totals: self.log.totals().clone(),
-            recording: self.log.recording(),
-            running_for: self.clock.now().since(self.started),
-        }
-    }
-
-    fn contacts(&self) -> Vec<ContactInfo> {
-        let table = self.stack.kad().table();
-        let contacts = (0..table.buckets()).flat_map(|bucket| {
-            table
-                .bucket(bucket)
-                .map(move |contact| (bucket, contact.peer))
-        });
-        let told = |(bucket, peer)| {
-            Some(ContactInfo {
-                peer: self.book.info(peer)?,
-                bucket,
-            })
-        };
-        contacts.filter_map(told).collect()
     }
 }

@@ -12,21 +12,23 @@ use std::sync::Arc;
 
 use libp2p::swarm::ConnectionId;
 use peerglass_core::{Peer, Time};
-use peerglass_stack::{Command, Tag};
-use peerglass_trace::{Cause, Described, DropCause};
+use peerglass_stack::Stack;
+use peerglass_trace::{Cause, DropCause};
 use peerglass_transfer::{Block, Message, wire};
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TrySendError;
 
-use super::Driver;
+use super::connections::Connection;
+use super::env::Env;
+use crate::disk::Disk;
 use crate::profile::BITSWAP;
 use crate::streams::bitswap_out;
 use crate::streams::link::OnWire;
 use crate::streams::owed::Owed;
 
 /// The sending tasks, by peer.
-#[derive(Default)]
 pub(super) struct Sending {
+    disk: Arc<Disk>,
     queues: BTreeMap<Peer, Outbound>,
     /// Whether what is being fed is a cancellation by the user.
     giving_up: bool,
@@ -42,6 +44,18 @@ struct Outbound {
 }
 
 impl Sending {
+    pub(super) fn new(disk: Arc<Disk>) -> Self {
+        Self {
+            disk,
+            queues: BTreeMap::new(),
+            giving_up: false,
+        }
+    }
+
+    pub(super) fn set_giving_up(&mut self, giving_up: bool) {
+        self.giving_up = giving_up;
+    }
+
     /// Returns whether a task takes messages for `peer`.
     pub(super) fn is_open(&self, peer: Peer) -> bool {
         let outbound = self.queues.get(&peer);
@@ -59,52 +73,57 @@ impl Sending {
     pub(super) fn forget_closed(&mut self) {
         self.queues.retain(|_, it| !it.queue.is_closed());
     }
-}
 
-impl Driver {
-    /// The user gives something up.
-    pub(super) fn give_up_on(&mut self, tag: Tag) {
-        self.sending.giving_up = true;
-        self.command(Command::Cancel { tag }, Cause::NONE);
-        self.sending.giving_up = false;
-    }
-
-    pub(super) fn send_transfer(&mut self, to: Peer, message: Box<Message>, cause: Cause) {
-        let kept = if self.log.watches_wire() {
+    pub(super) fn send(
+        &mut self,
+        env: &mut Env,
+        stack: &mut Stack,
+        to: Peer,
+        message: Box<Message>,
+        cause: Cause,
+    ) {
+        let kept = if env.log.watches_wire() {
             wire::head(&message)
         } else {
             Vec::new()
         };
         let bytes = wire::wire_len(&message) as u64;
-        self.disk.asked().sent(to, &message, self.sending.giving_up);
+        self.disk.asked().sent(to, &message, self.giving_up);
         let message = peerglass_stack::Message::Transfer(message);
-        let told = Described::name_of(&message);
         let on_wire = OnWire { bytes, kept };
-        let cause = self
-            .log
-            .sent(self.clock.now(), cause, to, &message, on_wire);
+        let sent = env.log.sent(env.log.now(), cause, to, &message, on_wire);
         let peerglass_stack::Message::Transfer(message) = message else {
             return;
         };
-        if let Err(why) = self.enqueue_transfer(to, *message) {
-            self.log
-                .dropped(self.clock.now(), cause, to, told, bytes, why);
+        if let Err(why) = self.enqueue(env, stack, to, *message) {
+            env.log.dropped(env.log.now(), sent, why);
         }
     }
 
-    /// `peer` has opened a block exchange stream on `connection`.
-    pub(super) fn expect_wants(&mut self, peer: Peer, connection: ConnectionId) {
-        let all = self.connections.of(peer);
+    /// `peer` has opened a block exchange stream on `connection`, one of `all` that it has.
+    pub(super) fn expect_wants(
+        &mut self,
+        env: &mut Env,
+        peer: Peer,
+        connection: ConnectionId,
+        all: &[Connection],
+    ) {
         let link = all.iter().find(|link| link.id == connection);
         let since = link.filter(|_| all.len() > 1).map(|link| link.since);
         // A new task opens its stream while the first want is on its way, which saves a round trip.
-        let outbound = self.outbound(peer);
+        let outbound = self.outbound(env, peer);
         outbound.is_stale |= since.is_some_and(|since| since > outbound.since);
     }
 
     /// Takes the blocks that `message` cancels out of the queue to its sender.
-    pub(super) fn apply_cancels(&mut self, from: Peer, message: &Message) {
-        let Some(Outbound { owed, is_stale, .. }) = self.sending.queues.get(&from) else {
+    pub(super) fn apply_cancels(
+        &mut self,
+        env: &mut Env,
+        stack: &mut Stack,
+        from: Peer,
+        message: &Message,
+    ) {
+        let Some(Outbound { owed, is_stale, .. }) = self.queues.get(&from) else {
             return;
         };
         let cancels = message.wants.iter().filter(|want| want.cancel);
@@ -113,32 +132,38 @@ impl Driver {
             false => cancels.filter_map(|want| owed.take(&want.cid)).collect(),
         };
         for block in cancelled {
-            self.stack.on_unsent(from, block);
+            stack.on_unsent(from, block);
         }
         if *is_stale {
             let blocks = owed.take_all();
-            self.sending.queues.remove(&from);
+            self.queues.remove(&from);
             let moved = Message {
                 blocks,
                 ..Message::default()
             };
             // The queue of a new task has room.
-            let _ = self.enqueue_transfer(from, moved);
+            let _ = self.enqueue(env, stack, from, moved);
         }
     }
 
-    fn enqueue_transfer(&mut self, to: Peer, mut message: Message) -> Result<(), DropCause> {
-        if to == self.book.me() || self.book.id_of(to).is_none() {
+    fn enqueue(
+        &mut self,
+        env: &mut Env,
+        stack: &mut Stack,
+        to: Peer,
+        mut message: Message,
+    ) -> Result<(), DropCause> {
+        if env.remote_id(to).is_none() {
             return Err(DropCause::NoSuchPeer);
         }
-        let mut reserve = || self.outbound(to).queue.clone().try_reserve_owned();
+        let mut reserve = || self.outbound(env, to).queue.clone().try_reserve_owned();
         let place = match reserve() {
             // The task has just ended. Its successor does so only if the runtime shuts down.
             Err(TrySendError::Closed(_)) => reserve(),
             place => place,
         };
         let place = place.map_err(|_| DropCause::QueueFull)?;
-        let (owed, stack) = (&self.sending.queues[&to].owed, &mut self.stack);
+        let owed = &self.queues[&to].owed;
         message.blocks.retain(|block: &Block| {
             let is_new = owed.add(*block);
             if !is_new {
@@ -151,25 +176,19 @@ impl Driver {
     }
 
     /// Returns the task that sends to `peer`, after starting one if none is running.
-    fn outbound(&mut self, peer: Peer) -> &mut Outbound {
-        if !self.sending.is_open(peer) {
-            self.sending.queues.remove(&peer);
+    fn outbound(&mut self, env: &mut Env, peer: Peer) -> &mut Outbound {
+        if !self.is_open(peer) {
+            self.queues.remove(&peer);
         }
-        let link = self.link(peer);
-        self.sending.queues.entry(peer).or_insert_with(|| {
+        self.queues.entry(peer).or_insert_with(|| {
             let (queue, messages) = mpsc::channel(bitswap_out::QUEUE);
             let (disk, owed) = (Arc::clone(&self.disk), Owed::default());
-            self.tasks.spawn(bitswap_out::run(
-                link,
-                BITSWAP,
-                disk,
-                messages,
-                owed.clone(),
-            ));
+            let task = bitswap_out::run(env.link(peer), BITSWAP, disk, messages, owed.clone());
+            env.tasks.spawn(task);
             Outbound {
                 queue,
                 owed,
-                since: self.clock.now(),
+                since: env.log.now(),
                 is_stale: false,
             }
         })

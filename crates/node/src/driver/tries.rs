@@ -11,15 +11,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use libp2p::Multiaddr;
 use libp2p::swarm::ConnectionId;
 use libp2p::swarm::dial_opts::{DialOpts, PeerCondition};
+use libp2p::{Multiaddr, Swarm};
 use peerglass_core::Peer;
 
-use super::Driver;
-use crate::nat::{RelayFault, RelayUse};
+use crate::book::Book;
+use crate::swarm::Driven;
 use crate::swarm::failure::dial_error;
-use crate::way::{is_relayed, relay_of};
 
 /// Peers that are dialled.
 #[derive(Debug, Default)]
@@ -48,6 +47,45 @@ pub(super) struct Over {
 }
 
 impl Tries {
+    /// Begins to dial `peer`, whose `relays` are connected first.
+    pub(super) fn begin(&mut self, peer: Peer, relays: &[Peer]) {
+        let begun = Try {
+            relays: relays.iter().copied().collect(),
+            ..Try::default()
+        };
+        self.0.insert(peer, begun);
+    }
+
+    pub(super) fn dial(
+        &mut self,
+        swarm: &mut Swarm<Driven>,
+        book: &Book,
+        peer: Peer,
+        addresses: Vec<Multiaddr>,
+    ) {
+        let (Some(id), Some(one)) = (book.id_of(peer), self.0.get_mut(&peer)) else {
+            return;
+        };
+        // Whether a dial is under way is known here, and who is connected may be so no longer.
+        let options = DialOpts::peer_id(id)
+            .condition(PeerCondition::Always)
+            .addresses(addresses)
+            .build();
+        let connection = options.connection_id();
+        match swarm.dial(options) {
+            Ok(()) => one.dials.push(connection),
+            Err(error) => one.failures.push(dial_error(&error)),
+        }
+    }
+
+    /// A relay of `peer` cannot be connected.
+    pub(super) fn relay_failed(&mut self, peer: Peer, why: &str) {
+        if let Some(one) = self.0.get_mut(&peer) {
+            one.failures
+                .push(format!("its relay does not answer: {why}"));
+        }
+    }
+
     /// A connection is up. Whether it was dialled here.
     pub(super) fn connected(&mut self, connection: ConnectionId) -> bool {
         let mut all = self.0.iter_mut();
@@ -92,7 +130,7 @@ impl Tries {
     }
 
     /// Nobody waits for `relay` any more. Who did.
-    fn take_waiting(&mut self, relay: Peer) -> Vec<Peer> {
+    pub(super) fn take_waiting(&mut self, relay: Peer) -> Vec<Peer> {
         let waiting = self.0.iter_mut();
         let waiting = waiting.filter_map(|(peer, one)| one.relays.remove(&relay).then_some(*peer));
         waiting.collect()
@@ -103,86 +141,6 @@ impl Tries {
         for (peer, one) in &self.0 {
             visit(*peer);
             one.relays.iter().for_each(|relay| visit(*relay));
-        }
-    }
-}
-
-impl Driver {
-    /// Tries all ways to `peer`.
-    pub(super) fn dial(&mut self, peer: Peer) {
-        if self.book.id_of(peer).is_none() {
-            return self.cannot_dial(peer, "nothing is known of it");
-        }
-        let relays = self.book.relays_of(peer);
-        relays.iter().for_each(|relay| self.guard.carries(*relay));
-        let mut direct = self.book.addresses_of(peer);
-        direct.retain(|address| !is_relayed(address));
-        if direct.is_empty() && relays.is_empty() {
-            return self.cannot_dial(peer, "no address of it is known");
-        }
-        let begun = Try {
-            relays: relays.iter().copied().collect(),
-            ..Try::default()
-        };
-        self.tries.0.insert(peer, begun);
-        if !direct.is_empty() {
-            self.dial_at(peer, direct);
-        }
-        for relay in relays {
-            match self.relays.has_met(relay) {
-                true => self.relay_ready(relay),
-                false => self.want(relay),
-            }
-        }
-        self.conclude(peer);
-    }
-
-    fn dial_at(&mut self, peer: Peer, addresses: Vec<Multiaddr>) {
-        let (Some(id), Some(one)) = (self.book.id_of(peer), self.tries.0.get_mut(&peer)) else {
-            return;
-        };
-        // Whether a dial is under way is known here, and who is connected may be so no longer.
-        let options = DialOpts::peer_id(id)
-            .condition(PeerCondition::Always)
-            .addresses(addresses)
-            .build();
-        let connection = options.connection_id();
-        match self.swarm.dial(options) {
-            Ok(()) => one.dials.push(connection),
-            Err(error) => one.failures.push(dial_error(&error)),
-        }
-    }
-
-    /// `relay` is connected and has said where it sees us: those behind it are dialled.
-    pub(super) fn relay_ready(&mut self, relay: Peer) {
-        let Some(id) = self.book.id_of(relay) else {
-            return;
-        };
-        for peer in self.tries.take_waiting(relay) {
-            let mut through = self.book.addresses_of(peer);
-            through.retain(|address| relay_of(address).is_some_and(|(by, _)| by == id));
-            self.dial_at(peer, through);
-            self.conclude(peer);
-        }
-    }
-
-    /// `relay` cannot be connected: there is one way less to those behind it.
-    pub(super) fn relay_gone(&mut self, relay: Peer, why: &str) {
-        for peer in self.tries.take_waiting(relay) {
-            let fault = RelayFault::Unreachable(why.to_owned());
-            self.relay_failed(relay, RelayUse::Circuit, fault);
-            if let Some(one) = self.tries.0.get_mut(&peer) {
-                one.failures
-                    .push(format!("its relay does not answer: {why}"));
-            }
-            self.conclude(peer);
-        }
-    }
-
-    /// Gives `peer` up if no way is left.
-    pub(super) fn conclude(&mut self, peer: Peer) {
-        if let Some(over) = self.tries.over(peer) {
-            self.dials_failed(&over);
         }
     }
 }

@@ -1,0 +1,246 @@
+//! Routes the requests of the API.
+
+use peerglass_core::{Peer, Shown};
+use peerglass_kad::Target;
+use peerglass_stack::{Command, Privacy, Rejection, Tag};
+use peerglass_trace::{Capture, Cause};
+use peerglass_transfer::{Ledger, Transfer};
+use peerglass_wired::AnyPeer;
+use tokio::sync::mpsc;
+
+use super::Driver;
+use super::connections::{Connection, Opening};
+use super::guests::{Guest, Occasion};
+use super::proofs::Fetch;
+use super::requests::{Answer, Ask, Request, Wanted};
+use super::watchers::Watched;
+use crate::error::{Ended, RunError};
+use crate::status::{ConnectionInfo, ContactInfo, PeerInfo, Status};
+use crate::swarm::OpenError;
+
+impl Driver {
+    pub(super) fn on_request(&mut self, request: Request) {
+        match request {
+            Request::Ask { tag, ask, waiter } => self.ask(tag, ask, waiter),
+            Request::Cancel { tag } => {
+                if self.waiters.cancel(tag) {
+                    self.give_up_on(tag);
+                }
+            }
+            Request::Unshare { root } => {
+                self.proofs.withdrawn(&root);
+                self.command(Command::Unshare { root }, Cause::NONE);
+            }
+            Request::LeavePlace(root) => {
+                self.command_with(Command::Unshare { root }, Privacy::PUBLIC, Cause::NONE);
+            }
+            Request::Join { addresses, reply } => {
+                if let Some(contacts) = self.dialer.join(&mut self.env, addresses, reply) {
+                    self.command(Command::Join { contacts }, Cause::NONE);
+                }
+            }
+            Request::Status { reply } => drop(reply.send(self.status())),
+            Request::Settle { reply } => self.dialer.relays().settle(reply),
+            Request::Attempts { reply } => {
+                drop(reply.send(self.dialer.attempts().told(&self.env.book)))
+            }
+            Request::Contacts { reply } => drop(reply.send(self.contacts())),
+            Request::Watch { wants, reply } => drop(reply.send(self.watch(wants))),
+            Request::Totals { reply } => drop(reply.send(self.env.log.totals().clone())),
+            Request::Run { guest, reply } => drop(reply.send(self.run_guest(guest))),
+            Request::Runs { of, reply } => drop(reply.send(self.guests.runs(of))),
+            Request::Command { of, command } => self.befall(of, Occasion::Command(command)),
+            Request::EndGuest { of, reply } => {
+                let last = self.end_guest(of, Ended::Stopped);
+                if let Some(reply) = reply {
+                    drop(reply.send(last));
+                }
+            }
+            Request::Meet { peer, reply } => drop(reply.send(self.env.book.meet(&peer))),
+            Request::Who { peer, reply } => drop(reply.send(self.env.book.info(peer))),
+            Request::Open {
+                peer,
+                protocol,
+                reply,
+            } => {
+                let opening = Opening::new(protocol, reply);
+                match self.env.book.enter(&peer) {
+                    Some(peer) => self.dialer.open(&mut self.env, peer, opening),
+                    None => opening.answer(Err(OpenError::Closed)),
+                }
+            }
+            Request::AcceptReports(queue) => {
+                self.reports = Some(queue);
+                self.serve();
+            }
+            // The loop sees to it.
+            Request::Shutdown => {}
+        }
+    }
+
+    fn ask(&mut self, tag: Tag, ask: Ask, answers: mpsc::UnboundedSender<Answer>) {
+        let is_fetch = matches!(ask, Ask::Fetch(_) | Ask::FetchBlock(_));
+        let privacy = ask.privacy(self.network);
+        let mut peers = Vec::new();
+        let command = match ask {
+            Ask::Share { root } => {
+                self.proofs.announced(root);
+                Command::Share { tag, root }
+            }
+            Ask::JoinPlace(root) => Command::Share { tag, root },
+            Ask::FindPlace(cid) => Command::FindProviders {
+                tag,
+                cid,
+                wanted: 0,
+            },
+            Ask::Fetch(wanted) => {
+                self.proofs.begin(tag, Fetch::of_dag(&wanted, privacy));
+                peers = self.dialer.introduce_all(&mut self.env, &wanted.sources);
+                let (root, sources) = (wanted.cid, peers.clone());
+                Command::Fetch { tag, root, sources }
+            }
+            Ask::FetchBlock(wanted) => {
+                self.proofs.begin(tag, Fetch::of_block(&wanted, privacy));
+                peers = self.dialer.introduce_all(&mut self.env, &wanted.sources);
+                let (cid, sources) = (wanted.cid, peers.clone());
+                Command::FetchBlock { tag, cid, sources }
+            }
+            Ask::Survey {
+                wanted,
+                blocks,
+                providers,
+            } => {
+                self.waiters.add(tag, answers, false, peers);
+                self.surveys.begin(tag, blocks);
+                return self.survey(tag, &wanted, privacy, &providers);
+            }
+            Ask::FindPeer { id } => {
+                let Some(peer) = self.env.book.peer(id) else {
+                    let why = Rejection::Busy;
+                    return drop(answers.send(Answer::Rejected { why }));
+                };
+                peers.push(peer);
+                let target = Target::Peer(peer);
+                Command::FindNode { tag, target }
+            }
+            Ask::FindProviders { cid, wanted } => Command::FindProviders { tag, cid, wanted },
+            Ask::PutValue { key, value } => Command::PutValue { tag, key, value },
+            Ask::GetValue { key } => Command::GetValue { tag, key },
+        };
+        self.waiters.add(tag, answers, is_fetch, peers);
+        self.command_with(command, privacy, Cause::NONE);
+        if is_fetch {
+            self.stack.skip_unavailable(tag);
+            self.ask_neighbours(self.dialer.connections().peers());
+        }
+    }
+
+    /// Has the fetches ask connected `peers`, be they in the DHT or not. A confined fetch asks them
+    /// for a proof first.
+    pub(super) fn ask_neighbours(&mut self, peers: Vec<Peer>) {
+        peers.iter().for_each(|peer| self.request_proofs(*peer));
+        if !peers.is_empty() {
+            self.command(Command::Neighbours { peers }, Cause::NONE);
+        }
+    }
+
+    /// Asks the named sources, and those providers and connected peers that may learn the CIDs.
+    fn survey(&mut self, tag: Tag, wanted: &Wanted, privacy: Privacy, providers: &[PeerInfo]) {
+        self.proofs.begin(tag, Fetch::of_dag(wanted, privacy));
+        for peer in self.dialer.introduce_all(&mut self.env, &wanted.sources) {
+            self.survey_peer(tag, peer);
+        }
+        let providers = providers.iter().filter_map(|info| self.env.book.meet(info));
+        for peer in [providers.collect(), self.dialer.connections().peers()].concat() {
+            match privacy.is_confined() {
+                true => self.request_proofs(peer),
+                false => self.survey_peer(tag, peer),
+            }
+        }
+    }
+
+    /// Sends `peer` its first batch, unless the survey has asked it already.
+    pub(super) fn survey_peer(&mut self, tag: Tag, peer: Peer) {
+        let id = self.env.remote_id(peer);
+        if let Some(batch) = id.and_then(|id| self.surveys.first_batch(tag, id)) {
+            self.send_transfer(peer, Box::new(batch), Cause::NONE);
+        }
+    }
+
+    /// The user gives something up.
+    pub(super) fn give_up_on(&mut self, tag: Tag) {
+        self.sending.set_giving_up(true);
+        self.command(Command::Cancel { tag }, Cause::NONE);
+        self.sending.set_giving_up(false);
+    }
+
+    fn run_guest(&mut self, guest: Guest) -> Result<(), RunError> {
+        let name = guest.machine.name();
+        let start = self.guests.add(guest)?;
+        self.serve();
+        self.befall(name, start);
+        self.guests.introduce_peers(name);
+        Ok(())
+    }
+
+    pub(super) fn end_guest(&mut self, name: &str, why: Ended) -> Option<Box<dyn AnyPeer>> {
+        self.guests.end(name, why).inspect(|_| self.serve())
+    }
+
+    /// Adds a watcher. It has missed the earlier changes, so all fields are recorded again.
+    fn watch(&mut self, wants: Capture) -> Option<mpsc::Receiver<Watched>> {
+        let records = self.env.log.watch(wants)?;
+        if wants.contents() {
+            self.shown = Shown::default();
+            self.record_state(Cause::NONE);
+        }
+        Some(records)
+    }
+
+    fn status(&mut self) -> Status {
+        let (book, log) = (&self.env.book, &self.env.log);
+        let addresses = self.dialer.swarm().listeners().cloned().collect();
+        let ways = self.dialer.connections().connected_peers();
+        let ways = ways.filter_map(|(peer, connections)| {
+            let way = connections.iter().map(|connection| connection.way).min();
+            Some((book.id_of(peer)?, way?))
+        });
+        let info = |connection: &Connection| ConnectionInfo {
+            address: connection.address.clone(),
+            dialled: connection.dialled,
+            for_the_last: log.now().since(connection.since),
+        };
+        let peers = self.dialer.connections().connected_peers();
+        let peers = peers
+            .filter_map(|(peer, all)| Some((book.id_of(peer)?, all.iter().map(info).collect())));
+        let ledgers = self.stack.transfer().into_iter().map(Transfer::ledger);
+        let accounts = ledgers.flat_map(Ledger::accounts);
+        let accounts = accounts.filter_map(|(peer, account)| Some((book.id_of(peer)?, *account)));
+        Status {
+            accounts: accounts.collect(),
+            id: self.env.id,
+            network: self.network,
+            addresses,
+            reachable_at: book.addresses_of(book.me()),
+            invitation: book.invitation().to_vec(),
+            peers: peers.collect(),
+            ways: ways.collect(),
+            contacts: self.stack.kad().contacts(),
+            known_peers: book.len(),
+            mode: self.stack.kad().mode(),
+            totals: log.totals().clone(),
+            recording: log.recording(),
+            running_for: log.clock().uptime(),
+        }
+    }
+
+    fn contacts(&self) -> Vec<ContactInfo> {
+        let table = self.stack.kad().table();
+        let contacts = (0..table.buckets()).flat_map(|bucket| {
+            let peers = table.bucket(bucket);
+            let peers = peers.filter_map(|contact| self.env.book.info(contact.peer));
+            peers.map(move |peer| ContactInfo { peer, bucket })
+        });
+        contacts.collect()
+    }
+}

@@ -1,0 +1,587 @@
+//! [`Dialer`]: owns the swarm, and turns the need for a stream into dials and connections.
+//!
+//! It executes what `connections`, `tries`, `relays` and `guard` decide, and knows no protocol. A
+//! parameter `router` says whether this node is behind a NAT.
+//!
+//! A connection through a relay is kept back for a moment, until both sides have tried to punch a
+//! direct one ([`HOLD`]). Most routers let that happen within a second, and the relay never sees a
+//! block. When a direct connection is there, the relayed one is closed.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::StreamExt;
+use libp2p::core::ConnectedPoint;
+use libp2p::swarm::dial_opts::DialOpts;
+use libp2p::swarm::{ConnectionId, DialError};
+use libp2p::{Multiaddr, PeerId, Swarm, ping};
+use peerglass_core::{Peer, Time, backoff};
+use peerglass_trace::{Cause, What};
+use tokio::sync::oneshot;
+
+use super::attempts::{Attempts, Role};
+use super::connections::{Attempt, Connection, Connections, Failed, Next, Opening};
+use super::env::Env;
+use super::guard::{Guard, Verdict, not_invited};
+use super::inputs::Later;
+use super::joins::Joins;
+use super::relay_problems::RelayProblems;
+use super::relays::Relays;
+use super::tries::{Over, Tries};
+use crate::book::{Book, Source};
+use crate::nat::{RelayFault, RelayUse};
+use crate::options::Options;
+use crate::profile::Network;
+use crate::status::{JoinReport, PeerInfo, peer_id_of};
+use crate::swarm::failure::{dial_error, innermost, is_broken};
+use crate::swarm::{Driven, OpenError, RouterEvent, Substream, Token};
+use crate::way::{Way, is_relayed, relay_of};
+
+/// How long nothing is sent through a relay, while a direct connection is tried.
+const HOLD: Duration = Duration::from_secs(3);
+/// How long a relayed connection stays when there is a direct one: the other side has to know it too.
+const GRACE: Duration = Duration::from_secs(1);
+/// How long those without an invitation are kept off.
+const KEPT_OFF: Duration = Duration::from_secs(60);
+/// Peers found on the local network are dialled until this many are connected.
+const ENOUGH_NEIGHBOURS: usize = 32;
+
+pub(super) struct Dialer {
+    swarm: Swarm<Driven>,
+    connections: Connections,
+    tries: Tries,
+    /// Streams being opened.
+    opening: BTreeMap<Token, Attempt>,
+    guard: Guard,
+    relays: Relays,
+    problems: RelayProblems,
+    attempts: Attempts,
+    joins: Joins,
+}
+
+impl Dialer {
+    pub(super) fn new(swarm: Swarm<Driven>, options: &Options, problems: RelayProblems) -> Self {
+        Self {
+            swarm,
+            connections: Connections::default(),
+            tries: Tries::default(),
+            opening: BTreeMap::new(),
+            guard: Guard::new(options.invitation.clone()),
+            relays: Relays::new(options.network != Network::Lan, problems.clone()),
+            problems,
+            attempts: Attempts::default(),
+            joins: Joins::default(),
+        }
+    }
+
+    pub(super) fn swarm(&mut self) -> &mut Swarm<Driven> {
+        &mut self.swarm
+    }
+
+    pub(super) fn relays(&mut self) -> &mut Relays {
+        &mut self.relays
+    }
+
+    pub(super) fn joins(&mut self) -> &mut Joins {
+        &mut self.joins
+    }
+
+    pub(super) fn connections(&self) -> &Connections {
+        &self.connections
+    }
+
+    pub(super) fn attempts(&self) -> &Attempts {
+        &self.attempts
+    }
+
+    /// Connects to the relays that the user named.
+    pub(super) fn call_relays(&mut self, env: &mut Env, named: &[PeerInfo]) {
+        for info in named {
+            if let Some(peer) = self.introduce(env, info, Role::Relay) {
+                self.relays.may_relay(&env.book, peer, true);
+                self.problems.failed(
+                    &env.book,
+                    peer,
+                    RelayUse::Reservation,
+                    RelayFault::NoAnswerYet,
+                );
+                self.guard.carries(peer);
+                self.want(env, peer);
+            }
+        }
+    }
+
+    /// Begins a join. Returns its contacts, unless a dial has to find out their ids first.
+    pub(super) fn join(
+        &mut self,
+        env: &mut Env,
+        addresses: Vec<Multiaddr>,
+        reply: oneshot::Sender<JoinReport>,
+    ) -> Option<Vec<Peer>> {
+        let mut contacts = Vec::new();
+        let mut unknown = Vec::new();
+        for address in &addresses {
+            match peer_id_of(address) {
+                Some(id) => {
+                    let addresses = vec![address.clone()];
+                    contacts.extend(self.introduce(
+                        env,
+                        &PeerInfo { id, addresses },
+                        Role::Bootstrap,
+                    ));
+                }
+                None => unknown.push(address.clone()),
+            }
+        }
+        contacts.retain(|peer| *peer != env.book.me());
+        contacts.dedup();
+        for peer in &contacts {
+            self.relays.may_relay(&env.book, *peer, false);
+        }
+        let begun = !contacts.is_empty() || unknown.is_empty();
+        self.joins.add(addresses, reply, begun);
+        for address in unknown {
+            let options = DialOpts::unknown_peer_id().address(address).build();
+            if let Err(error) = self.swarm.dial(options) {
+                self.joins.failed(None, &dial_error(&error));
+            }
+        }
+        begun.then_some(contacts)
+    }
+
+    pub(super) fn introduce_all(&mut self, env: &mut Env, sources: &[PeerInfo]) -> Vec<Peer> {
+        let introduce = |source| self.introduce(env, source, Role::Source);
+        sources.iter().filter_map(introduce).collect()
+    }
+
+    /// The handle of a peer that the user named.
+    fn introduce(&mut self, env: &mut Env, info: &PeerInfo, role: Role) -> Option<Peer> {
+        let peer = env.book.enter(info)?;
+        let connected = self.connections.is_connected(peer);
+        self.attempts.begin(peer, role, connected);
+        Some(peer)
+    }
+
+    /// `peer` was found on the local network.
+    pub(super) fn discovered(&mut self, env: &mut Env, peer: Peer) {
+        if self.connections.connected_peers().count() < ENOUGH_NEIGHBOURS {
+            self.connections.neighbour(peer);
+            self.want(env, peer);
+        }
+    }
+
+    /// A task wants a stream.
+    pub(super) fn open(&mut self, env: &mut Env, peer: Peer, opening: Opening) {
+        let now = env.log.now();
+        if self.connections.is_shut_out(peer, now) {
+            let why = "it broke the rules and is shut out".to_owned();
+            return opening.answer(Err(OpenError::Unreachable(why)));
+        }
+        if self.guard.bars(peer) {
+            return opening.answer(Err(not_invited()));
+        }
+        match self.connections.open(peer, opening) {
+            Next::Open(attempt) => self.attempt([attempt]),
+            Next::Dial => self.dial(env, peer),
+            Next::Wait => {}
+        }
+    }
+
+    fn attempt(&mut self, attempts: impl IntoIterator<Item = Attempt>) {
+        let streams = &mut self.swarm.behaviour_mut().streams;
+        for attempt in attempts {
+            let token = streams.open(attempt.connection, attempt.opening.protocol.clone());
+            self.opening.insert(token, attempt);
+        }
+    }
+
+    /// A stream was opened, or not. If that was the connection's fault, another is tried.
+    pub(super) fn opened(
+        &mut self,
+        env: &mut Env,
+        token: Token,
+        result: Result<Substream, OpenError>,
+    ) {
+        let Some(attempt) = self.opening.remove(&token) else {
+            return;
+        };
+        let (peer, opening) = (attempt.peer, attempt.opening);
+        match result {
+            Err(error) if opening.may_try_again(&error) => {
+                self.connections.doubt(peer, attempt.connection, true);
+                self.open(env, peer, opening);
+            }
+            result => opening.answer(result),
+        }
+    }
+
+    pub(super) fn on_ping(&mut self, book: &Book, event: &ping::Event) {
+        if let Some(peer) = book.find(&event.peer) {
+            let doubted = event.result.is_err();
+            self.connections.doubt(peer, event.connection, doubted);
+        }
+    }
+
+    /// Returns an inbound stream if it may be read now. That of a newcomer to a group has to wait.
+    pub(super) fn accept(&mut self, peer: Peer, stream: Substream) -> Option<Substream> {
+        if self.connections.is_connected(peer) {
+            if self.guard.lets_in(peer) {
+                return Some(stream);
+            }
+            self.guard.keep_waiting(peer, stream);
+        }
+        None
+    }
+
+    /// A connection is up. Returns its peer, unless it is refused.
+    pub(super) fn connected(
+        &mut self,
+        env: &mut Env,
+        id: PeerId,
+        connection: ConnectionId,
+        endpoint: &ConnectedPoint,
+        router: bool,
+    ) -> Option<Peer> {
+        let now = env.log.now();
+        let Some(peer) = env.book.peer(id) else {
+            self.swarm.close_connection(connection);
+            return None;
+        };
+        if self.connections.is_shut_out(peer, now) {
+            self.swarm.close_connection(connection);
+            if self.tries.connected(connection) {
+                self.cannot_dial(env, peer, "it is shut out");
+            }
+            return None;
+        }
+        let address = endpoint.get_remote_address().clone();
+        // Both sides dial to punch a hole, so one may get two connections of it, and accept one.
+        let ours = self.tries.connected(connection);
+        let others = self.connections.of(peer).iter();
+        let punches = others.clone().any(|link| link.way != Way::Direct) && !ours;
+        let way = match endpoint.is_relayed() {
+            true => Way::Relayed,
+            false if punches && router => Way::Punched,
+            false => Way::Direct,
+        };
+        let alone = others.clone().all(|link| link.held);
+        let held = !self.guard.lets_in(peer) || (way == Way::Relayed && alone);
+        if punches {
+            // Nobody gets through there again without the same effort on the other side.
+        } else if endpoint.is_dialer() {
+            env.book.learn(peer, &address, Source::Connection);
+            env.book.tried(peer, &address, true);
+        } else {
+            // Where it dialled from is not where it listens, but tells whose it may be.
+            env.book.seen_from(peer, &address);
+        }
+        let direction = if endpoint.is_dialer() {
+            "dialled"
+        } else {
+            "accepted"
+        };
+        env.log.note_at(now, Cause::NONE, |_| What::LinkUp {
+            peer,
+            detail: format!("{direction} {address} of {id}").into(),
+        });
+        let link = Connection {
+            id: connection,
+            address,
+            dialled: endpoint.is_dialer(),
+            since: now,
+            way,
+            held,
+            doubted: false,
+        };
+        let attempts = self.connections.connected(peer, link);
+        self.attempt(attempts);
+        self.compare_ways(env, peer, way);
+        self.dial_next(env);
+        self.attempts.worked(peer);
+        Some(peer)
+    }
+
+    /// A connection to `peer` is up, this way: what follows from it and the others.
+    fn compare_ways(&mut self, env: &mut Env, peer: Peer, way: Way) {
+        if self.patience_with(peer).is_zero() {
+            self.problems.bypassed(&mut env.book, peer);
+        }
+        if !self.connections.superfluous(peer).is_empty() {
+            env.later(GRACE, Later::Retire(peer));
+        } else if way == Way::Relayed {
+            env.later(HOLD, Later::Release(peer));
+        }
+    }
+
+    /// How long connections to `peer` are held back yet.
+    fn patience_with(&self, peer: Peer) -> Duration {
+        let mut links = self.connections.of(peer).iter();
+        match links.any(|link| link.way != Way::Relayed) {
+            true => Duration::ZERO,
+            false => HOLD,
+        }
+    }
+
+    /// Connections to `peer` through relays may be used.
+    fn release(&mut self, peer: Peer) {
+        if self.guard.lets_in(peer) {
+            let attempts = self.connections.release(peer);
+            self.attempt(attempts);
+        }
+    }
+
+    /// Checks the invitation in `agent`. If `peer` may stay, returns its streams that have waited.
+    pub(super) fn check_invitation(
+        &mut self,
+        env: &mut Env,
+        peer: Peer,
+        agent: &str,
+    ) -> Option<Vec<Substream>> {
+        let id = env.book.id_of(peer)?;
+        let stays = match self.guard.check(peer, id, agent) {
+            Verdict::Inside => return Some(Vec::new()),
+            Verdict::Admitted(streams) => {
+                // A connection through a relay still waits for a better one.
+                env.later(self.patience_with(peer), Later::Release(peer));
+                return Some(streams);
+            }
+            Verdict::Barred => true,
+            Verdict::Refused => false,
+        };
+        for opening in self.connections.take_waiting(peer) {
+            opening.answer(Err(not_invited()));
+        }
+        if !stays {
+            self.shut_out(peer, id, env.log.now() + KEPT_OFF);
+        }
+        stays.then(Vec::new)
+    }
+
+    /// Disconnects `peer`, and refuses it until `until`.
+    pub(super) fn shut_out(&mut self, peer: Peer, id: PeerId, until: Time) {
+        self.connections.shut_out(peer, until);
+        // It may have gone by itself.
+        let _ = self.swarm.disconnect_peer_id(id);
+    }
+
+    /// `peer` has said where it sees us, and whether it `offers` to relay.
+    pub(super) fn met(&mut self, env: &mut Env, peer: Peer, offers: bool, router: bool) {
+        self.relays.met(peer, offers);
+        self.relays
+            .reserve(&mut self.swarm, &env.book, &self.connections, router);
+        self.relays.report(env, peer);
+        self.relay_ready(env, peer);
+    }
+
+    /// A connection is gone. Returns whether it was the last to `peer`.
+    pub(super) fn closed(&mut self, env: &mut Env, peer: Peer, connection: ConnectionId) -> bool {
+        let last = self.connections.closed(peer, connection);
+        if last {
+            self.unmet(env, peer, "it hung up");
+            self.guard.forget(peer);
+        }
+        last
+    }
+
+    pub(super) fn on_routers(&mut self, book: &Book, event: RouterEvent) {
+        while let Some(event) = self.swarm.behaviour_mut().relay_events.pop_front() {
+            self.problems.on_relay_client(book, &event);
+        }
+        let RouterEvent::Punched { peer, result } = event else {
+            return;
+        };
+        let Some(peer) = book.find(&peer) else {
+            return;
+        };
+        match result {
+            Ok(connection) => self.connections.punched(peer, connection),
+            Err(_) => self.release(peer),
+        }
+    }
+
+    pub(super) fn on_later(&mut self, env: &mut Env, what: Later, router: bool) {
+        match what {
+            Later::Dial(peer) => match self.connections.resume(peer) {
+                true => self.dial(env, peer),
+                false => self.dial_next(env),
+            },
+            Later::Release(peer) => self.release(peer),
+            Later::Retire(peer) => {
+                for connection in self.connections.superfluous(peer) {
+                    self.swarm.close_connection(connection);
+                }
+            }
+            Later::CheckOffer(peer) => self.relays.check_offer(env, peer),
+            Later::Reserve(peer) => {
+                let Self { swarm, relays, .. } = self;
+                if relays.retry(peer) {
+                    match relays.has_met(peer) {
+                        true => relays.reserve(swarm, &env.book, &self.connections, router),
+                        false => self.want(env, peer),
+                    }
+                }
+            }
+        }
+    }
+
+    /// A connection to `peer` is wanted, for whatever comes.
+    pub(super) fn want(&mut self, env: &mut Env, peer: Peer) {
+        if matches!(self.connections.want(peer), Next::Dial) {
+            self.dial(env, peer);
+        }
+    }
+
+    fn dial_next(&mut self, env: &mut Env) {
+        while let Some(peer) = self.connections.next_dial() {
+            self.dial(env, peer);
+        }
+    }
+
+    /// Tries all ways to `peer`.
+    fn dial(&mut self, env: &mut Env, peer: Peer) {
+        if env.book.id_of(peer).is_none() {
+            return self.cannot_dial(env, peer, "nothing is known of it");
+        }
+        let relays = env.book.relays_of(peer);
+        relays.iter().for_each(|relay| self.guard.carries(*relay));
+        let mut direct = env.book.addresses_of(peer);
+        direct.retain(|address| !is_relayed(address));
+        if direct.is_empty() && relays.is_empty() {
+            return self.cannot_dial(env, peer, "no address of it is known");
+        }
+        self.tries.begin(peer, &relays);
+        if !direct.is_empty() {
+            self.tries.dial(&mut self.swarm, &env.book, peer, direct);
+        }
+        for relay in relays {
+            match self.relays.has_met(relay) {
+                true => self.relay_ready(env, relay),
+                false => self.want(env, relay),
+            }
+        }
+        self.conclude(env, peer);
+    }
+
+    /// `relay` is connected and has said where it sees us: those behind it are dialled.
+    fn relay_ready(&mut self, env: &mut Env, relay: Peer) {
+        let Some(id) = env.book.id_of(relay) else {
+            return;
+        };
+        for peer in self.tries.take_waiting(relay) {
+            let mut through = env.book.addresses_of(peer);
+            through.retain(|address| relay_of(address).is_some_and(|(by, _)| by == id));
+            self.tries.dial(&mut self.swarm, &env.book, peer, through);
+            self.conclude(env, peer);
+        }
+    }
+
+    /// A peer is not connected. If it is a `relay`, there is one way less to those behind it.
+    fn unmet(&mut self, env: &mut Env, relay: Peer, why: &str) {
+        self.relays.unmet(env, relay, why);
+        for peer in self.tries.take_waiting(relay) {
+            let fault = RelayFault::Unreachable(why.to_owned());
+            self.problems
+                .failed(&env.book, relay, RelayUse::Circuit, fault);
+            self.tries.relay_failed(peer, why);
+            self.conclude(env, peer);
+        }
+    }
+
+    pub(super) fn dial_failed(
+        &mut self,
+        env: &mut Env,
+        dial: ConnectionId,
+        id: Option<PeerId>,
+        error: &DialError,
+    ) {
+        let why = dial_error(error);
+        let Some(peer) = id.and_then(|id| env.book.find(&id)) else {
+            return self.joins.failed(None, &why);
+        };
+        // Others dial too: to punch a hole, or to try an address for somebody.
+        if self.tries.failed(dial, why, is_broken(error)).is_none() {
+            return;
+        }
+        if let DialError::Transport(failures) = error {
+            for (address, error) in failures {
+                self.problems
+                    .circuit_failed(&env.book, address, &innermost(error));
+                env.book.tried(peer, address, false);
+            }
+        }
+        self.conclude(env, peer);
+    }
+
+    /// Gives `peer` up if no way is left.
+    fn conclude(&mut self, env: &mut Env, peer: Peer) {
+        let Some(Over { why, broken, .. }) = &self.tries.over(peer) else {
+            return;
+        };
+        match self.connections.failed(peer, *broken) {
+            Failed::Again => {
+                // A short timeout can end before the retries do, and its error needs the cause.
+                self.attempts.failed(peer, why);
+                Self::dial_later(env, peer, 0);
+            }
+            Failed::Open(attempts) => {
+                self.attempt(attempts);
+                self.dial_next(env);
+            }
+            Failed::GiveUp(waiting) => self.give_up(env, peer, waiting, why),
+        }
+    }
+
+    fn cannot_dial(&mut self, env: &mut Env, peer: Peer, why: &str) {
+        match self.connections.failed(peer, false) {
+            Failed::Open(attempts) => self.attempt(attempts),
+            Failed::GiveUp(waiting) => self.give_up(env, peer, waiting, why),
+            // Only after a broken handshake.
+            Failed::Again => {}
+        }
+    }
+
+    /// Tells all who wait for `peer` that it cannot be reached.
+    fn give_up(&mut self, env: &mut Env, peer: Peer, waiting: Vec<Opening>, why: &str) {
+        self.attempts.failed(peer, why);
+        self.unmet(env, peer, why);
+        if let Some(id) = env.book.id_of(peer) {
+            self.joins.failed(Some(id), why);
+        }
+        for opening in waiting {
+            opening.answer(Err(OpenError::Unreachable(why.to_owned())));
+        }
+        if let Some(failures) = self.connections.neighbour_failed(peer) {
+            Self::dial_later(env, peer, failures);
+        }
+        self.dial_next(env);
+    }
+
+    /// Dials `peer` again after a moment that differs between two peers who dial each other, and
+    /// doubles with each failure.
+    fn dial_later(env: &mut Env, peer: Peer, failures: u32) {
+        let moment = 100 + env.rng(peer, u64::from(failures)).below(400);
+        let pause = backoff::delay(Duration::from_millis(moment), failures, Duration::MAX);
+        env.later(pause, Later::Dial(peer));
+    }
+
+    /// Shows every peer that is held here.
+    pub(super) fn visit(&self, visit: &mut dyn FnMut(Peer)) {
+        self.connections.visit(visit);
+        self.attempts.visit(visit);
+        self.relays.visit(visit);
+        self.tries.visit(visit);
+        self.guard.visit(visit);
+    }
+
+    /// Closes all connections, and waits until they are gone.
+    pub(super) async fn close(&mut self) {
+        let peers: Vec<_> = self.swarm.connected_peers().copied().collect();
+        for peer in peers {
+            // It may have gone by itself in between.
+            let _ = self.swarm.disconnect_peer_id(peer);
+        }
+        while self.swarm.network_info().num_peers() > 0 {
+            self.swarm.select_next_some().await;
+        }
+    }
+}
