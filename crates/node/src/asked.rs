@@ -202,12 +202,12 @@ mod tests {
 
     const PEER: Peer = Peer(7);
 
-    fn cid(n: u8) -> Cid {
-        cid_of(0x55, HashKind::Blake3, &[n])
+    fn cid(n: u32) -> Cid {
+        cid_of(0x55, HashKind::Blake3, &n.to_le_bytes())
     }
 
-    fn wants(wants: &[(u8, bool)], full: bool) -> Message {
-        let want = |(n, cancel): &(u8, bool)| Want {
+    fn wants(wants: &[(u32, bool)], full: bool) -> Message {
+        let want = |(n, cancel): &(u32, bool)| Want {
             cid: cid(*n),
             priority: 1,
             kind: WantKind::Block,
@@ -290,31 +290,9 @@ mod tests {
     #[test]
     fn what_is_remembered_is_bounded() {
         let mut asked = Asked::default();
-        for n in 0..5000u32 {
-            let cid = cid_of(0x55, HashKind::Blake3, &n.to_le_bytes());
-            let want = |cancel| Want {
-                cid,
-                priority: 1,
-                kind: WantKind::Block,
-                cancel,
-                send_dont_have: true,
-            };
-            asked.sent(
-                PEER,
-                &Message {
-                    wants: vec![want(false)],
-                    ..Message::default()
-                },
-                false,
-            );
-            asked.sent(
-                PEER,
-                &Message {
-                    wants: vec![want(true)],
-                    ..Message::default()
-                },
-                false,
-            );
+        for n in 0..5000 {
+            asked.sent(PEER, &wants(&[(n, false)], false), false);
+            asked.sent(PEER, &wants(&[(n, true)], false), false);
         }
         assert_eq!(asked.peers[&PEER].late.len(), REMEMBERED);
     }

@@ -28,8 +28,9 @@
 //! ```
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
+use peerglass_core::backoff;
 use peerglass_offers::code::{MOST_WORDS, WORDS};
 use peerglass_offers::handover::{Command, Handover, Seed, Wire};
 use peerglass_store::{Cid, HashKind, cid_of};
@@ -40,6 +41,7 @@ pub use peerglass_offers::handover::Event;
 pub use peerglass_offers::{Code, Item, Parcel};
 
 use crate::desk::Desk;
+use crate::driver::clock::unix_time;
 use crate::driver::requests::{Ask, Request};
 use crate::error::{CodeError, RunError, Stopped};
 use crate::node::{Found, Inner, Node, PeerInfo};
@@ -216,7 +218,7 @@ impl Codes {
                     }
                 }
             }
-            tokio::time::sleep(peerglass_core::backoff::delay(first, searches, SEARCH)).await;
+            tokio::time::sleep(backoff::delay(first, searches, SEARCH)).await;
         }
     }
 }
@@ -263,7 +265,7 @@ async fn announce(node: Weak<Inner>, open: Weak<Mutex<Vec<u32>>>, number: u32) {
         // That nobody is there to be told is normal on a LAN: those around ask by themselves.
         let _ = node_now.provide(Ask::JoinPlace(root)).await;
         drop(node_now);
-        let left = HOUR - seconds() % HOUR;
+        let left = HOUR - unix_time().as_secs() % HOUR;
         tokio::time::sleep(Duration::from_secs(left)).await;
         if let Some(inner) = node.upgrade() {
             // If the driver is gone, nothing is announced any more.
@@ -280,12 +282,7 @@ fn place(number: u32, hour: u64) -> Cid {
 }
 
 fn hour() -> u64 {
-    (seconds() / HOUR).max(1)
-}
-
-fn seconds() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    now.unwrap_or_default().as_secs()
+    (unix_time().as_secs() / HOUR).max(1)
 }
 
 fn seed() -> Result<Seed, getrandom::Error> {

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 use libp2p::PeerId;
 use peerglass_store::download::{DownloadProgress, Finished, PartCheck};
@@ -16,6 +16,7 @@ use peerglass_store::{
 use peerglass_transfer::{FetchError, FetchSummary};
 
 use crate::disk::Running;
+use crate::driver::clock::unix_time;
 use crate::driver::requests::{Answer, Ask, Request, Wanted};
 use crate::error::{GetError, ShareError, Stopped};
 use crate::node::{Node, PeerInfo};
@@ -127,21 +128,13 @@ impl Node {
         path: &Path,
         options: ImportOptions,
         is_temporary: bool,
-        mut progress: impl FnMut(u64) + Send + 'static,
+        progress: impl FnMut(u64) + Send + 'static,
     ) -> Result<Shared, ShareError> {
         let (disk, path) = (Arc::clone(&self.inner.disk), path.to_owned());
         let stop = StopOnDrop::default();
-        let stopped = Arc::clone(&stop.0);
+        let mut watch = stop.watch(progress);
         let import = move || {
-            let mut watch = |bytes| {
-                progress(bytes);
-                if stopped.load(Ordering::Relaxed) {
-                    ControlFlow::Break(())
-                } else {
-                    ControlFlow::Continue(())
-                }
-            };
-            let (store, now) = (disk.store(), unix_seconds());
+            let (store, now) = (disk.store(), unix_time().as_secs());
             let imported = match is_temporary {
                 true => store.share_temporarily(&path, &options, now, &mut watch)?,
                 false => store.share(&path, &options, now, &mut watch)?,
@@ -164,19 +157,13 @@ impl Node {
         &self,
         root: Cid,
         code: Code,
-        mut progress: impl FnMut(u64) + Send + 'static,
+        progress: impl FnMut(u64) + Send + 'static,
     ) -> Result<Protection, ParityError> {
         let disk = Arc::clone(&self.inner.disk);
         let stop = StopOnDrop::default();
-        let stopped = Arc::clone(&stop.0);
+        let mut watch = stop.watch(progress);
         let protect = move || {
-            let made = disk.store().protect(&root, code, &mut |bytes| {
-                progress(bytes);
-                match stopped.load(Ordering::Relaxed) {
-                    true => ControlFlow::Break(()),
-                    false => ControlFlow::Continue(()),
-                }
-            })?;
+            let made = disk.store().protect(&root, code, &mut watch)?;
             disk.offer().add(&made.manifest, disk.store());
             Ok::<_, ParityError>(made)
         };
@@ -274,7 +261,8 @@ impl Node {
         let (root, overwrite) = (get.root, get.overwrite);
         let begin = || {
             let (store, out) = (self.store().clone(), get.out.clone());
-            let begin = move || Download::begin(&store, root, &out, overwrite, unix_seconds());
+            let begin =
+                move || Download::begin(&store, root, &out, overwrite, unix_time().as_secs());
             tokio::task::spawn_blocking(begin)
         };
         if !overwrite && root.codec() != RAW && get.out.is_dir() {
@@ -336,11 +324,9 @@ impl Node {
                         from,
                     });
                 }
-                Answer::Fetched { summary } => return Ok(summary),
-                Answer::FetchFailed { reason } => return Err(reason.into()),
+                Answer::Fetched(result) => return Ok(result?),
                 Answer::DiskFailed { why } => return Err(GetError::Disk(why)),
-                Answer::Rejected { why } => return Err(why.into()),
-                _ => return Err(Stopped.into()),
+                other => return Err(other.refusal()),
             }
         }
     }
@@ -398,9 +384,8 @@ impl Node {
     pub(crate) async fn provide(&self, announcement: Ask) -> Result<usize, ShareError> {
         let mut operation = self.ask(announcement).await?;
         match operation.next().await? {
-            Answer::Shared { replicas } => Ok(replicas),
-            Answer::Rejected { why } => Err(why.into()),
-            _ => Err(Stopped.into()),
+            Answer::Stored { replicas } => Ok(replicas),
+            other => Err(other.refusal()),
         }
     }
 
@@ -423,9 +408,7 @@ impl Node {
 
     /// Tells the network of `root` no more.
     pub async fn withdraw(&self, root: Cid) -> Result<(), Stopped> {
-        let request = Request::Unshare { root };
-        let sent = self.inner.requests.send(request).await;
-        sent.map_err(|_| Stopped)
+        self.send(Request::Unshare { root }).await
     }
 }
 
@@ -472,17 +455,23 @@ fn together(first: FetchSummary, second: FetchSummary) -> FetchSummary {
     }
 }
 
-/// Seconds from the Unix epoch.
-fn unix_seconds() -> u64 {
-    SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default()
-        .as_secs()
-}
-
 /// Asks blocking work to stop when nobody waits for it any more.
 #[derive(Default)]
 struct StopOnDrop(Arc<AtomicBool>);
+
+impl StopOnDrop {
+    /// Returns a callback that reports `progress`, and breaks once this is dropped.
+    fn watch<F: FnMut(u64)>(&self, mut progress: F) -> impl FnMut(u64) -> ControlFlow<()> + use<F> {
+        let stopped = Arc::clone(&self.0);
+        move |bytes| {
+            progress(bytes);
+            match stopped.load(Ordering::Relaxed) {
+                true => ControlFlow::Break(()),
+                false => ControlFlow::Continue(()),
+            }
+        }
+    }
+}
 
 impl Drop for StopOnDrop {
     fn drop(&mut self) {

@@ -9,7 +9,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use libp2p::identity::Keypair;
 use libp2p::{Multiaddr, PeerId};
-use peerglass_stack::Tag;
+use peerglass_stack::{Rejection, Tag};
 use peerglass_store::{Cid, DiskStore};
 use peerglass_trace::{Capture, Totals};
 use tokio::sync::{Semaphore, broadcast, mpsc, oneshot, watch};
@@ -200,15 +200,10 @@ impl Node {
         let mut operation = self.ask(search).await?;
         loop {
             match operation.next().await? {
-                Answer::Peers {
-                    peers,
-                    done,
-                    hops,
-                    requests,
-                } => {
-                    found.peers.extend(peers);
+                Answer::Peers { found: more, done } => {
+                    found.peers.extend(more.peers);
                     if done {
-                        (found.hops, found.requests) = (hops, requests);
+                        (found.hops, found.requests) = (more.hops, more.requests);
                         return Ok(());
                     }
                 }
@@ -220,16 +215,7 @@ impl Node {
     /// Finds the peers closest to `id`, that peer itself first if it was found.
     pub async fn find_peer(&self, id: PeerId) -> Result<Found, AskError> {
         match self.ask(Ask::FindPeer { id }).await?.next().await? {
-            Answer::Peers {
-                peers,
-                hops,
-                requests,
-                ..
-            } => Ok(Found {
-                peers,
-                hops,
-                requests,
-            }),
+            Answer::Peers { found, .. } => Ok(found),
             other => Err(other.refusal()),
         }
     }
@@ -254,7 +240,7 @@ impl Node {
     /// could all be written.
     pub async fn shutdown(&self) -> std::io::Result<()> {
         // If the driver is gone already, there is only its result to fetch.
-        let _ = self.inner.requests.send(Request::Shutdown).await;
+        let _ = self.send(Request::Shutdown).await;
         let task = self
             .inner
             .task
@@ -271,11 +257,7 @@ impl Node {
     pub(crate) async fn ask(&self, ask: Ask) -> Result<Operation, Stopped> {
         let tag = self.inner.tags.fetch_add(1, Ordering::Relaxed);
         let (waiter, answers) = mpsc::unbounded_channel();
-        self.inner
-            .requests
-            .send(Request::Ask { tag, ask, waiter })
-            .await
-            .map_err(|_| Stopped)?;
+        self.send(Request::Ask { tag, ask, waiter }).await?;
         Ok(Operation {
             tag,
             answers,
@@ -283,16 +265,16 @@ impl Node {
         })
     }
 
+    pub(crate) async fn send(&self, request: Request) -> Result<(), Stopped> {
+        self.inner.requests.send(request).await.map_err(|_| Stopped)
+    }
+
     pub(crate) async fn request<T>(
         &self,
         make: impl FnOnce(oneshot::Sender<T>) -> Request,
     ) -> Result<T, Stopped> {
         let (reply, answer) = oneshot::channel();
-        self.inner
-            .requests
-            .send(make(reply))
-            .await
-            .map_err(|_| Stopped)?;
+        self.send(make(reply)).await?;
         answer.await.map_err(|_| Stopped)
     }
 }
@@ -330,7 +312,7 @@ impl Drop for Operation {
 
 impl Answer {
     /// An answer that ends an operation otherwise than hoped.
-    pub(crate) fn refusal(self) -> AskError {
+    pub(crate) fn refusal<E: From<Rejection> + From<Stopped>>(self) -> E {
         match self {
             Answer::Rejected { why } => why.into(),
             // The driver answers each question in its own kind.

@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use peerglass_core::{Rng, Time, backoff};
 use peerglass_trace::export::OtlpStream;
@@ -18,6 +18,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+use crate::driver::clock::unix_time;
 use crate::driver::watchers::Watched;
 use crate::error::Stopped;
 use crate::http::{Failed, HttpError, Server};
@@ -88,10 +89,7 @@ impl Otlp {
         };
         // The name tells apart the traces of runs: record numbers begin at 0 each time.
         let name = format!("{} {}", node.id(), node.inner.network);
-        let epoch = SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default()
-            .as_nanos();
+        let epoch = unix_time().as_nanos();
         let header = RunHeader::node(&name, 0).with_scenario_hash(&format!("{epoch:x}"));
         let (told, status) = watch::channel(OtlpStatus::default());
         let (batches, waiting) = mpsc::channel(WAITING);
@@ -185,8 +183,7 @@ async fn send(
     told: watch::Sender<OtlpStatus>,
     losses: Arc<Losses>,
 ) {
-    let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
-    let mut dice = Rng::new(since_1970.unwrap_or_default().as_nanos() as u64);
+    let mut dice = Rng::new(unix_time().as_nanos() as u64);
     while let Some(json) = batches.recv().await {
         for failures in 0.. {
             let posted = collector.try_json(PATH, json.clone()).await;

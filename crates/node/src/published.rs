@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use libp2p::identity::SigningError;
@@ -19,6 +19,7 @@ use peerglass_store::unixfs::Entry;
 use peerglass_store::{Cid, disk, parse_cid};
 use thiserror::Error;
 
+use crate::driver::clock::unix_time;
 use crate::error::{AskError, GetError, ShareError, Stopped};
 use crate::findable;
 use crate::ipns::{self, Record};
@@ -114,8 +115,7 @@ impl Node {
     /// Signs that `folder` is what this node publishes now.
     async fn publish_folder(&self, folder: Cid) -> Result<(), PublishError> {
         let key = ipns::key(&self.id());
-        let now = SystemTime::now().duration_since(UNIX_EPOCH);
-        let now = Time::from_nanos(now.unwrap_or_default().as_nanos() as u64);
+        let now = Time::from_nanos(unix_time().as_nanos() as u64);
         // A clock that was set back must not make a record that nobody believes.
         let before = self.get_value(key.clone()).await?;
         let before = before.and_then(|record| Record::read(&key, &record).ok());

@@ -20,6 +20,7 @@ use peerglass_store::DiskStore;
 use tokio::sync::{Semaphore, broadcast, mpsc, oneshot, watch};
 
 use crate::disk::Disk;
+use crate::driver::clock::unix_time;
 use crate::driver::requests::{Ask, Request};
 use crate::driver::{Driver, Parts};
 use crate::error::StartError;
@@ -448,10 +449,7 @@ fn listen_error(address: Multiaddr, error: &TransportError<std::io::Error>) -> S
 /// The seed of the node's dice: hard to guess from outside, another at each start.
 fn seed(key: &Keypair) -> u64 {
     let secret = key.derive_secret(b"peerglass dice").unwrap_or_default();
-    let now = SystemTime::now()
-        .duration_since(std::time::UNIX_EPOCH)
-        .unwrap_or_default()
-        .as_nanos() as u64;
+    let now = unix_time().as_nanos() as u64;
     u64::from_le_bytes([
         secret[0], secret[1], secret[2], secret[3], secret[4], secret[5], secret[6], secret[7],
     ]) ^ now

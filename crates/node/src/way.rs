@@ -52,6 +52,10 @@ pub fn is_relayed(address: &Multiaddr) -> bool {
     address.iter().any(|part| part == Protocol::P2pCircuit)
 }
 
+pub(crate) fn is_quic(address: &Multiaddr) -> bool {
+    address.iter().any(|part| part == Protocol::QuicV1)
+}
+
 /// The relay that `address` leads through: who, and where. `None` if it leads through none, or
 /// through several.
 #[must_use]

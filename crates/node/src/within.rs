@@ -188,16 +188,12 @@ impl Node {
         loop {
             match operation.next().await? {
                 Answer::Arrived { .. } => {}
-                Answer::Fetched { .. } => return Ok(()),
                 // A node that serves from another source than its store does not find the block
                 // there. The caller reads the store.
-                Answer::FetchFailed {
-                    reason: FetchError::NotKept { .. },
-                } => return Ok(()),
-                Answer::FetchFailed { reason } => return Err(reason.into()),
+                Answer::Fetched(Err(FetchError::NotKept { .. })) => return Ok(()),
+                Answer::Fetched(result) => return Ok(result.map(drop)?),
                 Answer::DiskFailed { why } => return Err(GetError::Disk(why)),
-                Answer::Rejected { why } => return Err(why.into()),
-                _ => return Err(Stopped.into()),
+                other => return Err(other.refusal()),
             }
         }
     }

@@ -11,6 +11,7 @@ use prometheus_client::metrics::{MetricType, TypedMetric};
 use prometheus_client::registry::{Registry, Unit};
 
 use crate::node::Status;
+use crate::way::is_quic;
 
 /// The type of what is answered.
 pub(super) const TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -160,11 +161,6 @@ impl Out<'_, '_> {
     fn connections(&mut self, status: &Status) -> Result<(), fmt::Error> {
         let all = || status.peers.iter().flat_map(|(_, connections)| connections);
         let of = |transport: &str, dialled: bool| {
-            let is_quic = |address: &libp2p::Multiaddr| {
-                address
-                    .iter()
-                    .any(|part| part == libp2p::multiaddr::Protocol::QuicV1)
-            };
             all()
                 .filter(|connection| {
                     connection.dialled == dialled

@@ -9,7 +9,7 @@ use peerglass_wired::AnyPeer;
 use tokio::sync::mpsc;
 
 use super::Driver;
-use super::connections::{Connection, Opening};
+use super::connections::Connection;
 use super::guests::{Guest, Occasion};
 use super::proofs::Fetch;
 use super::requests::{Answer, Ask, Request, Wanted};
@@ -58,17 +58,10 @@ impl Driver {
             }
             Request::Meet { peer, reply } => drop(reply.send(self.env.book.meet(&peer))),
             Request::Who { peer, reply } => drop(reply.send(self.env.book.info(peer))),
-            Request::Open {
-                peer,
-                protocol,
-                reply,
-            } => {
-                let opening = Opening::new(protocol, reply);
-                match self.env.book.enter(&peer) {
-                    Some(peer) => self.dialer.open(&mut self.env, peer, opening),
-                    None => opening.answer(Err(OpenError::Closed)),
-                }
-            }
+            Request::Open { peer, opening } => match self.env.book.enter(&peer) {
+                Some(peer) => self.dialer.open(&mut self.env, peer, opening),
+                None => opening.answer(Err(OpenError::Closed)),
+            },
             Request::AcceptReports(queue) => {
                 self.reports = Some(queue);
                 self.serve();

@@ -1,10 +1,15 @@
 //! The node's clock: nanoseconds since the Unix epoch, anchored once and then counted by the
 //! monotonic clock, so that it never goes back when somebody sets the time.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 use peerglass_core::Time;
 use tokio::time::Instant;
+
+/// Returns the system's time since the Unix epoch, or zero if its clock stands before that.
+pub(crate) fn unix_time() -> Duration {
+    UNIX_EPOCH.elapsed().unwrap_or_default()
+}
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Clock {
@@ -15,11 +20,8 @@ pub(crate) struct Clock {
 impl Clock {
     /// A clock that starts at the system's time.
     pub(crate) fn start() -> Self {
-        // A system whose clock stands before 1970 counts from there.
         Self {
-            epoch: SystemTime::now()
-                .duration_since(UNIX_EPOCH)
-                .unwrap_or_default(),
+            epoch: unix_time(),
             anchor: Instant::now(),
         }
     }

@@ -24,14 +24,13 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use libp2p::multiaddr::Protocol;
 use libp2p::swarm::ConnectionId;
 use libp2p::{Multiaddr, StreamProtocol};
 use peerglass_core::{Peer, Time};
 use tokio::sync::oneshot;
 
 use crate::swarm::{OpenError, Substream};
-use crate::way::Way;
+use crate::way::{Way, is_quic};
 
 /// Dials that may be under way at once.
 const DIALS: usize = 48;
@@ -107,7 +106,7 @@ pub(crate) struct Connection {
 
 impl Connection {
     fn is_quic(&self) -> bool {
-        self.way != Way::Relayed && self.address.iter().any(|part| part == Protocol::QuicV1)
+        self.way != Way::Relayed && is_quic(&self.address)
     }
 }
 

@@ -32,14 +32,14 @@ use crate::book::{Book, Source};
 use crate::nat::{RelayFault, RelayUse};
 use crate::options::Options;
 use crate::profile::Network;
-use crate::status::{JoinReport, PeerInfo, peer_id_of};
+use crate::status::{JoinReport, PeerInfo};
 use crate::swarm::failure::{dial_error, innermost, is_broken};
 use crate::swarm::{Driven, OpenError, RouterEvent, Substream, Token};
 use crate::way::{Way, is_relayed, relay_of};
 
 /// How long nothing is sent through a relay, while a direct connection is tried.
 const HOLD: Duration = Duration::from_secs(3);
-/// How long a relayed connection stays when there is a direct one: the other side has to know it too.
+/// How long a relayed connection stays when there is a direct one: the peer has to know it too.
 const GRACE: Duration = Duration::from_secs(1);
 /// How long those without an invitation are kept off.
 const KEPT_OFF: Duration = Duration::from_secs(60);
@@ -99,12 +99,7 @@ impl Dialer {
         for info in named {
             if let Some(peer) = self.introduce(env, info, Role::Relay) {
                 self.relays.may_relay(&env.book, peer, true);
-                self.problems.failed(
-                    &env.book,
-                    peer,
-                    RelayUse::Reservation,
-                    RelayFault::NoAnswerYet,
-                );
+                self.relays.failed(&env.book, peer, RelayFault::NoAnswerYet);
                 self.guard.carries(peer);
                 self.want(env, peer);
             }
@@ -121,15 +116,8 @@ impl Dialer {
         let mut contacts = Vec::new();
         let mut unknown = Vec::new();
         for address in &addresses {
-            match peer_id_of(address) {
-                Some(id) => {
-                    let addresses = vec![address.clone()];
-                    contacts.extend(self.introduce(
-                        env,
-                        &PeerInfo { id, addresses },
-                        Role::Bootstrap,
-                    ));
-                }
+            match PeerInfo::at(address) {
+                Some(info) => contacts.extend(self.introduce(env, &info, Role::Bootstrap)),
                 None => unknown.push(address.clone()),
             }
         }
@@ -267,7 +255,7 @@ impl Dialer {
         let alone = others.clone().all(|link| link.held);
         let held = !self.guard.lets_in(peer) || (way == Way::Relayed && alone);
         if punches {
-            // Nobody gets through there again without the same effort on the other side.
+            // No dial gets through there again without the same effort on the other side.
         } else if endpoint.is_dialer() {
             env.book.learn(peer, &address, Source::Connection);
             env.book.tried(peer, &address, true);
@@ -411,7 +399,7 @@ impl Dialer {
                     self.swarm.close_connection(connection);
                 }
             }
-            Later::CheckOffer(peer) => self.relays.check_offer(env, peer),
+            Later::CheckOffer(peer) => self.relays.check_offer(&env.book, peer),
             Later::Reserve(peer) => {
                 let Self { swarm, relays, .. } = self;
                 if relays.retry(peer) {
@@ -498,8 +486,8 @@ impl Dialer {
         let Some(peer) = id.and_then(|id| env.book.find(&id)) else {
             return self.joins.failed(None, &why);
         };
-        // Others dial too: to punch a hole, or to try an address for somebody.
-        if self.tries.failed(dial, why, is_broken(error)).is_none() {
+        // Others dial too: to punch a hole, or to try an address for another peer.
+        if !self.tries.failed(dial, why, is_broken(error)) {
             return;
         }
         if let DialError::Transport(failures) = error {
@@ -514,7 +502,7 @@ impl Dialer {
 
     /// Gives `peer` up if no way is left.
     fn conclude(&mut self, env: &mut Env, peer: Peer) {
-        let Some(Over { why, broken, .. }) = &self.tries.over(peer) else {
+        let Some(Over { why, broken }) = &self.tries.over(peer) else {
             return;
         };
         match self.connections.failed(peer, *broken) {

@@ -1,12 +1,13 @@
 //! What the stack wants done, one effect after the other.
 
 use peerglass_core::{Effect, Peer, Time};
-use peerglass_stack::{Command, Event, Message, Stack};
+use peerglass_stack::{Command, Event, Message, Stack, Tag};
 use peerglass_trace::Cause;
 use peerglass_transfer as transfer;
 
 use super::Driver;
 use super::requests::Answer;
+use crate::node::Found;
 use crate::notice::Notice;
 
 impl Driver {
@@ -62,11 +63,12 @@ impl Driver {
                 let from = self.env.book.id_of(from);
                 self.waiters.answer(tag, Answer::Arrived { from });
             }
-            Event::Shared { tag, replicas } => self.waiters.last(tag, Answer::Shared { replicas }),
-            Event::Stored { tag, replicas } => self.waiters.last(tag, Answer::Stored { replicas }),
-            Event::Fetched { tag, summary } => self.waiters.last(tag, Answer::Fetched { summary }),
+            Event::Shared { tag, replicas } | Event::Stored { tag, replicas } => {
+                self.waiters.last(tag, Answer::Stored { replicas });
+            }
+            Event::Fetched { tag, summary } => self.waiters.last(tag, Answer::Fetched(Ok(summary))),
             Event::FetchFailed { tag, reason } => {
-                self.waiters.last(tag, Answer::FetchFailed { reason })
+                self.waiters.last(tag, Answer::Fetched(Err(reason)))
             }
             Event::Value { tag, value } => self.waiters.last(tag, Answer::Value { value }),
             Event::Rejected { tag, why } => self.waiters.last(tag, Answer::Rejected { why }),
@@ -82,36 +84,16 @@ impl Driver {
                 closest,
                 hops,
                 requests,
-            } => {
-                let answer = Answer::Peers {
-                    peers: self.described(&closest),
-                    done: true,
-                    hops,
-                    requests,
-                };
-                self.waiters.last(tag, answer);
-            }
+            } => self.found(tag, &closest, hops, requests, true),
             Event::Providers {
                 tag,
                 providers,
                 done,
                 hops,
-            } => {
-                if self.proofs.is_fetch(tag) {
-                    return self.on_candidates(&providers, done);
-                }
-                let answer = Answer::Peers {
-                    peers: self.described(&providers),
-                    done,
-                    hops,
-                    requests: 0,
-                };
-                if done {
-                    self.waiters.last(tag, answer);
-                } else {
-                    self.waiters.answer(tag, answer);
-                }
-            }
+            } => match self.proofs.is_fetch(tag) {
+                true => self.on_candidates(&providers, done),
+                false => self.found(tag, &providers, hops, 0, done),
+            },
         }
     }
 
@@ -135,12 +117,18 @@ impl Driver {
         self.dialer.swarm().behaviour_mut().streams.serve(protocols);
     }
 
-    /// Peers with their ids and addresses, for the outside.
-    fn described(&self, peers: &[Peer]) -> Vec<crate::status::PeerInfo> {
-        peers
-            .iter()
-            .filter_map(|peer| self.env.book.info(*peer))
-            .collect()
+    /// Answers a search with the ids and addresses of `peers`.
+    fn found(&mut self, tag: Tag, peers: &[Peer], hops: u32, requests: u32, done: bool) {
+        let peers = peers.iter().filter_map(|peer| self.env.book.info(*peer));
+        let found = Found {
+            peers: peers.collect(),
+            hops,
+            requests,
+        };
+        match done {
+            true => self.waiters.last(tag, Answer::Peers { found, done }),
+            false => self.waiters.answer(tag, Answer::Peers { found, done }),
+        }
     }
 
     /// Tells whoever listens. Nobody may.

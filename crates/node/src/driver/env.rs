@@ -25,7 +25,7 @@ pub(super) struct Env {
     pub(super) book: Book,
     pub(super) log: Log,
     pub(super) tasks: JoinSet<()>,
-    inputs: mpsc::Sender<Input>,
+    pub(super) inputs: mpsc::Sender<Input>,
     budget: Budget,
     rates: Rates,
     seed: u64,

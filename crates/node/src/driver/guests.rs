@@ -306,13 +306,13 @@ impl Running {
     fn save(&mut self, env: &mut Env, saves: Vec<Save>) {
         self.writes = true;
         let (disk, of) = (Arc::clone(&self.disk), self.machine.name());
-        let link = env.link(env.book.me());
+        let inputs = env.inputs.clone();
         env.tasks.spawn(async move {
             let write = tokio::task::spawn_blocking(move || disk.write(saves));
             // Nothing cancels it. If it panicked, the guest waits for ever, as after a crash.
             if let Ok(result) = write.await {
                 // If the driver is gone, so is the guest.
-                let _ = link.send(Input::GuestSaved { of, result }).await;
+                let _ = inputs.send(Input::GuestSaved { of, result }).await;
             }
         });
     }
@@ -370,9 +370,7 @@ impl World for Lent<'_> {
         let (now, name) = (self.now, self.name);
         let whose = |thing| Whose { name, thing };
         match note {
-            Note::Command(command) => self.log.note_at(now, cause, |words| {
-                What::Command(words.describe(&whose(command)))
-            }),
+            Note::Command(command) => self.log.command(now, cause, &whose(command)),
             Note::Event(event) => self.log.event(now, cause, &whose(event)),
             Note::Timer(timer) => self.log.timer(now, cause, &whose(timer)),
             Note::Received {

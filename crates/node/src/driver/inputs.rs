@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use libp2p::{PeerId, StreamProtocol};
+use libp2p::PeerId;
 use peerglass_core::Peer;
 use peerglass_kad as kad;
 use peerglass_kad::wire::WireMessage;
@@ -11,10 +11,11 @@ use peerglass_trace::Cause;
 use peerglass_transfer as transfer;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
+use super::connections::Opening;
 use crate::forwarding::Forwarding;
 use crate::streams::frame::Frame;
 use crate::streams::link::OnWire;
-use crate::swarm::{OpenError, Substream};
+use crate::swarm::OpenError;
 
 /// Inputs from stream tasks that may wait. Small: a full queue is how backpressure begins.
 pub(super) const INPUTS: usize = 256;
@@ -75,11 +76,7 @@ pub(crate) enum Input {
         result: Result<(), SavedError>,
     },
     /// A task wants a stream.
-    Open {
-        peer: Peer,
-        protocol: StreamProtocol,
-        reply: oneshot::Sender<Result<Substream, OpenError>>,
-    },
+    Open { peer: Peer, opening: Opening },
     /// It is time for this.
     Later(Later),
     /// The router lets others in, or does not.

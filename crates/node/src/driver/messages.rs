@@ -9,7 +9,6 @@ use peerglass_trace::{Cause, What};
 use peerglass_transfer::{self as transfer, Want};
 
 use super::Driver;
-use super::connections::Opening;
 use super::guests::{Fault, Occasion};
 use super::inputs::{Input, Silence};
 use super::proofs::Admitted;
@@ -79,11 +78,7 @@ impl Driver {
                     self.befall(of, occasion);
                 }
             }
-            Input::Open {
-                peer,
-                protocol,
-                reply,
-            } => self.dialer.open(env, peer, Opening::new(protocol, reply)),
+            Input::Open { peer, opening } => self.dialer.open(env, peer, opening),
             Input::Later(what) => self
                 .dialer
                 .on_later(env, what, self.reaching.is_translated()),

@@ -41,8 +41,8 @@
 
 mod api;
 pub(crate) mod attempts;
-mod clock;
-mod connections;
+pub(crate) mod clock;
+pub(crate) mod connections;
 mod dialer;
 mod effects;
 mod env;
@@ -235,12 +235,11 @@ impl Driver {
     }
 
     fn start(&mut self, early: Vec<SwarmEvent<BaseEvent>>, relays: &[PeerInfo]) {
-        let cause = self.env.log.note(Cause::NONE, |_| What::Up);
+        let log = &mut self.env.log;
+        let cause = log.note(Cause::NONE, |_| What::Up);
         let id = self.env.id.to_string();
         // Whose records these are, for whoever puts runs of several nodes together.
-        self.env
-            .log
-            .note(cause, |words| What::Event(words.describe(&Identity { id })));
+        log.note(cause, |words| What::Event(words.describe(&Identity { id })));
         self.feed(cause, |stack, cx| stack.start(cx));
         self.own_addresses();
         for event in early {
@@ -268,10 +267,7 @@ impl Driver {
 
     /// The same with another privacy than the network's.
     fn command_with(&mut self, command: Command, privacy: Privacy, cause: Cause) {
-        let cause = self
-            .env
-            .log
-            .note(cause, |words| What::Command(words.describe(&command)));
+        let cause = self.env.log.command(self.env.log.now(), cause, &command);
         self.feed(cause, |stack, cx| {
             stack.on_command_with(command, privacy, cx)
         });

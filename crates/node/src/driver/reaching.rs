@@ -19,7 +19,7 @@ use crate::reach::{Evidence, Reach};
 use crate::scope::{ip_of, is_global};
 use crate::status::without_id;
 use crate::swarm::Driven;
-use crate::way::{is_relayed, relay_of};
+use crate::way::{is_quic, is_relayed, relay_of};
 
 /// Addresses through one relay that are told: over QUIC, and over TCP.
 const OF_ONE: usize = 2;
@@ -101,7 +101,6 @@ impl Reaching {
         }
         // Where to punch: over QUIC the port that the router gave us, which identify does not tell.
         // Over TCP only the machine address is worth something; most routers keep the port.
-        let is_quic = |address: &Multiaddr| address.iter().any(|part| part == Protocol::QuicV1);
         let holes: Vec<Multiaddr> = match is_quic(observed) {
             true => vec![observed.clone()],
             false => {

@@ -152,6 +152,10 @@ impl Log {
             });
     }
 
+    pub(crate) fn command(&mut self, time: Time, cause: Cause, command: &impl Describe) -> Cause {
+        self.note_at(time, cause, |words| What::Command(words.describe(command)))
+    }
+
     pub(crate) fn event(&mut self, time: Time, cause: Cause, event: &impl Describe) -> Cause {
         self.totals.event(event.name());
         self.note_at(time, cause, |words| What::Event(words.describe(event)))

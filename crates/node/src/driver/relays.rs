@@ -163,7 +163,7 @@ impl Relays {
     pub(super) fn report(&self, env: &mut Env, peer: Peer) {
         let named = self.known.get(&peer).filter(|relay| relay.named);
         match named.map(|relay| (relay.state, relay.failures)) {
-            Some((State::There { offers: false }, 0)) => self.check_offer(env, peer),
+            Some((State::There { offers: false }, 0)) => self.check_offer(&env.book, peer),
             Some((State::There { offers: false }, _)) => {
                 env.later(FIRST_OFFER, Later::CheckOffer(peer));
             }
@@ -173,15 +173,10 @@ impl Relays {
         }
     }
 
-    pub(super) fn check_offer(&self, env: &Env, peer: Peer) {
+    pub(super) fn check_offer(&self, book: &Book, peer: Peer) {
         let state = self.known.get(&peer).map(|relay| relay.state);
         if state == Some(State::There { offers: false }) {
-            self.problems.failed(
-                &env.book,
-                peer,
-                RelayUse::Reservation,
-                RelayFault::NotOffered,
-            );
+            self.failed(book, peer, RelayFault::NotOffered);
         }
     }
 
@@ -198,8 +193,7 @@ impl Relays {
                 self.reserve_later(env, peer);
                 if is_silent {
                     let fault = RelayFault::Unreachable(why.to_owned());
-                    self.problems
-                        .failed(&env.book, peer, RelayUse::Reservation, fault);
+                    self.failed(&env.book, peer, fault);
                 }
             }
         }
@@ -258,15 +252,16 @@ impl Relays {
         };
         relay.state = State::Failed;
         if let Some(why) = error.filter(|_| relay.named) {
-            self.problems.failed(
-                &env.book,
-                peer,
-                RelayUse::Reservation,
-                RelayFault::Refused(why),
-            );
+            self.failed(&env.book, peer, RelayFault::Refused(why));
         }
         self.reserve_later(env, peer);
         true
+    }
+
+    /// Records why `relay` holds no reservation.
+    pub(super) fn failed(&self, book: &Book, relay: Peer, fault: RelayFault) {
+        self.problems
+            .failed(book, relay, RelayUse::Reservation, fault);
     }
 
     fn reserve_later(&mut self, env: &mut Env, peer: Peer) {

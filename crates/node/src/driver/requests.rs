@@ -4,7 +4,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use libp2p::{Multiaddr, PeerId, StreamProtocol};
+use libp2p::{Multiaddr, PeerId};
 use peerglass_core::Peer;
 use peerglass_stack::{Privacy, Rejection, Tag};
 use peerglass_store::Cid;
@@ -14,13 +14,14 @@ use peerglass_wired::AnyPeer;
 use tokio::sync::{mpsc, oneshot};
 
 use super::attempts::Attempt;
+use super::connections::Opening;
 use super::guests::Guest;
 use super::watchers::Watched;
 use crate::error::RunError;
+use crate::node::Found;
 use crate::profile::Network;
 use crate::reports::Incoming;
 use crate::status::{ContactInfo, JoinReport, PeerInfo, Status};
-use crate::swarm::{OpenError, Substream};
 
 /// Something that the API asks.
 #[derive(Debug)]
@@ -92,11 +93,7 @@ pub(crate) enum Request {
         reply: oneshot::Sender<Option<PeerInfo>>,
     },
     /// Opens a stream to a peer, dialling it if necessary.
-    Open {
-        peer: PeerInfo,
-        protocol: StreamProtocol,
-        reply: oneshot::Sender<Result<Substream, OpenError>>,
-    },
+    Open { peer: PeerInfo, opening: Opening },
     /// Passes inbound streams of reports to this queue.
     AcceptReports(mpsc::Sender<Incoming>),
     /// Stop.
@@ -175,18 +172,11 @@ pub(crate) enum Answer {
         cid: Cid,
         have: bool,
     },
-    Shared {
-        replicas: usize,
-    },
+    /// How many peers have stored a record.
     Stored {
         replicas: usize,
     },
-    Fetched {
-        summary: FetchSummary,
-    },
-    FetchFailed {
-        reason: FetchError,
-    },
+    Fetched(Result<FetchSummary, FetchError>),
     /// A block could not be stored.
     DiskFailed {
         why: String,
@@ -195,10 +185,8 @@ pub(crate) enum Answer {
         value: Option<Arc<[u8]>>,
     },
     Peers {
-        peers: Vec<PeerInfo>,
+        found: Found,
         done: bool,
-        hops: u32,
-        requests: u32,
     },
     Rejected {
         why: Rejection,

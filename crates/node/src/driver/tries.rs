@@ -41,7 +41,6 @@ struct Try {
 /// All ways to a peer have failed.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Over {
-    pub(super) peer: Peer,
     pub(super) why: String,
     pub(super) broken: bool,
 }
@@ -100,19 +99,16 @@ impl Tries {
         true
     }
 
-    /// A dial failed. Whose, if it was dialled here.
-    pub(super) fn failed(
-        &mut self,
-        connection: ConnectionId,
-        why: String,
-        broken: bool,
-    ) -> Option<Peer> {
-        let mut all = self.0.iter_mut();
-        let (peer, one) = all.find(|(_, one)| one.dials.contains(&connection))?;
+    /// A dial failed. Whether it was dialled here.
+    pub(super) fn failed(&mut self, connection: ConnectionId, why: String, broken: bool) -> bool {
+        let mut all = self.0.values_mut();
+        let Some(one) = all.find(|one| one.dials.contains(&connection)) else {
+            return false;
+        };
         one.dials.retain(|dial| *dial != connection);
         one.failures.push(why);
         one.broken |= broken;
-        Some(*peer)
+        true
     }
 
     /// Whether nothing is under way to `peer` any more, and nothing has worked.
@@ -123,7 +119,6 @@ impl Tries {
         }
         let one = self.0.remove(&peer).filter(|one| !one.done)?;
         Some(Over {
-            peer,
             why: one.failures.join("; "),
             broken: one.broken,
         })
@@ -160,19 +155,16 @@ mod tests {
             ..Try::default()
         };
         tries.0.insert(peer, begun);
-        assert_eq!(tries.failed(own, "silence".to_owned(), false), Some(peer));
+        assert!(tries.failed(own, "silence".to_owned(), false));
         assert_eq!(tries.over(peer), None);
         assert_eq!(tries.take_waiting(relay), [peer]);
         tries.0.get_mut(&peer).unwrap().dials.push(through);
         assert_eq!(tries.over(peer), None);
-        assert_eq!(
-            tries.failed(through, "refused".to_owned(), true),
-            Some(peer)
-        );
+        assert!(tries.failed(through, "refused".to_owned(), true));
         let why = "silence; refused".to_owned();
         let broken = true;
-        assert_eq!(tries.over(peer), Some(Over { peer, why, broken }));
-        assert_eq!(tries.failed(own, String::new(), false), None);
+        assert_eq!(tries.over(peer), Some(Over { why, broken }));
+        assert!(!tries.failed(own, String::new(), false));
     }
 
     #[test]
@@ -185,7 +177,7 @@ mod tests {
         };
         tries.0.insert(Peer(1), begun);
         assert!(tries.connected(through) && !tries.connected(through));
-        assert_eq!(tries.failed(own, String::new(), false), Some(Peer(1)));
+        assert!(tries.failed(own, String::new(), false));
         assert_eq!(tries.over(Peer(1)), None);
         assert!(tries.0.is_empty());
     }

@@ -51,8 +51,8 @@ impl Node {
     /// Starts to accept reports. A later call takes them over.
     pub async fn accept_reports(&self) -> Result<mpsc::Receiver<Incoming>, Stopped> {
         let (streams, accepted) = mpsc::channel(BACKLOG);
-        let sent = self.inner.requests.send(Request::AcceptReports(streams));
-        sent.await.map(|()| accepted).map_err(|_| Stopped)
+        self.send(Request::AcceptReports(streams)).await?;
+        Ok(accepted)
     }
 }
 

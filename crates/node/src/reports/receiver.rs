@@ -12,6 +12,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::{Claim, ENDED, PROTOCOL, Report, Stage};
+use crate::driver::connections::Opening;
 use crate::driver::requests::Request;
 use crate::node::{Node, PeerInfo};
 use crate::swarm::{OpenError, Substream};
@@ -190,8 +191,7 @@ impl Task {
         let peer = self.sender.clone();
         let opened = self.node.request(|reply| Request::Open {
             peer,
-            protocol: PROTOCOL,
-            reply,
+            opening: Opening::new(PROTOCOL, reply),
         });
         Ok((opened.await.map_err(|_| OpenError::Closed)??, permit))
     }

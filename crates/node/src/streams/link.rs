@@ -7,6 +7,7 @@ use peerglass_core::wire::{put_varint, varint_len};
 use tokio::sync::{mpsc, oneshot};
 
 use super::frame::{Budget, FrameError};
+use crate::driver::connections::Opening;
 use crate::driver::inputs::Input;
 use crate::rate::Rates;
 use crate::swarm::{OpenError, Substream};
@@ -87,13 +88,9 @@ impl Link {
     /// Opens a stream to the peer, dialling it if need be.
     pub(crate) async fn open(&self, protocol: StreamProtocol) -> Result<Substream, OpenError> {
         let (reply, answer) = oneshot::channel();
-        self.send(Input::Open {
-            peer: self.peer,
-            protocol,
-            reply,
-        })
-        .await
-        .map_err(|Gone| OpenError::Closed)?;
+        let (peer, opening) = (self.peer, Opening::new(protocol, reply));
+        let sent = self.send(Input::Open { peer, opening }).await;
+        sent.map_err(|Gone| OpenError::Closed)?;
         answer.await.unwrap_or(Err(OpenError::Closed))
     }
 

@@ -39,7 +39,7 @@ impl HeadStart {
         let rival = {
             let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             all.retain(|handshake| handshake.strong_count() > 0);
-            if address.iter().any(|part| part == Protocol::QuicV1) {
+            if crate::way::is_quic(address) {
                 let began = Instant::now();
                 let handshake = Arc::new(Handshake { remote, began });
                 all.push(Arc::downgrade(&handshake));
