@@ -1,14 +1,9 @@
 //! Protocols that the node has never heard of, between real nodes: they find each other, notice who
 //! has gone, and have after a restart what they saved.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 use std::time::Duration;
 
-use crate::common::{TCP, options, soon};
+use crate::common::{Home, TCP, options, soon, start};
 use peerglass_agree::Raft;
 use peerglass_agree::raft;
 use peerglass_core::Peer;
@@ -33,10 +28,7 @@ struct Member {
 }
 
 async fn member(first: Option<&PeerInfo>) -> Member {
-    let directory = tempfile::tempdir().unwrap();
-    let node = Node::start(options(directory.path(), TCP, &[]))
-        .await
-        .unwrap();
+    let Home { node, directory } = start(TCP, &[]).await;
     let group = node
         .run(Swim::default(), quick(), swim::Wire)
         .await

@@ -1,67 +1,22 @@
 //! Connections with peers that are slow, quiet, elsewhere, made by others, or in bad company.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "helpers of tests, where a panic is the report"
-)]
-
 use std::net::TcpStream;
 use std::time::Duration;
 
 use crate::common::proxy::Proxy;
-use crate::common::raw::{BITSWAP, RawPeer};
+use crate::common::raw::{BITSWAP, RawPeer, block, send, wants};
 use crate::common::*;
 use futures::{AsyncReadExt, AsyncWriteExt, StreamExt};
 use libp2p::identity::Keypair;
 use libp2p::multiaddr::Protocol;
 use libp2p::swarm::SwarmEvent;
 use libp2p::{SwarmBuilder, noise, ping, tcp, yamux};
-use peerglass_core::wire::{put_bytes_field, put_frame};
+use peerglass_node::Ticket;
 use peerglass_node::swarm::Composition;
-use peerglass_node::{Get, Node, PeerInfo, Ticket};
-use peerglass_store::{Cid, HashKind, ImportOptions, cid_of};
-use peerglass_transfer::wire::{Version, encode};
-use peerglass_transfer::{Message, Want, WantKind};
-
-async fn share(home: &Home, bytes: usize) -> Ticket {
-    let path = home.file("file", bytes, 1);
-    let shared = soon(home.node.share(&path, ImportOptions::default(), |_| {})).await;
-    shared.unwrap().ticket
-}
+use peerglass_store::Cid;
 
 async fn fetch(from: &Ticket) {
-    let home = start(TCP, &[]).await;
-    soon(
-        home.node
-            .get(Get::by_ticket(from, home.path("copy")), |_| {}),
-    )
-    .await
-    .unwrap();
-}
-
-/// A frame with one block in it.
-fn block(data: &[u8]) -> Vec<u8> {
-    let (mut block, mut message, mut frame) = (Vec::new(), Vec::new(), Vec::new());
-    put_bytes_field(&mut block, 1, &[1, 0x55, 0x1e, 0x20]);
-    put_bytes_field(&mut block, 2, data);
-    put_bytes_field(&mut message, 3, &block);
-    put_frame(&mut frame, &message);
-    frame
-}
-
-fn name(data: &[u8]) -> Cid {
-    cid_of(0x55, HashKind::Blake3, data)
-}
-
-fn from(peer: &RawPeer, cid: Cid, home: &Home, file: &str) -> Get {
-    let source = PeerInfo {
-        id: peer.id,
-        addresses: vec![peer.address.clone()],
-    };
-    Get {
-        sources: vec![source],
-        ..Get::new(cid, home.path(file))
-    }
+    start(TCP, &[]).await.fetch(from).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -75,12 +30,8 @@ async fn peers_with_keys_of_every_kind_connect_over_both_transports() {
     ];
     for transport in [TCP, QUIC] {
         for key in &keys {
-            let directory = tempfile::tempdir().unwrap();
-            let mut options = options(directory.path(), transport, &[]);
-            options.identity = Some(key.clone());
-            let node = Node::start(options).await.unwrap();
-            let home = Home { node, directory };
-            fetch(&share(&home, 10_000).await).await;
+            let home = start_with(transport, &[], |it| it.identity = Some(key.clone())).await;
+            fetch(&home.share("file", 10_000, 1).await).await;
         }
     }
 }
@@ -88,7 +39,7 @@ async fn peers_with_keys_of_every_kind_connect_over_both_transports() {
 #[tokio::test(flavor = "multi_thread")]
 async fn silent_connections_without_end_from_one_address_keep_nobody_out() {
     let home = start(TCP, &[]).await;
-    let ticket = share(&home, 100_000).await;
+    let ticket = home.share("file", 100_000, 1).await;
     let mut parts = ticket.addresses[0].iter();
     let (Some(Protocol::Ip4(ip)), Some(Protocol::Tcp(port))) = (parts.next(), parts.next()) else {
         panic!("{ticket:?}")
@@ -101,12 +52,8 @@ async fn silent_connections_without_end_from_one_address_keep_nobody_out() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_connections_make_room_for_those_who_come() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut options = options(directory.path(), TCP, &[]);
-    options.limits.connections = 4;
-    let node = Node::start(options).await.unwrap();
-    let home = Home { node, directory };
-    let ticket = share(&home, 100_000).await;
+    let home = start_with(TCP, &[], |it| it.limits.connections = 4).await;
+    let ticket = home.share("file", 100_000, 1).await;
     let mut idle = Vec::new();
     for _ in 0..8 {
         idle.push(RawPeer::new(Some(home.address().await)).await);
@@ -119,11 +66,7 @@ async fn idle_connections_make_room_for_those_who_come() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_quiet_connection_stays_as_long_as_the_one_who_made_it_wants() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut options = options(directory.path(), TCP, &[]);
-    options.limits.idle = Duration::from_millis(50);
-    let node = Node::start(options).await.unwrap();
-    let home = Home { node, directory };
+    let home = start_with(TCP, &[], |it| it.limits.idle = Duration::from_millis(50)).await;
     let dial = async |idle| {
         let composition = Composition {
             idle,
@@ -185,8 +128,8 @@ async fn a_source_that_sends_blocks_many_times_is_kept() {
     let (mut peer, home) = (RawPeer::new(None).await, start(TCP, &[]).await);
     let (often, once) = ([1; 1000], [2; 1000]);
     let (first, second) = (
-        from(&peer, name(&often), &home, "often"),
-        from(&peer, name(&once), &home, "once"),
+        peer.source_of(name(&often), home.path("often")),
+        peer.source_of(name(&once), home.path("once")),
     );
     let fetches =
         async { tokio::join!(home.node.get(first, |_| {}), home.node.get(second, |_| {})) };
@@ -195,7 +138,7 @@ async fn a_source_that_sends_blocks_many_times_is_kept() {
         until_asked(wants, &[name(&often), name(&once)]).await;
         let mut stream = peer.open(BITSWAP).await.unwrap();
         for data in [often; 20].iter().chain([&once]) {
-            stream.write_all(&block(data)).await.unwrap();
+            stream.write_all(&block(0x55, data)).await.unwrap();
         }
         stream.flush().await.unwrap();
         stream
@@ -209,7 +152,7 @@ async fn a_source_that_sends_blocks_many_times_is_kept() {
 async fn what_was_asked_over_a_connection_that_broke_is_asked_again_over_another() {
     let (mut peer, home) = (RawPeer::new(None).await, start(TCP, &[]).await);
     let data = [1; 1000];
-    let get = from(&peer, name(&data), &home, "copy");
+    let get = peer.source_of(name(&data), home.path("copy"));
     let sends = async {
         for _ in 0..2 {
             let wants = soon(peer.inbound.recv()).await.unwrap();
@@ -219,7 +162,7 @@ async fn what_was_asked_over_a_connection_that_broke_is_asked_again_over_another
         let wants = soon(peer.inbound.recv()).await.unwrap();
         until_asked(wants, &[name(&data)]).await;
         let mut stream = peer.open(BITSWAP).await.unwrap();
-        stream.write_all(&block(&data)).await.unwrap();
+        stream.write_all(&block(0x55, &data)).await.unwrap();
         stream.flush().await.unwrap();
         stream
     };
@@ -238,7 +181,7 @@ async fn who_comes_back_on_another_connection_is_asked_there_for_all_that_is_wan
     let wanted = data.map(|data| name(&data));
     let gets = wanted.map(|cid| {
         home.node
-            .get(from(&peer, cid, &home, &cid.to_string()), |_| {})
+            .get(peer.source_of(cid, home.path(&cid.to_string())), |_| {})
     });
     let sends = async {
         let mut unheard = soon(peer.inbound.recv()).await.unwrap();
@@ -249,7 +192,7 @@ async fn who_comes_back_on_another_connection_is_asked_there_for_all_that_is_wan
         until_asked(soon(back.inbound.recv()).await.unwrap(), &wanted).await;
         let mut stream = back.open(BITSWAP).await.unwrap();
         stream
-            .write_all(&data.map(|data| block(&data)).concat())
+            .write_all(&data.map(|data| block(0x55, &data)).concat())
             .await
             .unwrap();
         stream.flush().await.unwrap();
@@ -263,23 +206,10 @@ async fn who_comes_back_on_another_connection_is_asked_there_for_all_that_is_wan
 #[tokio::test(flavor = "multi_thread")]
 async fn a_block_that_could_not_be_written_is_sent_over_another_stream() {
     let home = start(TCP, &[]).await;
-    let ticket = share(&home, 700_000).await;
+    let ticket = home.share("file", 700_000, 1).await;
     let mut peer = RawPeer::new(Some(home.address().await)).await;
-    let want = Want {
-        cid: ticket.cid,
-        priority: 1,
-        kind: WantKind::Block,
-        cancel: false,
-        send_dont_have: true,
-    };
-    let message = Message {
-        wants: vec![want],
-        ..Message::default()
-    };
     let mut stream = peer.open(BITSWAP).await.unwrap();
-    let wants = encode(&message, Version::V1_2, &[]);
-    stream.write_all(&wants).await.unwrap();
-    stream.flush().await.unwrap();
+    send(&mut stream, &wants(&[ticket.cid], false), &[]).await;
     // The block is longer than a window, so it cannot be written before it is read.
     let mut first = soon(peer.inbound.recv()).await.unwrap();
     first.read_exact(&mut [0; 100]).await.unwrap();

@@ -3,27 +3,16 @@
 use crate::common::*;
 use peerglass_core::Value;
 use peerglass_node::{Network, Node, Options, StartError, Watched};
-use peerglass_store::ImportOptions;
 use peerglass_trace::Capture;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn five_nodes_find_each_other_and_what_one_of_them_shares() {
     for listen in [TCP, QUIC] {
         let nodes = network(5, listen).await;
-        let shared = soon(nodes[1].node.share(
-            &nodes[1].file("a", 100_000, 1),
-            ImportOptions::default(),
-            |_| {},
-        ))
-        .await
-        .unwrap();
-        let replicas = soon(nodes[1].node.announce(shared.imported.root))
-            .await
-            .unwrap();
+        let root = nodes[1].share("a", 100_000, 1).await.cid;
+        let replicas = soon(nodes[1].node.announce(root)).await.unwrap();
         assert!(replicas > 0);
-        let found = soon(nodes[4].node.find_providers(shared.imported.root, 0))
-            .await
-            .unwrap();
+        let found = soon(nodes[4].node.find_providers(root, 0)).await.unwrap();
         assert_eq!(
             found.peers.iter().map(|peer| peer.id).collect::<Vec<_>>(),
             [nodes[1].node.id()]
@@ -129,12 +118,9 @@ async fn a_port_in_use_a_bad_address_and_a_locked_directory_are_errors_of_their_
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_is_served_but_enters_no_table() {
     let server = start(TCP, &[]).await;
-    let directory = tempfile::tempdir().unwrap();
-    let mut options = options(directory.path(), TCP, &[server.address().await]);
-    options.server = Some(false);
     let mut notices = server.node.notices();
-    let client = Node::start(options).await.unwrap();
-    assert_eq!(soon(client.joined()).await.contacts, 1);
+    let client = start_with(TCP, &[server.address().await], |it| it.server = Some(false)).await;
+    assert_eq!(soon(client.node.joined()).await.contacts, 1);
     notice(&mut notices, |notice| {
         matches!(notice, peerglass_node::Notice::Identified { .. }).then_some(())
     })
@@ -147,13 +133,7 @@ async fn a_node_that_starts_again_has_its_id_and_announces_what_it_shared() {
     let first = start(TCP, &[]).await;
     let second = start(TCP, &[first.address().await]).await;
     soon(second.node.joined()).await;
-    let shared = soon(second.node.share(
-        &second.file("a", 5000, 2),
-        ImportOptions::default(),
-        |_| {},
-    ))
-    .await
-    .unwrap();
+    let root = second.share("a", 5000, 2).await.cid;
     let id = second.node.id();
     soon(second.node.shutdown()).await.unwrap();
     let Home { node, directory } = second;
@@ -164,11 +144,7 @@ async fn a_node_that_starts_again_has_its_id_and_announces_what_it_shared() {
     assert_eq!(again.id(), id);
     let providers = soon(async {
         loop {
-            let found = first
-                .node
-                .find_providers(shared.imported.root, 1)
-                .await
-                .unwrap();
+            let found = first.node.find_providers(root, 1).await.unwrap();
             if !found.peers.is_empty() {
                 return found.peers;
             }

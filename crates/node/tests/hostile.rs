@@ -1,19 +1,13 @@
 //! Peers that mean harm: each is cut off, the node goes on serving, and its memory stays bounded.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "helpers of tests, where a panic is the report"
-)]
-
 use std::time::Duration;
 
-use crate::common::raw::{BITSWAP, RawPeer};
+use crate::common::raw::{BITSWAP, RawPeer, block};
 use crate::common::*;
 use futures::AsyncWriteExt;
 use libp2p::{PeerId, StreamProtocol};
-use peerglass_core::wire::{put_bytes_field, put_frame, put_varint};
+use peerglass_core::wire::{put_frame, put_varint};
 use peerglass_node::{Get, Network, Node, Notice, Ticket};
-use peerglass_store::ImportOptions;
 
 const KAD: StreamProtocol = Network::Private.kad_protocol();
 
@@ -26,23 +20,13 @@ struct Victim {
 impl Victim {
     async fn new() -> Self {
         let home = start(TCP, &[]).await;
-        let path = home.file("file", 3_000_000, 1);
-        let ticket = soon(home.node.share(&path, ImportOptions::default(), |_| {}))
-            .await
-            .unwrap()
-            .ticket;
+        let ticket = home.share("file", 3_000_000, 1).await;
         Self { home, ticket }
     }
 
     async fn still_serves(&self) {
         let honest = start(TCP, &[]).await;
-        soon(
-            honest
-                .node
-                .get(Get::by_ticket(&self.ticket, honest.path("copy")), |_| {}),
-        )
-        .await
-        .unwrap();
+        honest.fetch(&self.ticket).await.unwrap();
     }
 
     fn notices(&self) -> tokio::sync::broadcast::Receiver<Notice> {
@@ -98,15 +82,7 @@ async fn who_is_shut_out_cannot_come_back_at_once() {
         .await;
     shut_out(&mut notices, attacker.id).await;
     // Even if the victim wants something: it knows better than to ask.
-    let source = peerglass_node::PeerInfo {
-        id: attacker.id,
-        addresses: vec![attacker.address.clone()],
-    };
-    let wanted = peerglass_store::cid_of(0x55, peerglass_store::HashKind::Blake3, b"x");
-    let get = Get {
-        sources: vec![source],
-        ..Get::new(wanted, victim.home.path("copy"))
-    };
+    let get = attacker.source_of(name(b"x"), victim.home.path("copy"));
     let outcome =
         tokio::time::timeout(Duration::from_secs(3), victim.home.node.get(get, |_| {})).await;
     assert!(!matches!(outcome, Ok(Ok(_))));
@@ -130,12 +106,7 @@ async fn blocks_without_end_that_nobody_asked_for_are_not_stored_and_cut_the_pee
     let attacker = RawPeer::new(Some(victim.home.address().await)).await;
     let before = resident();
     let mut stream = attacker.open(BITSWAP).await.unwrap();
-    let mut block = Vec::new();
-    put_bytes_field(&mut block, 1, &[1, 0x55, 0x1e, 0x20]);
-    put_bytes_field(&mut block, 2, &vec![7; 1 << 20]);
-    let mut message = Vec::new();
-    put_bytes_field(&mut message, 3, &block);
-    let frame = framed(&message);
+    let frame = block(0x55, &vec![7; 1 << 20]);
     let flood = soon(async {
         let mut sent = 0u64;
         while stream.write_all(&frame).await.is_ok() {
@@ -204,29 +175,16 @@ async fn a_source_of_wrong_blocks_is_dropped_and_the_file_comes_from_another() {
     let fetcher: Node = start(TCP, &[]).await.node;
     let directory = tempfile::tempdir().unwrap();
     let mut notices = fetcher.notices();
-    let honest = peerglass_node::PeerInfo {
-        id: victim.ticket.peer,
-        addresses: victim.ticket.addresses.clone(),
-    };
-    let liar = peerglass_node::PeerInfo {
-        id: attacker.id,
-        addresses: vec![attacker.address.clone()],
-    };
-    let get = Get {
-        sources: vec![liar.clone()],
-        ..Get::new(victim.ticket.cid, directory.path().join("copy"))
-    };
+    let honest = Get::by_ticket(&victim.ticket, "").sources.remove(0);
+    let liar = attacker.info();
+    let get = attacker.source_of(victim.ticket.cid, directory.path().join("copy"));
     let lies = tokio::spawn(async move {
         // Whatever is asked, something else is given.
         let _wants = attacker.inbound.recv().await;
         let mut stream = attacker.open(BITSWAP).await.unwrap();
         for n in 0..200u8 {
-            let mut block = Vec::new();
-            put_bytes_field(&mut block, 1, &[1, 0x70, 0x1e, 0x20]);
-            put_bytes_field(&mut block, 2, &[n; 100]);
-            let mut message = Vec::new();
-            put_bytes_field(&mut message, 3, &block);
-            if stream.write_all(&framed(&message)).await.is_err() || stream.flush().await.is_err() {
+            let frame = block(0x70, &[n; 100]);
+            if stream.write_all(&frame).await.is_err() || stream.flush().await.is_err() {
                 break;
             }
         }

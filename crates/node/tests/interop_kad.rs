@@ -4,23 +4,19 @@
 //! Its peers open a stream for each request, take frames of 16 KiB at most, and know nothing of our
 //! validators.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "helpers of tests, where a panic is the report"
-)]
-
 use std::collections::HashSet;
 use std::time::Duration;
 
+use crate::common::raw::RawPeer;
 use crate::common::*;
-use futures::StreamExt;
+use futures::{AsyncReadExt, AsyncWriteExt, StreamExt};
 use libp2p::kad::store::MemoryStore;
 use libp2p::kad::{self, QueryResult, Quorum, Record, RecordKey};
 use libp2p::multiaddr::Protocol;
 use libp2p::swarm::{NetworkBehaviour, SwarmEvent};
 use libp2p::{Multiaddr, PeerId, Swarm, SwarmBuilder, identify, noise, tcp, tls, yamux};
 use peerglass_node::Network;
-use peerglass_store::ImportOptions;
+use peerglass_node::swarm::Composition;
 use tokio::sync::{mpsc, oneshot};
 
 #[derive(NetworkBehaviour)]
@@ -189,20 +185,9 @@ fn values(results: &[QueryResult]) -> Vec<Vec<u8>> {
 async fn providers_are_found_both_ways() {
     for listen in [TCP, QUIC] {
         let (ours, stock) = mixed(listen).await;
-        let shared = soon(ours[1].node.share(
-            &ours[1].file("a", 5000, 1),
-            ImportOptions::default(),
-            |_| {},
-        ))
-        .await
-        .unwrap();
-        assert!(
-            soon(ours[1].node.announce(shared.imported.root))
-                .await
-                .unwrap()
-                > 0
-        );
-        let key = provider_key(&shared.imported.root);
+        let shared = ours[1].share("a", 5000, 1).await;
+        assert!(soon(ours[1].node.announce(shared.cid)).await.unwrap() > 0);
+        let key = provider_key(&shared.cid);
         let found = providers(&stock[1].query(move |kad| kad.get_providers(key)).await);
         assert_eq!(
             found,
@@ -283,39 +268,11 @@ async fn values_are_found_both_ways() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hundred_requests_on_one_stream_are_answered_in_order() {
-    use futures::{AsyncReadExt, AsyncWriteExt};
     use peerglass_core::wire::{put_bytes_field, put_frame, put_varint_field, take_frame};
-    use peerglass_node::swarm::{BaseEvent, Composition, StreamEvent, build};
 
     let ours = start(TCP, &[]).await;
-    let mut swarm = build(
-        libp2p::identity::Keypair::generate_ed25519(),
-        &Composition::default(),
-    )
-    .unwrap();
-    swarm.dial(ours.address().await).unwrap();
-    let mut stream = soon(async {
-        loop {
-            match swarm.select_next_some().await {
-                SwarmEvent::ConnectionEstablished { connection_id, .. } => {
-                    swarm
-                        .behaviour_mut()
-                        .streams
-                        .open(connection_id, Network::Private.kad_protocol());
-                }
-                SwarmEvent::Behaviour(BaseEvent::Streams(StreamEvent::Opened {
-                    stream, ..
-                })) => return stream,
-                _ => {}
-            }
-        }
-    })
-    .await;
-    let pump = tokio::spawn(async move {
-        loop {
-            swarm.select_next_some().await;
-        }
-    });
+    let peer = RawPeer::new(Some(ours.address().await)).await;
+    let mut stream = peer.open(Network::Private.kad_protocol()).await.unwrap();
     // FIND_NODE (4) and GET_PROVIDERS (3) in turn: the answers tell by their type that they come in
     // order. ADD_PROVIDER (2) between them has none.
     let mut bytes = Vec::new();
@@ -333,7 +290,6 @@ async fn a_hundred_requests_on_one_stream_are_answered_in_order() {
         all
     };
     let all = soon(reading).await;
-    pump.abort();
     let mut rest = &all[..];
     let mut types = Vec::new();
     while !rest.is_empty() {
@@ -349,46 +305,26 @@ async fn a_hundred_requests_on_one_stream_are_answered_in_order() {
 /// Some implementations answer one request on a stream and close it, and ours uses streams again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_peer_that_serves_one_request_per_stream_is_asked_again_and_not_counted_as_failed() {
-    use futures::{AsyncReadExt, AsyncWriteExt};
-    use peerglass_node::swarm::{BaseEvent, Composition, StreamEvent, build};
-
-    let protocol = Network::Private.kad_protocol();
     let composition = Composition {
-        served: vec![protocol.clone()],
+        served: vec![Network::Private.kad_protocol()],
         ..Composition::default()
     };
-    let mut swarm = build(libp2p::identity::Keypair::generate_ed25519(), &composition).unwrap();
-    let id = *swarm.local_peer_id();
-    swarm.listen_on(TCP.parse().unwrap()).unwrap();
-    let (listens, address) = oneshot::channel();
+    let key = libp2p::identity::Keypair::generate_ed25519();
+    let mut peer = RawPeer::with(key, composition, None).await;
+    let address = peer.address.clone().with(Protocol::P2p(peer.id));
     let single = tokio::spawn(async move {
-        let mut listens = Some(listens);
-        loop {
-            match swarm.select_next_some().await {
-                SwarmEvent::NewListenAddr { address, .. } => {
-                    drop(listens.take().map(|listens| listens.send(address)))
-                }
-                SwarmEvent::Behaviour(BaseEvent::Streams(StreamEvent::Inbound {
-                    mut stream,
-                    ..
-                })) => {
-                    tokio::spawn(async move {
-                        let mut length = [0];
-                        stream.read_exact(&mut length).await.unwrap();
-                        stream
-                            .read_exact(&mut vec![0; length[0].into()])
-                            .await
-                            .unwrap();
-                        // FIND_NODE, and nobody closer.
-                        stream.write_all(&[2, 8, 4]).await.unwrap();
-                        stream.close().await.unwrap();
-                    });
-                }
-                _ => {}
-            }
+        while let Some(mut stream) = peer.inbound.recv().await {
+            tokio::spawn(async move {
+                let mut length = [0];
+                stream.read_exact(&mut length).await.unwrap();
+                let mut request = vec![0; length[0].into()];
+                stream.read_exact(&mut request).await.unwrap();
+                // FIND_NODE, and no closer peer.
+                stream.write_all(&[2, 8, 4]).await.unwrap();
+                stream.close().await.unwrap();
+            });
         }
     });
-    let address = soon(address).await.unwrap().with(Protocol::P2p(id));
     let ours = start(TCP, &[address]).await;
     assert_eq!(soon(ours.node.joined()).await.contacts, 1);
     for n in 1..10u8 {

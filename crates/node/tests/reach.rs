@@ -1,46 +1,24 @@
 //! Who is asked, and who can reach whom.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "helpers of tests, where a panic is the report"
-)]
-
 use crate::common::*;
+use libp2p::Multiaddr;
 use libp2p::multiaddr::Protocol;
-use peerglass_node::{Get, GetError, Node, Outcome, PeerInfo, Reach, Role, StartError, Ticket};
-use peerglass_store::ImportOptions;
-
-async fn share(home: &Home, name: &str, bytes: usize) -> Ticket {
-    let path = home.file(name, bytes, 1);
-    soon(home.node.share(&path, ImportOptions::default(), |_| {}))
-        .await
-        .unwrap()
-        .ticket
-}
+use peerglass_node::{Get, GetError, Node, Outcome, PeerInfo, Reach, Role, StartError};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_connected_peer_is_asked_although_it_is_not_in_the_dht() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut outsider = options(directory.path(), TCP, &[]);
-    outsider.server = Some(false);
-    let node = Node::start(outsider).await.unwrap();
-    let outsider = Home { node, directory };
+    let outsider = start_with(TCP, &[], |it| it.server = Some(false)).await;
     // It is shared, and nobody is told.
-    let ticket = share(&outsider, "file", 2_000_000).await;
+    let ticket = outsider.share("file", 2_000_000, 1).await;
     let home = start(TCP, &[outsider.address().await]).await;
-    soon(
-        home.node
-            .get(Get::new(ticket.cid, home.path("copy")), |_| {}),
-    )
-    .await
-    .unwrap();
+    home.fetch_cid(ticket.cid).await.unwrap();
     assert!(std::fs::read(home.path("copy")).unwrap() == content(2_000_000, 1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_peer_that_comes_while_a_fetch_waits_is_asked() {
     let (sharer, home) = (start(TCP, &[]).await, start(TCP, &[]).await);
-    let ticket = share(&sharer, "file", 100_000).await;
+    let ticket = sharer.share("file", 100_000, 1).await;
     let waiting = home
         .node
         .get(Get::new(ticket.cid, home.path("copy")), |_| {});
@@ -55,7 +33,7 @@ async fn a_peer_that_comes_while_a_fetch_waits_is_asked() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_source_without_an_address_is_looked_up() {
     let nodes = network(3, TCP).await;
-    let ticket = share(&nodes[2], "file", 100_000).await;
+    let ticket = nodes[2].share("file", 100_000, 1).await;
     let home = start(TCP, &[nodes[0].address().await]).await;
     soon(home.node.joined()).await;
     for addresses in [
@@ -82,18 +60,11 @@ async fn a_part_of_a_folder_is_found_by_its_path_and_nothing_else_is_fetched() {
     std::fs::create_dir_all(tree.join("sub")).unwrap();
     std::fs::write(tree.join("sub/wanted"), b"hello").unwrap();
     std::fs::write(tree.join("large"), content(3_000_000, 2)).unwrap();
-    let shared = sharer.node.share(&tree, ImportOptions::default(), |_| {});
-    let ticket = soon(shared).await.unwrap().ticket;
-    let sources = [PeerInfo {
-        id: ticket.peer,
-        addresses: ticket.addresses.clone(),
-    }];
+    let ticket = sharer.share_path(&tree).await;
+    let sources = Get::by_ticket(&ticket, "").sources;
     let find = |path| soon(home.node.resolve(ticket.cid, path, &sources));
     let found = find("sub/wanted").await.unwrap();
-    assert_eq!(
-        found,
-        peerglass_store::cid_of(0x55, peerglass_store::HashKind::Blake3, b"hello")
-    );
+    assert_eq!(found, name(b"hello"));
     let received = home.node.totals().await.unwrap().message("BLOCK").delivered;
     assert_eq!(received, 2, "the two folders on the way");
     let error = find("sub/unwanted").await.unwrap_err();
@@ -106,16 +77,12 @@ async fn a_part_of_a_folder_is_found_by_its_path_and_nothing_else_is_fetched() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_address_named_by_hand_comes_first_in_tickets_and_is_told_to_others() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut named = options(directory.path(), TCP, &[]);
     // A port of our own, whoever may try it.
     let forwarded = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = forwarded.local_addr().unwrap().port();
-    named.announce = vec![format!("/dns4/localhost/tcp/{port}").parse().unwrap()];
-    let announced = named.announce[0].clone();
-    let node = Node::start(named).await.unwrap();
-    let home = Home { node, directory };
-    let ticket = share(&home, "file", 10).await;
+    let announced: Multiaddr = format!("/dns4/localhost/tcp/{port}").parse().unwrap();
+    let home = start_with(TCP, &[], |it| it.announce = vec![announced.clone()]).await;
+    let ticket = home.share("file", 10, 1).await;
     assert_eq!(ticket.addresses[0], announced);
     assert_eq!(Reach::of_all(&ticket.addresses), Reach::Everybody);
     let other = start(TCP, &[]).await;

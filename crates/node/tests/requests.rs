@@ -1,50 +1,20 @@
 //! Nothing is sent or requested in vain, as a peer without our protocol code sees it on the wire.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "helpers of tests, where a panic is the report"
-)]
-
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::AsyncWriteExt;
 use libp2p::identity::Keypair;
+use peerglass_node::Get;
 use peerglass_node::streams::frame::{Budget, FrameReader};
 use peerglass_node::swarm::{Composition, Substream};
-use peerglass_node::{Get, PeerInfo};
-use peerglass_store::{Cid, HashKind, ImportOptions, cid_of};
-use peerglass_transfer::wire::{FRAME_LIMIT, Version, WireMessage, encode};
-use peerglass_transfer::{Account, Block, Message, Want, WantKind};
+use peerglass_store::Cid;
+use peerglass_transfer::wire::{FRAME_LIMIT, WireMessage};
+use peerglass_transfer::{Account, Block, Message, WantKind};
 
-use crate::common::raw::{BITSWAP, RawPeer};
+use crate::common::raw::{BITSWAP, RawPeer, send, wants};
 use crate::common::*;
 
 const MIB: usize = 1 << 20;
-
-fn name(data: &[u8]) -> Cid {
-    cid_of(0x55, HashKind::Blake3, data)
-}
-
-fn wants(cids: &[Cid], cancel: bool) -> Message {
-    let want = |cid: &Cid| Want {
-        cid: *cid,
-        priority: 1,
-        kind: WantKind::Block,
-        cancel,
-        send_dont_have: true,
-    };
-    Message {
-        wants: cids.iter().map(want).collect(),
-        ..Message::default()
-    }
-}
-
-async fn send(stream: &mut Substream, message: &Message, data: &[&[u8]]) {
-    let frame = encode(message, Version::V1_2, data);
-    stream.write_all(&frame).await.unwrap();
-    stream.flush().await.unwrap();
-}
 
 /// The messages on the next stream that a node opens.
 struct Inbound(FrameReader<Substream>);
@@ -132,9 +102,7 @@ impl Queued {
 }
 
 async fn share(home: &Home, bytes: usize) -> Cid {
-    let path = home.file(&bytes.to_string(), bytes, 1);
-    let shared = home.node.share(&path, ImportOptions::default(), |_| {});
-    soon(shared).await.unwrap().ticket.cid
+    home.share(&bytes.to_string(), bytes, 1).await.cid
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -194,10 +162,7 @@ async fn a_small_file_that_changes_after_a_probe_is_not_served() {
 async fn a_second_connection_causes_no_repeated_requests() {
     let (key, home) = (Keypair::generate_ed25519(), start(TCP, &[]).await);
     let mut first = RawPeer::with(key.clone(), Composition::default(), None).await;
-    let source = PeerInfo {
-        id: first.id,
-        addresses: vec![first.address.clone()],
-    };
+    let source = first.info();
     let fetch = |data: u8| {
         let get = Get {
             sources: vec![source.clone()],

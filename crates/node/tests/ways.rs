@@ -4,26 +4,19 @@
 //! Nothing here depends on how fast the machine is: what was not found yet is announced and looked
 //! for again.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of tests may panic as tests do"
-)]
-
 use std::time::Duration;
 
-use crate::common::{TCP, options, soon};
+use crate::common::{Home, TCP, soon, start};
 use peerglass_core::{Key, Peer};
 use peerglass_node::{News, Node, Running};
 use peerglass_overlay::discovery::{Command, Discovery, Event};
 use peerglass_overlay::{Chord, Cyclon, Flood, Plumtree, Recursive, Ring, Tracker, Walk, tracker};
-use tempfile::TempDir;
 
 const MEMBERS: usize = 5;
 
 struct Member<D: Discovery> {
-    node: Node,
+    home: Home,
     way: Running<D>,
-    _directory: TempDir,
 }
 
 impl<D> Member<D>
@@ -32,25 +25,16 @@ where
 {
     /// A member that comes in through `first`. `config` is told by which handle it knows that one.
     async fn new(first: Option<&Node>, config: impl Fn(Peer) -> D::Config) -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        let node = Node::start(options(directory.path(), TCP, &[]))
-            .await
-            .unwrap();
-        let first = match first {
-            Some(first) => first.info().await.unwrap(),
-            None => node.info().await.unwrap(),
-        };
+        let home = start(TCP, &[]).await;
+        let node = &home.node;
+        let first = first.unwrap_or(node).info().await.unwrap();
         let is_first = first.id == node.id();
         let contact = node.meet(first).await.unwrap().unwrap();
         let way = node.run(D::default(), config(contact), D::Wire::default());
         let way = way.await.unwrap();
         let contacts = if is_first { vec![] } else { vec![contact] };
         way.command(Command::Join { contacts }).await.unwrap();
-        Self {
-            node,
-            way,
-            _directory: directory,
-        }
+        Self { home, way }
     }
 
     /// Who has the thing, as far as this member finds out.
@@ -77,7 +61,7 @@ where
 {
     let mut members: Vec<Member<D>> = Vec::new();
     for _ in 0..MEMBERS {
-        let first = members.first().map(|first| &first.node);
+        let first = members.first().map(|first| &first.home.node);
         let member = Member::new(first, &config).await;
         members.push(member);
     }
@@ -88,8 +72,8 @@ where
             let announce = Command::Announce { number, thing };
             holder.way.command(announce).await.unwrap();
             if let Some(named) = asker.find(number, thing).await.first() {
-                let named = asker.node.peer(*named).await.unwrap().unwrap();
-                assert_eq!(named.id, holder.node.id(), "nobody else has it");
+                let named = asker.home.node.peer(*named).await.unwrap().unwrap();
+                assert_eq!(named.id, holder.home.node.id(), "nobody else has it");
                 return;
             }
             // Until there is news, or it is time to try again.

@@ -3,7 +3,6 @@
 #![allow(
     unreachable_pub,
     missing_docs,
-    clippy::unwrap_used,
     clippy::expect_used,
     reason = "test helpers are no API, and may panic as tests do"
 )]
@@ -17,7 +16,8 @@ use std::time::Duration;
 
 use libp2p::Multiaddr;
 use libp2p::multiaddr::Protocol;
-use peerglass_node::{Node, Notice, Options};
+use peerglass_node::{Fetched, Get, GetError, Node, Notice, Options, Ticket};
+use peerglass_store::{Cid, HashKind, ImportOptions, cid_of};
 use tempfile::TempDir;
 
 pub const TCP: &str = "/ip4/127.0.0.1/tcp/0";
@@ -48,11 +48,37 @@ impl Home {
         path
     }
 
+    /// Shares a new [`Home::file`].
+    pub async fn share(&self, name: &str, bytes: usize, seed: u8) -> Ticket {
+        self.share_path(&self.file(name, bytes, seed)).await
+    }
+
+    pub async fn share_path(&self, path: &Path) -> Ticket {
+        let shared = self.node.share(path, ImportOptions::default(), |_| {});
+        soon(shared).await.unwrap().ticket
+    }
+
+    /// Fetches to the path `copy`.
+    pub async fn fetch(&self, ticket: &Ticket) -> Result<Fetched, GetError> {
+        let get = Get::by_ticket(ticket, self.path("copy"));
+        soon(self.node.get(get, |_| {})).await
+    }
+
+    /// Fetches to the path `copy`, without naming a source.
+    pub async fn fetch_cid(&self, cid: Cid) -> Result<Fetched, GetError> {
+        soon(self.node.get(Get::new(cid, self.path("copy")), |_| {})).await
+    }
+
     /// Where it can be reached, with its id.
     pub async fn address(&self) -> Multiaddr {
         let info = self.node.info().await.unwrap();
         info.addresses[0].clone().with(Protocol::P2p(info.id))
     }
+}
+
+/// The CID of a raw block.
+pub fn name(data: &[u8]) -> Cid {
+    cid_of(0x55, HashKind::Blake3, data)
 }
 
 pub fn content(bytes: usize, seed: u8) -> Vec<u8> {
@@ -76,10 +102,18 @@ pub fn options(directory: &Path, listen: &str, bootstrap: &[Multiaddr]) -> Optio
 }
 
 pub async fn start(listen: &str, bootstrap: &[Multiaddr]) -> Home {
+    start_with(listen, bootstrap, |_| {}).await
+}
+
+pub async fn start_with(
+    listen: &str,
+    bootstrap: &[Multiaddr],
+    change: impl FnOnce(&mut Options),
+) -> Home {
     let directory = tempfile::tempdir().unwrap();
-    let node = Node::start(options(directory.path(), listen, bootstrap))
-        .await
-        .unwrap();
+    let mut options = options(directory.path(), listen, bootstrap);
+    change(&mut options);
+    let node = Node::start(options).await.unwrap();
     Home { node, directory }
 }
 

@@ -6,9 +6,13 @@ use futures::{AsyncReadExt, AsyncWriteExt, StreamExt};
 use libp2p::identity::Keypair;
 use libp2p::swarm::{ConnectionId, SwarmEvent};
 use libp2p::{Multiaddr, PeerId, StreamProtocol, Swarm};
+use peerglass_core::wire::{put_bytes_field, put_frame};
+use peerglass_node::PeerInfo;
 use peerglass_node::swarm::{
     Base, BaseEvent, Composition, OpenError, StreamEvent, Substream, Token, build,
 };
+use peerglass_transfer::wire::{Version, encode};
+use peerglass_transfer::{Message, Want, WantKind};
 use tokio::sync::{mpsc, oneshot};
 
 use super::*;
@@ -41,7 +45,9 @@ impl RawPeer {
 
     pub async fn with(key: Keypair, mut composition: Composition, node: Option<Multiaddr>) -> Self {
         let id = key.public().to_peer_id();
-        composition.served = vec![BITSWAP];
+        if composition.served.is_empty() {
+            composition.served = vec![BITSWAP];
+        }
         let mut swarm = build(key, &composition).unwrap();
         swarm.listen_on(TCP.parse().unwrap()).unwrap();
         let (orders, ordered) = mpsc::unbounded_channel();
@@ -75,6 +81,19 @@ impl RawPeer {
         }
     }
 
+    pub fn info(&self) -> PeerInfo {
+        let (id, addresses) = (self.id, vec![self.address.clone()]);
+        PeerInfo { id, addresses }
+    }
+
+    /// A fetch with this peer as its only source.
+    pub fn source_of(&self, cid: Cid, out: PathBuf) -> Get {
+        Get {
+            sources: vec![self.info()],
+            ..Get::new(cid, out)
+        }
+    }
+
     /// Opens a stream on the newest connection.
     pub async fn open(&self, protocol: StreamProtocol) -> Result<Substream, OpenError> {
         let (reply, answer) = oneshot::channel();
@@ -103,6 +122,36 @@ impl RawPeer {
         }
         panic!("never cut off");
     }
+}
+
+pub fn wants(cids: &[Cid], cancel: bool) -> Message {
+    let want = |cid: &Cid| Want {
+        cid: *cid,
+        priority: 1,
+        kind: WantKind::Block,
+        cancel,
+        send_dont_have: true,
+    };
+    Message {
+        wants: cids.iter().map(want).collect(),
+        ..Message::default()
+    }
+}
+
+pub async fn send(stream: &mut Substream, message: &Message, data: &[&[u8]]) {
+    let frame = encode(message, Version::V1_2, data);
+    stream.write_all(&frame).await.unwrap();
+    stream.flush().await.unwrap();
+}
+
+/// A frame with one block of this codec in it.
+pub fn block(codec: u8, data: &[u8]) -> Vec<u8> {
+    let (mut block, mut message, mut frame) = (Vec::new(), Vec::new(), Vec::new());
+    put_bytes_field(&mut block, 1, &[1, codec, 0x1e, 0x20]);
+    put_bytes_field(&mut block, 2, data);
+    put_bytes_field(&mut message, 3, &block);
+    put_frame(&mut frame, &message);
+    frame
 }
 
 /// The task behind a peer.

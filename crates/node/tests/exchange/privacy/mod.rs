@@ -11,13 +11,12 @@ use libp2p::PeerId;
 use libp2p::relay::STOP_PROTOCOL_NAME;
 use peerglass_node::profile::BITSWAP;
 use peerglass_node::way::is_relayed;
-use peerglass_node::{Get, Network, Node, Options, Ticket};
-use peerglass_store::{
-    BlockSource, Cid, DiskStore, HashKind, ImportOptions, Local, ReadError, cid_of,
-};
+use peerglass_node::{Get, Network, Options, Ticket};
+use peerglass_store::{BlockSource, Cid, DiskStore, HashKind, Local, ReadError, cid_of};
+use peerglass_transfer::WantKind;
 use peerglass_transfer::wire::{Version, encode};
-use peerglass_transfer::{Message, Want, WantKind};
 
+use crate::common::raw::wants;
 use crate::common::*;
 use bystander::{Bystander, PROOF, Received};
 
@@ -55,14 +54,14 @@ impl World {
     }
 
     async fn node_with(&self, change: impl FnOnce(&mut Options)) -> Home {
-        let directory = tempfile::tempdir().unwrap();
         let bootstrap = std::slice::from_ref(&self.bystander.address);
-        let mut options = options(directory.path(), TCP, bootstrap);
-        (options.network, options.mdns, options.server) = (self.network, Some(false), Some(false));
-        change(&mut options);
-        let node = Node::start(options).await.unwrap();
-        assert_eq!(soon(node.joined()).await.contacts, 1);
-        Home { node, directory }
+        let client = |it: &mut Options| {
+            (it.network, it.mdns, it.server) = (self.network, Some(false), Some(false));
+            change(it);
+        };
+        let home = start_with(TCP, bootstrap, client).await;
+        assert_eq!(soon(home.node.joined()).await.contacts, 1);
+        home
     }
 
     /// Waits until the bystander has answered `home`'s search for providers and several of its
@@ -86,9 +85,7 @@ async fn share(home: &Home) -> Share {
     for (seed, name) in (0..).zip(["tax/a", "tax/b", "tax/old/c", "tax/old/d"]) {
         home.file(name, FILE, seed);
     }
-    let path = home.path("tax");
-    let shared = home.node.share(&path, ImportOptions::default(), |_| {});
-    let ticket = soon(shared).await.unwrap().ticket;
+    let ticket = home.share_path(&home.path("tax")).await;
     assert_eq!(soon(home.node.announce(ticket.cid)).await.unwrap(), 1);
     let mut blocks = Vec::new();
     home.node
@@ -99,8 +96,7 @@ async fn share(home: &Home) -> Share {
 }
 
 async fn get(home: &Home, ticket: &Ticket) {
-    let get = Get::by_ticket(ticket, home.path("copy"));
-    soon(home.node.get(get, |_| {})).await.unwrap();
+    home.fetch(ticket).await.unwrap();
     assert!(std::fs::read(home.path("copy/old/d")).unwrap() == content(FILE, 3));
 }
 
@@ -109,8 +105,7 @@ async fn a_bare_cid_is_disclosed_and_the_bystander_sees_it() {
     let world = World::new(Network::Lan).await;
     let (sharer, receiver) = (world.node().await, world.node().await);
     let root = share(&sharer).await.ticket.cid;
-    let get = Get::new(root, receiver.path("copy"));
-    soon(receiver.node.get(get, |_| {})).await.unwrap();
+    receiver.fetch_cid(root).await.unwrap();
     for protocol in [BITSWAP, world.network.kad_protocol()] {
         let discloses = |one: &Received| one.protocol == protocol && one.names(&root);
         world.bystander.receives(1, discloses).await;
@@ -250,17 +245,8 @@ async fn a_proof_is_answered_only_from_its_prover_and_only_for_what_is_shared() 
 
 /// Asks whether `home` has `cid`, as another IPFS program would, and waits for the answer.
 async fn want(bystander: &Bystander, home: &Home, cid: Cid) {
-    let want = Want {
-        cid,
-        priority: 1,
-        kind: WantKind::Have,
-        cancel: false,
-        send_dont_have: true,
-    };
-    let message = Message {
-        wants: vec![want],
-        ..Message::default()
-    };
+    let mut message = wants(&[cid], false);
+    message.wants[0].kind = WantKind::Have;
     let mut stream = bystander.open(home.node.id(), BITSWAP).await;
     stream
         .write_all(&encode(&message, Version::V1_2, &[]))
