@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import dis
+import functools
 import importlib
 import random
 import sys
@@ -220,11 +221,13 @@ def _function_of(member: Any) -> Any:
     return getattr(member, "__func__", member)
 
 
-def _names(code: CodeType) -> Iterator[str]:
-    """Yields the globals and the modules that `code` names, but not the attributes."""
-    for instruction in dis.get_instructions(code):
-        if instruction.opname.endswith(("_GLOBAL", "_NAME")):
-            yield instruction.argval
+# Every search asks several times for each function, and disassembling is slow.
+@functools.lru_cache(maxsize=1024)
+def _names(code: CodeType) -> tuple[str, ...]:
+    """Returns the globals and the modules that `code` names, but not the attributes."""
+    instructions = dis.get_instructions(code)
+    names = [it.argval for it in instructions if it.opname.endswith(("_GLOBAL", "_NAME"))]
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
-            yield from _names(constant)
+            names += _names(constant)
+    return tuple(names)

@@ -51,7 +51,7 @@ class Attributes:
 
     def write_back(self) -> None:
         """Sends what has changed, and empties the caches."""
-        if self._is_writing:
+        if self._is_writing or not (self._touched or self._watched):
             return
         self._is_writing = True
         try:
