@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import functools
 import os
-import subprocess
-import sys
 import tempfile
 import textwrap
 from pathlib import Path
@@ -13,6 +11,7 @@ from pathlib import Path
 from peerglass.assignment import layout
 from peerglass.assignment._jobs import Pool
 from peerglass.assignment.task import Outcome, Task
+from programs import COVERAGE, python
 
 COURSE = (
     "vector-clocks",
@@ -36,34 +35,26 @@ class Echo(pg.Protocol):
 """A solution of the task `blank`, with its handler's body at line 6."""
 
 
-_RUNNERS = Pool()
+_TRACED, _UNTRACED = Pool(), Pool()
 _FOLDER = tempfile.TemporaryDirectory()
 
 
 def warm(folder: Path) -> Task:
     """Returns a task that shares its runner processes, because each new one imports pytest."""
     task = Task(folder)
-    task._pool = _RUNNERS
+    task._pool = _TRACED if COVERAGE in os.environ else _UNTRACED
     return task
 
 
 @functools.cache
 def shipped(name: str) -> Task:
-    """Returns an included assignment, as `new` writes it."""
+    """Returns an included assignment, as `new` writes it. Only for tests marked `untraced`."""
     return warm(layout.new(Path(_FOLDER.name) / name, name))
 
 
 def run(*arguments: str | Path, code: int = 0, **variables: str) -> str:
     """Returns what `python -m peerglass assignment` prints."""
-    done = subprocess.run(
-        [sys.executable, "-m", "peerglass", "assignment", *arguments],
-        capture_output=True,
-        text=True,
-        errors="replace",
-        env=os.environ | variables,
-        check=False,
-    )
-    assert done.returncode == code, done.stdout + done.stderr
+    done = python("-m", "peerglass", "assignment", *arguments, code=code, **variables)
     return done.stdout + done.stderr
 
 

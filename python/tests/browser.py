@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import json
 import os
 import shutil
@@ -84,10 +83,6 @@ class Browser:
         for kind in ["mousePressed", "mouseReleased"]:
             self.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
         self._evaluate(FRAME)
-
-    def screenshot(self) -> bytes:
-        """Returns the window as a PNG file."""
-        return base64.b64decode(self.call("Page.captureScreenshot")["data"])
 
     def call(self, method: str, **params: Any) -> Any:
         """Sends one command of the protocol and returns its result."""

@@ -1,15 +1,53 @@
 """Set-up for all tests of the package."""
 
+import compileall
+import os
+import re
 import signal
-from collections.abc import Iterator
+import sys
+from collections.abc import Generator, Iterator
+from pathlib import Path
 
+import peerglass
 import pytest
 from browser import CHROMIUM, Browser
+from peerglass.assignment import layout
 from prerequisites import require
+from programs import COVERAGE
 
 # A shell starts background jobs with SIGINT ignored. Python then raises no KeyboardInterrupt, and
 # neither do its child processes, so the tests of Ctrl-C would wait for ever.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def pytest_sessionstart() -> None:
+    """Compiles the package as pip does, or each of a thousand subprocesses might do it again."""
+    compileall.compile_dir(
+        Path(peerglass.__file__).parent, rx=re.compile("assignment.tasks"), quiet=1
+    )
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+    """Applies the mark `untraced`. pytest-cov's `no_cover` would leave subprocesses traced."""
+    if not item.get_closest_marker("untraced") or COVERAGE not in os.environ:
+        return (yield)
+    tracer = sys.gettrace()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.delenv(COVERAGE)
+        # Coverage's replacement saves all data of this process again in each forked child.
+        patch.setattr(os, "_exit", sys.modules[os.name]._exit)
+        sys.settrace(None)
+        try:
+            return (yield)
+        finally:
+            sys.settrace(tracer)
+
+
+@pytest.fixture
+def blank(tmp_path: Path) -> Path:
+    """The folder of a new, minimal assignment."""
+    return layout.new(tmp_path / "blank")
 
 
 @pytest.fixture(scope="module")

@@ -13,16 +13,12 @@ from peerglass.assignment import layout
 from peerglass.assignment._verification import verify
 
 
-@pytest.fixture
-def blank(tmp_path: Path) -> Path:
-    return layout.new(tmp_path / "blank")
-
-
 def problems(folder: Path) -> dict[str, str]:
     return {check.subject: check.problem for check in verify(warm(folder), 1) if check.problem}
 
 
 @pytest.mark.parametrize("name", sorted({*layout.finished()} - {*COURSE}))
+@pytest.mark.untraced
 def test_an_introductory_assignment_is_verified(name: str) -> None:
     checks = list(verify(shipped(name), times=1))
     assert not [check for check in checks if check.problem]
@@ -81,6 +77,7 @@ def test_a_bare_assert_shows_its_values_and_the_command_repeats_it(
     assert run(*words, code=1) == told[: told.index("✗ test_helper")] + "0 of 1 points\n"
 
 
+@pytest.mark.untraced
 def test_the_starter_has_no_points_and_is_told_why(tmp_path: Path) -> None:
     run("new", tmp_path / "ping")
     told = run("grade", "--task", tmp_path / "ping", code=1)

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from assignments import ECHO, append, graded
+from assignments import ECHO, append, graded, warm
 from peerglass import PeerglassError
 from peerglass.assignment import _sandbox, layout
 from peerglass.assignment.task import Task
@@ -54,7 +54,7 @@ def task(tmp_path_factory: pytest.TempPathFactory) -> Task:
     folder = layout.new(tmp_path_factory.mktemp("cheats") / "blank")
     append(folder / "test_open.py", TESTS)
     append(folder / "hidden/reference.py", REFERENCE)
-    return Task(folder)
+    return warm(folder)
 
 
 @pytest.fixture

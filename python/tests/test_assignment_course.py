@@ -15,6 +15,8 @@ from peerglass.assignment import _files, _patches, _runner, layout
 from peerglass.assignment._jobs import Result
 from peerglass.assignment.task import FAILED, Task, Test
 
+pytestmark = pytest.mark.untraced
+
 VIOLATIONS = ("AssertionError in ", "LawBroken in ")
 """Another exception, or a timeout, would not show that a test sees the mistake."""
 

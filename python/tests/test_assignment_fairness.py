@@ -14,6 +14,8 @@ from peerglass.assignment import _notebook, layout
 from peerglass.assignment._verification import verify
 from peerglass.assignment.task import FAILED, Outcome, Test
 
+pytestmark = pytest.mark.untraced
+
 
 def variant(name: str, folder: Path, changes: dict[str, str], *tests: str) -> list[Outcome]:
     """Grades the reference with some text replaced, on the named tests or on all."""

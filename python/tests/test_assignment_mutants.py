@@ -167,7 +167,7 @@ def test_the_grader_takes_over_where_mutants_cannot_be_forked(
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", layout.finished())
+@pytest.mark.untraced
 def test_no_mutant_of_an_included_assignment_survives(name: str) -> None:
-    # Recording coverage in thousands of processes would take several times as long.
-    told = run("verify", layout.TASKS / name, "--mutants", COVERAGE_PROCESS_CONFIG="")
+    told = run("verify", layout.TASKS / name, "--mutants")
     assert told.count("✓") >= (1 if name == "blank" else 3)

@@ -14,16 +14,11 @@ from typing import Any
 import pytest
 from assignments import ECHO, run
 from peerglass import PeerglassError
-from peerglass.assignment import _limits, grade, layout
+from peerglass.assignment import _limits, grade
 from peerglass.assignment._verification import verify
 from peerglass.assignment.task import Task
 
 WHEEL = "peerglass-1-cp311-abi3-linux_x86_64.whl"
-
-
-@pytest.fixture
-def blank(tmp_path: Path) -> Path:
-    return layout.new(tmp_path / "blank")
 
 
 def test_the_handout_has_nothing_hidden_and_no_solution(blank: Path, tmp_path: Path) -> None:
@@ -133,6 +128,7 @@ def run_cell(monkeypatch: pytest.MonkeyPatch, source: str) -> None:
         ("import pytest; pytest.skip()", 0, "skipped"),
     ],
 )
+@pytest.mark.untraced
 def test_a_cell_of_a_notebook_is_graded(
     blank: Path,
     monkeypatch: pytest.MonkeyPatch,

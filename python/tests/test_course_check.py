@@ -54,6 +54,7 @@ def few_seeds(module: Module, demo: str) -> dict[str, int]:
 
 
 @pytest.mark.parametrize(("module", "bug"), BUGS, ids=[f"{m.name}-{b.name}" for m, b in BUGS])
+@pytest.mark.untraced
 def test_check_finds_every_bug_also_under_another_name(module: Module, bug: Bug) -> None:
     changes, demo = dict(bug.change), None
     planted = changes.get("protocol")
@@ -91,6 +92,7 @@ def test_no_search_raises_a_false_alarm(module: Module) -> None:
 
 
 @pytest.mark.parametrize("name", PROTOCOLS)
+@pytest.mark.untraced
 def test_a_protocol_that_ignores_all_messages_is_not_held(name: str) -> None:
     module, demo, protocol = PROTOCOLS[name]
     silent = variant(protocol, on_message=ignore)
@@ -265,6 +267,7 @@ def longer_log(self: Store, last: tuple[int, int]) -> bool:
         ("raft", Store, {"is_up_to_date": lambda self, last: last[0] >= self.log[-1][0]}),
     ],
 )
+@pytest.mark.untraced
 def test_check_finds_usual_mistakes_that_no_bug_plants(
     name: str, base: type[pg.Protocol], members: dict[str, Any]
 ) -> None:
@@ -308,6 +311,7 @@ def test_check_finds_usual_mistakes_that_no_bug_plants(
         ("crdts", ORSet.update, "argument, me,", "argument, 0,"),
     ],
 )
+@pytest.mark.untraced
 def test_a_written_run_exposes_a_slip(
     name: str, method: Any, right: str, wrong: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import itertools
-from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
 import peerglass as pg
 import pytest
+from demos import sent
 from peerglass import course
 from peerglass.course.lessons import m25_ben_or, m27_raft
 
@@ -16,10 +16,6 @@ from peerglass.course.lessons import m25_ben_or, m27_raft
 def run_of(name: str, demo: str | None = None, **changes: Any) -> pg.Run:
     """Simulates a demonstration, and checks its invariants only now and then."""
     return course.load(name).scenario(demo, every_event=False, **changes).simulate()
-
-
-def sent(run: pg.Run) -> Counter[str]:
-    return Counter(row["name"] for row in run.rows("kind == sent"))
 
 
 def roles(run: pg.Run, peers: Sequence[int]) -> list[str]:

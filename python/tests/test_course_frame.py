@@ -18,6 +18,7 @@ from peerglass.course import Bug, Check, Demo, Figure, Hunt, Script
 from peerglass.course.__main__ import main
 from peerglass.course.lessons import m05_clocks, m08_mutex
 from peerglass.course.mutex import RicartAgrawala
+from programs import examples
 
 Capture = pytest.CaptureFixture[str]
 CLOCKS, MUTEX = course.load("clocks"), course.load("mutex")
@@ -252,8 +253,7 @@ def test_nodes_run_the_classes_of_the_demonstration() -> None:
 
 
 def test_the_example_of_the_manual_runs() -> None:
-    manual = (Path(__file__).parents[2] / "docs/course.md").read_text(encoding="utf-8")
-    simulated, real = re.findall(r"```python\n(.*?)```", manual, re.DOTALL)
+    simulated, real = examples("course.md")
     names: dict[str, Any] = {"pg": pg, "__name__": __name__}
     exec(simulated, names)
     exec("async def on_sockets():\n" + re.sub(r"(?m)^", "    ", real), names)

@@ -11,13 +11,9 @@ import networkx
 import numpy
 import peerglass as pg
 import pytest
+from demos import run_of
 from peerglass import course
 from peerglass.course.lessons import m34_sybil
-
-
-def run_of(name: str, demo: str | None = None, **changes: object) -> pg.Run:
-    """Simulates a demonstration with its laws, but not its figures."""
-    return course.load(name).scenario(demo, **changes).simulate()
 
 
 def overlay(run: pg.Run, at: float | None = None) -> networkx.Graph[str]:

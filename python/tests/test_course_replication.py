@@ -6,22 +6,13 @@ import itertools
 import random
 import statistics
 from collections import Counter
-from typing import Any
 
 import peerglass as pg
 import pytest
+from demos import run_of, sent
 from peerglass import course, history
 from peerglass.course.lessons import m22_anti_entropy, m24_isolation
 from peerglass.course.quorums import Voting
-
-
-def run_of(name: str, demo: str | None = None, **changes: Any) -> pg.Run:
-    """Simulates a demonstration with its invariants, but not its figures."""
-    return course.load(name).scenario(demo, **changes).simulate()
-
-
-def sent(run: pg.Run) -> Counter[str]:
-    return Counter(row["name"] for row in run.rows("kind == sent"))
 
 
 def has_order(calls: list[pg.Call], real_time: bool) -> bool:

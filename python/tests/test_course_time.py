@@ -11,16 +11,8 @@ from collections.abc import Sequence
 import networkx
 import peerglass as pg
 import pytest
+from demos import run_of, sent
 from peerglass import course
-
-
-def run_of(name: str, demo: str | None = None, **changes: object) -> pg.Run:
-    """Simulates a demonstration with its invariants, but not its figures."""
-    return course.load(name).scenario(demo, **changes).simulate()
-
-
-def sent(run: pg.Run) -> Counter[str]:
-    return Counter(row["name"] for row in run.rows("kind == sent"))
 
 
 def test_of_all_patterns_of_loss_only_the_total_one_splits_the_generals() -> None:
@@ -173,6 +165,7 @@ def test_phi_is_the_improbability_of_the_silence() -> None:
 
 
 @pytest.mark.parametrize("name", range(2, 11))
+@pytest.mark.untraced
 def test_the_search_of_every_demonstration_passes(name: int) -> None:
     module = course.load(name)
     for demo in module.demos:

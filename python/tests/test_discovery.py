@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import re
-from pathlib import Path
 from typing import Any
 
 import peerglass as pg
 import pytest
+from programs import examples
 
 
 @pg.message
@@ -193,8 +192,7 @@ def test_a_built_in_protocol_replaces_a_class_and_its_parameters() -> None:
 
 
 def test_the_manuals_example_finds_everything_with_two_messages() -> None:
-    manual = (Path(__file__).parents[2] / "docs/experiments.md").read_text(encoding="utf-8")
-    [code] = re.findall(r"```python\n(@pg.message\nclass Query.*?)```", manual, re.DOTALL)
+    [code] = [it for it in examples("experiments.md") if "class Query" in it]
     space: dict[str, Any] = {"pg": pg, "__name__": __name__}
     exec(code, space)
     means = {

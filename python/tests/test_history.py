@@ -2,13 +2,13 @@
 
 import enum
 import json
-import re
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import peerglass as pg
 import pytest
 from peerglass import history
+from programs import examples
 
 
 @pg.message
@@ -280,8 +280,7 @@ def test_a_law_says_what_it_promises() -> None:
 
 
 def test_the_examples_of_the_manual_run() -> None:
-    manual = (Path(__file__).parents[2] / "docs" / "history.md").read_text(encoding="utf-8")
     names: dict[str, Any] = {}
-    for example in re.findall(r"```python\n(.*?)```", manual, re.DOTALL):
+    for example in examples("history.md"):
         exec(example, names)
     assert impossible(names["found"].replay()) == ["ask 2"]

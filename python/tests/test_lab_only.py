@@ -1,7 +1,6 @@
-"""The package with an extension that lacks the features `files` and `net`."""
+"""The lab without `files` and `net`, whether they are absent from the extension or unused."""
 
-import subprocess
-import sys
+from programs import python
 
 # A second build would take minutes, so this removes the features' names from the full extension.
 PROGRAM = """
@@ -36,5 +35,14 @@ for call in [lambda: Node(Protocol), lambda: identity("data")]:
 
 
 def test_the_lab_works_and_the_rest_says_why_it_is_absent() -> None:
-    ended = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True)
-    assert ended.returncode == 0, ended.stderr
+    python("-c", PROGRAM)
+
+
+def test_what_uses_sockets_is_imported_on_first_use() -> None:
+    program = """
+import sys, peerglass as pg
+assert {*pg.__all__} <= {*dir(pg)} and not hasattr(pg, "absent")
+assert not {"asyncio", "peerglass.files", "peerglass.net"} & {*sys.modules}
+assert pg.node.Node is pg.Node and all(hasattr(pg, name) for name in pg.__all__)
+"""
+    python("-c", program)

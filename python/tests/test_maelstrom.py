@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from programs import examples
 
 ROOT = Path(__file__).parents[2]
 
@@ -136,8 +137,7 @@ def test_a_missing_file_or_class_is_named(tmp_path: Path, file: str, name: str, 
 
 
 def test_the_example_of_the_manual_takes_turns_in_virtual_time(tmp_path: Path) -> None:
-    manual = (ROOT / "docs/maelstrom.md").read_text()
-    (tmp_path / "gossip.py").write_text(manual.split("```python")[1].split("```")[0])
+    (tmp_path / "gossip.py").write_text(examples("maelstrom.md")[0])
     paths = [str(ROOT / "crates/maelstrom/launchers"), *sys.path]
     variables = {"PYTHONPATH": os.pathsep.join(paths), "PEERGLASS_NOW": "0", "PEERGLASS_SEED": "1"}
     init = {"type": "init", "msg_id": 1, "node_id": "n0", "node_ids": ["n0"]}

@@ -27,10 +27,6 @@ def answered_once(world: pg.World) -> None:
         assert len(told) == len(set(told)), f"{peer} was told twice"
 
 
-def answered_at_all(world: pg.World) -> None:
-    assert world.peers[0].events, "p0 was never told"
-
-
 def pings(about: type[pg.Protocol] = PingPong) -> pg.Scenario:
     return pg.Scenario(about, peers=2, asks=[pg.ask(0, pg.Peer(1), at="1 s")], laws=[answered_once])
 

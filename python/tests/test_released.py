@@ -18,6 +18,7 @@ from typing import Any
 import peerglass as pg
 import pytest
 from prerequisites import require
+from programs import python
 
 SECOND, THIRD = RELEASES = [
     Path(__file__).resolve().parents[2] / "released" / commit for commit in ("5675c0d", "4be2d850")
@@ -90,6 +91,7 @@ def assert_accepts(function: Any, released: str, name: str) -> None:
     )
 
 
+@pytest.mark.untraced
 def test_the_commands_in_python_have_their_flags_and_defaults() -> None:
     text = (THIRD / "cli.txt").read_text().replace("= peerglass ", "= python -m peerglass ")
     sections = text.split("\n======== python -m ")
@@ -97,8 +99,7 @@ def test_the_commands_in_python_have_their_flags_and_defaults() -> None:
     assert len(sections) == 7
     for section in sections:
         command, released = section.split("\n", 1)
-        ask = [sys.executable, "-m", *command.split()]
-        now = subprocess.run(ask, capture_output=True, text=True, check=True).stdout
+        now = python("-m", *command.split()).stdout
         assert all(flag in now for flag in re.findall(r"(?<=\s)--?[a-z]+", released)), command
         assert all(default in now for default in re.findall(r"default: .*", released)), command
 
@@ -187,12 +188,14 @@ def graded(task: Path, solution: str, scratch: Path) -> list[dict[str, Any]]:
 
 
 @each_sample("assignments/*/")
+@pytest.mark.untraced
 def test_stored_assignments_pass_their_references(sample: Path, tmp_path: Path) -> None:
     assert {test["outcome"] for test in graded(sample, "hidden/reference.py", tmp_path)} == {
         "passed"
     }
 
 
+@pytest.mark.untraced
 def test_a_stored_assignment_fails_its_starter(tmp_path: Path) -> None:
     tests = graded(SECOND / "assignments/ping", "solution.py", tmp_path)
     assert any(test["outcome"] != "passed" for test in tests)

@@ -5,9 +5,6 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import enum
-import os
-import subprocess
-import sys
 import threading
 import traceback
 from collections import Counter, deque
@@ -17,6 +14,7 @@ from typing import Any, NamedTuple
 
 import peerglass as pg
 import pytest
+from programs import python
 
 
 class Phase(enum.Enum):
@@ -102,11 +100,7 @@ class Own(pg.Protocol):
         cx.step("chose", names=self.names, by=self.by, helper=Helper())
 print(list(pg.Scenario(Own, peers=1).simulate().rows()))
 """
-    command = [sys.executable, "-c", script]
-    first, second = (
-        subprocess.check_output(command, env=os.environ | {"PYTHONHASHSEED": seed}, text=True)
-        for seed in "12"
-    )
+    first, second = (python("-c", script, PYTHONHASHSEED=seed).stdout for seed in "12")
     assert first == second and "name29" in first and "0x" not in first
 
 

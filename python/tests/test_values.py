@@ -4,9 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import enum
-import os
-import subprocess
-import sys
 from collections import Counter, OrderedDict, defaultdict, deque
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -14,6 +11,7 @@ from typing import Any, NamedTuple
 
 import peerglass as pg
 import pytest
+from programs import python
 
 
 class Color(enum.Enum):
@@ -264,10 +262,6 @@ print(*next(pg.Scenario(Chooser, peers=1).simulate().rows("type == chose"))["fie
 
 
 def test_a_choice_from_a_set_does_not_depend_on_the_hash_seed() -> None:
-    def chosen(seed: str) -> str:
-        env = os.environ | {"PYTHONHASHSEED": seed}
-        return subprocess.check_output([sys.executable, "-c", CHOOSER], env=env, text=True)
-
-    first = chosen("1")
+    first, second, third = (python("-c", CHOOSER, PYTHONHASHSEED=seed).stdout for seed in "123")
     assert set(first.split()) == {"2", "3", "4", "5"}
-    assert chosen("2") == first == chosen("3")
+    assert first == second == third
