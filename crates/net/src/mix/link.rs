@@ -8,15 +8,16 @@ use std::io;
 use std::time::Duration;
 
 use peerglass_core::codec::SimulatedPeers;
-use peerglass_core::{Codec, Peer};
+use peerglass_core::{Codec, Peer, noise};
 use peerglass_mix::{Entry, Message, Wire};
-use snow::resolvers::{DefaultResolver, FallbackResolver, RingResolver};
-use snow::{Builder, HandshakeState, StatelessTransportState};
+use snow::{HandshakeState, StatelessTransportState};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
+
+use super::files::random;
 
 const PATTERN: &str = "Noise_XK_25519_ChaChaPoly_SHA256";
 const PROLOGUE: &[u8] = b"peerglass-mix 1";
@@ -81,7 +82,7 @@ impl Link {
         listener: Option<[u8; 32]>,
     ) -> io::Result<Self> {
         stream.set_nodelay(true)?;
-        let mut state = handshake_state(&secret, listener).map_err(io::Error::other)?;
+        let mut state = handshake_state(&secret, listener)?;
         let ((mut reader, mut writer), mut buffer) = (stream.split(), vec![0; MAX_RECORD]);
         while !state.is_handshake_finished() {
             if state.is_my_turn() {
@@ -103,18 +104,14 @@ impl Link {
     }
 }
 
-fn handshake_state(
-    secret: &[u8; 32],
-    listener: Option<[u8; 32]>,
-) -> Result<HandshakeState, snow::Error> {
-    // Ring has the system's RNG, and the other resolver X25519.
-    let resolver = FallbackResolver::new(Box::new(RingResolver), Box::new(DefaultResolver));
-    let builder = Builder::with_resolver(PATTERN.parse()?, Box::new(resolver));
-    let builder = builder.prologue(PROLOGUE)?.local_private_key(secret)?;
-    match &listener {
-        Some(key) => builder.remote_public_key(key)?.build_initiator(),
-        None => builder.build_responder(),
-    }
+fn handshake_state(secret: &[u8; 32], listener: Option<[u8; 32]>) -> io::Result<HandshakeState> {
+    let ephemeral = random().map_err(io::Error::other)?;
+    let builder = noise::builder(PATTERN, PROLOGUE, secret, ephemeral);
+    let state = builder.and_then(|builder| match &listener {
+        Some(key) => builder.remote_public_key(key).ok()?.build_initiator().ok(),
+        None => builder.build_responder().ok(),
+    });
+    state.ok_or_else(|| io::Error::other("cannot set up the Noise handshake"))
 }
 
 async fn receive(

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use hmac::{Hmac, KeyInit, Mac};
+use peerglass_core::backoff;
 use peerglass_core::plain::one_line;
 use sha2::Sha256;
 use tokio::io::{AsyncWriteExt, BufReader};
@@ -92,15 +93,15 @@ impl Service {
             }
             drop(session);
             let mut problem = format!("tor at {} has stopped: start it again", self.port);
-            let (mut reported, mut delay) = (String::new(), FIRST_RETRY);
+            let (mut reported, mut retries) = (String::new(), 0);
             session = loop {
                 if problem != reported {
                     reported.clone_from(&problem);
                     let (socks, problem) = (None, Some(problem.clone()));
                     report(Status { socks, problem }).await;
                 }
-                sleep(delay).await;
-                delay = (delay * 2).min(LONGEST_RETRY);
+                sleep(backoff::delay(FIRST_RETRY, retries, LONGEST_RETRY)).await;
+                retries = retries.saturating_add(1);
                 if let Ok(mut control) = Control::connect(self.port.clone()).await {
                     let started = async {
                         control.authenticate(&self.options).await?;

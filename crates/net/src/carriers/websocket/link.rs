@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{SinkExt, StreamExt};
+use peerglass_core::backoff;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -143,7 +144,7 @@ pub(super) async fn keep(
     shared: Shared,
 ) {
     let tell = &shared.tell;
-    let (mut first, mut pause, mut until) = (None, AGAIN[0], Instant::now() + AT_FIRST);
+    let (mut first, mut retries, mut until) = (None, 0, Instant::now() + AT_FIRST);
     loop {
         let dialled = timeout(DIALLING, async {
             let slot = shared.slots.take().ok_or(DialError::Limit)?;
@@ -156,7 +157,7 @@ pub(super) async fn keep(
                     return;
                 }
                 carry(link, &address, first.take(), &mut out, &shared).await;
-                (pause, until) = (AGAIN[0], Instant::now() + FOR_SO_LONG);
+                (retries, until) = (0, Instant::now() + FOR_SO_LONG);
             }
             // If the carrier is gone, the next report ends this task.
             Err(why) => drop(tell.send(News::Failed(Arc::clone(&address), why)).await),
@@ -171,8 +172,8 @@ pub(super) async fn keep(
         if tell.send(News::Lost(Arc::clone(&address))).await.is_err() {
             return;
         }
-        let wait = pause;
-        pause = (pause * 2).min(AGAIN[1]);
+        let wait = backoff::delay(AGAIN[0], retries, AGAIN[1]);
+        retries = retries.saturating_add(1);
         first = tokio::select! {
             () = tokio::time::sleep(wait) => None,
             frame = out.recv() => match frame {

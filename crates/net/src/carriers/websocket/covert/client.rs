@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use data_encoding::BASE64;
+use peerglass_core::backoff;
 use tokio::io::AsyncWriteExt;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
@@ -46,7 +47,7 @@ impl Client {
             out,
             shared,
         };
-        let (mut since, mut limit, mut pause) = (Instant::now(), AT_FIRST, SHORTEST_PAUSE);
+        let (mut since, mut limit, mut retries) = (Instant::now(), AT_FIRST, 0);
         loop {
             let dialled = tokio::select! {
                 dialled = timeout(DIALLING, self.connect(&link.address, &link.shared)) => dialled,
@@ -56,7 +57,7 @@ impl Client {
                 Ok((connection, _slot)) => {
                     link.report(News::Open).await?;
                     link.carry(connection).await;
-                    (since, limit, pause) = (Instant::now(), FOR_SO_LONG, SHORTEST_PAUSE);
+                    (since, limit, retries) = (Instant::now(), FOR_SO_LONG, 0);
                 }
                 Err(why) => {
                     let has_no_line = matches!(why, DialError::NoLine);
@@ -76,8 +77,9 @@ impl Client {
             }
             link.fill();
             link.report(News::Lost).await?;
+            let pause = backoff::delay(SHORTEST_PAUSE, retries, LONGEST_PAUSE);
             wait(&mut link, pause).await?;
-            pause = (pause * 2).min(LONGEST_PAUSE);
+            retries = retries.saturating_add(1);
         }
     }
 
