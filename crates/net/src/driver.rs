@@ -14,7 +14,7 @@ mod disk;
 mod gauge;
 
 use std::collections::{BTreeSet, VecDeque};
-use std::future::{pending, poll_fn};
+use std::future::poll_fn;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
@@ -168,19 +168,8 @@ impl Driver {
         if !self.waiting.is_empty() {
             return self.waiting.drain(..).collect();
         }
-        let now = self.host.now();
-        let timer = self.host.runtime.next_timer();
-        let due = [timer, self.wakes.next(), self.parts.disk.deadline()]
-            .into_iter()
-            .flatten()
-            .min();
-        let mut sleep = pin!(async {
-            match due {
-                Some(due) if due <= now => {}
-                Some(due) => tokio::time::sleep(due.since(now)).await,
-                None => pending().await,
-            }
-        });
+        let deadlines = [self.wakes.next(), self.parts.disk.deadline()];
+        let mut due = pin!(self.host.due(deadlines.into_iter().flatten().min()));
         let Parts {
             called, carriers, ..
         } = &mut self.parts;
@@ -205,7 +194,7 @@ impl Driver {
             for (number, carrier) in (0..).zip(carriers.iter_mut()) {
                 poll_signals((number, carrier.as_mut()), cx, &mut inputs);
             }
-            if sleep.as_mut().poll(cx).is_ready() {
+            if due.as_mut().poll(cx).is_ready() {
                 inputs.push(Input::Due);
             }
             if inputs.is_empty() {

@@ -1,8 +1,16 @@
 //! [`Host`]: a protocol on the system's clock, with what each call of a handler needs.
 //!
-//! Every event loop of this crate calls its protocol through a host. The loop itself decides what
-//! to wait for and how to write saves: messaging defers those that no output depends on, the mesh
-//! polls a write in the background, the chat blocks, and the mixnet has none.
+//! Every event loop of this crate starts its protocol, calls it and waits for its timers through a
+//! host. The loops differ in what runs them, and therefore in how they write saves:
+//!
+//! | loop | runs in | writes |
+//! |---|---|---|
+//! | messaging | a task | once for all ready inputs, and later if no output depends on it |
+//! | mesh | its owner's `poll` | in the background, after the owner has seen the events |
+//! | chat | its caller | blocking, because its synchronous methods return the error |
+//! | mixnet | a task | nothing |
+
+use std::future::pending;
 
 use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Saved, Time};
 use peerglass_record::Cause;
@@ -41,6 +49,19 @@ impl<P: Protocol> Host<P> {
 
     pub(crate) fn protocol(&self) -> &P {
         self.runtime.protocol()
+    }
+
+    /// Waits until the protocol's next timer is due, or the loop's own `deadline` if it is earlier.
+    pub(crate) fn due(&mut self, deadline: Option<Time>) -> impl Future<Output = ()> + use<P> {
+        let due = self.runtime.next_timer().into_iter().chain(deadline).min();
+        let now = self.now();
+        async move {
+            match due {
+                Some(due) if due <= now => {}
+                Some(due) => tokio::time::sleep(due.since(now)).await,
+                None => pending().await,
+            }
+        }
     }
 
     /// Calls a handler, and appends its saves and effects to the batch.

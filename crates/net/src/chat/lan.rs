@@ -29,7 +29,7 @@ use super::received;
 use super::transfers::{self, Transfers};
 use crate::carriers::Libp2pError;
 use crate::handles::held_by;
-use crate::host::Host;
+use crate::host::{Host, start_or_restore};
 use crate::udp::{Interface, Sockets, interfaces};
 
 /// How often it is looked whether the machine has joined another network.
@@ -187,25 +187,19 @@ impl Lan {
                  has discovered them"
             ));
         }
-        let mut restored = None;
-        lan.call(|chat, cx| restored = Chat::restore(&saved, cx).map(|restored| *chat = restored))?;
-        match restored {
-            Some(()) => {
-                if user.is_some() {
-                    lan.command(Command::Profile {
-                        user,
-                        name: None,
-                        status: None,
-                    })?;
-                }
+        let mut is_started = false;
+        lan.call(|chat, cx| {
+            is_started = start_or_restore(chat, &saved, cx);
+            if is_anonymous && saved.is_empty() {
+                cx.save(anonymous::MARK, [1]);
             }
-            None if !saved.is_empty() => return Err(NetError::Unreadable(options.file)),
-            None => lan.call(|chat, cx| {
-                chat.start(cx);
-                if is_anonymous {
-                    cx.save(anonymous::MARK, [1]);
-                }
-            })?,
+        })?;
+        if !is_started {
+            return Err(NetError::Unreadable(options.file));
+        }
+        if user.is_some() && !saved.is_empty() {
+            let (name, status) = (None, None);
+            lan.command(Command::Profile { user, name, status })?;
         }
         Ok(lan)
     }
@@ -327,9 +321,6 @@ impl Lan {
                 }
                 return Ok(notice);
             }
-            let now = self.host.now();
-            let due = self.host.runtime.next_timer().unwrap_or(Time::MAX);
-            let pause = due.min(self.look).since(now);
             let received = async {
                 match &mut self.sockets {
                     Some(sockets) => sockets.receive().await,
@@ -352,7 +343,7 @@ impl Lan {
                     }
                     self.follow_shares();
                 }
-                () = tokio::time::sleep(pause) => self.wake()?,
+                () = self.host.due(Some(self.look)) => self.wake()?,
             }
         }
     }

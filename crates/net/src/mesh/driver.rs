@@ -12,7 +12,6 @@
 
 use std::collections::VecDeque;
 use std::path::Path;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
@@ -27,7 +26,6 @@ use peerglass_node::blocking;
 use peerglass_record::Cause;
 use peerglass_store::{SavedError, SavedFile};
 use peerglass_wired::runtime::{Batch, Output};
-use tokio::time::{Instant, Sleep, sleep};
 
 use super::MeshError;
 use super::links::Links;
@@ -60,7 +58,8 @@ pub(crate) struct Driver {
     outage: Option<String>,
     /// How far the host's clock is ahead of the system's, as the protocol knows it.
     lead: Duration,
-    alarm: Pin<Box<Sleep>>,
+    /// Wakes the owner for the next timer.
+    alarm: BoxFuture<'static, ()>,
     reports: VecDeque<Report>,
 }
 
@@ -90,7 +89,7 @@ impl Driver {
             links: Links::new(radio),
             outage: None,
             lead: Duration::ZERO,
-            alarm: Box::pin(sleep(Duration::ZERO)),
+            alarm: std::future::pending().boxed(),
             reports: VecDeque::new(),
         };
         let is_started = driver.call(|mesh, cx| start_or_restore(mesh, &saved, cx));
@@ -180,14 +179,11 @@ impl Driver {
             self.call(|mesh, cx| mesh.on_timer(timer, cx));
             handled += 1;
         }
-        match self.host.runtime.next_timer() {
-            _ if handled > 0 => Poll::Ready(()),
-            Some(due) => {
-                self.alarm.as_mut().reset(Instant::now() + due.since(now));
-                self.alarm.poll_unpin(cx)
-            }
-            None => Poll::Pending,
+        if handled > 0 {
+            return Poll::Ready(());
         }
+        self.alarm = self.host.due(None).boxed();
+        self.alarm.poll_unpin(cx)
     }
 
     /// Says goodbye without waiting, unless that would need the disk.

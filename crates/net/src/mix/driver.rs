@@ -1,7 +1,6 @@
 //! [`Driver`]: runs a node or a client on real links and the system's clock.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use peerglass_core::{Cx, Peer, Protocol};
 use peerglass_mix::{Command, Config, Event, Identity, Loopix, Role, SecretRng};
@@ -50,14 +49,13 @@ impl Driver {
         if let Some((timer, _)) = self.host.runtime.due_timer(now) {
             return self.call(|peer, cx| peer.on_timer(timer, cx));
         }
-        let due = self.host.runtime.next_timer();
-        let wait = due.map_or(Duration::MAX, |due| due.since(now));
-        match tokio::time::timeout(wait, self.links.next()).await {
-            Ok((from, Input::Message(message))) => {
-                self.call(|peer, cx| peer.on_message(from, message, cx));
-            }
-            Ok((lost, Input::Closed(_))) => self.call(|peer, cx| peer.on_unreachable(lost, cx)),
-            Ok((_, Input::Opened)) | Err(_) => {}
+        tokio::select! {
+            (from, input) = self.links.next() => match input {
+                Input::Message(message) => self.call(|peer, cx| peer.on_message(from, message, cx)),
+                Input::Closed(_) => self.call(|peer, cx| peer.on_unreachable(from, cx)),
+                Input::Opened => {}
+            },
+            () = self.host.due(None) => {}
         }
     }
 
