@@ -12,12 +12,12 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use peerglass_ble::Bluetooth;
-use peerglass_core::Rng;
 use peerglass_net::carriers::Ble;
 use peerglass_net::{Item, Net, Settings};
 use tempfile::TempDir;
 
 use self::tap::{Seen, Tap};
+use crate::support::noise;
 
 /// Set for the run in the guest.
 const IN_GUEST: &str = "PEERGLASS_TEST_IN_GUEST";
@@ -157,13 +157,6 @@ async fn deliver(from: &Peer, to: &Peer, bodies: &[Vec<u8>]) {
         }
     };
     tokio::join!(sending, receiving);
-}
-
-/// Returns bytes that cannot be compressed.
-fn noise(length: usize) -> Vec<u8> {
-    let mut bytes = vec![0; length];
-    Rng::new(1).fill(&mut bytes);
-    bytes
 }
 
 async fn case<T>(name: &str, body: impl Future<Output = T>) -> T {

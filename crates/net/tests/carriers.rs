@@ -13,13 +13,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 
-/// Nothing here takes so long, unless it never ends.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-async fn in_time<T>(what: &str, wait: impl Future<Output = T>) -> T {
-    let waited = tokio::time::timeout(PATIENCE, wait).await;
-    waited.unwrap_or_else(|_| panic!("not in a minute: {what}"))
-}
+use crate::support::{in_time, until};
 
 fn settings(folder: &TempDir, name: &str) -> Settings {
     Settings::new(folder.path().join(format!("{name}.db"))).named(name)
@@ -42,16 +36,9 @@ async fn listening() -> WebSocket {
 
 /// Somebody's card, once it says so many ways to them.
 async fn card(net: &Net, hints: usize) -> Card {
-    in_time("a card with all addresses", async {
-        loop {
-            let card = net.card();
-            if card.hints.len() >= hints {
-                return card;
-            }
-            net.sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await
+    let is_complete = async || net.card().hints.len() >= hints;
+    until("a card with all addresses", is_complete).await;
+    net.card()
 }
 
 /// The next message, accepted. Questions are answered on the way.

@@ -12,15 +12,14 @@ use std::time::Duration;
 
 use peerglass_net::carriers::WebSocket;
 use peerglass_net::carriers::covert::Covert;
-use peerglass_net::{Carrier, Item, Net, Public, Settings, Signal, Strangers};
+use peerglass_net::{Carrier, Net, Public, Settings, Signal, Strangers};
 use tempfile::TempDir;
 
 use self::relay::{Relay, Tap};
+use crate::support::{LIMIT, contains, deliver, in_time, receive};
 
 const SECRET: &str = "4f9c1d7e0b6a48239e5d7c3b1a0f8e62";
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// Nothing takes this long, unless it never ends.
-const LIMIT: Duration = Duration::from_secs(120);
 
 /// The files of the operator, carol, and of her users, and the relay in front of her listener.
 struct Site {
@@ -99,11 +98,6 @@ async fn listen(url: &str, covert: &Covert) -> WebSocket {
     listener.await.unwrap()
 }
 
-async fn in_time<T>(what: &str, wait: impl Future<Output = T>) -> T {
-    let waited = tokio::time::timeout(LIMIT, wait).await;
-    waited.unwrap_or_else(|_| panic!("timed out: {what}"))
-}
-
 async fn connect(net: &Net, line: &str) -> Public {
     net.dial_within(line, LIMIT).await.unwrap()
 }
@@ -120,21 +114,4 @@ async fn refusal(net: &Net, line: &str, reason: &str) -> String {
         }
     })
     .await
-}
-
-/// Sends `text`, and checks that it is the next message to arrive.
-async fn deliver(from: &Net, to: &Net, text: &str) {
-    let mut sent = from.send(to.key(), text.to_owned()).await.unwrap();
-    assert!(receive(to).await == text);
-    in_time("a receipt", sent.delivered()).await.unwrap();
-}
-
-async fn receive(net: &Net) -> String {
-    loop {
-        if let Item::Message(message) = in_time("a message", net.next()).await.unwrap() {
-            let text = message.text().unwrap().to_owned();
-            message.accept();
-            return text;
-        }
-    }
 }

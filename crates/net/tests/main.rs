@@ -15,5 +15,6 @@ mod mesh;
 mod mix;
 mod payloads;
 mod services;
+mod support;
 mod together;
 mod tor;

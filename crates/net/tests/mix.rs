@@ -5,36 +5,10 @@ mod testbed;
 
 use peerglass_net::carriers::Mix;
 use peerglass_net::testing::{Conformance, MockCarrier};
-use peerglass_net::{Carrier, Item, Message, Net, Priority, Signal};
+use peerglass_net::{Carrier, Message, Net, Priority, Signal};
 
-use self::testbed::{FAST, HOUR, SHORT_EPOCH, SLOW, TIMEOUT, Testbed, in_time, until};
-
-/// Returns the next message, and accepts it.
-async fn receive(net: &Net) -> Vec<u8> {
-    let receive = async {
-        loop {
-            if let Item::Message(message) = net.next().await.unwrap() {
-                let body = message.body().to_vec();
-                message.accept();
-                return body;
-            }
-        }
-    };
-    in_time("a message", receive).await
-}
-
-async fn deliver(from: &Net, to: &Net, body: &[u8]) {
-    let mut sent = from.send(to.key(), body.to_vec()).await.unwrap();
-    assert_eq!(receive(to).await, body);
-    in_time("an acknowledgement", sent.delivered())
-        .await
-        .unwrap();
-}
-
-fn introduce(a: &Net, b: &Net) {
-    a.add(b.card());
-    b.add(a.card());
-}
+use self::testbed::{FAST, HOUR, SHORT_EPOCH, SLOW, Testbed};
+use crate::support::{LIMIT, deliver, introduce, receive, until};
 
 async fn metric(net: &Net, name: &str) -> u64 {
     let (metrics, prefix) = (
@@ -53,7 +27,7 @@ async fn it_passes_the_conformance_suite_with_an_address_and_with_reply_blocks()
         let dialler = dialler.open(bed.path(a)).await.unwrap();
         let listener = bed.options().open(bed.path(b)).await.unwrap();
         Conformance::default()
-            .timeout(TIMEOUT)
+            .timeout(LIMIT)
             .run(dialler, listener)
             .await
             .unwrap();
@@ -101,7 +75,7 @@ async fn a_peer_with_a_hidden_address_dials_and_gets_long_answers() {
     assert_eq!(alice.card().hints, []);
     bob.add(alice.card());
     let address = format!("mix://{}", bob.card().hints[0].address);
-    assert_eq!(alice.dial_within(&address, TIMEOUT).await, Ok(bob.key()));
+    assert_eq!(alice.dial_within(&address, LIMIT).await, Ok(bob.key()));
     deliver(&bob, &alice, &[7; 10_000]).await;
 }
 

@@ -8,6 +8,8 @@ use peerglass_net::{
 };
 use tempfile::TempDir;
 
+use crate::support::{introduce, receive};
+
 /// Alice and bob, who know each other and have a direct way and one over a relay.
 struct Two {
     alice: Net,
@@ -22,8 +24,7 @@ async fn two() -> Two {
     let relay = Hub::like(About::new("relay", Tier::Relayed));
     let alice = start("alice", &folder, &[&direct, &relay]).await;
     let bob = start("bob", &folder, &[&direct, &relay]).await;
-    alice.add(bob.card());
-    bob.add(alice.card());
+    introduce(&alice, &bob);
     Two {
         alice,
         bob,
@@ -41,13 +42,7 @@ async fn start(name: &str, folder: &TempDir, hubs: &[&Hub]) -> Net {
 
 /// The next message, accepted.
 async fn hear(net: &Net) -> String {
-    loop {
-        if let Some(Item::Message(message)) = net.next().await {
-            let text = message.text().unwrap().to_owned();
-            message.accept();
-            return text;
-        }
-    }
+    String::from_utf8(receive(net).await).unwrap()
 }
 
 #[tokio::test]

@@ -12,7 +12,9 @@ use std::time::Duration;
 
 use peerglass_net::carriers::TorOptions;
 use peerglass_net::connect::Mode;
-use peerglass_net::{Item, Net, Settings, Strangers};
+use peerglass_net::{Net, Settings, Strangers};
+
+use crate::support::problem;
 
 /// Nothing here takes so long, unless it never ends.
 pub(crate) const LIMIT: Duration = Duration::from_secs(300);
@@ -35,8 +37,7 @@ pub(crate) fn onion(net: &Net) -> String {
 pub(crate) async fn wait_for_tor(net: &Net, is_up: bool) -> Option<String> {
     let status = async {
         loop {
-            let mut all = net.transports().await.unwrap().into_iter();
-            let problem = all.find(|it| it.name == "tor").unwrap().problem;
+            let problem = problem(net, "tor").await;
             if problem.is_none() == is_up {
                 return problem;
             }
@@ -44,15 +45,4 @@ pub(crate) async fn wait_for_tor(net: &Net, is_up: bool) -> Option<String> {
         }
     };
     soon("tor's status", status).await
-}
-
-/// Accepts the next message, and returns its body.
-pub(crate) async fn next_body(net: &Net) -> Vec<u8> {
-    loop {
-        if let Item::Message(message) = soon("a message", net.next()).await.unwrap() {
-            let body = message.body().to_vec();
-            message.accept();
-            return body;
-        }
-    }
 }

@@ -41,7 +41,8 @@ mod traffic {
     use peerglass_net::{Message, State};
 
     use super::*;
-    use crate::tor::{LIMIT, next_body, soon, wait_for_tor};
+    use crate::support::receive;
+    use crate::tor::{LIMIT, soon, wait_for_tor};
 
     const INSIDE: &str = "PEERGLASS_TEST_NAMESPACE";
 
@@ -87,7 +88,7 @@ mod traffic {
             assert_eq!(refused.kind(), ErrorKind::NoTransport);
             assert!(refused.to_string().contains("only private"), "{refused}");
             net.add(alice.card());
-            assert_eq!(next_body(&net).await, b"bait");
+            assert_eq!(receive(&net).await, b"bait");
             net.close().await;
         }
 

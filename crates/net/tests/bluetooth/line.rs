@@ -14,6 +14,7 @@ use peerglass_ble::Bluetooth;
 use peerglass_net::Item;
 
 use super::{Peer, TIMEOUT, case, deliver, guest, noise};
+use crate::support::problem;
 
 pub(super) async fn cases() {
     let line = case("simultaneous dialling", Line::start()).await;
@@ -133,7 +134,7 @@ impl Line {
         let waiting = [b"sent while the adapter was off".into()];
         let delivery = deliver(&self.bob, &self.alice, &waiting);
         tokio::join!(delivery, guest("power hci2 true"));
-        assert_eq!(problem(&self.bob).await, None);
+        assert_eq!(problem(&self.bob.net, "ble").await, None);
     }
 
     async fn delivery_resumes_with_the_daemon(&self) {
@@ -144,7 +145,7 @@ impl Line {
         let waiting = [b"sent while the daemon was down".into()];
         tokio::join!(deliver(&self.alice, &self.bob, &waiting), guest("start"));
         for peer in [&self.alice, &self.carol, &self.bob] {
-            assert_eq!(problem(peer).await, None);
+            assert_eq!(problem(&peer.net, "ble").await, None);
         }
     }
 }
@@ -152,12 +153,10 @@ impl Line {
 /// Waits until the peer reports its transport `ble` as down for this reason.
 async fn down(peer: &Peer, reason: &str) {
     let mut checks = tokio::time::interval(Duration::from_millis(250));
-    while !problem(peer).await.is_some_and(|why| why.contains(reason)) {
+    while !problem(&peer.net, "ble")
+        .await
+        .is_some_and(|why| why.contains(reason))
+    {
         checks.tick().await;
     }
-}
-
-async fn problem(peer: &Peer) -> Option<String> {
-    let mut transports = peer.net.transports().await.unwrap().into_iter();
-    transports.find(|it| it.name == "ble").unwrap().problem
 }

@@ -91,7 +91,7 @@ async fn a_revoked_user_is_cut_off_and_the_others_are_not() {
     let again = covert.revoke("bob");
     assert!(matches!(again, Err(CovertError::UnknownName(_))));
     connect(&bob, &site.issue("bob")).await;
-    assert_eq!(receive(&carol).await, "revoked");
+    assert_eq!(receive(&carol).await, b"revoked");
 }
 
 #[tokio::test]

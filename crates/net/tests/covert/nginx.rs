@@ -178,7 +178,3 @@ fn payloads(mut stream: &[u8]) -> Vec<Vec<u8>> {
     };
     std::iter::from_fn(next).collect()
 }
-
-fn contains(bytes: &[u8], part: &[u8]) -> bool {
-    bytes.windows(part.len()).any(|window| window == part)
-}

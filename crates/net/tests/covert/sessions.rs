@@ -125,7 +125,7 @@ async fn an_outage_and_restarts_of_both_sides_need_no_new_line() {
         assert!(carol.timeout(outage, sent.delivered()).await.is_err());
     }
     site.relay.forward_to(address);
-    assert_eq!(receive(&bob).await, "during the outage");
+    assert_eq!(receive(&bob).await, b"during the outage");
 
     carol.close().await;
     let carol = site.operator().await;
@@ -166,6 +166,6 @@ async fn the_next_transport_takes_over_from_a_preferred_covert_one() {
     let cut = site.relay.drop_and_cut();
     bob.send(carol.key(), "first").await.unwrap();
     cut.await;
-    assert_eq!(receive(&carol).await, "first");
+    assert_eq!(receive(&carol).await, b"first");
     deliver(&bob, &carol, "second").await;
 }

@@ -4,7 +4,9 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
 use peerglass_net::carriers::Hub;
-use peerglass_net::{About, Address, Carrier, Item, Message, Net, Priority, Settings, Signal};
+use peerglass_net::{About, Address, Carrier, Message, Net, Priority, Settings, Signal};
+
+use crate::support::{introduce, next_message, send};
 
 /// How many frames the transport still takes, and who waits for more.
 #[derive(Clone)]
@@ -54,21 +56,10 @@ async fn pair(folder: &tempfile::TempDir) -> (Net, Net, Valve) {
         .carrier(Throttled(Box::new(hub.plug()), valve.clone()));
     let bob = Settings::new(folder.path().join("bob")).carrier(hub.plug());
     let (alice, bob) = (alice.start().await.unwrap(), bob.start().await.unwrap());
-    alice.add(bob.card());
-    bob.add(alice.card());
-    let mut sent = alice.send(bob.key(), "hello").await.unwrap();
-    sent.delivered().await.unwrap();
-    assert_eq!(next(&bob).await, "");
+    introduce(&alice, &bob);
+    send(&alice, &bob, "hello").await;
+    assert_eq!(next_message(&bob).await.topic(), "");
     (alice, bob, valve)
-}
-
-/// Returns the topic of the next message.
-async fn next(net: &Net) -> String {
-    loop {
-        if let Item::Message(message) = net.next().await.unwrap() {
-            return message.topic().to_owned();
-        }
-    }
 }
 
 #[tokio::test]
@@ -87,7 +78,7 @@ async fn frames_wait_above_a_full_transport_and_leave_by_priority() {
     valve.set(usize::MAX);
     let mut topics = Vec::new();
     for _ in 0..31 {
-        topics.push(next(&bob).await);
+        topics.push(next_message(&bob).await.topic().to_owned());
     }
     let urgent = topics.iter().position(|topic| topic == "fire").unwrap();
     topics.remove(urgent);

@@ -9,6 +9,8 @@ use peerglass_net::{
 };
 use peerglass_record::Off;
 
+use crate::support::next_message;
+
 const RATE: usize = 2_000;
 const FULL: usize = 256 << 10;
 const MOMENT: Duration = Duration::from_micros(1);
@@ -47,7 +49,7 @@ impl Link {
     }
 
     fn receive(&mut self, within: Duration) -> Option<Received> {
-        receive(&mut self.world, &self.bob, within)
+        self.world.run_within(within, next_message(&self.bob))
     }
 
     /// Returns all messages that arrive within this time.
@@ -55,16 +57,6 @@ impl Link {
         self.world.run_for(lasting);
         std::iter::from_fn(|| self.receive(MOMENT)).collect()
     }
-}
-
-fn receive(world: &mut World, net: &Net, within: Duration) -> Option<Received> {
-    world.run_within(within, async {
-        loop {
-            if let Item::Message(message) = net.next().await.unwrap() {
-                return message;
-            }
-        }
-    })
 }
 
 fn filler(bytes: usize, priority: Priority) -> Message {
@@ -159,7 +151,7 @@ fn peers_get_equal_shares_however_much_waits_for_them() {
         link.world.run(sending).unwrap().unwrap();
     }
     let to_bob = link.receive_all(SECOND * 60).len() * 3_000;
-    let to_carol = std::iter::from_fn(|| receive(&mut link.world, &carol, MOMENT));
+    let to_carol = std::iter::from_fn(|| link.world.run_within(MOMENT, next_message(&carol)));
     let to_carol = to_carol.count() * 800;
     // The envelope weighs more on carol's short messages.
     assert!(to_carol > 40_000 && to_bob > 48_000, "{to_bob} {to_carol}");
@@ -268,7 +260,7 @@ fn headers_survive_restarts_and_a_friend() {
     let _carol = world.open("carol");
     for is_again in [false, true] {
         let bob = world.open("bob");
-        let message = receive(&mut world, &bob, HOUR).unwrap();
+        let message = world.run_within(HOUR, next_message(&bob)).unwrap();
         assert_eq!((message.id(), message.is_again()), (id, is_again));
         assert_eq!(
             (message.payload(), message.priority()),

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use peerglass_net::carriers::{Hub, WebSocket};
-use peerglass_net::{Item, Message, Settings, State, Strangers, Trouble};
+use peerglass_net::{Message, Settings, State, Strangers, Trouble};
 
 use super::site::{LAN, RADIO, RATE, Site, WEB, secs};
+use crate::support::deliver;
 
 fn pattern(length: usize) -> Vec<u8> {
     (0..length).map(|at| (at % 251) as u8).collect()
@@ -238,14 +239,7 @@ async fn a_gateway_from_a_settings_file_links_real_transports_and_writes_nothing
 
     let before = std::fs::read(file("carol.db")).unwrap();
     for length in [1, 100_000] {
-        let sent = alice.send(bob.key(), Message::new(pattern(length))).await;
-        sent.unwrap().delivered().await.unwrap();
-        let message = loop {
-            if let Item::Message(message) = bob.next().await.unwrap() {
-                break message;
-            }
-        };
-        assert_eq!(message.body()[..], pattern(length));
+        deliver(&alice, &bob, pattern(length)).await;
     }
     assert!(std::fs::read(file("carol.db")).unwrap() == before);
 }

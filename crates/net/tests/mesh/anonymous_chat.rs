@@ -9,7 +9,7 @@ use peerglass_net::chat::{Lan, NetError, Notice, Options};
 use peerglass_net::{About, Settings, Tier};
 use peerglass_store::SavedFile;
 
-use super::within;
+use crate::support::in_time;
 
 fn options(folder: &Path, name: &str) -> Options {
     Options {
@@ -29,7 +29,7 @@ async fn start(folder: &Path, name: &str, settings: Settings) -> Result<Lan, Net
 
 /// Runs both chats until `pick` accepts a notice of the first.
 async fn notice<T>(chat: &mut Lan, other: &mut Lan, pick: impl Fn(Notice) -> Option<T>) -> T {
-    within("a notice", async {
+    in_time("a notice", async {
         loop {
             tokio::select! {
                 notice = chat.next() => if let Some(found) = pick(notice.unwrap()) {

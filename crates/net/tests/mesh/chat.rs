@@ -16,7 +16,7 @@ use peerglass_net::mesh::radio::Radio;
 use tempfile::TempDir;
 
 use super::air::{Air, Antenna};
-use super::{contains, within};
+use crate::support::{contains, in_time};
 
 /// Users on one medium, known by the names of their radios.
 struct Room {
@@ -80,7 +80,7 @@ impl Room {
             let what = format!("a notice of {name} after {:?}", self.notices);
             let chats = self.chats.iter_mut();
             let next = chats.map(|(name, chat)| Box::pin(async { (*name, chat.next().await) }));
-            let ((user, notice), ..) = within(&what, select_all(next)).await;
+            let ((user, notice), ..) = in_time(&what, select_all(next)).await;
             self.notices.push((user, notice.unwrap()));
         }
     }
@@ -229,7 +229,7 @@ async fn a_crash_while_receiving_neither_loses_nor_repeats_a_message() {
             MeshNotice::Event(Event::Delivery { delivery, .. }) => delivery == Delivery::Sent,
             _ => false,
         };
-        while !is_sent(within("sending", room.chat("alice").next()).await.unwrap()) {}
+        while !is_sent(in_time("sending", room.chat("alice").next()).await.unwrap()) {}
 
         // The first poll starts the disk write, and the second sends the receipt.
         let (mut bob, mut left) = (room.chats.remove("bob").unwrap(), polls);
@@ -241,7 +241,7 @@ async fn a_crash_while_receiving_neither_loses_nor_repeats_a_message() {
             while pin!(bob.next()).poll(cx).is_ready() {}
             Poll::Pending
         });
-        within("the crash", run_and_crash).await;
+        in_time("the crash", run_and_crash).await;
         room.start("bob", "bob").await;
         room.air.line(&["alice", "bob"], 180);
         room.delivered("alice").await;
@@ -359,7 +359,7 @@ impl Phone {
             }
             heard(room, kind::HANDSHAKE).map_or(Poll::Pending, Poll::Ready)
         });
-        let second = within("the handshake", answered).await;
+        let second = in_time("the handshake", answered).await;
         let finished = handshake.finish(&self.keys, alice, second.payload());
         let (mut session, third) = finished.unwrap();
         let mut packets = vec![self.packet(kind::HANDSHAKE, third.unwrap())];

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::task::Poll;
 use std::time::Duration;
 
-use peerglass_core::{Rng, Save};
+use peerglass_core::Save;
 use peerglass_net::carriers::{Ble, Hub};
 use peerglass_net::connect::Mode;
 use peerglass_net::mesh::MeshError;
@@ -15,7 +15,7 @@ use peerglass_store::SavedFile;
 use tempfile::TempDir;
 
 use super::air::Air;
-use super::{contains, within};
+use crate::support::{contains, deliver, in_time, introduce, noise, problem, receive, send, until};
 
 /// Peers on one medium, with their files.
 struct Site {
@@ -50,42 +50,10 @@ impl Site {
     }
 }
 
-fn introduce(one: &Net, other: &Net) {
-    one.add(other.card());
-    other.add(one.card());
-}
-
-async fn deliver(from: &Net, to: &Net, message: impl Into<Message>) {
-    let mut sent = from.send(to.key(), message).await.unwrap();
-    within("a delivery", sent.delivered()).await.unwrap();
-}
-
-/// Returns the body of the next message.
-async fn receive(net: &Net) -> Vec<u8> {
-    loop {
-        if let Item::Message(message) = within("a message", net.next()).await.unwrap() {
-            return message.body().to_vec();
-        }
-    }
-}
-
-fn noise(length: usize) -> Vec<u8> {
-    let mut rng = Rng::new(7);
-    (0..length).map(|_| rng.bits() as u8).collect()
-}
-
 /// Waits until the transport `ble` of `net` has this problem.
-async fn await_problem(net: &Net, problem: Option<&str>) {
-    within("the transport's status", async {
-        loop {
-            let all = net.transports().await.unwrap();
-            let ble = all.iter().find(|it| it.name == "ble").unwrap();
-            if ble.problem.as_deref() == problem {
-                return;
-            }
-        }
-    })
-    .await;
+async fn await_problem(net: &Net, expected: Option<&str>) {
+    let is_so = async || problem(net, "ble").await.as_deref() == expected;
+    until("the transport's status", is_so).await;
 }
 
 #[tokio::test]
@@ -116,9 +84,9 @@ async fn messages_cross_three_lossy_hops_once_and_unread() {
         sent.push(alice.send(bob.key(), body.clone()).await.unwrap());
     }
     for sent in &mut sent {
-        within("a delivery", sent.delivered()).await.unwrap();
+        in_time("a delivery", sent.delivered()).await.unwrap();
     }
-    deliver(alice, bob, "the end").await;
+    send(alice, bob, "the end").await;
     let mut received = Vec::new();
     while received.last().is_none_or(|body| body != b"the end") {
         received.push(receive(bob).await);
@@ -150,9 +118,7 @@ async fn a_gateway_joins_websocket_to_the_mesh() {
     introduce(&alice, &bob);
 
     deliver(&alice, &bob, noise(3_000)).await;
-    assert_eq!(receive(&bob).await, noise(3_000));
     deliver(&bob, &alice, "back").await;
-    assert_eq!(receive(&alice).await, b"back");
     let answering = async {
         loop {
             if let Some(Item::Question(question)) = bob.next().await {
@@ -177,20 +143,19 @@ async fn the_mesh_is_the_second_choice_and_takes_over_when_the_first_fails() {
     introduce(&alice, &bob);
     let airtime = || site.air.writes().iter().map(|it| it.len()).sum::<usize>();
 
-    within(
+    in_time(
         "the contact",
         alice.reach(bob.key(), Duration::from_secs(100)),
     )
     .await
     .unwrap();
-    deliver(&alice, &bob, noise(200_000)).await;
+    send(&alice, &bob, noise(200_000)).await;
     assert_eq!(receive(&bob).await.len(), 200_000);
     let before = airtime();
     assert!(before < 200_000, "{before} bytes went by radio");
 
     hub.cut(true);
     deliver(&alice, &bob, noise(4_000)).await;
-    assert_eq!(receive(&bob).await, noise(4_000));
     assert!(airtime() > before + 4_000);
 }
 
@@ -200,11 +165,11 @@ async fn an_urgent_message_overtakes_a_bulk_transfer() {
     let (alice, bob) = (site.start("alice").await, site.start("bob").await);
     site.air.line(&["alice", "bob"], 180);
     introduce(&alice, &bob);
-    deliver(&alice, &bob, "hello").await;
+    send(&alice, &bob, "hello").await;
     let bulk = Message::new(noise(256 << 10)).priority(Priority::Bulk);
     let bulk = alice.send(bob.key(), bulk).await.unwrap();
     let alarm = Message::from("fire").priority(Priority::Urgent);
-    deliver(&alice, &bob, alarm).await;
+    send(&alice, &bob, alarm).await;
     assert_ne!(bulk.state(), State::Delivered);
 }
 
@@ -214,7 +179,7 @@ async fn messages_wait_while_the_radio_is_off_and_then_arrive() {
     let (alice, bob) = (site.start("alice").await, site.start("bob").await);
     site.air.line(&["alice", "bob"], 512);
     introduce(&alice, &bob);
-    deliver(&alice, &bob, "before").await;
+    send(&alice, &bob, "before").await;
 
     site.air.switch_off("alice", "the adapter is off");
     await_problem(&alice, Some("the adapter is off")).await;
@@ -224,7 +189,7 @@ async fn messages_wait_while_the_radio_is_off_and_then_arrive() {
     assert_ne!(sent.state(), State::Delivered);
 
     site.air.line(&["alice", "bob"], 512);
-    within("the delivery", sent.delivered()).await.unwrap();
+    in_time("the delivery", sent.delivered()).await.unwrap();
     assert_eq!(receive(&bob).await, b"before");
     assert_eq!(receive(&bob).await, b"meanwhile");
 }
@@ -242,14 +207,14 @@ async fn a_radio_without_room_holds_frames_back_until_it_has_room() {
             Poll::Pending => Poll::Ready(()),
         }
     });
-    within("back-pressure", pressure).await;
+    in_time("back-pressure", pressure).await;
 
     site.air.stall(false);
     let room = poll_fn(|cx| {
         while alice.poll(cx).is_ready() {}
         alice.poll_ready(cx)
     });
-    within("room", room).await;
+    in_time("room", room).await;
     alice.send(&bob.address(), noise(1_200)).unwrap();
     let arrival = poll_fn(|cx| {
         while alice.poll(cx).is_ready() {}
@@ -259,7 +224,7 @@ async fn a_radio_without_room_holds_frames_back_until_it_has_room() {
             }
         }
     });
-    let (from, frame) = within("the frame", arrival).await;
+    let (from, frame) = in_time("the frame", arrival).await;
     assert_eq!((from, frame), (alice.address(), noise(1_200).into()));
 }
 

@@ -8,7 +8,8 @@ use peerglass_net::mix::{Authority, ErrorKind};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::testbed::{HOUR, SHORT_EPOCH, SLOW, Testbed, in_time, until};
+use super::testbed::{HOUR, SHORT_EPOCH, SLOW, Testbed};
+use crate::support::{in_time, until};
 
 async fn refuses(settings: Settings, words: &[&str]) {
     let error = settings.start().await.expect_err("it started").to_string();

@@ -9,10 +9,11 @@ use peerglass_net::mix::{self, Authority, Entry, Node, NodeOptions, Role, Traffi
 use peerglass_net::{Net, Settings};
 use tempfile::TempDir;
 
+use crate::support::until;
+
 pub(super) const HOUR: Duration = Duration::from_secs(3600);
 /// Nodes then report every second.
 pub(super) const SHORT_EPOCH: Duration = Duration::from_secs(4);
-pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Cover traffic costs CPU time, so tests with many clients or few messages send slowly.
 pub(super) const FAST: Traffic = traffic(40);
@@ -21,21 +22,6 @@ pub(super) const SLOW: Traffic = traffic(300);
 const fn traffic(send_interval: u64) -> Traffic {
     let millis = Duration::from_millis;
     Traffic::new(millis(5), millis(send_interval), millis(2_000))
-}
-
-pub(super) async fn in_time<T>(what: &str, wait: impl Future<Output = T>) -> T {
-    let waited = tokio::time::timeout(TIMEOUT, wait).await;
-    waited.unwrap_or_else(|_| panic!("not in {TIMEOUT:?}: {what}"))
-}
-
-pub(super) async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
-    let mut ticks = tokio::time::interval(Duration::from_millis(100));
-    let poll = async {
-        while !is_so().await {
-            ticks.tick().await;
-        }
-    };
-    in_time(what, poll).await;
 }
 
 /// Node 0 is the provider.

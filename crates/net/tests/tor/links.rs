@@ -15,7 +15,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::fake::FakeTor;
-use super::{LIMIT, next_body, soon, wait_for_tor};
+use super::{LIMIT, soon, wait_for_tor};
+use crate::support::{introduce, receive, send};
 
 async fn open(tor: &FakeTor, name: &str) -> Tor {
     Tor::open(&tor.options(), &tor.path(name)).await.unwrap()
@@ -125,9 +126,8 @@ impl Carrier for Counted {
 }
 
 async fn deliver(from: &Net, to: &Net, message: Message) {
-    let mut sent = from.send(to.key(), message).await.unwrap();
-    soon("delivery", sent.delivered()).await.unwrap();
-    next_body(to).await;
+    send(from, to, message).await;
+    receive(to).await;
 }
 
 #[tokio::test]
@@ -140,8 +140,7 @@ async fn while_tor_is_stopped_private_messages_wait_and_others_fail_over() {
         settings.start().await.unwrap()
     };
     let (alice, bob) = (start("alice").await, start("bob").await);
-    alice.add(bob.card());
-    bob.add(alice.card());
+    introduce(&alice, &bob);
     deliver(&alice, &bob, Message::new(BODY.to_vec()).private()).await;
     assert_eq!(plain.load(Ordering::SeqCst), 0);
 
@@ -157,7 +156,7 @@ async fn while_tor_is_stopped_private_messages_wait_and_others_fail_over() {
 
     tor.start();
     soon("delivery", waiting.delivered()).await.unwrap();
-    assert_eq!(next_body(&bob).await, BODY);
+    assert_eq!(receive(&bob).await, BODY);
     assert_eq!(plain.load(Ordering::SeqCst), 0);
 }
 
@@ -171,8 +170,7 @@ async fn messages_take_tor_if_it_is_preferred_or_the_other_transport_fails() {
         settings.start().await.unwrap()
     };
     let (alice, bob) = (start("alice", true).await, start("bob", false).await);
-    alice.add(bob.card());
-    bob.add(alice.card());
+    introduce(&alice, &bob);
     let measured = async |net: &Net| {
         let paths = net.people().await.unwrap().remove(0).paths.into_iter();
         let heard = paths.filter(|it| it.heard.is_some());
