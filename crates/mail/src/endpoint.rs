@@ -71,7 +71,7 @@ impl Endpoint {
     #[must_use]
     pub fn samples(&self) -> Vec<Sample> {
         let mut samples = Vec::new();
-        self.mail.pacer.sample(&mut samples);
+        self.mail.sample(&mut samples);
         self.services.sample(&mut samples);
         self.gateways.sample(&mut samples);
         self.sample_credits(&mut samples);

@@ -21,6 +21,7 @@ mod sending;
 pub(crate) mod upcalls;
 
 use core::time::Duration;
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use peerglass_core::{Cx, Peer, Protocol, Save, Saved, Time};
@@ -42,6 +43,7 @@ use crate::ledger::Ledger;
 use crate::outbox::{Draft, Outbox};
 use crate::parcel::{Failure, Id, Item, Kind};
 use crate::paths::{Path, Wish};
+use crate::sample::Sample;
 use crate::talk::{self, Command, Config, Event, State, Strangers, Timer, Unsent};
 
 /// The version of the saved state. A state without one has not recorded the ids of requests.
@@ -66,6 +68,8 @@ pub struct Mail {
     inbox: Inbox,
     arriving: Arriving,
     requests: Requests,
+    /// How many incoming items found no room, by their kind.
+    overflows: BTreeMap<&'static str, u64>,
     /// When the next upkeep is due.
     upkeep: Option<Time>,
 }
@@ -85,6 +89,7 @@ impl Mail {
             inbox: Inbox::default(),
             arriving: Arriving::default(),
             requests: Requests::default(),
+            overflows: BTreeMap::new(),
             upkeep: None,
         }
     }
@@ -139,6 +144,22 @@ impl Mail {
         self.calendar.read(cx.now())
     }
 
+    /// Counts and logs an incoming item that has found no room.
+    pub(crate) fn note_overflow(&mut self, item: &'static str, cx: &mut Cx<'_, Self>) {
+        *self.overflows.entry(item).or_default() += 1;
+        cx.step(sending::operation(), |step| {
+            step.named("overflow").with("item", item)
+        });
+    }
+
+    pub(crate) fn sample(&self, samples: &mut Vec<Sample>) {
+        self.pacer.sample(samples);
+        let help = "Incoming items that found no room";
+        for (item, count) in &self.overflows {
+            samples.push(Sample::counter("overflows", help, *count as f64).with("item", *item));
+        }
+    }
+
     fn begin(&mut self, cx: &mut Cx<'_, Self>) {
         cx.save(VERSION.0, VERSION.1);
         self.presence.replace_places(0, cx.config().lan.clone());
@@ -151,6 +172,7 @@ impl Mail {
     fn tick(&mut self, cx: &mut Cx<'_, Self>) {
         self.announce(cx);
         self.ledger.checkpoint(cx);
+        self.sweep_requests(cx.now());
         // A timer that fires while the clock stands still finds nothing due, and is not set again.
         self.keep_up_if_due(cx);
         for who in self.people.select(|_| true) {

@@ -256,13 +256,14 @@ impl Mail {
                 Taken::Nothing
             }
             Item::Ack { id, refused } => {
+                self.requests.acknowledged(who, id);
                 self.acknowledged(who, id, refused, origin.path, cx);
                 Taken::Nothing
             }
-            Item::Ask { id, .. } => {
-                self.asked(origin, item, cx);
-                Taken::Ack(id, None)
-            }
+            Item::Ask { id, .. } => match self.asked(origin, item, cx) {
+                true => Taken::Ack(id, None),
+                false => Taken::NotYet,
+            },
             Item::Answer {
                 id,
                 to,

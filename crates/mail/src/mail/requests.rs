@@ -5,10 +5,13 @@
 //! it runs and keeps the id for as long as a copy can be decrypted. Answers are kept in memory
 //! only: after a restart, the caller is told that the request may have run. A repeatable request is
 //! not saved.
+//!
+//! A request is *open* at its receiver until the answer is acknowledged or the caller's time is
+//! over. The bounds on open requests apply when one arrives, so none is dropped after it has run.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use peerglass_core::{Cx, Time};
@@ -20,10 +23,15 @@ use crate::keys::Public;
 use crate::parcel::{Failure, Id, Item};
 use crate::talk::{Command, Event, Timer, Unanswered};
 
-/// How long an answer is remembered.
+/// The minimum time for which a request may stay open.
 const REMEMBERED: Duration = Duration::from_secs(60);
-/// Requests of others that are remembered.
-const MOST: usize = 1_000;
+/// The maximum number of open requests of one caller, and of closed ones that are remembered.
+const PER_CALLER: usize = 8_192;
+/// All callers together may use the bounds of this many.
+const CALLERS: usize = 4;
+/// Under overload, a caller that has not acknowledged an answer for this long counts as gone.
+const ABANDONED: Duration = Duration::from_secs(600);
+const OVERLOADED: &str = "too many requests are open, and this one has not run: try again later";
 /// How much earlier than its sender believes a request may have come.
 const SLACK: Duration = Duration::from_secs(1);
 
@@ -51,6 +59,23 @@ struct Served {
     /// The priority and privacy of the request, and the content type of the answer.
     headers: Headers,
     until: Time,
+    answered: Option<Time>,
+}
+
+impl Served {
+    fn bytes(&self) -> usize {
+        match &self.answer {
+            Some((_, Ok(body))) => body.len(),
+            _ => 0,
+        }
+    }
+}
+
+/// How a request has ended at its receiver.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Closed {
+    Acknowledged,
+    Refused,
 }
 
 /// All requests that somebody may still ask about.
@@ -61,6 +86,15 @@ pub(super) struct Requests {
     ids: BTreeMap<(Public, Id), u64>,
     /// Answers by their own ids.
     answers: BTreeMap<Id, u64>,
+    /// The number of each caller's open requests, and the bytes of their answers.
+    load: BTreeMap<Public, (usize, usize)>,
+    /// The bytes of all answers.
+    bytes: usize,
+    /// Whether a request was refused since the last sweep.
+    is_overloaded: bool,
+    /// The latest closed requests, and the same with the oldest first.
+    closed: BTreeMap<(Public, Id), Closed>,
+    closing_order: VecDeque<(Public, Id)>,
     next: u64,
     /// When this peer started, if its saved state had not recorded the ids of requests.
     upgraded: Option<Time>,
@@ -118,29 +152,78 @@ impl Requests {
         }
     }
 
-    /// Forgets the requests that are over. If there are too many, the oldest answered one goes
-    /// first, so that a slow handler keeps its request.
-    fn make_room(&mut self, now: Time) {
-        while let Some((&oldest, served)) = self.served.first_key_value() {
-            let number = if served.until <= now {
-                oldest
-            } else if self.served.len() >= MOST {
-                let answered = self.served.iter().find(|(_, it)| it.answer.is_some());
-                answered.map_or(oldest, |(number, _)| *number)
-            } else {
-                return;
-            };
-            if let Some(served) = self.served.remove(&number) {
-                self.ids.remove(&(served.from, served.id));
-                if let Some((id, _)) = served.answer {
-                    self.answers.remove(&id);
-                }
-            }
+    /// Closes the request whose answer `from` has acknowledged, if `id` is that of an answer.
+    pub(super) fn acknowledged(&mut self, from: Public, id: Id) {
+        if let Some(&number) = self.answers.get(&id)
+            && self.served.get(&number).is_some_and(|it| it.from == from)
+            && let Some(served) = self.remove(number)
+        {
+            self.close((from, served.id), Closed::Acknowledged);
+        }
+    }
+
+    fn has_room(&self, from: Public, room: usize) -> bool {
+        let (open, bytes) = self.load.get(&from).copied().unwrap_or_default();
+        let is_full = self.served.len() >= PER_CALLER * CALLERS || self.bytes / CALLERS > room;
+        open < PER_CALLER && bytes <= room && !is_full
+    }
+
+    fn insert(&mut self, number: u64, served: Served) {
+        let (open, bytes) = self.load.entry(served.from).or_default();
+        (*open, *bytes) = (*open + 1, *bytes + served.bytes());
+        self.bytes += served.bytes();
+        self.ids.insert((served.from, served.id), number);
+        if let Some((id, _)) = served.answer {
+            self.answers.insert(id, number);
+        }
+        self.served.insert(number, served);
+    }
+
+    fn remove(&mut self, number: u64) -> Option<Served> {
+        let served = self.served.remove(&number)?;
+        if let Some((open @ 2.., bytes)) = self.load.remove(&served.from) {
+            self.load
+                .insert(served.from, (open - 1, bytes - served.bytes()));
+        }
+        self.bytes -= served.bytes();
+        self.ids.remove(&(served.from, served.id));
+        if let Some((id, _)) = served.answer {
+            self.answers.remove(&id);
+        }
+        Some(served)
+    }
+
+    fn close(&mut self, request: (Public, Id), how: Closed) {
+        if self.closed.insert(request, how).is_none() {
+            self.closing_order.push_back(request);
+        }
+        if self.closed.len() > PER_CALLER
+            && let Some(oldest) = self.closing_order.pop_front()
+        {
+            self.closed.remove(&oldest);
         }
     }
 }
 
 impl Mail {
+    /// Forgets the requests whose callers no longer wait, and stops sending their answers.
+    pub(super) fn sweep_requests(&mut self, now: Time) {
+        let requests = &mut self.requests;
+        let is_overloaded = core::mem::take(&mut requests.is_overloaded);
+        let is_abandoned = |answered: Time| is_overloaded && answered + ABANDONED <= now;
+        let is_over = |it: &Served| it.until <= now || it.answered.is_some_and(is_abandoned);
+        let over = requests.served.iter().filter(|(_, it)| is_over(it));
+        for number in over.map(|(number, _)| *number).collect::<Vec<_>>() {
+            if let Some(served) = requests.remove(number)
+                && let Some((id, _)) = served.answer
+                && let Some(person) = self.people.get_mut(served.from)
+            {
+                person.live.retain(|other| *other != id);
+                person.flights.remove(&id);
+            }
+        }
+    }
+
     /// The application asks somebody something: a [`Command::Ask`].
     pub(super) fn ask(&mut self, command: Command, headers: Headers, cx: &mut Cx<'_, Self>) {
         let Command::Ask {
@@ -199,8 +282,8 @@ impl Mail {
         self.upcalls.emit(event, id, headers, cx);
     }
 
-    /// Somebody asks: an [`Item::Ask`].
-    pub(super) fn asked(&mut self, origin: Origin, item: Item, cx: &mut Cx<'_, Self>) {
+    /// Somebody asks: an [`Item::Ask`]. Returns whether to acknowledge it.
+    pub(super) fn asked(&mut self, origin: Origin, item: Item, cx: &mut Cx<'_, Self>) -> bool {
         let from = origin.who;
         let Item::Ask {
             id,
@@ -212,17 +295,36 @@ impl Mail {
             headers,
         } = item
         else {
-            return;
+            return false;
         };
         let now = cx.now();
-        self.requests.make_room(now);
         if let Some(number) = self.requests.ids.get(&(from, id)) {
             let served = self.requests.served.get(number);
             let answer = served.and_then(|served| served.answer.as_ref());
             if let Some((answer, _)) = answer {
                 self.send_live(from, *answer, cx);
             }
-            return;
+            return true;
+        }
+        // A dial repeats its ping until the answer comes by the dialled path.
+        let closed = self.requests.closed.get(&(from, id)).copied();
+        let closed = closed.filter(|_| !topic.is_empty());
+        if closed == Some(Closed::Acknowledged) {
+            return true;
+        }
+        let may_have_run = !is_repeatable && self.may_have_run(from, id, since, now);
+        if !is_repeatable && !topic.is_empty() {
+            // Also if it is refused, so that no late copy runs.
+            self.note_id(from, id, left, cx);
+        }
+        if closed.is_some() || !self.requests.has_room(from, cx.config().room) {
+            let answer = match closed {
+                None if topic.is_empty() => Ok(Bytes::new()),
+                None if may_have_run => Err(Failure::Restarted),
+                _ => Err(self.refuse(from, id, cx)),
+            };
+            self.answer_once(origin, id, answer, cx);
+            return false;
         }
         let number = self.requests.next;
         self.requests.next += 1;
@@ -237,18 +339,15 @@ impl Mail {
                 ..headers.priority.into()
             },
             until: now + left.max(REMEMBERED),
+            answered: None,
         };
-        self.requests.served.insert(number, served);
-        self.requests.ids.insert((from, id), number);
+        self.requests.insert(number, served);
         if topic.is_empty() {
             // Only whether one is here.
             self.answer(number, Ok(Bytes::new()), Headers::default(), cx);
-        } else if !is_repeatable && self.may_have_run(from, id, since, now) {
+        } else if may_have_run {
             self.answer(number, Err(Failure::Restarted), Headers::default(), cx);
         } else {
-            if !is_repeatable {
-                self.note_id(from, id, left, cx);
-            }
             let event = Event::Asked {
                 number,
                 from,
@@ -256,6 +355,38 @@ impl Mail {
                 body,
             };
             self.upcalls.emit(event, id, headers, cx);
+        }
+        true
+    }
+
+    /// Notes that there is no room for a request, and returns the refusal.
+    fn refuse(&mut self, from: Public, id: Id, cx: &mut Cx<'_, Self>) -> Failure {
+        if !self.requests.closed.contains_key(&(from, id)) {
+            self.requests.close((from, id), Closed::Refused);
+            self.requests.is_overloaded = true;
+            self.note_overflow("request", cx);
+        }
+        Failure::Refused(OVERLOADED.to_owned())
+    }
+
+    /// Answers without keeping state. The request is left unacknowledged, so that its caller
+    /// repeats it if this answer is lost.
+    fn answer_once(
+        &mut self,
+        origin: Origin,
+        to: Id,
+        answer: Result<Bytes, Failure>,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        if let Some(path) = origin.path {
+            let (id, headers) = (Id::draw(cx.rng()), Headers::default());
+            let item = Item::Answer {
+                id,
+                to,
+                answer,
+                headers,
+            };
+            self.post(origin.who, vec![item], path, cx);
         }
     }
 
@@ -274,11 +405,11 @@ impl Mail {
         cx: &mut Cx<'_, Self>,
     ) {
         let id = Id::draw(cx.rng());
-        let Some(served) = self.requests.served.get_mut(&number) else {
+        let Some(mut served) = self.requests.remove(number) else {
             return;
         };
         if served.answer.is_some() {
-            return;
+            return self.requests.insert(number, served);
         }
         let answer = if headers.oversize().is_some() {
             let why = "the content type of the answer is too long";
@@ -288,9 +419,9 @@ impl Mail {
             answer
         };
         served.answer = Some((id, answer));
-        served.until = served.until.min(cx.now() + REMEMBERED * 10);
+        served.answered = Some(cx.now());
         let from = served.from;
-        self.requests.answers.insert(id, number);
+        self.requests.insert(number, served);
         self.send_live(from, id, cx);
     }
 

@@ -30,7 +30,7 @@ pub(crate) struct Machine {
 /// Alice and bob, who know each other. Frames take no time.
 pub(crate) struct Pair {
     pub(crate) machines: [Machine; 2],
-    config: Config,
+    pub(crate) config: Config,
     rng: Rng,
     wire: VecDeque<(usize, Message)>,
 }
@@ -119,14 +119,24 @@ impl Pair {
     }
 
     pub(crate) fn run(&mut self, seconds: u32) {
-        for _ in 0..seconds * 10 {
+        self.step(seconds * 10, Duration::from_millis(100));
+    }
+
+    /// Runs just long enough for frames to arrive and be acknowledged.
+    pub(crate) fn settle(&mut self) {
+        self.step(2, Duration::from_millis(1));
+    }
+
+    pub(crate) fn step(&mut self, steps: u32, each: Duration) {
+        for _ in 0..steps {
             while let Some((to, message)) = self.wire.pop_front() {
                 self.deliver(to, message);
             }
             for who in [ALICE, BOB] {
                 let Machine { clock, timers, .. } = &mut self.machines[who];
-                *clock += Duration::from_millis(100);
-                let due: Vec<_> = timers.extract_if(.., |(at, _)| at <= clock).collect();
+                *clock += each;
+                let due = timers.partition_point(|(at, _)| at <= clock);
+                let due: Vec<_> = timers.drain(..due).collect();
                 for (_, timer) in due {
                     self.call(who, |mail, cx| mail.on_timer(timer, cx));
                 }
@@ -153,7 +163,10 @@ impl Pair {
                     self.wire
                         .extend((!machine.is_muted).then_some((to.index(), message)));
                 }
-                Effect::Wake { delay, timer } => machine.timers.push((now + delay, timer)),
+                Effect::Wake { delay, timer } => {
+                    let place = machine.timers.partition_point(|(at, _)| *at <= now + delay);
+                    machine.timers.insert(place, (now + delay, timer));
+                }
                 Effect::Event(event) => machine.person.told.push(*event),
                 Effect::Send { .. } | Effect::Step(_) => {}
             }

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use peerglass_mail::{Command, Event, Unanswered};
 use peerglass_sim::LinkFault;
 
+use crate::pair::{ALICE, BOB, Pair};
 use crate::world::{LAN, World, key, world};
 
 fn ask(world: &mut World, to: u32, topic: &str, is_repeatable: bool) {
@@ -21,7 +22,11 @@ fn ask(world: &mut World, to: u32, topic: &str, is_repeatable: bool) {
 }
 
 fn answers(world: &World) -> Vec<Result<Bytes, Unanswered>> {
-    let answers = world.person(0).told.iter().filter_map(|event| match event {
+    answers_among(&world.person(0).told)
+}
+
+fn answers_among(events: &[Event]) -> Vec<Result<Bytes, Unanswered>> {
+    let answers = events.iter().filter_map(|event| match event {
         Event::Answered { answer, .. } => Some(answer.clone()),
         _ => None,
     });
@@ -106,4 +111,59 @@ fn a_late_copy_does_not_run_again_with_or_without_a_restart() {
         world.run_secs(late + 5);
         assert_eq!(asked(&world, 1), 1, "{late} s late");
     }
+}
+
+#[test]
+fn each_of_a_flood_of_requests_is_answered_or_refused_without_running() {
+    let mut pair = Pair::new();
+    for _ in 0..8_192 {
+        pair.request();
+        pair.settle();
+    }
+    // The first refusals are lost.
+    pair.machines[ALICE].sent.clear();
+    pair.machines[BOB].is_muted = true;
+    (0..8).for_each(|_| pair.request());
+    pair.settle();
+    pair.machines[BOB].is_muted = false;
+    pair.run(5);
+    let late_copies = pair.machines[ALICE].sent.clone();
+    for number in 0..8_192 {
+        let answer = Ok(Bytes::new());
+        pair.command(BOB, Command::Answer { number, answer });
+        pair.settle();
+    }
+    let answers = answers_among(&pair.machines[ALICE].person.told);
+    let (refused, answered) = answers.split_at(8);
+    assert!(
+        refused
+            .iter()
+            .all(|it| matches!(it, Err(Unanswered::Refused(_))))
+    );
+    assert_eq!(answered.iter().flatten().count(), 8_192);
+    late_copies
+        .into_iter()
+        .for_each(|copy| pair.deliver(BOB, copy));
+    assert_eq!(pair.runs(), 8_192);
+    pair.request();
+    pair.settle();
+    assert_eq!(pair.runs(), 8_193);
+}
+
+#[test]
+fn unacknowledged_answers_take_room_until_their_caller_has_given_up() {
+    let mut pair = Pair::new();
+    pair.config.room = 3;
+    pair.machines[BOB].is_muted = true;
+    pair.request();
+    pair.settle();
+    let (number, answer) = (0, Ok("paid".into()));
+    pair.command(BOB, Command::Answer { number, answer });
+    pair.request();
+    pair.run(130);
+    assert_eq!(pair.runs(), 1);
+    pair.machines[BOB].is_muted = false;
+    pair.request();
+    pair.run(10);
+    assert_eq!(pair.runs(), 2);
 }
