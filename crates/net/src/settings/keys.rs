@@ -196,6 +196,7 @@ impl Settings {
         config.life = keys.life_secs.map_or(config.life, Duration::from_secs);
         config.longest = keys.longest.unwrap_or(config.longest);
         config.all = keys.waiting.unwrap_or(config.all);
+        config.each = keys.waiting.unwrap_or(config.each);
         config.room = keys.room.unwrap_or(config.room);
         config.held = keys.held.unwrap_or(config.held);
         if let Some(names) = keys.carriers {

@@ -20,6 +20,13 @@ fn read_as(name: &str, text: impl AsRef<[u8]>) -> Result<Settings, SettingsError
 }
 
 #[test]
+fn one_contact_may_use_all_of_waiting() {
+    let settings = Settings::new("a.db").arguments(r#"{"waiting": 20000}"#);
+    let Config { each, all, .. } = settings.unwrap().config;
+    assert_eq!((each, all), (20_000, 20_000));
+}
+
+#[test]
 fn a_file_says_what_is_not_as_usual() {
     let settings = read("name = \"alice\"\nprefer = \"order\"\nlife_secs = 60\n").unwrap();
     assert_eq!(settings.name.as_deref(), Some("alice"));
