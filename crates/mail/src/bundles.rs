@@ -172,7 +172,7 @@ impl Bundles {
                 exported.private += 1;
                 continue;
             }
-            let letter = encode(Vec::from_iter(mail.letter(to, turn, cx)));
+            let letter = encode(Vec::from_iter(mail.letter(turn, cx)));
             // Once one is left out, so are those after it, to keep their order.
             let is_full = numbers.len() == MAX_MESSAGES || text.len() + letter.len() > MAX_CONTENT;
             if is_full || exported.remaining > 0 {

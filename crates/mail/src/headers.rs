@@ -110,6 +110,9 @@ impl From<Priority> for Headers {
     }
 }
 
+/// A message's priority, and whether it is large. Messages keep their order within a lane.
+pub(crate) type Lane = (Priority, bool);
+
 /// How urgent a message is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]

@@ -87,7 +87,11 @@ impl Label {
             }
             | Item::Ask { topic, .. }
             | Item::Cast { topic, .. } => Some(Self::Topic(topic.clone())),
-            Item::Ack { .. } | Item::Answer { .. } | Item::Goodbye { .. } => Some(Self::Protocol),
+            Item::Ack { .. }
+            | Item::Answer { .. }
+            | Item::Goodbye { .. }
+            | Item::Gap { .. }
+            | Item::Skip { .. } => Some(Self::Protocol),
             Item::Control { channel, .. } if *channel == Channel::Credits => Some(Self::Protocol),
             _ => None,
         }

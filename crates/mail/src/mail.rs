@@ -10,6 +10,7 @@ mod forwarding;
 mod holding;
 mod identity;
 mod inbox;
+mod order;
 pub(crate) mod pacer;
 mod people;
 pub(crate) mod presence;
@@ -124,6 +125,7 @@ impl Mail {
         self.ledger.skip(step);
         let before = self.calendar.read(cx.now() - step);
         let skipped = self.date(cx).since(before);
+        self.inbox.postpone(skipped, cx);
         for (number, row) in self.outbox.postpone(skipped) {
             cx.save((Outbox::ROW, number), row);
         }
@@ -173,6 +175,7 @@ impl Mail {
         self.announce(cx);
         self.ledger.checkpoint(cx);
         self.sweep_requests(cx.now());
+        self.check_gaps(cx);
         // A timer that fires while the clock stands still finds nothing due, and is not set again.
         self.keep_up_if_due(cx);
         for who in self.people.select(|_| true) {
@@ -268,6 +271,10 @@ impl Mail {
         if let Err(why) = self.check(to, &draft, cx.config()) {
             return cx.emit(Event::Refused { tag, why });
         }
+        let Some(person) = self.people.get_mut(to) else {
+            return;
+        };
+        let position = person.next_position(self.identity.card(false));
         let until = self.date(cx) + cx.config().life_of(draft.life);
         let state = State::Queued;
         self.add_draft(
@@ -282,6 +289,7 @@ impl Mail {
                 state,
                 about: None,
                 headers,
+                position,
             },
             cx,
         );
@@ -402,6 +410,7 @@ impl Mail {
         for (number, draft) in self.outbox.waiting() {
             if let Some(person) = self.people.get_mut(draft.to) {
                 let turn = (draft.lane(), number);
+                person.position = person.position.max(draft.position);
                 person.open.insert(turn);
                 person.due.insert(turn);
             }
@@ -444,7 +453,7 @@ impl Protocol for Mail {
             Timer::Announce => self.tick(cx),
             Timer::Person(who) => self.look_after(who, cx),
             Timer::Acks(who) => self.send_acks(who, cx),
-            Timer::Patience(number) => self.inbox.lose_patience(number, &mut self.upcalls, cx),
+            Timer::Patience(number) => self.check_gap(number, cx),
             Timer::Request(id) => self.give_up(id, cx),
             Timer::Upkeep => self.keep_up_if_due(cx),
         }

@@ -21,16 +21,13 @@ use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_f
 use peerglass_core::{Saved, Time};
 
 use crate::flight::LARGE;
-use crate::headers::{Headers, Priority};
+use crate::headers::{Headers, Lane};
 use crate::keys::Public;
 use crate::parcel::{Id, Kind, Refusal};
 use crate::talk::State;
 
 /// How long after its life a message is remembered.
 const AFTERLIFE: Duration = Duration::from_secs(24 * 3600);
-
-/// A message's priority, and whether it is large. Messages keep their order within a lane.
-pub(crate) type Lane = (Priority, bool);
 
 /// A message's lane and number, which is the order in which messages are sent.
 pub(crate) type Turn = (Lane, u64);
@@ -50,6 +47,8 @@ pub(crate) struct Draft {
     /// are forwarded: from whom.
     pub(crate) about: Option<(Public, Option<Id>)>,
     pub(crate) headers: Headers,
+    /// See [`crate::parcel::Order`]. Zero: it has none.
+    pub(crate) position: u64,
 }
 
 /// All messages that were said, by their numbers.
@@ -189,11 +188,12 @@ impl Outbox {
 
     /// Gives one of this peer's own messages another receiver, and returns what is to be saved. What
     /// is held for others was sealed by them, and cannot be.
-    pub(crate) fn readdress(&mut self, number: u64, to: Public) -> Option<Vec<u8>> {
+    pub(crate) fn readdress(&mut self, number: u64, to: Public, position: u64) -> Option<Vec<u8>> {
         self.get(number)
             .filter(|draft| draft.kind == Kind::Own && self.find(to, draft.id).is_none())?;
         let draft = Draft {
             to,
+            position,
             state: State::Queued,
             ..self.forget(number)?
         };
@@ -218,6 +218,11 @@ impl Outbox {
     /// When something is next to be done.
     pub(crate) fn next_end(&self) -> Option<Time> {
         self.ends.first().map(|(end, _)| *end)
+    }
+
+    /// Returns a date that no message outlives.
+    pub(crate) fn last_end(&self) -> Option<Time> {
+        self.ends.last().map(|(end, _)| *end)
     }
 
     /// The first message whose life is over, and whether its afterlife is.
@@ -274,6 +279,7 @@ impl Draft {
             }
         }
         self.headers.put(13, &mut out);
+        put_varint_field(&mut out, 14, self.position);
         out
     }
 
@@ -283,6 +289,7 @@ impl Draft {
         let (mut body, mut until, mut is_private) = (&[][..], Time::ZERO, false);
         let (mut state, mut reason, mut by, mut about) = (0, 0, None, (None, None));
         let (mut headers, mut fields) = (Headers::default(), FieldReader::new(row));
+        let mut position = 0;
         while let Some((field, value)) = fields.next()? {
             match field {
                 1 => id = Some(Id::read(value.bytes()?)?),
@@ -298,6 +305,7 @@ impl Draft {
                 11 => about.0 = key(value.bytes()?),
                 12 => about.1 = Some(Id::read(value.bytes()?)?),
                 13 => headers = Headers::read(value.bytes()?)?,
+                14 => position = value.varint()?,
                 _ => {}
             }
         }
@@ -320,6 +328,7 @@ impl Draft {
             state,
             about: about.0.map(|whom| (whom, about.1)),
             headers,
+            position,
         })
     }
 }
@@ -327,6 +336,7 @@ impl Draft {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::headers::Priority;
 
     fn draft(id: u8, state: State) -> Draft {
         Draft {
@@ -340,6 +350,7 @@ mod tests {
             state,
             about: Some((Public::from_bytes([7; 32]), Some(Id([8; 16])))),
             headers: Headers::new(Some("text/plain".to_owned()), Priority::Bulk),
+            position: 7,
         }
     }
 

@@ -12,7 +12,7 @@ use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_f
 use peerglass_core::{Key, Rng};
 
 use crate::card::Card;
-use crate::headers::Headers;
+use crate::headers::{Headers, Lane};
 use crate::keys::Public;
 
 /// The name of a message: 16 random bytes, the same in every copy on every carrier.
@@ -140,6 +140,15 @@ impl Channel {
     }
 }
 
+/// Where a message stands among those of its sender.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Order {
+    /// Higher for a later message, and never zero.
+    pub(crate) position: u64,
+    /// How long an earlier message of its lane may still be sent.
+    pub(crate) wait: Duration,
+}
+
 /// One thing in a parcel.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Item {
@@ -151,6 +160,8 @@ pub(crate) enum Item {
         left: Duration,
         /// The letter that was said before this one, if that may still be under way.
         after: Option<Id>,
+        /// `None` from versions up to 0.1.1, and if the letter is not for the application.
+        order: Option<Order>,
         /// For whom it is to be held.
         to: Option<Public>,
         topic: String,
@@ -195,6 +206,10 @@ pub(crate) enum Item {
     NoContact,
     /// The sender is closing. `edition` is the number of its card, which each start increases.
     Goodbye { edition: u64 },
+    /// The message `id` waits at its receiver for an earlier one.
+    Gap { id: Id, lane: Lane, position: u64 },
+    /// Nothing that precedes the message `id` is still being sent.
+    Skip { id: Id },
     /// Something for a layer above.
     Control { channel: Channel, body: Bytes },
 }
@@ -288,6 +303,7 @@ fn encode(item: &Item) -> Vec<u8> {
             kind,
             left,
             after,
+            order,
             to,
             topic,
             body,
@@ -298,6 +314,10 @@ fn encode(item: &Item) -> Vec<u8> {
             put_varint_field(&mut out, 4, millis(*left));
             if let Some(after) = after {
                 put_bytes_field(&mut out, 5, &after.0);
+            }
+            if let Some(order) = order {
+                put_varint_field(&mut out, 11, order.position);
+                put_varint_field(&mut out, 12, millis(order.wait));
             }
             if let Some(to) = to {
                 put_bytes_field(&mut out, 6, &to.to_bytes());
@@ -347,6 +367,13 @@ fn encode(item: &Item) -> Vec<u8> {
             put_bytes_field(&mut out, 8, card.bytes());
         }
         Item::Later { id } => put(6, id),
+        Item::Gap { id, lane, position } => {
+            put(10, id);
+            put_varint_field(&mut out, 3, lane.1.into());
+            Headers::from(lane.0).put(10, &mut out);
+            put_varint_field(&mut out, 11, *position);
+        }
+        Item::Skip { id } => put(11, id),
         Item::NoContact => put(7, &Id([0; 16])),
         Item::Goodbye { edition } => {
             put(9, &Id([0; 16]));
@@ -377,6 +404,8 @@ struct Read<'a> {
     body: Option<&'a [u8]>,
     since: Duration,
     headers: Headers,
+    position: u64,
+    wait: Duration,
 }
 
 /// `None`: a kind that this version does not know.
@@ -397,18 +426,22 @@ fn decode(bytes: &[u8]) -> Result<Option<Item>, WireError> {
             8 => read.body = Some(value.bytes()?),
             9 => read.since = Duration::from_millis(value.varint()?),
             10 => read.headers = Headers::read(value.bytes()?)?,
+            11 => read.position = value.varint()?,
+            12 => read.wait = Duration::from_millis(value.varint()?),
             _ => {}
         }
     }
     let id = read.id.ok_or(WireError::Invalid("something has no id"))?;
     let body = || Bytes::copy_from_slice(read.body.unwrap_or_default());
     let topic = || read.topic.to_owned();
+    let (position, wait) = (read.position, read.wait);
     Ok(Some(match read.kind {
         Some(0) => Item::Letter {
             id,
             kind: Kind::numbered(read.number)?,
             left: read.left,
             after: read.other,
+            order: (position > 0).then_some(Order { position, wait }),
             to: read.to,
             topic: topic(),
             body: body(),
@@ -455,6 +488,12 @@ fn decode(bytes: &[u8]) -> Result<Option<Item>, WireError> {
         Some(9) => Item::Goodbye {
             edition: read.number,
         },
+        Some(10) => Item::Gap {
+            id,
+            lane: (read.headers.priority, read.number != 0),
+            position,
+        },
+        Some(11) => Item::Skip { id },
         _ => return Ok(None),
     }))
 }
@@ -477,6 +516,10 @@ mod tests {
             kind,
             left,
             after,
+            order: after.map(|_| Order {
+                position: 7,
+                wait: left,
+            }),
             to,
             topic: topic.clone(),
             body: body.clone(),
@@ -511,6 +554,12 @@ mod tests {
             answer(Err(Failure::Restarted)),
             Item::Card(Card::sign(&Secret::new(&[1; 32]), (1, [5; 32]), text, &[])),
             Item::Later { id },
+            Item::Gap {
+                id,
+                lane: (headers.priority, true),
+                position: 7,
+            },
+            Item::Skip { id },
             Item::Goodbye {
                 edition: millis.into(),
             },

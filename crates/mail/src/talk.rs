@@ -40,7 +40,8 @@ pub struct Config {
     pub held: usize,
     /// How often a peer says that it is here.
     pub announce: Duration,
-    /// How long a message waits for one that was said before it.
+    /// How long a message waits for an earlier one before its sender is asked about the gap. From
+    /// a sender of version 0.1.1 or earlier, it is then delivered.
     pub patience: Duration,
     /// How often there is a new sealing key.
     pub rotation: Duration,

@@ -166,6 +166,7 @@ fn letter(topic: &str) -> Item {
         kind: Kind::Own,
         left: Duration::from_secs(60),
         after: None,
+        order: None,
         to: None,
         topic: topic.to_owned(),
         body: "text".into(),

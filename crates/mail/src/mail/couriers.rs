@@ -103,6 +103,7 @@ impl Mail {
                 kind: Kind::Hold,
                 left: cx.config().life,
                 after: None,
+                order: None,
                 to: Some(origin.who),
                 topic: String::new(),
                 body: sealed.into(),

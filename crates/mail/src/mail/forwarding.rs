@@ -77,6 +77,7 @@ impl Mail {
             state: State::Queued,
             about: Some((from, None)),
             headers: priority.into(),
+            position: 0,
         };
         self.add_draft(draft, cx);
         self.hurry(to, cx);

@@ -161,7 +161,7 @@ impl Mail {
     }
 
     fn ask_to_hold(&mut self, friend: Public, who: Public, turn: Turn, cx: &mut Cx<'_, Self>) {
-        if let Some(letter @ Item::Letter { id, left, .. }) = self.letter(who, turn, cx) {
+        if let Some(letter @ Item::Letter { id, left, .. }) = self.letter(turn, cx) {
             self.hand_to(friend, id, (who, Some(id)), vec![letter], left, cx);
         }
     }
@@ -197,6 +197,7 @@ impl Mail {
             state: State::Queued,
             about: Some(about),
             headers: priority.unwrap_or_default().into(),
+            position: 0,
         };
         self.add_draft(draft, cx);
         self.pump(friend, cx);

@@ -10,7 +10,8 @@
 //! and every sealing key of that time is gone. So nobody can bring an old one to life again. The
 //! ids of requests are kept in the same way.
 
-use std::collections::{BTreeMap, VecDeque};
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
@@ -18,7 +19,8 @@ use peerglass_core::{Cx, Saved, Time};
 
 use super::Mail;
 use super::upcalls::Upcalls;
-use crate::headers::Headers;
+use crate::flight::LARGE;
+use crate::headers::{Headers, Lane};
 use crate::keys::Public;
 use crate::parcel::Id;
 use crate::talk::{Event, Letter, Timer};
@@ -34,29 +36,47 @@ enum Stage {
     Accepted,
 }
 
+/// An incoming message.
 #[derive(Clone, Debug, PartialEq)]
-struct Came {
-    from: Public,
-    id: Id,
+pub(super) struct Stored {
+    pub(super) from: Public,
+    pub(super) id: Id,
     /// When its life is over at every peer.
-    until: Time,
-    after: Option<Id>,
+    pub(super) until: Time,
+    pub(super) after: Option<Id>,
+    pub(super) place: Option<Place>,
     /// Topic, body and headers. `None`: it was accepted.
-    says: Option<(String, Bytes, Headers)>,
+    pub(super) says: Option<(String, Bytes, Headers)>,
 }
+
+/// What the receiver keeps of an [`Order`](crate::parcel::Order).
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) struct Place {
+    pub(super) position: u64,
+    /// When all earlier messages have expired.
+    pub(super) deadline: Time,
+    /// Whether it came by a private path.
+    pub(super) is_private: bool,
+}
+
+/// The sender and the lane of messages that keep their order.
+type Line = (Public, Lane);
 
 /// All messages that came, by their numbers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Inbox {
-    came: BTreeMap<u64, (Came, Stage)>,
+    came: BTreeMap<u64, (Stored, Stage)>,
     ids: BTreeMap<(Public, Id), u64>,
     /// Messages that wait for another, by that one.
-    waiting: BTreeMap<(Public, Id), Vec<u64>>,
+    followers: BTreeSet<(Public, Id, u64)>,
+    /// The positions and numbers of the waiting messages that have a place.
+    lines: BTreeMap<Line, BTreeSet<(u64, u64)>>,
     next: u64,
     /// Messages up to here came before the last restart.
     old: u64,
-    /// Of those that are not accepted.
-    bytes: usize,
+    /// The bytes of the waiting messages, and of those that are handed over and not accepted.
+    waiting_bytes: usize,
+    handed_bytes: usize,
     /// Broadcasts that came.
     casts: VecDeque<Id>,
 }
@@ -69,7 +89,7 @@ impl Inbox {
         let mut inbox = Self::default();
         for (number, row) in saved.row(Self::ROW) {
             inbox.next = number + 1;
-            if let Ok(came) = Came::restore(row) {
+            if let Ok(came) = Stored::restore(row) {
                 inbox.put(number, came);
             }
         }
@@ -87,14 +107,36 @@ impl Inbox {
         self.ids.contains_key(&(from, id))
     }
 
-    /// Bytes of messages that are not accepted.
-    pub(super) fn bytes(&self) -> usize {
-        self.bytes
+    /// Returns the number of a message.
+    pub(super) fn find(&self, from: Public, id: Id) -> Option<u64> {
+        self.ids.get(&(from, id)).copied()
     }
 
-    fn put(&mut self, number: u64, came: Came) {
+    /// Returns a message if it has not been handed over.
+    pub(super) fn waiting(&self, number: u64) -> Option<&Stored> {
+        let (came, stage) = self.came.get(&number)?;
+        (*stage == Stage::Waiting).then_some(came)
+    }
+
+    /// Returns the number of the first waiting message of a line.
+    pub(super) fn head(&self, line: Line) -> Option<u64> {
+        Some(self.lines.get(&line)?.first()?.1)
+    }
+
+    /// Returns the same for all lines.
+    pub(super) fn heads(&self) -> Vec<u64> {
+        self.lines.keys().filter_map(|it| self.head(*it)).collect()
+    }
+
+    fn put(&mut self, number: u64, came: Stored) {
         self.ids.insert((came.from, came.id), number);
-        self.bytes += came.says.as_ref().map_or(0, |(_, body, _)| body.len());
+        self.waiting_bytes += came.len();
+        if let Some((line, place)) = came.line() {
+            self.lines
+                .entry(line)
+                .or_default()
+                .insert((place.position, number));
+        }
         let is_open = came.says.is_some();
         let stage = if is_open {
             Stage::Waiting
@@ -104,7 +146,7 @@ impl Inbox {
         self.came.insert(number, (came, stage));
     }
 
-    fn add(&mut self, came: Came) -> u64 {
+    fn add(&mut self, came: Stored) -> u64 {
         let number = self.next;
         self.next += 1;
         self.put(number, came);
@@ -112,20 +154,17 @@ impl Inbox {
     }
 
     /// What a message has to wait for, if that has not been handed over.
-    fn before(&self, came: &Came) -> Option<(Public, Id)> {
-        let before = (came.from, came.after?);
-        let stage = self
-            .ids
-            .get(&before)
-            .and_then(|number| self.came.get(number));
-        let is_over = stage.is_some_and(|(_, stage)| *stage != Stage::Waiting);
-        (!is_over).then_some(before)
+    fn before(&self, came: &Stored) -> Option<Id> {
+        came.after.filter(|id| match self.find(came.from, *id) {
+            Some(number) => self.waiting(number).is_some(),
+            None => !self.has(came.from, *id),
+        })
     }
 
     /// Forgets messages that cannot come again.
     fn forget(&mut self, since: Time) -> Vec<u64> {
         let is_gone =
-            |(came, stage): &(Came, Stage)| *stage == Stage::Accepted && came.until < since;
+            |(came, stage): &(Stored, Stage)| *stage == Stage::Accepted && came.until < since;
         let gone = self.came.iter().filter(|(_, entry)| is_gone(entry));
         let gone: Vec<u64> = gone.map(|(number, _)| *number).collect();
         for number in &gone {
@@ -136,23 +175,36 @@ impl Inbox {
         gone
     }
 
-    /// Saves what has come until the date `until`, and returns its number.
-    pub(super) fn keep(
+    /// Saves a new message, and hands it over in its turn. Returns false if there is no room.
+    pub(super) fn admit(
         &mut self,
-        (from, id, after): (Public, Id, Option<Id>),
-        until: Time,
-        says: Option<(String, Bytes, Headers)>,
+        came: Stored,
+        upcalls: &mut Upcalls,
         cx: &mut Cx<'_, Mail>,
-    ) -> u64 {
-        let came = Came {
+    ) -> bool {
+        // Waiting messages must not take the room of the one that they wait for.
+        let waiting = self.before(&came).map_or(0, |_| self.waiting_bytes);
+        if self.handed_bytes + waiting + came.len() > cx.config().room {
+            return false;
+        }
+        cx.save((Self::ROW, self.next), came.save());
+        let number = self.add(came);
+        self.offer(number, upcalls, cx);
+        true
+    }
+
+    /// Saves an id whose life is over at `until`.
+    pub(super) fn note(&mut self, from: Public, id: Id, until: Time, cx: &mut Cx<'_, Mail>) {
+        let came = Stored {
             from,
             id,
             until,
-            after,
-            says,
+            after: None,
+            place: None,
+            says: None,
         };
         cx.save((Self::ROW, self.next), came.save());
-        self.add(came)
+        self.add(came);
     }
 
     /// Notes a broadcast, and returns whether it is new.
@@ -166,81 +218,97 @@ impl Inbox {
     }
 
     /// Hands over a message as soon as its turn has come.
-    pub(super) fn offer(&mut self, number: u64, upcalls: &mut Upcalls, cx: &mut Cx<'_, Mail>) {
-        let Some((came, _)) = self.came.get(&number) else {
+    fn offer(&mut self, number: u64, upcalls: &mut Upcalls, cx: &mut Cx<'_, Mail>) {
+        let Some(came) = self.waiting(number) else {
             return;
         };
         match self.before(came) {
             Some(before) => {
-                self.waiting.entry(before).or_default().push(number);
+                self.followers.insert((came.from, before, number));
                 cx.wake_in(cx.config().patience, Timer::Patience(number));
             }
-            None => self.hand_over(number, upcalls, cx),
+            None => self.release(number, upcalls, cx),
         }
     }
 
-    /// A message has waited long enough: the one before it was given up, perhaps.
-    pub(super) fn lose_patience(
+    /// Hands over a message before which nothing more will arrive: first the earlier ones of its
+    /// line, then itself, then those that waited for it.
+    pub(super) fn release(&mut self, number: u64, upcalls: &mut Upcalls, cx: &mut Cx<'_, Mail>) {
+        let mut due = vec![number];
+        while let Some(&number) = due.last() {
+            let Some(came) = self.waiting(number) else {
+                due.pop();
+                continue;
+            };
+            let head = came.line().and_then(|(line, _)| self.head(line));
+            let Some((from, id)) = self.hand_over(head.unwrap_or(number), upcalls, cx) else {
+                return;
+            };
+            let followers = self.followers.range((from, id, 0)..=(from, id, u64::MAX));
+            due.extend(followers.rev().map(|(_, _, number)| number));
+        }
+    }
+
+    /// Hands over one waiting message, and returns its sender and id.
+    fn hand_over(
         &mut self,
         number: u64,
         upcalls: &mut Upcalls,
         cx: &mut Cx<'_, Mail>,
-    ) {
-        let Some((came, Stage::Waiting)) = self.came.get(&number) else {
-            return;
-        };
-        let before = came.after.map(|after| (came.from, after));
-        if let Some(before) = before
-            && let Some(waiting) = self.waiting.get_mut(&before)
+    ) -> Option<(Public, Id)> {
+        let skips = self.before(self.waiting(number)?).is_some();
+        let (came, stage) = self.came.get_mut(&number)?;
+        let (from, id) = (came.from, came.id);
+        *stage = Stage::Handed;
+        self.waiting_bytes -= came.len();
+        self.handed_bytes += came.len();
+        if let Some(after) = came.after.take() {
+            self.followers.remove(&(from, after, number));
+        }
+        if let Some((line, place)) = came.line()
+            && let Some(waiting) = self.lines.get_mut(&line)
         {
-            waiting.retain(|other| *other != number);
+            waiting.remove(&(place.position, number));
             if waiting.is_empty() {
-                self.waiting.remove(&before);
+                self.lines.remove(&line);
             }
         }
-        self.hand_over(number, upcalls, cx);
-    }
-
-    /// Hands over a message, and those that waited for it.
-    fn hand_over(&mut self, number: u64, upcalls: &mut Upcalls, cx: &mut Cx<'_, Mail>) {
-        let mut turn = vec![number];
-        while let Some(number) = turn.pop() {
-            let Some((came, stage)) = self.came.get_mut(&number) else {
-                continue;
-            };
-            if *stage != Stage::Waiting {
-                continue;
-            }
-            *stage = Stage::Handed;
-            let (from, id) = (came.from, came.id);
-            if let Some((topic, body, headers)) = came.says.clone() {
-                let letter = Letter {
-                    number,
-                    id,
-                    from,
-                    topic,
-                    body,
-                    is_again: number < self.old,
-                };
-                upcalls.emit(Event::Letter(letter), id, headers, cx);
-            }
-            if cx.config().accepts_at_once {
-                self.accept(number, cx);
-            }
-            let next = self.waiting.remove(&(from, id));
-            turn.extend(next.into_iter().flatten().rev());
+        if skips {
+            // Otherwise it would wait again after a restart.
+            cx.save((Self::ROW, number), came.save());
         }
+        let (topic, body, headers) = came.says.clone()?;
+        let letter = Letter {
+            number,
+            id,
+            from,
+            topic,
+            body,
+            is_again: number < self.old,
+        };
+        upcalls.emit(Event::Letter(letter), id, headers, cx);
+        if cx.config().accepts_at_once {
+            self.accept(number, cx);
+        }
+        Some((from, id))
     }
 
     /// The application needs a message here no longer.
     pub(super) fn accept(&mut self, number: u64, cx: &mut Cx<'_, Mail>) {
-        let Some((came, stage)) = self.came.get_mut(&number) else {
-            return;
-        };
-        if let Some((_, body, _)) = came.says.take() {
-            *stage = Stage::Accepted;
-            self.bytes -= body.len();
+        if let Some((came, stage @ Stage::Handed)) = self.came.get_mut(&number) {
+            self.handed_bytes -= came.len();
+            (*stage, came.says) = (Stage::Accepted, None);
             cx.save((Self::ROW, number), came.save());
+        }
+    }
+
+    /// Moves the deadlines of the waiting messages by `delay`.
+    pub(super) fn postpone(&mut self, delay: Duration, cx: &mut Cx<'_, Mail>) {
+        for (number, (came, stage)) in &mut self.came {
+            if let (Some(place), Stage::Waiting) = (&mut came.place, stage) {
+                place.deadline += delay;
+                cx.save((Self::ROW, *number), came.save());
+            }
         }
     }
 
@@ -257,7 +325,20 @@ impl Inbox {
     }
 }
 
-impl Came {
+impl Stored {
+    /// Returns its line and its place there, if its sender has stated one.
+    pub(super) fn line(&self) -> Option<(Line, Place)> {
+        let (_, body, headers) = self.says.as_ref()?;
+        Some((
+            (self.from, (headers.priority, body.len() >= LARGE)),
+            self.place?,
+        ))
+    }
+
+    fn len(&self) -> usize {
+        self.says.as_ref().map_or(0, |(_, body, _)| body.len())
+    }
+
     fn save(&self) -> Vec<u8> {
         let mut out = Vec::new();
         put_bytes_field(&mut out, 1, &self.from.to_bytes());
@@ -270,6 +351,11 @@ impl Came {
             put_bytes_field(&mut out, 5, topic.as_bytes());
             put_bytes_field(&mut out, 6, body);
             headers.put(7, &mut out);
+            if let Some(place) = self.place {
+                put_varint_field(&mut out, 8, place.position);
+                put_varint_field(&mut out, 9, place.deadline.as_nanos());
+                put_varint_field(&mut out, 10, place.is_private.into());
+            }
         }
         out
     }
@@ -277,7 +363,7 @@ impl Came {
     fn restore(row: &[u8]) -> Result<Self, WireError> {
         let (mut from, mut id, mut until, mut after) = (None, None, Time::ZERO, None);
         let (mut topic, mut body, mut fields) = ("", None, FieldReader::new(row));
-        let mut headers = Headers::default();
+        let (mut headers, mut place) = (Headers::default(), Place::default());
         while let Some((field, value)) = fields.next()? {
             match field {
                 1 => from = value.bytes()?.try_into().ok().map(Public::from_bytes),
@@ -287,6 +373,9 @@ impl Came {
                 5 => topic = core::str::from_utf8(value.bytes()?).unwrap_or_default(),
                 6 => body = Some(Bytes::copy_from_slice(value.bytes()?)),
                 7 => headers = Headers::read(value.bytes()?)?,
+                8 => place.position = value.varint()?,
+                9 => place.deadline = Time::from_nanos(value.varint()?),
+                10 => place.is_private = value.varint()? != 0,
                 _ => {}
             }
         }
@@ -295,6 +384,7 @@ impl Came {
             id: id.ok_or(WireError::Invalid("no id"))?,
             until,
             after,
+            place: (place.position > 0).then_some(place),
             says: body.map(|body| (topic.to_owned(), body, headers)),
         })
     }
@@ -307,16 +397,21 @@ mod tests {
 
     #[test]
     fn what_came_is_restored_and_known_until_it_cannot_come_again() {
-        let came = |says| Came {
+        let came = |says| Stored {
             from: Public::from_bytes([1; 32]),
             id: Id([2; 16]),
             until: Time::from_secs(60),
             after: None,
+            place: Some(Place {
+                position: 7,
+                deadline: Time::from_secs(30),
+                is_private: true,
+            }),
             says,
         };
         let headers = Headers::new(Some("text/plain".to_owned()), Priority::Urgent);
         let whole = came(Some(("topic".to_owned(), Bytes::new(), headers)));
-        assert_eq!(Came::restore(&whole.save()), Ok(whole.clone()));
+        assert_eq!(Stored::restore(&whole.save()), Ok(whole.clone()));
         let mut inbox = Inbox::default();
         inbox.add(whole);
         assert_eq!(inbox.forget(Time::MAX), [], "it is not accepted");

@@ -61,6 +61,8 @@ pub(crate) struct Person {
     pub(super) pause: Duration,
     /// Since when they have not answered anything.
     pub(super) unanswered: Option<Time>,
+    /// The position of the latest message.
+    pub(super) position: u64,
     /// Messages that are not over.
     pub(crate) open: BTreeSet<Turn>,
     /// Of those, the ones that are not on their way.
@@ -96,6 +98,7 @@ impl Person {
             backoff: Backoff::default(),
             pause: Duration::ZERO,
             unanswered: None,
+            position: 0,
             open: BTreeSet::new(),
             due: BTreeSet::new(),
             deferred: VecDeque::new(),
@@ -424,7 +427,8 @@ impl Mail {
             return;
         };
         for turn in open {
-            if let Some(row) = self.outbox.readdress(turn.1, new) {
+            let position = person.next_position(self.identity.card(false));
+            if let Some(row) = self.outbox.readdress(turn.1, new, position) {
                 cx.save((Outbox::ROW, turn.1), row);
                 person.open.insert(turn);
                 person.due.insert(turn);

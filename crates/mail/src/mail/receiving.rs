@@ -16,6 +16,7 @@ use peerglass_core::Cx;
 
 use super::Mail;
 use super::control::Control;
+use super::inbox::{Place, Stored};
 use super::pacer::Share;
 use super::presence::here;
 use super::routed::with_peer;
@@ -226,6 +227,14 @@ impl Mail {
                 self.defer(who, id);
                 Taken::Nothing
             }
+            Item::Gap { id, lane, position } => {
+                self.explain_gap(origin, id, (lane, position), cx);
+                Taken::Nothing
+            }
+            Item::Skip { id } => {
+                self.skip_gap(who, id, cx);
+                Taken::Nothing
+            }
             Item::Control { channel, body } => {
                 self.upcalls.control(Control {
                     from: who,
@@ -296,6 +305,7 @@ impl Mail {
             kind,
             left,
             after,
+            order,
             to,
             topic,
             body,
@@ -308,13 +318,23 @@ impl Mail {
         let outcome = match kind {
             Kind::Own if self.inbox.has(who, id) => Ok(true),
             Kind::Own if body.len() > cx.config().longest => Err(Refusal::TooLong),
-            Kind::Own if self.inbox.bytes() + body.len() > cx.config().room => Ok(false),
             Kind::Own => {
-                // Its sender may encrypt it again for any later key, until its life is over.
-                let (until, says) = (self.date(cx) + left, Some((topic, body, headers)));
-                let number = self.inbox.keep((who, id, after), until, says, cx);
-                self.inbox.offer(number, &mut self.upcalls, cx);
-                Ok(true)
+                let (date, config) = (self.date(cx), cx.config());
+                let place = order.map(|order| Place {
+                    position: order.position,
+                    deadline: date + order.wait.min(config.longest_life).max(config.patience),
+                    is_private: origin.path.is_some_and(|path| config.is_private(path)),
+                });
+                let message = Stored {
+                    from: who,
+                    id,
+                    // Its sender may encrypt it again for any later key, until its life is over.
+                    until: date + left,
+                    after,
+                    place,
+                    says: Some((topic, body, headers)),
+                };
+                Ok(self.inbox.admit(message, &mut self.upcalls, cx))
             }
             Kind::Hold => self
                 .hold(who, (id, to), left, (body, headers.priority), cx)
@@ -338,7 +358,7 @@ impl Mail {
     pub(super) fn note_id(&mut self, from: Public, id: Id, left: Duration, cx: &mut Cx<'_, Self>) {
         if !self.inbox.has(from, id) {
             let until = self.date(cx) + left.min(cx.config().longest_life);
-            self.inbox.keep((from, id, None), until, None, cx);
+            self.inbox.note(from, id, until, cx);
         }
     }
 

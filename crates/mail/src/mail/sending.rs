@@ -29,7 +29,7 @@ use crate::flight::{Flight, LARGE, What};
 use crate::frame::{Frame, Message};
 use crate::headers::Priority;
 use crate::keys::Public;
-use crate::outbox::{Draft, Outbox, Turn};
+use crate::outbox::{Outbox, Turn};
 use crate::parcel::{Id, Item, Kind, Parcel, Refusal};
 use crate::paths::{Change, Path, Wish};
 use crate::talk::{Config, Event, State};
@@ -124,7 +124,7 @@ impl Mail {
         let first = Priority::ALL.into_iter().find_map(|it| person.next_due(it));
         let turn = first.or_else(|| self.spare_turn(who))?;
         self.people.get_mut(who)?.due.remove(&turn);
-        let item = self.letter(who, turn, cx)?;
+        let item = self.letter(turn, cx)?;
         let draft = self.outbox.get(turn.1)?;
         let wish = Wish {
             bytes: draft.body.len(),
@@ -135,20 +135,17 @@ impl Mail {
     }
 
     /// Returns a waiting message as it goes into a parcel.
-    pub(crate) fn letter(&mut self, who: Public, turn: Turn, cx: &Cx<'_, Self>) -> Option<Item> {
+    pub(crate) fn letter(&mut self, turn: Turn, cx: &Cx<'_, Self>) -> Option<Item> {
         let date = self.date(cx);
         let draft = self.outbox.get(turn.1)?;
-        // Only messages for the application are handed over in order.
-        let is_own = |draft: &&Draft| draft.kind == Kind::Own;
-        let earlier = self.people.get(who)?.open.range((turn.0, 0)..turn).rev();
-        let mut earlier = earlier.filter_map(|(_, number)| self.outbox.get(*number));
-        let before = is_own(&draft).then(|| earlier.find(is_own)).flatten();
+        let (after, order) = self.order_of(draft, turn, date, cx);
         let about = draft.about.filter(|_| draft.kind == Kind::Hold);
         Some(Item::Letter {
             id: draft.id,
             kind: draft.kind,
             left: draft.until.since(date),
-            after: before.map(|before| before.id),
+            after,
+            order,
             to: about.map(|(whom, _)| whom),
             topic: draft.topic.clone(),
             body: draft.body.clone(),

@@ -11,6 +11,7 @@ mod cards;
 mod carriers;
 mod clocks;
 mod friends;
+mod order;
 mod pair;
 mod promises;
 mod requests;

@@ -45,10 +45,7 @@ fn check_arrival(world: &World, seed: u64) {
         let all: Vec<String> = (0..40)
             .map(|number| format!("{first}{number:02}"))
             .collect();
-        let mut heard = world.person(who).heard();
-        // A restart ends the patience with what is missing, so order holds for lives, not over them.
-        heard.sort();
-        assert_eq!(heard, all, "seed {seed}");
+        assert_eq!(world.person(who).heard(), all, "seed {seed}");
         let states = world.person(who).states();
         // What was said while the program was down was never queued.
         assert!(

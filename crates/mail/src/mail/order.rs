@@ -1,0 +1,158 @@
+//! The order of messages: a gap is skipped only when nothing will fill it.
+//!
+//! Each letter names the latest earlier message of its lane that is still open at the sender, and
+//! waits in the inbox until that has been handed over. The predecessor may never come: it may
+//! expire, or be cancelled or refused, or the receiver may have been restored from a backup. So the
+//! wait also ends when one of these shows that nothing earlier is being sent:
+//!
+//! | evidence | needs |
+//! |---|---|
+//! | a later message of the lane has nothing to wait for | further traffic |
+//! | the sender answers [`Item::Gap`] with [`Item::Skip`] | a live path |
+//! | the lives of all earlier messages are over | nothing |
+//!
+//! A message that no current path may carry, because it is private or a gateway bars its topic,
+//! does not count as being sent. Senders up to 0.1.1 state no [`Order`], and their messages wait
+//! for [`Config::patience`](crate::Config::patience).
+
+use peerglass_core::{Cx, Time};
+
+use super::Mail;
+use super::people::Person;
+use super::receiving::Origin;
+use crate::card::Card;
+use crate::headers::{Lane, Priority};
+use crate::keys::Public;
+use crate::outbox::{Draft, Turn};
+use crate::parcel::{Id, Item, Kind, Order};
+use crate::paths::Wish;
+
+/// The number of predecessors whose lives are looked up for a letter. An upper bound stands in for
+/// the others, so that exporting a long queue takes linear time.
+const INSPECTED: usize = 64;
+
+impl Person {
+    /// Returns the position of a new message. The edition of this peer's card grows with each start
+    /// and is at least the time in seconds, so positions grow across restarts without being saved.
+    pub(super) fn next_position(&mut self, own: &Card) -> u64 {
+        let floor = own.number.saturating_mul(1 << 24);
+        self.position = self.position.max(floor).saturating_add(1);
+        self.position
+    }
+}
+
+impl Mail {
+    /// Returns the predecessor and the order that the letter of `draft` states.
+    pub(super) fn order_of(
+        &self,
+        draft: &Draft,
+        turn: Turn,
+        date: Time,
+        cx: &Cx<'_, Self>,
+    ) -> (Option<Id>, Option<Order>) {
+        let Some(person) = self
+            .people
+            .get(draft.to)
+            .filter(|_| draft.kind == Kind::Own)
+        else {
+            return (None, None);
+        };
+        let has_private = !person.is_silent() && person.paths.has_private(cx.now(), cx.config());
+        let is_sent = |it: &&Draft| !it.is_private || draft.is_private || has_private;
+        let mut earlier = self
+            .open_before(draft.to, turn)
+            .rev()
+            .map(|it| it.1)
+            .peekable();
+        let after = earlier.peek().map(|before| before.id);
+        let mut ends = earlier.filter(is_sent).map(|it| it.until);
+        let nearest = ends.by_ref().take(INSPECTED).max();
+        let end = nearest.max(ends.next().and(self.outbox.last_end()));
+        let (position, wait) = (draft.position, end.unwrap_or(date).since(date));
+        (after, (position > 0).then_some(Order { position, wait }))
+    }
+
+    /// Returns the application's open messages for `who` that precede `turn` in its lane.
+    fn open_before(
+        &self,
+        who: Public,
+        turn: Turn,
+    ) -> impl DoubleEndedIterator<Item = (Turn, &Draft)> {
+        let person = self.people.get(who).into_iter();
+        let turns = person.flat_map(move |it| it.open.range((turn.0, 0)..turn));
+        let drafts = turns.filter_map(|turn| Some((*turn, self.outbox.get(turn.1)?)));
+        drafts.filter(|(_, draft)| draft.kind == Kind::Own)
+    }
+
+    /// Handles an [`Item::Gap`]. Silence means that the missing message will come.
+    pub(super) fn explain_gap(
+        &mut self,
+        origin: Origin,
+        id: Id,
+        (lane, position): (Lane, u64),
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let (who, Some(path)) = (origin.who, origin.path) else {
+            return;
+        };
+        let open = self.open_before(who, (lane, u64::MAX));
+        let earlier = open.take_while(|(_, draft)| draft.position < position);
+        let earlier: Vec<_> = earlier.map(|(turn, it)| (turn, it.is_private)).collect();
+        if !earlier.into_iter().any(|it| self.has_path_for(who, it, cx)) {
+            self.post(who, vec![Item::Skip { id }], path, cx);
+        }
+    }
+
+    fn has_path_for(
+        &mut self,
+        who: Public,
+        (turn, is_private): (Turn, bool),
+        cx: &mut Cx<'_, Self>,
+    ) -> bool {
+        if is_private {
+            let person = self.people.get(who);
+            return person.is_some_and(|it| it.paths.has_private(cx.now(), cx.config()));
+        }
+        let barred = self.letter(turn, cx).map_or(0, |it| self.barred(who, &it));
+        let wish = Wish {
+            barred,
+            ..Wish::default()
+        };
+        barred == 0 || self.path_to(who, wish, cx).is_some()
+    }
+
+    /// Handles an [`Item::Skip`], and goes on with the next gap of that line.
+    pub(super) fn skip_gap(&mut self, from: Public, id: Id, cx: &mut Cx<'_, Self>) {
+        if let Some(number) = self.inbox.find(from, id)
+            && let Some((line, _)) = self.inbox.waiting(number).and_then(|it| it.line())
+        {
+            self.inbox.release(number, &mut self.upcalls, cx);
+            if let Some(next) = self.inbox.head(line) {
+                self.check_gap(next, cx);
+            }
+        }
+    }
+
+    pub(super) fn check_gaps(&mut self, cx: &mut Cx<'_, Self>) {
+        for number in self.inbox.heads() {
+            self.check_gap(number, cx);
+        }
+    }
+
+    /// Skips the gap before a waiting message if its time is over, or asks the sender about it.
+    pub(super) fn check_gap(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
+        let date = self.date(cx);
+        let Some(message) = self.inbox.waiting(number) else {
+            return;
+        };
+        match message.line().filter(|(_, place)| date < place.deadline) {
+            None => self.inbox.release(number, &mut self.upcalls, cx),
+            Some((line @ (from, lane), place)) if self.inbox.head(line) == Some(number) => {
+                let (id, position) = (message.id, place.position);
+                let gap = Item::Gap { id, lane, position };
+                self.send_once(from, gap, Priority::Normal, place.is_private, cx);
+            }
+            Some(_) => {}
+        }
+    }
+}
