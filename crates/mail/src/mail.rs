@@ -253,11 +253,7 @@ impl Mail {
     ) {
         let id = match (draft.id, &draft.key) {
             (Some(id), _) => id,
-            // Nobody else can know it beforehand.
-            (None, Some(key)) => {
-                let secret = self.identity.secret().seed();
-                Id::of(&[&secret, &to.to_bytes(), key.as_bytes()])
-            }
+            (None, Some(key)) => self.id_of_key(to, &draft.topic, key),
             (None, None) => Id::draw(cx.rng()),
         };
         if let Some(&Draft { state, .. }) = self.outbox.by_id(to, id) {
@@ -296,6 +292,20 @@ impl Mail {
         cx.emit(Event::Queued { tag, to, id, state });
         self.hurry_for(to, draft.is_private, cx);
         self.pump(to, cx);
+    }
+
+    /// Returns the id for an idempotency key, which no other peer can predict.
+    fn id_of_key(&self, to: Public, topic: &str, key: &str) -> Id {
+        let (secret, receiver) = (self.identity.secret().seed(), to.to_bytes());
+        let scoped = Id::of(&[&secret, &receiver, key.as_bytes(), topic.as_bytes()]);
+        // Versions up to 0.1.1 left the topic out, and their messages keep their ids.
+        let unscoped = Id::of(&[&secret, &receiver, key.as_bytes()]);
+        let owner = self.outbox.by_id(to, unscoped).map_or("", |it| &it.topic);
+        if owner == topic && self.outbox.find(to, scoped).is_none() {
+            unscoped
+        } else {
+            scoped
+        }
     }
 
     /// Whether there is room for a message, and a way that it may take.

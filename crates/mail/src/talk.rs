@@ -205,7 +205,7 @@ pub struct Draft {
     pub body: Bytes,
     /// How long it is kept until it has arrived. `None`: as the parameters say.
     pub life: Option<Duration>,
-    /// A name for it: the same name never makes a second message.
+    /// A name for it: the same name never makes a second message for one receiver and topic.
     pub key: Option<String>,
     /// Its id, for one message to several people. `None`: a new one, or that of its key.
     pub id: Option<Id>,

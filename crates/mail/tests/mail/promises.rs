@@ -2,9 +2,11 @@
 
 use core::time::Duration;
 
-use peerglass_core::Rng;
+use peerglass_core::wire::put_bytes_field;
+use peerglass_core::{Rng, Save};
 use peerglass_mail::{Command, Config, Draft, Event, State};
 
+use crate::pair::{ALICE, BOB, Pair};
 use crate::world::{World, config, key, strangers, world};
 
 #[test]
@@ -162,6 +164,42 @@ fn the_same_key_never_makes_a_second_message() {
     world.run_secs(60);
     assert_eq!(world.person(1).letters().count(), 1);
     assert_eq!(world.person(0).last(), Some(State::Delivered));
+}
+
+fn send_with_key(pair: &mut Pair, topics: &[&'static str]) {
+    for &topic in topics {
+        let draft = Draft {
+            topic: topic.to_owned(),
+            body: topic.into(),
+            key: Some("17".to_owned()),
+            ..Draft::default()
+        };
+        let (tag, to) = (0, key(1));
+        pair.command(ALICE, Command::Send { tag, to, draft });
+        pair.run(1);
+    }
+}
+
+#[test]
+fn a_key_makes_one_message_for_each_topic() {
+    let mut pair = Pair::new();
+    send_with_key(&mut pair, &["order", "", "invoice"].repeat(2));
+    assert_eq!(pair.machines[BOB].person.heard(), ["order", "", "invoice"]);
+}
+
+#[test]
+fn a_key_that_an_earlier_version_has_saved_still_holds_for_its_topic() {
+    let mut pair = Pair::new();
+    send_with_key(&mut pair, &[""]);
+    // Such a version saved this id with any topic.
+    let alice = &mut pair.machines[ALICE];
+    let mut row = alice.disk.get(("said", 0)).unwrap().to_vec();
+    put_bytes_field(&mut row, 4, b"order");
+    let (name, value) = (("said", 0).into(), Some(row));
+    alice.disk.change(Save { name, value });
+    pair.restart(ALICE, pair.machines[ALICE].clock);
+    send_with_key(&mut pair, &["order", "invoice", "", ""]);
+    assert_eq!(pair.machines[BOB].person.heard()[1..], ["invoice", ""]);
 }
 
 #[test]
