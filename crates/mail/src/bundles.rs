@@ -271,7 +271,7 @@ fn open_bundle(
         _ => return Err(InvalidBundle::Damaged),
     };
     let parcel = Parcel::decode(&opened.text).map_err(|_| InvalidBundle::Damaged)?;
-    if !is_contact && mail.strangers(cx.config()) == Strangers::Welcome {
+    if !is_contact && mail.strangers(cx) == Strangers::Welcome {
         mail.add_person(card.clone(), None, cx);
     }
     if !mail.people.has(who) {

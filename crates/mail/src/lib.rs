@@ -46,7 +46,7 @@
 //! |---|---|---|
 //! | layers | `endpoint` | [`Mail`] with the layers |
 //! | | `dialling`, `services`, `gateways`, `credits`, `pacing`, `bundles`, `detached` | the layers that `peerglass-net` documents |
-//! | delivery, in `mail` | `identity`, `people` | this peer's keys and cards; its contacts |
+//! | delivery, in `mail` | `identity`, `people`, `visitors` | this peer's keys and cards; its contacts; those that were added automatically |
 //! | | `sending`, `pacer` | send scheduling and retransmission; the queue of a slow transport |
 //! | | `receiving`, `inbox`, `requests` | the receive path; incoming messages; requests and responses |
 //! | | `order` | the order of messages, and when a gap is skipped |

@@ -20,6 +20,7 @@ mod requests;
 pub(crate) mod routed;
 mod sending;
 pub(crate) mod upcalls;
+mod visitors;
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -45,7 +46,7 @@ use crate::outbox::{Draft, Outbox};
 use crate::parcel::{Failure, Id, Item, Kind};
 use crate::paths::{Path, Wish};
 use crate::sample::Sample;
-use crate::talk::{self, Command, Config, Event, State, Strangers, Timer, Unsent};
+use crate::talk::{self, Command, Config, Event, State, Timer, Unsent};
 
 /// The version of the saved state. A state without one has not recorded the ids of requests.
 const VERSION: (&str, [u8; 1]) = ("version", [1]);
@@ -132,15 +133,6 @@ impl Mail {
         self.keep_up(cx);
     }
 
-    /// Returns the policy for unknown peers, given the limit on contacts.
-    pub(crate) fn strangers(&self, config: &Config) -> Strangers {
-        let max = self.presence.max_peers;
-        match config.strangers {
-            Strangers::Welcome if max.is_some_and(|max| self.people.len() >= max) => Strangers::Ask,
-            policy => policy,
-        }
-    }
-
     /// Returns the current time on the scale of saved dates.
     pub(crate) fn date(&mut self, cx: &Cx<'_, Self>) -> Time {
         self.calendar.read(cx.now())
@@ -172,6 +164,7 @@ impl Mail {
 
     /// Does the periodic work for all contacts, at each announcement.
     fn tick(&mut self, cx: &mut Cx<'_, Self>) {
+        self.review_visitors(cx);
         self.announce(cx);
         self.ledger.checkpoint(cx);
         self.sweep_requests(cx.now());

@@ -58,6 +58,7 @@ pub struct Settings {
     identity: Option<([u8; 32], [u8; 16])>,
     ways: Ways,
     tables: Tables,
+    forget_visitors: Option<Duration>,
     config: Config,
     recorder: BoxedRecorder,
     log: Option<PathBuf>,
@@ -162,6 +163,7 @@ impl Settings {
             identity: None,
             ways: Ways::default(),
             tables: Tables::default(),
+            forget_visitors: None,
             config: Config::default(),
             recorder: Box::new(Off),
             log: None,
@@ -222,10 +224,18 @@ impl Settings {
     }
 
     /// Limits the open connections of each transport, and adds strangers automatically only while
-    /// there are fewer than `max` contacts.
+    /// there are fewer than `max` contacts, not counting such strangers that have left.
     #[must_use]
     pub fn max_peers(mut self, max: usize) -> Self {
         self.ways.max_peers = Some(max);
+        self
+    }
+
+    /// Removes a contact that [`Strangers::Welcome`] has added once it has been offline for this
+    /// long, unless a message or request to or from it is pending.
+    #[must_use]
+    pub fn forget_visitors(mut self, after: Duration) -> Self {
+        self.forget_visitors = Some(after);
         self
     }
 
@@ -290,6 +300,7 @@ impl Settings {
             identity,
             ways,
             tables,
+            forget_visitors,
             mut config,
             mut recorder,
             log,
@@ -319,6 +330,8 @@ impl Settings {
         let names: Vec<String> = names.collect();
         let (problems, watched) = watch::channel(first_problems(&names, &unavailable));
         let mut requests = transport_requests(max_peers, unavailable);
+        let forget = forget_visitors.map(dialling::Request::ForgetVisitors);
+        requests.extend(forget.map(Request::Dialling));
         requests.extend(tables.requests(&names)?);
         let table = Table::new(names);
         config.places = Arc::new(table.clone());

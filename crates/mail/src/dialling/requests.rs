@@ -28,6 +28,8 @@ pub enum Request {
     Add(Card),
     /// Limits the number of contacts up to which strangers are added automatically.
     MaxPeers(usize),
+    /// Removes automatically added contacts after this long an absence.
+    ForgetVisitors(Duration),
     /// Starts announcing this peer at discovered addresses.
     Found(Vec<Hint>),
     /// Stops announcing this peer at discovered addresses.
@@ -102,6 +104,7 @@ impl Describe for Request {
             Self::Forget(_) => "forget",
             Self::Add(_) => "add",
             Self::MaxPeers(_) => "max_peers",
+            Self::ForgetVisitors(_) => "forget_visitors",
             Self::Found(_) => "found",
             Self::Lost(_) => "lost",
             Self::Carriers => "carriers",

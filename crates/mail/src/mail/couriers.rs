@@ -54,7 +54,7 @@ impl Mail {
         cx: &mut Cx<'_, Self>,
     ) {
         if let Some(card) = &card
-            && self.strangers(cx.config()) == Strangers::Ask
+            && self.strangers(cx) == Strangers::Ask
         {
             let has_written = match self.identity.pass() {
                 Some(pass) => items.iter().any(|item| shows_pass(item, pass)),
@@ -82,7 +82,7 @@ impl Mail {
         body: &[u8],
         cx: &mut Cx<'_, Self>,
     ) -> Vec<Item> {
-        let is_visible = self.strangers(cx.config()) != Strangers::Ignore;
+        let is_visible = self.strangers(cx) != Strangers::Ignore;
         let (origin, parcel) = match self.unseal_held(body) {
             Ok(opened) => opened,
             Err(why) => {

@@ -107,6 +107,14 @@ impl Inbox {
         self.ids.contains_key(&(from, id))
     }
 
+    /// Returns whether a message of `from` is not accepted yet.
+    pub(super) fn has_any(&self, from: Public) -> bool {
+        let mut theirs = self
+            .ids
+            .range((from, Id([0; 16]))..=(from, Id([u8::MAX; 16])));
+        theirs.any(|(_, number)| self.came.get(number).is_some_and(|it| it.0.says.is_some()))
+    }
+
     /// Returns the number of a message.
     pub(super) fn find(&self, from: Public, id: Id) -> Option<u64> {
         self.ids.get(&(from, id)).copied()

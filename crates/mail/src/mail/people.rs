@@ -48,6 +48,8 @@ pub(crate) struct Person {
     pub(crate) is_welcomed: bool,
     /// Whether, in addition, only a gateway vouches for the contact.
     pub(crate) is_introduced: bool,
+    /// When a visitor was last heard, or first found absent after a restart.
+    pub(super) last_seen: Option<Time>,
     /// Whether they have sealed for the newest key, so that they need no card.
     pub(super) has_card: bool,
     pub(super) sealer: Option<Sealer>,
@@ -87,6 +89,7 @@ impl Person {
             is_friend,
             is_welcomed: false,
             is_introduced: false,
+            last_seen: None,
             has_card: false,
             sealer: None,
             paths: Paths::default(),
@@ -278,6 +281,9 @@ impl Mail {
             return;
         }
         if !self.people.has(who) {
+            if is_friend.is_none() {
+                self.make_room_for_visitor(cx);
+            }
             self.insert_person(path, card, is_friend, cx);
         } else if !self.update_person(path, card, is_friend, cx) {
             return;

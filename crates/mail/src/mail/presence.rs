@@ -33,6 +33,8 @@ const NOT_AGAIN: Duration = Duration::from_secs(5);
 /// Bounds of the interval between searches for a silent contact.
 pub(super) const SHORTEST_SILENCE: Duration = Duration::from_secs(1);
 const LONGEST_SILENCE: Duration = Duration::from_secs(300);
+/// An absent visitor is dialled for the life of a message, and at least this long.
+const SHORTEST_CALLING: Duration = Duration::from_secs(24 * 3600);
 /// Maximum number of discovered addresses.
 const DISCOVERED: usize = 256;
 /// A card is shown at one place so often at most.
@@ -45,6 +47,8 @@ const PLACES: usize = 256;
 pub(crate) struct Presence {
     /// Strangers are added automatically only while there are fewer contacts than this.
     pub(crate) max_peers: Option<usize>,
+    /// The absence after which a visitor is removed.
+    pub(crate) forget_visitors: Option<Duration>,
     /// The oldest first.
     discovered: VecDeque<Path>,
     /// While a contact is being added: the carrier by which it is connected already.
@@ -181,6 +185,9 @@ impl Mail {
         let Some(person) = self.people.get(who) else {
             return;
         };
+        if person.is_absent_for(cx.config().life.max(SHORTEST_CALLING), cx.now()) {
+            return;
+        }
         let lately = cx.now() - cx.config().announce * 2;
         for path in person.addresses(is_private, cx.config()) {
             // A gateway advertises its clients, which is cheaper than their announcements.

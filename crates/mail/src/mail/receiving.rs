@@ -104,16 +104,14 @@ impl Mail {
         if who == self.identity.key() {
             return self.meet_own_card(&card, path, cx);
         }
-        let strangers = self.strangers(cx.config());
-        let is_contact = self.people.has(who);
-        if asks && (is_contact || strangers != Strangers::Ignore) {
+        let strangers = (!self.people.has(who)).then(|| self.strangers(cx));
+        if asks && strangers != Some(Strangers::Ignore) {
             self.show_card(path, None, cx);
         }
         match strangers {
-            _ if is_contact => {}
-            Strangers::Welcome => {}
-            Strangers::Ask => return self.meet_stranger(card, Some(path), false, cx),
-            Strangers::Ignore => return,
+            None | Some(Strangers::Welcome) => {}
+            Some(Strangers::Ask) => return self.meet_stranger(card, Some(path), false, cx),
+            Some(Strangers::Ignore) => return,
         }
         let is_private = cx.config().is_private(path);
         if let Some(known) = self
@@ -187,7 +185,7 @@ impl Mail {
         let card = parcel.card.filter(|card| card.key == who);
         let is_contact = self.people.has(who);
         match card {
-            Some(card) if is_contact || self.strangers(cx.config()) == Strangers::Welcome => {
+            Some(card) if is_contact || self.strangers(cx) == Strangers::Welcome => {
                 self.add_person_by(path, card, None, cx);
             }
             None if is_contact => {}

@@ -162,6 +162,11 @@ impl Requests {
         }
     }
 
+    /// Returns whether a request from or to `who` is open.
+    pub(super) fn involves(&self, who: Public) -> bool {
+        self.load.contains_key(&who) || self.asked.values().any(|asked| asked.to == who)
+    }
+
     fn has_room(&self, from: Public, room: usize) -> bool {
         let (open, bytes) = self.load.get(&from).copied().unwrap_or_default();
         let is_full = self.served.len() >= PER_CALLER * CALLERS || self.bytes / CALLERS > room;

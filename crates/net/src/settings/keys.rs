@@ -26,6 +26,7 @@ struct Keys {
     carriers: Option<Vec<String>>,
     mode: Option<String>,
     max_peers: Option<usize>,
+    forget_visitors_secs: Option<u64>,
     prefer: Option<String>,
     strangers: Option<String>,
     life_secs: Option<u64>,
@@ -206,6 +207,8 @@ impl Settings {
             ways.mode = Some(mode.parse()?);
         }
         ways.max_peers = keys.max_peers.or(ways.max_peers);
+        let absence = keys.forget_visitors_secs.map(Duration::from_secs);
+        self.forget_visitors = absence.or(self.forget_visitors);
         let websocket = keys.websocket.unwrap_or_default();
         ways.websocket = websocket.or(ways.websocket.clone());
         ways.libp2p = keys.libp2p.unwrap_or_else(|| ways.libp2p.clone());

@@ -20,6 +20,15 @@ fn read_as(name: &str, text: impl AsRef<[u8]>) -> Result<Settings, SettingsError
 }
 
 #[test]
+fn later_settings_keep_the_time_after_which_visitors_are_forgotten() {
+    let settings = read("forget_visitors_secs = 60").unwrap().arguments("{}");
+    assert_eq!(
+        settings.unwrap().forget_visitors,
+        Some(Duration::from_secs(60))
+    );
+}
+
+#[test]
 fn one_contact_may_use_all_of_waiting() {
     let settings = Settings::new("a.db").arguments(r#"{"waiting": 20000}"#);
     let Config { each, all, .. } = settings.unwrap().config;

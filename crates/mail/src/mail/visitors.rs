@@ -1,0 +1,146 @@
+//! Visitors: the contacts that [`Strangers::Welcome`] has added.
+//!
+//! A public peer meets any number of them, so one that has left gives up its place to a newcomer.
+//! It is welcomed again when it returns. The ids of its messages and requests are kept apart from
+//! the contact, so none of them is taken twice.
+
+use core::time::Duration;
+
+use peerglass_core::{Cx, Time};
+
+use super::Mail;
+use super::people::Person;
+use crate::keys::Public;
+use crate::talk::Strangers;
+
+impl Mail {
+    /// Returns the policy for unknown peers, given the limit on contacts.
+    pub(crate) fn strangers(&self, cx: &Cx<'_, Self>) -> Strangers {
+        let needed = self.places_needed();
+        match cx.config().strangers {
+            Strangers::Welcome if self.departed(cx).take(needed).count() < needed => Strangers::Ask,
+            policy => policy,
+        }
+    }
+
+    /// Removes the visitors that have been away longest, until there is room for one more.
+    pub(super) fn make_room_for_visitor(&mut self, cx: &mut Cx<'_, Self>) {
+        let needed = self.places_needed();
+        if needed == 0 {
+            return;
+        }
+        let mut departed: Vec<_> = self
+            .departed(cx)
+            .map(|(who, it)| (it.last_heard(), who))
+            .collect();
+        departed.sort_unstable();
+        for (_, who) in departed.into_iter().take(needed) {
+            self.remove_person(who, cx);
+        }
+    }
+
+    /// Notes how long each visitor has been away, and removes those that the setting says.
+    pub(super) fn review_visitors(&mut self, cx: &mut Cx<'_, Self>) {
+        let now = cx.now();
+        for person in self.people.known.values_mut().filter(|it| it.is_visitor()) {
+            person.last_seen = person.last_heard().or(Some(now));
+        }
+        if let Some(absence) = self.presence.forget_visitors {
+            let gone = self
+                .departed(cx)
+                .filter(|(_, it)| it.is_absent_for(absence, now));
+            for who in gone.map(|(who, _)| who).collect::<Vec<_>>() {
+                self.remove_person(who, cx);
+            }
+        }
+    }
+
+    /// Returns how many contacts have to go before a stranger can be added.
+    fn places_needed(&self) -> usize {
+        let max = self.presence.max_peers.unwrap_or(usize::MAX);
+        (self.people.len() + 1).saturating_sub(max)
+    }
+
+    /// Returns the visitors that are offline, and with which nothing is pending.
+    fn departed(&self, cx: &Cx<'_, Self>) -> impl Iterator<Item = (Public, &Person)> {
+        let (now, announce) = (cx.now(), cx.config().announce);
+        let people = self.people.known.iter().map(|(who, it)| (*who, it));
+        people.filter(move |(who, it)| {
+            let has_left = it.is_visitor() && !it.is_near(now, announce) && it.open.is_empty();
+            has_left && !self.inbox.has_any(*who) && !self.requests.involves(*who)
+        })
+    }
+}
+
+impl Person {
+    /// Returns whether this is a visitor that has not been heard for `time`.
+    pub(super) fn is_absent_for(&self, time: Duration, now: Time) -> bool {
+        self.is_visitor() && self.last_heard().is_some_and(|heard| heard + time <= now)
+    }
+
+    /// The providers that gateways introduce have a bound of their own.
+    const fn is_visitor(&self) -> bool {
+        self.is_welcomed && !self.is_introduced
+    }
+
+    fn last_heard(&self) -> Option<Time> {
+        let heard = self.paths.iter().filter_map(|known| known.heard);
+        heard.chain(self.last_seen).max()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use peerglass_core::{Peer, Protocol};
+
+    use super::*;
+    use crate::credits::tests::machine::{DAY, Machine};
+    use crate::dialling::Request;
+    use crate::endpoint::{self, collect};
+    use crate::mail::presence::here;
+    use crate::{Command, Draft, Message};
+
+    fn host(setting: Request) -> Machine {
+        let mut host = Machine::new(0);
+        host.config.strangers = Strangers::Welcome;
+        host.request(endpoint::Request::Dialling(setting));
+        host
+    }
+
+    fn visit(host: &mut Machine, seed: u8) -> Public {
+        let card = Machine::new(seed).endpoint.mail.card().clone();
+        let (carrier, frame) = (0, here(&card, false));
+        host.call(|it, cx| it.on_message(Peer(seed.into()), Message { carrier, frame }, cx));
+        card.key
+    }
+
+    #[test]
+    fn only_a_visitor_that_has_left_with_nothing_pending_makes_room() {
+        let mut host = host(Request::MaxPeers(4));
+        let chosen = host.add(&Machine::new(9));
+        let [to, left, present, refused] = [1, 2, 3, 4].map(|seed| visit(&mut host, seed));
+        let (tag, draft) = (0, Draft::default());
+        host.command(Command::Send { tag, to, draft }.into());
+        for peer in [1, 2] {
+            host.call(|it, cx| it.on_unreachable(Peer(peer), cx));
+        }
+        let [new, late] = [5, 6].map(|seed| visit(&mut host, seed));
+        host.restart(host.now);
+        let is_contact = |who| host.endpoint.mail.people.has(who);
+        assert_eq!([chosen, to, present, new].map(is_contact), [true; 4]);
+        assert_eq!([left, refused, late].map(is_contact), [false; 3]);
+    }
+
+    #[test]
+    fn an_absent_visitor_is_dialled_for_a_week_and_forgotten_as_set() {
+        let mut host = host(Request::ForgetVisitors(DAY * 9));
+        let who = visit(&mut host, 1);
+        for day in 1..=9 {
+            host.wait(DAY);
+            let calls =
+                host.call(|it, cx| collect(cx, cx.config(), |cx| it.mail.call_on(who, true, cx)).1);
+            assert_eq!(calls.unwrap().len(), usize::from(day < 7), "day {day}");
+            assert_eq!(host.endpoint.mail.people.has(who), day < 9, "day {day}");
+        }
+    }
+}
