@@ -129,6 +129,17 @@ impl Directory {
         }
     }
 
+    /// Returns the provider's latest record, if `record` is too old to be stored.
+    pub(super) fn superseding(&self, record: &Record) -> Option<&Record> {
+        let records = self.providers.get(&record.provider)?;
+        let is_rejected = match records.by_name.get(&record.service.name) {
+            Some(Entry { record: known, .. }) => record.counter < known.counter,
+            None => record.counter <= records.floor,
+        };
+        let all = records.by_name.values().map(|entry| &entry.record);
+        all.max_by_key(|it| it.counter).filter(|_| is_rejected)
+    }
+
     pub(super) fn get(&self, provider: Public, name: &str) -> Option<&Entry> {
         self.providers.get(&provider)?.by_name.get(name)
     }

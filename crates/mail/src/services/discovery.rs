@@ -68,14 +68,19 @@ impl Watch {
 
 impl Endpoint {
     pub(crate) fn on_services_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {
+        let is_private = control.path.is_some_and(|it| cx.config().is_private(it));
         match Notice::decode(&control.body) {
             Ok(Some(Notice::Search(name))) => {
-                let is_private = control.path.is_some_and(|it| cx.config().is_private(it));
                 self.publish_to(control.from, Some(&name), is_private, cx);
             }
             Ok(Some(Notice::Advert(advert))) if advert.record.provider == control.from => {
+                if let Some(later) = self.services.directory.superseding(&advert.record) {
+                    let notice = Notice::Superseded(later.clone().into());
+                    self.send_notice(control.from, &notice, is_private, cx);
+                }
                 self.learn(control.from, *advert, cx);
             }
+            Ok(Some(Notice::Superseded(record))) => self.supersede(&record, cx),
             Ok(Some(Notice::Advert(_))) => self.services.counters.reject(Rejection::Forged),
             Ok(None) => {}
             Err(why) => self.services.counters.reject(why),

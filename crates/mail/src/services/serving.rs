@@ -198,6 +198,20 @@ impl Endpoint {
         }
     }
 
+    /// Publishes all services above the counter of a record that this peer has signed and, being
+    /// restored from a backup, does not remember.
+    pub(super) fn supersede(&mut self, record: &Record, cx: &mut Cx<'_, Self>) {
+        let serving = &mut self.services.serving;
+        if record.provider != self.mail.identity.key() || record.counter <= serving.counter {
+            return;
+        }
+        serving.counter = record.counter;
+        for name in serving.offers.keys().cloned().collect::<Vec<_>>() {
+            self.renew(&name, cx);
+            self.publish(&name, cx);
+        }
+    }
+
     /// Signs a record again, with a new counter.
     fn renew(&mut self, name: &str, cx: &mut Cx<'_, Self>) {
         let counter = self.services.serving.next_counter(cx);

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   control item = protobuf { 1: name that is searched for }  or  { 2: advert }
+//!                  or  { 3: a later signed record of the receiver }
 //!   advert       = protobuf { 1: signed record, 2: its age in ms, 3: the provider's card }
 //!   call         = instance (8 bytes) ‖ token (8 bytes) ‖ timeout in ms (4 bytes) ‖ argument
 //!   decline      = the text "<token in hex> <reason>", as the refusal of the request
@@ -27,6 +28,8 @@ pub(super) enum Notice {
     /// Asks for the receiver's own record of this name.
     Search(String),
     Advert(Box<Advert>),
+    /// Returns to a provider its own record, because of which its advert was rejected.
+    Superseded(Box<Record>),
 }
 
 impl Notice {
@@ -35,6 +38,7 @@ impl Notice {
         match self {
             Self::Search(name) => put_bytes_field(&mut out, 1, name.as_bytes()),
             Self::Advert(advert) => put_bytes_field(&mut out, 2, &advert.encode()),
+            Self::Superseded(record) => put_bytes_field(&mut out, 3, &record.signed),
         }
         out.into()
     }
@@ -44,6 +48,7 @@ impl Notice {
         Ok(match FieldReader::new(bytes).next()? {
             Some((1, name)) => Some(Self::Search(text(name.bytes()?)?.to_owned())),
             Some((2, advert)) => Some(Self::Advert(Advert::decode(advert.bytes()?)?.into())),
+            Some((3, record)) => Some(Self::Superseded(Record::read(record.bytes()?)?.into())),
             _ => None,
         })
     }

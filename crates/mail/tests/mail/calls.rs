@@ -3,9 +3,10 @@
 use core::time::Duration;
 use std::collections::VecDeque;
 
-use peerglass_core::{Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Time};
+use peerglass_core::{Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Saved, Time};
 use peerglass_mail::endpoint::{self, Endpoint, Headers, Priority, Timer};
 use peerglass_mail::pacing::Report;
+use peerglass_mail::services::{self, Query, Service};
 use peerglass_mail::{Carrier, Command, Config, Event, Mail, Message, Tier};
 
 use crate::world::key;
@@ -21,6 +22,8 @@ struct Pair {
     events: Vec<(Event, Headers)>,
     frames: usize,
     saves: usize,
+    disks: [Saved; 2],
+    replies: Vec<endpoint::Reply>,
 }
 
 impl Pair {
@@ -42,6 +45,8 @@ impl Pair {
             events: Vec::new(),
             frames: 0,
             saves: 0,
+            disks: Default::default(),
+            replies: Vec::new(),
         };
         (0..2).for_each(|who| pair.call(who, Endpoint::start));
         for who in 0..2 {
@@ -59,6 +64,9 @@ impl Pair {
         let mut cx = Cx::new(self.now, me, config, peers, rng, &mut outcome);
         handler(&mut self.peers[who], &mut cx);
         self.saves += outcome.saves.len();
+        for save in outcome.saves {
+            self.disks[who].change(save);
+        }
         for effect in outcome.effects {
             match effect {
                 Effect::Send { to, message } if to != me => self.wire.push_back((who, message)),
@@ -80,8 +88,10 @@ impl Pair {
     }
 
     fn on_event(&mut self, who: usize, event: endpoint::Event) {
-        let endpoint::Event::Mail(event, headers) = event else {
-            return;
+        let (event, headers) = match event {
+            endpoint::Event::Mail(event, headers) => (event, headers),
+            endpoint::Event::Reply(_, reply) => return self.replies.push(reply),
+            _ => return,
         };
         self.events.push((event.clone(), headers));
         if let Event::Asked { number, body, .. } = event {
@@ -186,4 +196,36 @@ fn a_carrier_that_never_has_room_is_left_for_another() {
         pair.events[..],
         [_, (Event::Answered { answer: Ok(_), .. }, _)]
     ));
+}
+
+#[test]
+fn a_provider_that_is_restored_after_running_with_a_fast_clock_is_called_again() {
+    let request = |pair: &mut Pair, who, request| {
+        let command = endpoint::Command::Request(1, endpoint::Request::Services(request));
+        pair.call(who, |peer, cx| peer.on_command(command, cx));
+    };
+    let serve = || services::Request::Serve(Service::new("square", "1.0.0").unwrap());
+    let mut pair = Pair::new();
+    let (backup, now) = (pair.disks[1].clone(), pair.now);
+    pair.now += Duration::from_secs(24 * 3600);
+    request(&mut pair, 1, serve());
+    pair.now = now;
+    pair.call(1, |peer, cx| {
+        *peer = Endpoint::restore(&backup, cx).unwrap()
+    });
+    request(&mut pair, 1, serve());
+    let query = Query::new("square", "^1").unwrap();
+    request(
+        &mut pair,
+        0,
+        services::Request::Call(query, "7".into(), None),
+    );
+    pair.wait(Duration::from_secs(5));
+    let is_call = |it| {
+        matches!(
+            it,
+            endpoint::Reply::Services(services::Reply::Called { .. })
+        )
+    };
+    assert!(pair.replies.into_iter().any(is_call));
 }
