@@ -216,6 +216,7 @@ impl Protocol for Endpoint {
             }
             Command::Link(report) => self.on_link(report, cx),
             Command::Request(tag, request) => self.on_request(tag, request, cx),
+            Command::Overflow(item) => self.with_mail(cx, |mail, cx| mail.note_overflow(item, cx)),
             Command::Abandon(tag) => {
                 self.dialling.abandon(tag);
                 self.abandon_for_services(tag, cx);

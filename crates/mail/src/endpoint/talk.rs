@@ -18,6 +18,8 @@ pub enum Command {
     Request(Tag, Request),
     /// The application wants no further replies to this request.
     Abandon(Tag),
+    /// The application's queue had no room for an item of this kind, which is counted and logged.
+    Overflow(&'static str),
 }
 
 impl From<crate::Command> for Command {
@@ -101,6 +103,7 @@ impl Describe for Command {
             Self::Link(inner) => inner.name(),
             Self::Request(_, inner) => inner.name(),
             Self::Abandon(_) => "abandon",
+            Self::Overflow(_) => "overflow",
         }
     }
 
@@ -109,7 +112,7 @@ impl Describe for Command {
             Self::Mail(inner, _) => inner.fields(fields),
             Self::Link(inner) => inner.fields(fields),
             Self::Request(_, inner) => inner.fields(fields),
-            Self::Abandon(_) => {}
+            Self::Abandon(_) | Self::Overflow(_) => {}
         }
     }
 }

@@ -229,3 +229,17 @@ fn a_provider_that_is_restored_after_running_with_a_fast_clock_is_called_again()
     };
     assert!(pair.replies.into_iter().any(is_call));
 }
+
+#[test]
+fn items_that_overflow_the_queue_of_the_application_are_counted_by_kind() {
+    let mut pair = Pair::new();
+    for item in ["broadcast", "request", "broadcast"] {
+        pair.call(0, |peer, cx| {
+            peer.on_command(endpoint::Command::Overflow(item), cx)
+        });
+    }
+    let samples = pair.peers[0].samples();
+    let overflows = samples.iter().filter(|sample| sample.name == "overflows");
+    let counts: Vec<_> = overflows.map(|it| (&*it.labels[0].1, it.value)).collect();
+    assert_eq!(counts, [("broadcast", 2.0), ("request", 1.0)]);
+}
