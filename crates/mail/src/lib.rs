@@ -49,7 +49,7 @@
 //! | delivery, in `mail` | `identity`, `people`, `visitors` | this peer's keys and cards; its contacts; those that were added automatically |
 //! | | `sending`, `pacer` | send scheduling and retransmission; the queue of a slow transport |
 //! | | `receiving`, `inbox`, `requests` | the receive path; incoming messages; requests and responses |
-//! | | `order` | the order of messages, and when a gap is skipped |
+//! | | `order`, `seen` | when a gap between messages is skipped; the ids that reject duplicates |
 //! | | `presence`, `privacy` | announcements and discovery; the separation of plain and private transports |
 //! | | `holding`, `forwarding`, `couriers`, `charging` | store-and-forward, and who pays for it |
 //! | | `control`, `routed`, `upcalls` | the traffic, routes and notifications of the layers |

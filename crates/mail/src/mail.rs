@@ -18,6 +18,7 @@ mod privacy;
 pub(crate) mod receiving;
 mod requests;
 pub(crate) mod routed;
+mod seen;
 mod sending;
 pub(crate) mod upcalls;
 mod visitors;
@@ -191,8 +192,7 @@ impl Mail {
         self.upkeep = None;
         while let Some((number, is_over)) = self.outbox.ended(now) {
             if is_over {
-                self.outbox.forget(number);
-                cx.unsave((Outbox::ROW, number));
+                self.forget_draft(number, cx);
             } else {
                 self.advance(number, State::Expired, cx);
             }
@@ -223,8 +223,7 @@ impl Mail {
     fn add_draft(&mut self, draft: Draft, cx: &mut Cx<'_, Self>) {
         let (to, lane) = (draft.to, draft.lane());
         if let Some(finished) = self.outbox.find(to, draft.id) {
-            self.outbox.forget(finished);
-            cx.unsave((Outbox::ROW, finished));
+            self.forget_draft(finished, cx);
         }
         let (number, row) = self.outbox.add(draft);
         cx.save((Outbox::ROW, number), row);
@@ -233,6 +232,12 @@ impl Mail {
             person.due.insert((lane, number));
         }
         self.watch_ends(cx);
+    }
+
+    /// Removes a message that is over from the outbox and from the disk.
+    fn forget_draft(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
+        self.outbox.forget(number);
+        cx.unsave((Outbox::ROW, number));
     }
 
     /// The application has something to say.
@@ -244,12 +249,9 @@ impl Mail {
         headers: Headers,
         cx: &mut Cx<'_, Self>,
     ) {
-        let id = match (draft.id, &draft.key) {
-            (Some(id), _) => id,
-            (None, Some(key)) => self.id_of_key(to, &draft.topic, key),
-            (None, None) => Id::draw(cx.rng()),
-        };
-        if let Some(&Draft { state, .. }) = self.outbox.by_id(to, id) {
+        let of_key = || Some(self.id_of_key(to, &draft.topic, draft.key.as_ref()?));
+        let chosen = draft.id.or_else(of_key);
+        if let Some(&Draft { id, state, .. }) = chosen.and_then(|id| self.outbox.by_id(to, id)) {
             return cx.emit(Event::Queued { tag, to, id, state });
         }
         if let Some(length) = headers.oversize() {
@@ -263,6 +265,7 @@ impl Mail {
         let Some(person) = self.people.get_mut(to) else {
             return;
         };
+        let id = chosen.unwrap_or_else(|| person.message_ids.next(draft.is_private, cx.rng()));
         let position = person.next_position(self.identity.card(false));
         let until = self.date(cx) + cx.config().life_of(draft.life);
         let state = State::Queued;
@@ -279,6 +282,7 @@ impl Mail {
                 about: None,
                 headers,
                 position,
+                is_remembered: chosen.is_some(),
             },
             cx,
         );

@@ -11,7 +11,8 @@
 //! ```
 //!
 //! What is over leaves its id behind for a while: so that a late acknowledgement finds it, and the
-//! same key makes no second message.
+//! same key makes no second message. A delivered message without a key needs neither, and leaves
+//! nothing.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,6 +50,8 @@ pub(crate) struct Draft {
     pub(crate) headers: Headers,
     /// See [`crate::parcel::Order`]. Zero: it has none.
     pub(crate) position: u64,
+    /// Whether it is kept after its delivery, because its id may be looked up again.
+    pub(crate) is_remembered: bool,
 }
 
 /// All messages that were said, by their numbers.
@@ -280,6 +283,7 @@ impl Draft {
         }
         self.headers.put(13, &mut out);
         put_varint_field(&mut out, 14, self.position);
+        put_varint_field(&mut out, 15, self.is_remembered.into());
         out
     }
 
@@ -289,7 +293,7 @@ impl Draft {
         let (mut body, mut until, mut is_private) = (&[][..], Time::ZERO, false);
         let (mut state, mut reason, mut by, mut about) = (0, 0, None, (None, None));
         let (mut headers, mut fields) = (Headers::default(), FieldReader::new(row));
-        let mut position = 0;
+        let (mut position, mut is_remembered) = (0, true);
         while let Some((field, value)) = fields.next()? {
             match field {
                 1 => id = Some(Id::read(value.bytes()?)?),
@@ -306,6 +310,7 @@ impl Draft {
                 12 => about.1 = Some(Id::read(value.bytes()?)?),
                 13 => headers = Headers::read(value.bytes()?)?,
                 14 => position = value.varint()?,
+                15 => is_remembered = value.varint()? != 0,
                 _ => {}
             }
         }
@@ -329,6 +334,7 @@ impl Draft {
             about: about.0.map(|whom| (whom, about.1)),
             headers,
             position,
+            is_remembered,
         })
     }
 }
@@ -351,6 +357,7 @@ mod tests {
             about: Some((Public::from_bytes([7; 32]), Some(Id([8; 16])))),
             headers: Headers::new(Some("text/plain".to_owned()), Priority::Bulk),
             position: 7,
+            is_remembered: false,
         }
     }
 

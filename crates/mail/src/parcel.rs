@@ -15,7 +15,8 @@ use crate::card::Card;
 use crate::headers::{Headers, Lane};
 use crate::keys::Public;
 
-/// The name of a message: 16 random bytes, the same in every copy on every carrier.
+/// The name of a message: 16 bytes, the same in every copy on every carrier. It is unique, but no
+/// secret: the ids for one receiver count up from a random start.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Id(pub [u8; 16]);
 
@@ -34,6 +35,11 @@ impl Id {
         let mut id = [0; 16];
         id.copy_from_slice(&Key::of(&all).to_bytes()[..16]);
         Self(id)
+    }
+
+    /// Returns the id as a number. Its first bytes change fastest, so abbreviated ids differ.
+    pub(crate) const fn number(self) -> u128 {
+        u128::from_le_bytes(self.0)
     }
 
     /// Derives another id from this one and the first 16 bytes of `with`.
@@ -59,6 +65,23 @@ impl fmt::Display for Id {
 impl fmt::Debug for Id {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Id({self})")
+    }
+}
+
+/// Consecutive ids, which their receiver remembers as one range.
+///
+/// A sequence is never saved. Each run starts at a random id, so neither a crash nor a restored
+/// backup can make a sender use an id again.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Sequence([Option<Id>; 2]);
+
+impl Sequence {
+    /// Returns the next id. Private items count apart, so that a friend who holds two messages
+    /// cannot tell that private ones were sent in between.
+    pub(crate) fn next(&mut self, is_private: bool, rng: &mut Rng) -> Id {
+        let last = &mut self.0[usize::from(is_private)];
+        let next = last.map(|id| Id(id.number().wrapping_add(1).to_le_bytes()));
+        *last.insert(next.unwrap_or_else(|| Id::draw(rng)))
     }
 }
 

@@ -78,6 +78,7 @@ impl Mail {
             about: Some((from, None)),
             headers: priority.into(),
             position: 0,
+            is_remembered: true,
         };
         self.add_draft(draft, cx);
         self.hurry(to, cx);

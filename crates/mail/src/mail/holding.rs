@@ -25,7 +25,7 @@ use super::people::Person;
 use super::sending::AT_ONCE;
 use crate::flight::LARGE;
 use crate::keys::Public;
-use crate::outbox::{Draft, Outbox, Turn};
+use crate::outbox::{Draft, Turn};
 use crate::parcel::{Id, Item, Kind, Refusal};
 use crate::talk::State;
 
@@ -119,8 +119,7 @@ impl Mail {
         }
         for number in asked {
             self.advance(number, State::Cancelled, cx);
-            self.outbox.forget(number);
-            cx.unsave((Outbox::ROW, number));
+            self.forget_draft(number, cx);
         }
     }
 
@@ -198,6 +197,7 @@ impl Mail {
             about: Some(about),
             headers: priority.unwrap_or_default().into(),
             position: 0,
+            is_remembered: about.1.is_some(),
         };
         self.add_draft(draft, cx);
         self.pump(friend, cx);
@@ -229,13 +229,14 @@ impl Mail {
         }
     }
 
-    /// Cancels the pending requests to hold a message that is over.
+    /// Cancels and forgets the requests to hold a message that is over.
     pub(super) fn take_back(&mut self, to: Public, id: Id, cx: &mut Cx<'_, Self>) {
         let people = self.people.known.iter();
         let friends = people.filter(|(who, person)| person.is_friend && **who != to);
         let asked = friends.filter_map(|(who, _)| self.outbox.find(*who, hold_id(*who, to, id)));
         for number in asked.collect::<Vec<_>>() {
             self.advance(number, State::Cancelled, cx);
+            self.forget_draft(number, cx);
         }
     }
 }

@@ -8,7 +8,7 @@
 //!
 //! A message is known by its id for as long as a copy of it could be opened: until its life is over
 //! and every sealing key of that time is gone. So nobody can bring an old one to life again. The
-//! ids of requests are kept in the same way.
+//! ids of requests are kept in the same way, by [`Seen`].
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -18,6 +18,7 @@ use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_f
 use peerglass_core::{Cx, Saved, Time};
 
 use super::Mail;
+use super::seen::{Change, Seen};
 use super::upcalls::Upcalls;
 use crate::flight::LARGE;
 use crate::headers::{Headers, Lane};
@@ -33,7 +34,6 @@ const CASTS: usize = 1_024;
 enum Stage {
     Waiting,
     Handed,
-    Accepted,
 }
 
 /// An incoming message.
@@ -45,8 +45,9 @@ pub(super) struct Stored {
     pub(super) until: Time,
     pub(super) after: Option<Id>,
     pub(super) place: Option<Place>,
-    /// Topic, body and headers. `None`: it was accepted.
-    pub(super) says: Option<(String, Bytes, Headers)>,
+    pub(super) topic: String,
+    pub(super) body: Bytes,
+    pub(super) headers: Headers,
 }
 
 /// What the receiver keeps of an [`Order`](crate::parcel::Order).
@@ -62,11 +63,12 @@ pub(super) struct Place {
 /// The sender and the lane of messages that keep their order.
 type Line = (Public, Lane);
 
-/// All messages that came, by their numbers.
+/// The messages that are not accepted, by their numbers, and the ids of all others.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Inbox {
     came: BTreeMap<u64, (Stored, Stage)>,
     ids: BTreeMap<(Public, Id), u64>,
+    seen: Seen,
     /// Messages that wait for another, by that one.
     followers: BTreeSet<(Public, Id, u64)>,
     /// The positions and numbers of the waiting messages that have a place.
@@ -89,14 +91,14 @@ impl Inbox {
         let mut inbox = Self::default();
         for (number, row) in saved.row(Self::ROW) {
             inbox.next = number + 1;
-            if let Ok(came) = Stored::restore(row) {
+            if inbox.seen.restore(number, row).is_none()
+                && let Ok(came) = Stored::restore(row)
+            {
                 inbox.put(number, came);
             }
         }
         inbox.old = inbox.next;
-        let open = inbox.came.iter();
-        let open = open.filter(|(_, (_, stage))| *stage == Stage::Waiting);
-        for number in open.map(|(number, _)| *number).collect::<Vec<_>>() {
+        for number in inbox.came.keys().copied().collect::<Vec<_>>() {
             inbox.offer(number, upcalls, cx);
         }
         inbox
@@ -104,15 +106,13 @@ impl Inbox {
 
     /// Whether this message came before.
     pub(super) fn has(&self, from: Public, id: Id) -> bool {
-        self.ids.contains_key(&(from, id))
+        self.ids.contains_key(&(from, id)) || self.seen.has(from, id)
     }
 
     /// Returns whether a message of `from` is not accepted yet.
     pub(super) fn has_any(&self, from: Public) -> bool {
-        let mut theirs = self
-            .ids
-            .range((from, Id([0; 16]))..=(from, Id([u8::MAX; 16])));
-        theirs.any(|(_, number)| self.came.get(number).is_some_and(|it| it.0.says.is_some()))
+        let theirs = (from, Id([0; 16]))..=(from, Id([u8::MAX; 16]));
+        self.ids.range(theirs).next().is_some()
     }
 
     /// Returns the number of a message.
@@ -138,27 +138,19 @@ impl Inbox {
 
     fn put(&mut self, number: u64, came: Stored) {
         self.ids.insert((came.from, came.id), number);
-        self.waiting_bytes += came.len();
+        self.waiting_bytes += came.body.len();
         if let Some((line, place)) = came.line() {
             self.lines
                 .entry(line)
                 .or_default()
                 .insert((place.position, number));
         }
-        let is_open = came.says.is_some();
-        let stage = if is_open {
-            Stage::Waiting
-        } else {
-            Stage::Accepted
-        };
-        self.came.insert(number, (came, stage));
+        self.came.insert(number, (came, Stage::Waiting));
     }
 
-    fn add(&mut self, came: Stored) -> u64 {
-        let number = self.next;
+    fn next_number(&mut self) -> u64 {
         self.next += 1;
-        self.put(number, came);
-        number
+        self.next - 1
     }
 
     /// What a message has to wait for, if that has not been handed over.
@@ -167,20 +159,6 @@ impl Inbox {
             Some(number) => self.waiting(number).is_some(),
             None => !self.has(came.from, *id),
         })
-    }
-
-    /// Forgets messages that cannot come again.
-    fn forget(&mut self, since: Time) -> Vec<u64> {
-        let is_gone =
-            |(came, stage): &(Stored, Stage)| *stage == Stage::Accepted && came.until < since;
-        let gone = self.came.iter().filter(|(_, entry)| is_gone(entry));
-        let gone: Vec<u64> = gone.map(|(number, _)| *number).collect();
-        for number in &gone {
-            if let Some((came, _)) = self.came.remove(number) {
-                self.ids.remove(&(came.from, came.id));
-            }
-        }
-        gone
     }
 
     /// Saves a new message, and hands it over in its turn. Returns false if there is no room.
@@ -192,27 +170,28 @@ impl Inbox {
     ) -> bool {
         // Waiting messages must not take the room of the one that they wait for.
         let waiting = self.before(&came).map_or(0, |_| self.waiting_bytes);
-        if self.handed_bytes + waiting + came.len() > cx.config().room {
+        if self.handed_bytes + waiting + came.body.len() > cx.config().room {
             return false;
         }
-        cx.save((Self::ROW, self.next), came.save());
-        let number = self.add(came);
+        let number = self.next_number();
+        cx.save((Self::ROW, number), came.save());
+        self.put(number, came);
         self.offer(number, upcalls, cx);
         true
     }
 
-    /// Saves an id whose life is over at `until`.
+    /// Saves a new id whose life is over at `until`.
     pub(super) fn note(&mut self, from: Public, id: Id, until: Time, cx: &mut Cx<'_, Mail>) {
-        let came = Stored {
-            from,
-            id,
-            until,
-            after: None,
-            place: None,
-            says: None,
-        };
-        cx.save((Self::ROW, self.next), came.save());
-        self.add(came);
+        let row = self.next_number();
+        self.remember((from, id), until, row, cx);
+    }
+
+    fn remember(&mut self, (from, id): (Public, Id), until: Time, row: u64, cx: &mut Cx<'_, Mail>) {
+        let Change { saved, deleted } = self.seen.insert(from, id, until, row);
+        cx.save((Self::ROW, saved.0), saved.1);
+        for row in deleted {
+            cx.unsave((Self::ROW, row));
+        }
     }
 
     /// Notes a broadcast, and returns whether it is new.
@@ -268,8 +247,8 @@ impl Inbox {
         let (came, stage) = self.came.get_mut(&number)?;
         let (from, id) = (came.from, came.id);
         *stage = Stage::Handed;
-        self.waiting_bytes -= came.len();
-        self.handed_bytes += came.len();
+        self.waiting_bytes -= came.body.len();
+        self.handed_bytes += came.body.len();
         if let Some(after) = came.after.take() {
             self.followers.remove(&(from, after, number));
         }
@@ -285,7 +264,7 @@ impl Inbox {
             // Otherwise it would wait again after a restart.
             cx.save((Self::ROW, number), came.save());
         }
-        let (topic, body, headers) = came.says.clone()?;
+        let (topic, body, headers) = (came.topic.clone(), came.body.clone(), came.headers.clone());
         let letter = Letter {
             number,
             id,
@@ -303,10 +282,12 @@ impl Inbox {
 
     /// The application needs a message here no longer.
     pub(super) fn accept(&mut self, number: u64, cx: &mut Cx<'_, Mail>) {
-        if let Some((came, stage @ Stage::Handed)) = self.came.get_mut(&number) {
-            self.handed_bytes -= came.len();
-            (*stage, came.says) = (Stage::Accepted, None);
-            cx.save((Self::ROW, number), came.save());
+        if self.waiting(number).is_none()
+            && let Some((came, _)) = self.came.remove(&number)
+        {
+            self.handed_bytes -= came.body.len();
+            self.ids.remove(&(came.from, came.id));
+            self.remember((came.from, came.id), came.until, number, cx);
         }
     }
 
@@ -327,7 +308,7 @@ impl Inbox {
         if date < since + cx.config().longest_life {
             return;
         }
-        for number in self.forget(since) {
+        for number in self.seen.forget(since) {
             cx.unsave((Self::ROW, number));
         }
     }
@@ -336,15 +317,8 @@ impl Inbox {
 impl Stored {
     /// Returns its line and its place there, if its sender has stated one.
     pub(super) fn line(&self) -> Option<(Line, Place)> {
-        let (_, body, headers) = self.says.as_ref()?;
-        Some((
-            (self.from, (headers.priority, body.len() >= LARGE)),
-            self.place?,
-        ))
-    }
-
-    fn len(&self) -> usize {
-        self.says.as_ref().map_or(0, |(_, body, _)| body.len())
+        let lane = (self.headers.priority, self.body.len() >= LARGE);
+        Some(((self.from, lane), self.place?))
     }
 
     fn save(&self) -> Vec<u8> {
@@ -352,18 +326,16 @@ impl Stored {
         put_bytes_field(&mut out, 1, &self.from.to_bytes());
         put_bytes_field(&mut out, 2, &self.id.0);
         put_varint_field(&mut out, 3, self.until.as_nanos());
-        if let Some((topic, body, headers)) = &self.says {
-            if let Some(after) = &self.after {
-                put_bytes_field(&mut out, 4, &after.0);
-            }
-            put_bytes_field(&mut out, 5, topic.as_bytes());
-            put_bytes_field(&mut out, 6, body);
-            headers.put(7, &mut out);
-            if let Some(place) = self.place {
-                put_varint_field(&mut out, 8, place.position);
-                put_varint_field(&mut out, 9, place.deadline.as_nanos());
-                put_varint_field(&mut out, 10, place.is_private.into());
-            }
+        if let Some(after) = &self.after {
+            put_bytes_field(&mut out, 4, &after.0);
+        }
+        put_bytes_field(&mut out, 5, self.topic.as_bytes());
+        put_bytes_field(&mut out, 6, &self.body);
+        self.headers.put(7, &mut out);
+        if let Some(place) = self.place {
+            put_varint_field(&mut out, 8, place.position);
+            put_varint_field(&mut out, 9, place.deadline.as_nanos());
+            put_varint_field(&mut out, 10, place.is_private.into());
         }
         out
     }
@@ -393,7 +365,9 @@ impl Stored {
             until,
             after,
             place: (place.position > 0).then_some(place),
-            says: body.map(|body| (topic.to_owned(), body, headers)),
+            topic: topic.to_owned(),
+            body: body.ok_or(WireError::Invalid("no body"))?,
+            headers,
         })
     }
 }
@@ -405,7 +379,7 @@ mod tests {
 
     #[test]
     fn what_came_is_restored_and_known_until_it_cannot_come_again() {
-        let came = |says| Stored {
+        let whole = Stored {
             from: Public::from_bytes([1; 32]),
             id: Id([2; 16]),
             until: Time::from_secs(60),
@@ -415,18 +389,20 @@ mod tests {
                 deadline: Time::from_secs(30),
                 is_private: true,
             }),
-            says,
+            topic: "topic".to_owned(),
+            body: Bytes::new(),
+            headers: Headers::new(Some("text/plain".to_owned()), Priority::Urgent),
         };
-        let headers = Headers::new(Some("text/plain".to_owned()), Priority::Urgent);
-        let whole = came(Some(("topic".to_owned(), Bytes::new(), headers)));
         assert_eq!(Stored::restore(&whole.save()), Ok(whole.clone()));
         let mut inbox = Inbox::default();
-        inbox.add(whole);
-        assert_eq!(inbox.forget(Time::MAX), [], "it is not accepted");
-        let mut inbox = Inbox::default();
-        inbox.add(came(None));
-        assert_eq!(inbox.forget(Time::from_secs(60)), []);
-        assert_eq!(inbox.forget(Time::from_secs(61)), [0]);
+        assert_eq!(
+            inbox.seen.restore(0, &whole.save()),
+            None,
+            "it is not accepted"
+        );
+        inbox.seen.insert(whole.from, whole.id, whole.until, 0);
+        assert_eq!(inbox.seen.forget(Time::from_secs(60)), []);
+        assert_eq!(inbox.seen.forget(Time::from_secs(61)), [0]);
         assert!(!inbox.has(Public::from_bytes([1; 32]), Id([2; 16])));
     }
 }

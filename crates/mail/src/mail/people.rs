@@ -14,7 +14,7 @@ use crate::card::Card;
 use crate::flight::Flight;
 use crate::keys::Public;
 use crate::outbox::{Outbox, Turn};
-use crate::parcel::{Id, Kind};
+use crate::parcel::{Id, Kind, Sequence};
 use crate::paths::{Path, Paths, is_route};
 use crate::seal::Sealer;
 use crate::talk::{Contact, Event};
@@ -63,6 +63,9 @@ pub(crate) struct Person {
     pub(super) pause: Duration,
     /// Since when they have not answered anything.
     pub(super) unanswered: Option<Time>,
+    /// The ids of messages, and of the requests that their receiver saves.
+    pub(super) message_ids: Sequence,
+    pub(super) request_ids: Sequence,
     /// The position of the latest message.
     pub(super) position: u64,
     /// Messages that are not over.
@@ -101,6 +104,8 @@ impl Person {
             backoff: Backoff::default(),
             pause: Duration::ZERO,
             unanswered: None,
+            message_ids: Sequence::default(),
+            request_ids: Sequence::default(),
             position: 0,
             open: BTreeSet::new(),
             due: BTreeSet::new(),

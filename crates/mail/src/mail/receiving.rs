@@ -330,7 +330,9 @@ impl Mail {
                     until: date + left,
                     after,
                     place,
-                    says: Some((topic, body, headers)),
+                    topic,
+                    body,
+                    headers,
                 };
                 Ok(self.inbox.admit(message, &mut self.upcalls, cx))
             }

@@ -242,14 +242,18 @@ impl Mail {
         else {
             return;
         };
-        let id = Id::draw(cx.rng());
         let is_short = body.len() <= cx.config().longest && headers.oversize().is_none();
         let is_private = headers.is_private;
         let can_leave = is_short && (!is_private || cx.config().has_private());
         let Some(person) = self.people.get_mut(to).filter(|_| can_leave) else {
-            let answer = Err(Unanswered::NotSent);
+            let (id, answer) = (Id::draw(cx.rng()), Err(Unanswered::NotSent));
             let event = Event::Answered { tag, answer };
             return self.upcalls.emit(event, id, headers.priority.into(), cx);
+        };
+        // An id that the receiver does not save would leave a gap in its range.
+        let id = match is_repeatable || topic.is_empty() {
+            true => Id::draw(cx.rng()),
+            false => person.request_ids.next(is_private, cx.rng()),
         };
         person.live.push_back(id);
         let asked = Asked {

@@ -363,14 +363,16 @@ impl Mail {
         let Some(row) = self.outbox.advance(number, state) else {
             return;
         };
-        if let Some(row) = row {
-            cx.save((Outbox::ROW, number), row);
-        }
         let Some(draft) = self.outbox.get(number) else {
             return;
         };
         let (to, id, kind, about) = (draft.to, draft.id, draft.kind, draft.about);
         let priority = draft.headers.priority;
+        if state == State::Delivered && !draft.is_remembered {
+            self.forget_draft(number, cx);
+        } else if let Some(row) = row {
+            cx.save((Outbox::ROW, number), row);
+        }
         if state.is_final()
             && let Some(person) = self.people.get_mut(to)
         {

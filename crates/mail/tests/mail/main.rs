@@ -10,6 +10,7 @@ mod calls;
 mod cards;
 mod carriers;
 mod clocks;
+mod endurance;
 mod friends;
 mod order;
 mod pair;
