@@ -313,15 +313,22 @@ impl Desk {
 
     /// Queues an item for the application. If that has ended, messages return at the next start.
     fn hand(&self, item: Incoming) {
-        match self.queues.upgrade().and_then(|queues| queues.push(item)) {
+        let kind = match self.queues.upgrade().and_then(|queues| queues.push(item)) {
             Some(Incoming::Request(request)) => {
                 request.refuse("the application has too many unread requests: try again later");
+                "request"
             }
             Some(Incoming::Broadcast(broadcast)) => {
                 let id = broadcast.id();
                 tracing::info!(target: TARGET, %id, "broadcast dropped: too many are unread");
+                "broadcast"
             }
-            _ => {}
+            Some(Incoming::Stranger(_)) => "stranger",
+            _ => return,
+        };
+        if let Some(calls) = self.calls.upgrade() {
+            // A peer that has stopped has no metrics.
+            let _ = calls.send(Call::Command(endpoint::Command::Overflow(kind)));
         }
     }
 }
