@@ -15,9 +15,12 @@ mod gauge;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::future::poll_fn;
+use std::panic::AssertUnwindSafe;
 use std::pin::pin;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 
+use futures::FutureExt;
 use peerglass_core::{Cx, Peer, Protocol, Saved, Time};
 use peerglass_mail::endpoint::{self, Endpoint, Event, Request, Tag};
 use peerglass_mail::pacing::Report;
@@ -37,6 +40,7 @@ use crate::desk::{Call, Desk, Wanted};
 use crate::failure::Failures;
 use crate::handles::held_by;
 use crate::host::{Host, start_or_restore};
+use crate::log::TARGET;
 use crate::metrics::Metrics;
 use crate::places::{ME, Table};
 use crate::steps::Steps;
@@ -144,8 +148,27 @@ impl Driver {
         }
     }
 
-    /// Runs until nobody can call any more or wants to, or nothing more can be saved.
-    pub(crate) async fn run(mut self) -> Result<(), SavedError> {
+    /// Runs until the peer is closed or fails. A failure is logged, and is in `end` before any
+    /// handle can see that the peer has stopped.
+    pub(crate) async fn run(mut self, end: Arc<OnceLock<String>>) {
+        // Transports and recorders may be the application's code. No handler runs after a panic.
+        let why = match AssertUnwindSafe(self.serve()).catch_unwind().await {
+            Ok(Ok(())) => None,
+            Ok(Err(why)) => Some(why.to_string()),
+            Err(_) => Some("its task has panicked: see the standard error output".to_owned()),
+        };
+        if let Some(why) = why {
+            let why = end.get_or_init(|| why);
+            tracing::error!(target: TARGET, %why, "peer stopped");
+            let (name, detail) = ("stopped", why.clone().into());
+            let what = |_: &mut _| What::Fault { name, detail };
+            self.log.note(self.host.now(), ME, Cause::NONE, what);
+        }
+        // If the records cannot be written out, the recorder knows why.
+        let _ = self.log.finish();
+    }
+
+    async fn serve(&mut self) -> Result<(), SavedError> {
         let mut is_over = false;
         while !is_over {
             for input in self.inputs().await {
@@ -157,10 +180,7 @@ impl Driver {
             }
             self.carry_out().await?;
         }
-        self.parts.disk.flush().await?;
-        // If the records cannot be written out, the recorder knows why.
-        let _ = self.log.finish();
-        Ok(())
+        self.parts.disk.flush().await
     }
 
     /// Waits until something happens, and gives all that has.

@@ -4,8 +4,8 @@ mod close;
 mod request;
 
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -45,7 +45,7 @@ pub struct Net {
     pub(crate) covert: Option<Covert>,
     /// Follows the state of the transports. A simulated peer has none.
     pub(crate) problems: Option<watch::Receiver<Problems>>,
-    end: Arc<std::sync::OnceLock<String>>,
+    end: Arc<OnceLock<String>>,
 }
 
 /// The peer has stopped.
@@ -126,6 +126,7 @@ pub struct Sent {
     id: Id,
     to: Public,
     pub(crate) state: watch::Receiver<State>,
+    end: Arc<OnceLock<String>>,
 }
 
 impl Sent {
@@ -159,13 +160,13 @@ impl Sent {
             Ok(State::Expired) => Err(Undelivered::Expired),
             Ok(State::Cancelled) => Err(Undelivered::Cancelled),
             Ok(_) => Ok(()),
-            Err(_) => Err(Stopped(None).into()),
+            Err(_) => Err(Stopped(self.end.get().cloned()).into()),
         }
     }
 }
 
 impl Net {
-    pub(crate) fn new(ends: Ends, end: Arc<std::sync::OnceLock<String>>) -> Self {
+    pub(crate) fn new(ends: Ends, end: Arc<OnceLock<String>>) -> Self {
         let Ends {
             calls,
             queues,
@@ -248,7 +249,8 @@ impl Net {
         let message = message.into();
         let sent = self.dispatch(|reply| Call::Send { to, message, reply });
         let (id, state) = sent.await??;
-        Ok(Sent { id, to, state })
+        let end = Arc::clone(&self.end);
+        Ok(Sent { id, to, state, end })
     }
 
     /// Gives a message up, unless it has arrived.
@@ -360,7 +362,7 @@ impl Net {
     }
 
     /// Waits for the next item that has no [subscription](crate::topics). `None`: the peer has
-    /// stopped. Cancelling the call loses no item.
+    /// stopped, perhaps on a [failure](Net::failure). Cancelling the call loses no item.
     pub async fn receive(&self) -> Option<Incoming> {
         self.queues.next(None).await
     }

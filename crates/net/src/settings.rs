@@ -371,12 +371,7 @@ impl Settings {
         if let Some(name) = name {
             net.rename(name);
         }
-        tokio::spawn(async move {
-            if let Err(why) = driver.run().await {
-                // There is but one end.
-                let _ = end.set(why.to_string());
-            }
-        });
+        tokio::spawn(driver.run(end));
         await_addresses(&net, &listening).await;
         Ok(net)
     }

@@ -8,6 +8,7 @@ mod carriers;
 mod covert;
 mod credits;
 mod delivery;
+mod failures;
 mod gateways;
 mod killed;
 mod kit;

@@ -5,6 +5,7 @@
 
 mod covert;
 mod credits;
+mod failure;
 mod gateways;
 mod items;
 mod open;
@@ -226,12 +227,12 @@ impl NetPeer {
         })
     }
 
-    /// Waits until the peer has stopped.
+    /// Waits until the peer has stopped, and raises its failure.
     fn closed(&self, done: Done) -> PyResult<Call> {
-        let net = self.0.clone();
+        let (net, executor) = (self.0.clone(), self.1.clone());
         self.1.spawn(done, async move {
             net.closed().await;
-            Ok(())
+            failure::check(&net, &executor)
         })
     }
 

@@ -30,6 +30,7 @@ use super::transfers::{self, Transfers};
 use crate::carriers::Libp2pError;
 use crate::handles::held_by;
 use crate::host::{Host, start_or_restore};
+use crate::log::TARGET;
 use crate::udp::{Interface, Sockets, interfaces};
 
 /// How often it is looked whether the machine has joined another network.
@@ -429,7 +430,8 @@ impl Lan {
         let mut batch = std::mem::take(&mut self.host.batch);
         // Without a file, the saves are discarded.
         if let (Some(saves), Some(file)) = (batch.take_saves(), &self.file) {
-            file.write(saves)?;
+            file.write(saves)
+                .inspect_err(|why| tracing::error!(target: TARGET, %why, "chat stopped"))?;
         }
         for request in requests {
             self.send_mail(request);

@@ -31,6 +31,7 @@ use super::MeshError;
 use super::links::Links;
 use crate::clock::Clock;
 use crate::host::{Host, start_or_restore};
+use crate::log::TARGET;
 
 /// Maximum number of radio events, and of timers, that are handled before one disk write.
 const AT_ONCE: usize = 32;
@@ -147,7 +148,10 @@ impl Driver {
             if let Some(write) = &mut self.write {
                 let written = ready!(write.poll_unpin(cx));
                 self.write = None;
-                written.inspect_err(|_| self.host.batch = Batch::default())?;
+                written.inspect_err(|why| {
+                    tracing::error!(target: TARGET, %why, "mesh peer stopped");
+                    self.host.batch = Batch::default();
+                })?;
             }
             let (Some(saves), Some(file)) = (self.host.batch.take_saves(), self.file.clone())
             else {

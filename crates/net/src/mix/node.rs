@@ -13,6 +13,7 @@ use tokio::task::JoinHandle;
 use super::files::{KeyFile, read_directory};
 use super::setup::KEY;
 use super::{Driver, ErrorKind, MixError};
+use crate::log::TARGET;
 
 /// A mix or a provider that runs until it is dropped, or its directory expires.
 #[derive(Debug)]
@@ -195,6 +196,7 @@ async fn run(mut driver: Driver, status: watch::Sender<NodeStatus>) {
         driver.step().await;
         status.send_if_modified(|status| status.update(&mut driver));
     }
+    tracing::error!(target: TARGET, why = %Problem::Expired, "mix node stopped");
 }
 
 impl NodeStatus {

@@ -46,6 +46,15 @@ impl Net {
         while card.changed().await.is_ok() {}
     }
 
+    /// Returns the error on which the peer has stopped, such as a full disk, or a crash in a
+    /// [`World`](crate::World). `None`: it is running, or was closed.
+    ///
+    /// Streams and [`Net::closed`] end without an error, so check this before exiting.
+    #[must_use]
+    pub fn failure(&self) -> Option<Stopped> {
+        Some(self.stopped()).filter(|stopped| stopped.0.is_some())
+    }
+
     async fn linger(&self) -> Duration {
         let transports = self.transports().await.unwrap_or_default();
         let usable = transports.iter().filter(|it| it.problem.is_none());

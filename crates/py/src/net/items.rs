@@ -12,6 +12,7 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict};
 
+use super::failure;
 use crate::call::{Call, Done, Executor};
 use crate::error::{PeerglassError, raise};
 
@@ -82,31 +83,39 @@ impl<T: Into<Shown>> Source for Subscription<T> {
 
 /// A stream of items. Waiting and taking are separate calls, so a cancelled task loses no item.
 #[pyclass(frozen, module = "peerglass._native")]
-pub(crate) struct NetStream(Arc<dyn Source>, Executor);
+pub(crate) struct NetStream(Arc<dyn Source>, Executor, Net);
 
 impl NetStream {
     /// Returns the items that have no subscription.
     pub(super) fn unrouted(net: &Net, executor: &Executor) -> Self {
-        Self(Arc::new(net.clone()), executor.clone())
+        Self(Arc::new(net.clone()), executor.clone(), net.clone())
     }
 
     /// Returns the messages, the requests and the broadcasts of a topic.
     pub(super) fn of_topic(net: &Net, topic: &str, executor: &Executor) -> (Self, Self, Self) {
         (
-            Self(Arc::new(net.messages(topic)), executor.clone()),
-            Self(Arc::new(net.requests(topic)), executor.clone()),
-            Self(Arc::new(net.broadcasts(topic)), executor.clone()),
+            Self(Arc::new(net.messages(topic)), executor.clone(), net.clone()),
+            Self(Arc::new(net.requests(topic)), executor.clone(), net.clone()),
+            Self(
+                Arc::new(net.broadcasts(topic)),
+                executor.clone(),
+                net.clone(),
+            ),
         )
     }
 }
 
 #[pymethods]
 impl NetStream {
-    /// Waits until there is an item. False: the peer has stopped.
+    /// Waits until there is an item. False: the peer was closed. Raises its failure.
     fn readable(&self, done: Done) -> PyResult<Call> {
-        let source = Arc::clone(&self.0);
-        self.1
-            .spawn(done, async move { Ok(source.readable().await) })
+        let (source, executor, net) = (Arc::clone(&self.0), self.1.clone(), self.2.clone());
+        self.1.spawn(done, async move {
+            if source.readable().await {
+                return Ok(true);
+            }
+            failure::check(&net, &executor).map(|()| false)
+        })
     }
 
     /// Returns the next item, if there is one.

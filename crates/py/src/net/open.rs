@@ -88,9 +88,9 @@ fn open_net(
     }
     links.py().detach(|| {
         let started = runtime()?.block_on(wanted.start());
-        started
-            .map(|net| NetPeer(net, Executor::Runtime))
-            .map_err(|why| raise("start the peer", &why))
+        let net = started.map_err(|why| raise("start the peer", &why))?;
+        runtime()?.spawn(super::failure::log(net.clone()));
+        Ok(NetPeer(net, Executor::Runtime))
     })
 }
 

@@ -5,13 +5,14 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use futures::future::{Either, select};
+use peerglass_net::Net;
 use peerglass_net::services::{
     Change, CircuitBreaker, Health, Providers, Query, Retry, Server, Service,
 };
 use pyo3::prelude::*;
 use tokio::sync::{Mutex, watch};
 
-use super::{NetPeer, Shown, read_key, read_payload, read_priority, seconds};
+use super::{NetPeer, Shown, failure, read_key, read_payload, read_priority, seconds};
 use crate::call::{Call, Done, Executor};
 use crate::error::raise;
 
@@ -74,7 +75,10 @@ impl NetService {
         peer.1.spawn(done, async move {
             let server = net.serve_with(service).await;
             let server = server.map_err(|why| raise("serve", &why))?;
-            Ok(NetServer(server.health(), Stream::new(server, executor)))
+            Ok(NetServer(
+                server.health(),
+                Stream::new(server, net, executor),
+            ))
         })
     }
 }
@@ -109,7 +113,8 @@ impl NetQuery {
     }
 
     fn find(&self, peer: &NetPeer) -> NetProviders {
-        NetProviders(Stream::new(peer.0.find_with(&self.0), peer.1.clone()))
+        let providers = peer.0.find_with(&self.0);
+        NetProviders(Stream::new(providers, peer.0.clone(), peer.1.clone()))
     }
 
     /// Returns the id, and the answer's body and content type or the fields of a `CallError`.
@@ -162,7 +167,7 @@ impl NetServer {
         self.0.set(is_healthy);
     }
 
-    /// The next call, as an item. `None`: the service or the peer has stopped.
+    /// The next call, as an item. `None`: the service or the peer was closed.
     fn next(&self, done: Done) -> PyResult<Call> {
         let server = Arc::clone(&self.1.source);
         self.1.until_closed(done, async move {
@@ -207,14 +212,16 @@ impl NetProviders {
 struct Stream<T> {
     source: Arc<Mutex<Option<T>>>,
     is_closed: watch::Sender<bool>,
+    net: Net,
     executor: Executor,
 }
 
 impl<T: Send + 'static> Stream<T> {
-    fn new(source: T, executor: Executor) -> Self {
+    fn new(source: T, net: Net, executor: Executor) -> Self {
         Self {
             source: Arc::new(Mutex::new(Some(source))),
             is_closed: watch::Sender::new(false),
+            net,
             executor,
         }
     }
@@ -228,12 +235,14 @@ impl<T: Send + 'static> Stream<T> {
         I: for<'py> IntoPyObject<'py> + Send + 'static,
     {
         let mut is_closed = self.is_closed.subscribe();
+        let (net, executor) = (self.net.clone(), self.executor.clone());
         self.executor.spawn(done, async move {
             let closed = async { drop(is_closed.wait_for(|is_closed| *is_closed).await) };
-            Ok(match select(pin!(closed), pin!(next)).await {
-                Either::Left(_) => None,
-                Either::Right((item, _)) => item,
-            })
+            match select(pin!(closed), pin!(next)).await {
+                Either::Left(_) => Ok(None),
+                Either::Right((None, _)) => failure::check(&net, &executor).map(|()| None),
+                Either::Right((item, _)) => Ok(item),
+            }
         })
     }
 
