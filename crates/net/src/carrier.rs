@@ -98,6 +98,13 @@ pub trait Carrier: Send {
         None
     }
 
+    /// Returns the size to which new frames are cut, if that follows the speed of the links. It is
+    /// at most the `frame` of [`Carrier::about`].
+    #[doc(hidden)]
+    fn frame_size(&self) -> Option<usize> {
+        None
+    }
+
     /// Returns whether the transport has room for another frame (back-pressure). While this is
     /// pending, frames wait above the transport, where priorities apply. The transport wakes `cx`
     /// when it has room again. After ten seconds without room, the waiting frames count as lost.

@@ -16,7 +16,9 @@ mod lan;
 pub(crate) mod libp2p;
 mod memory;
 pub(crate) mod mix;
+mod queue;
 mod room;
+mod tcp;
 pub(crate) mod tor;
 pub(crate) mod websocket;
 

@@ -171,6 +171,7 @@ impl Driver {
     async fn serve(&mut self) -> Result<(), SavedError> {
         let mut is_over = false;
         while !is_over {
+            self.follow_frame_sizes();
             for input in self.inputs().await {
                 is_over |= matches!(input, Input::End);
                 self.take(input);
@@ -180,7 +181,21 @@ impl Driver {
             }
             self.carry_out().await?;
         }
+        // A carrier with back-pressure gets the goodbyes one at a time.
+        while let Some(input) = self.waiting.pop_front() {
+            if matches!(input, Input::Link(_)) {
+                self.take(input);
+                self.carry_out().await?;
+            }
+        }
         self.parts.disk.flush().await
+    }
+
+    fn follow_frame_sizes(&mut self) {
+        let known = &mut self.host.config.carriers;
+        for (about, carrier) in known.iter_mut().zip(&self.parts.carriers) {
+            about.frame = carrier.frame_size().unwrap_or(about.frame);
+        }
     }
 
     /// Waits until something happens, and gives all that has.
@@ -455,6 +470,7 @@ impl Driver {
             match output {
                 Output::Send(to, message) if self.has_room(message.carrier) => {
                     self.send(to, &message, cause);
+                    self.report_room(message.carrier);
                 }
                 Output::Send(to, message) => self.waiting.push_back(Input::Refused(to, message)),
                 Output::Event(_, event) => self.tell(*event, cause),
@@ -475,6 +491,17 @@ impl Driver {
         let at = usize::from(carrier);
         let both = self.gauges.get_mut(at).zip(self.parts.carriers.get_mut(at));
         both.is_none_or(|(gauge, link)| gauge.admits(link.as_mut()))
+    }
+
+    /// Asks for a carrier's next frame before any new input, whose saves would cost a disk write
+    /// for each frame.
+    fn report_room(&mut self, carrier: u8) {
+        let at = usize::from(carrier);
+        if let Some((gauge, link)) = self.gauges.get_mut(at).zip(self.parts.carriers.get_mut(at)) {
+            let cx = &mut Context::from_waker(Waker::noop());
+            let report = |report| self.waiting.push_back(Input::Link(report));
+            gauge.poll((carrier, link.as_mut()), cx, report);
+        }
     }
 
     fn send(&mut self, to: Peer, message: &Message, cause: Cause) {

@@ -30,7 +30,7 @@ use tokio::time::Instant;
 use self::ferry::{Ferry, Frames};
 use self::harbour::Harbour;
 pub(crate) use self::harbour::is_address;
-use super::room::Room;
+use super::room::{Room, is_short};
 use crate::carrier::{Address, Carrier, Signal};
 use crate::failure::DialFailure;
 
@@ -152,7 +152,7 @@ impl Carrier for Libp2p {
     }
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        self.room.poll([&self.frames].into_iter(), cx)
+        self.room.poll([&self.frames].into_iter(), is_short, cx)
     }
 
     fn take_failure(&mut self, address: &Address) -> Option<DialFailure> {

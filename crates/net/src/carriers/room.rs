@@ -22,14 +22,12 @@ impl Room {
 
     /// Returns `Pending` if there are queues and all are full. One slow peer must not hold up the
     /// frames for others.
-    pub(super) fn poll<'a, T: 'a>(
+    pub(super) fn poll<Q>(
         &self,
-        queues: impl Iterator<Item = &'a mpsc::Sender<T>> + Clone,
+        queues: impl Iterator<Item = Q> + Clone,
+        has_room: fn(Q) -> bool,
         cx: &Context<'_>,
     ) -> Poll<()> {
-        let has_room = |queue: &mpsc::Sender<T>| {
-            queue.is_closed() || queue.max_capacity() - queue.capacity() < BACKLOG
-        };
         let is_ready = || queues.clone().next().is_none() || queues.clone().any(has_room);
         if is_ready() {
             return Poll::Ready(());
@@ -46,4 +44,9 @@ impl Room {
     pub(super) fn wake(&self) {
         self.0.wake();
     }
+}
+
+/// Returns whether a queue has few enough frames to take another.
+pub(super) fn is_short<T>(queue: &mpsc::Sender<T>) -> bool {
+    queue.is_closed() || queue.max_capacity() - queue.capacity() < BACKLOG
 }

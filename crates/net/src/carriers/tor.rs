@@ -44,6 +44,7 @@ use self::control::{Service, Status};
 use self::link::{Event, LinkTask, MAX_FRAME, Queue};
 pub use self::options::TorOptions;
 use self::socket::Socket;
+use super::queue;
 use super::room::Room;
 use crate::carrier::{Address, Carrier, Signal};
 use crate::failure::DialFailure;
@@ -73,7 +74,7 @@ enum News {
 
 struct Link {
     number: u64,
-    frames: mpsc::Sender<Vec<u8>>,
+    frames: queue::Sender,
     task: AbortHandle,
     /// Whether tor has connected it, or for an inbound link, whether a frame has arrived.
     is_open: bool,
@@ -263,12 +264,11 @@ impl Tor {
         F: Future<Output = ()> + Send + 'static,
     {
         self.clock += 1;
-        let (frames, queue) = mpsc::channel(QUEUE);
+        let (frames, queue) = queue::channel(QUEUE, MAX_FRAME, &self.room);
         let task = LinkTask {
             address: Arc::clone(&address),
             number: self.clock,
             news: self.report.clone(),
-            room: self.room.clone(),
         };
         let link = Link {
             number: self.clock,
@@ -369,7 +369,7 @@ impl Carrier for Tor {
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let open = self.links.values().filter(|link| link.is_open);
-        self.room.poll(open.map(|link| &link.frames), cx)
+        self.room.poll(open, |link| link.frames.has_room(), cx)
     }
 }
 

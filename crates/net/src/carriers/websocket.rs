@@ -43,14 +43,15 @@ use self::covert::{Covert, CovertError};
 pub use self::dial::ProxyError;
 use self::dial::{DialError, Dialler};
 pub(crate) use self::keys::Keys;
-use self::link::{LONGEST, News, Shared};
+use self::link::{LONGEST, News, SHORT_FRAME, Shared};
 use self::slots::Slots;
+use super::queue;
 use super::room::Room;
 use crate::carrier::{Address, Carrier, Signal};
 use crate::failure::DialFailure;
 use crate::udp::interfaces;
 
-/// Frames that may wait for one link, and for the driver.
+/// Frames that may wait for the driver.
 const QUEUE: usize = 1_024;
 /// Links at once that were dialled, and as many that were taken.
 const LINKS: usize = 512;
@@ -67,7 +68,7 @@ pub struct ListenError {
 
 #[derive(Debug)]
 struct Link {
-    frames: mpsc::Sender<Vec<u8>>,
+    frames: queue::Sender,
     is_open: bool,
 }
 
@@ -103,6 +104,8 @@ pub struct WebSocket {
     failures: BTreeMap<Address, DialFailure>,
     /// Whether the carrier was reported as down, and no link has opened since.
     is_down: bool,
+    /// Follows the rate of the link that was used last. Long frames take less CPU time.
+    frame_size: usize,
 }
 
 impl Default for WebSocket {
@@ -134,6 +137,7 @@ impl WebSocket {
             signals: VecDeque::new(),
             failures: BTreeMap::new(),
             is_down: false,
+            frame_size: SHORT_FRAME,
         }
     }
 
@@ -248,10 +252,11 @@ impl WebSocket {
 
     /// Starts the task that dials `to`. A persistent link to a covert listener never gives up.
     fn start_link(&mut self, to: &Address, is_persistent: bool) {
-        let (frames, out) = mpsc::channel(QUEUE);
+        let is_covert = to.starts_with(ADDRESS_PREFIX);
+        let (frames, out) = self.shared.queue(is_covert);
         let (address, dialler, shared) =
             (Arc::clone(to), self.dialler.clone(), self.shared.clone());
-        if to.starts_with(ADDRESS_PREFIX) {
+        if is_covert {
             let client = Client {
                 dialler,
                 covert: self.covert.clone(),
@@ -362,13 +367,20 @@ impl Carrier for WebSocket {
             self.dial(to)?;
         }
         let link = self.links.get(to).ok_or("not connected")?;
+        self.frame_size = link.frames.budget().clamp(SHORT_FRAME, LONGEST);
         let sent = link.frames.try_send(frame);
         sent.map_err(|error| format!("cannot queue the frame for {to}: {error}"))
     }
 
+    fn frame_size(&self) -> Option<usize> {
+        Some(self.frame_size)
+    }
+
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let open = self.links.values().filter(|link| link.is_open);
-        self.shared.room.poll(open.map(|link| &link.frames), cx)
+        self.shared
+            .room
+            .poll(open, |link| link.frames.has_room(), cx)
     }
 
     fn limit_connections(&mut self, max: usize) {

@@ -84,3 +84,31 @@ async fn frames_wait_above_a_full_transport_and_leave_by_priority() {
     topics.remove(urgent);
     assert!(urgent <= 1 && topics.is_sorted(), "{urgent} {topics:?}");
 }
+
+/// An urgent message waits for all that the transport has accepted and not transmitted.
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_congested_websocket_holds_few_bytes_that_priorities_cannot_overtake() {
+    use std::future::poll_fn;
+    use std::time::Duration;
+
+    let server = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let to = format!("ws://{}", server.local_addr().unwrap()).into();
+    let mut web = peerglass_net::carriers::WebSocket::new();
+    web.send(&to, vec![0]).unwrap();
+    let (stream, _) = server.accept().await.unwrap();
+    let link = tokio_tungstenite::accept_async(stream).await.unwrap();
+    while !matches!(poll_fn(|cx| web.poll(cx)).await, Signal::Places(_)) {}
+
+    // A slow machine can only end this loop with fewer bytes.
+    let (frame, mut accepted) = (web.frame_size().unwrap(), 0);
+    let blocked = Duration::from_millis(300);
+    while let Ok(()) = tokio::time::timeout(blocked, poll_fn(|cx| web.poll_ready(cx))).await {
+        web.send(&to, vec![0; frame]).unwrap();
+        accepted += frame;
+    }
+    let arrived = link.get_ref().peek(&mut vec![0; accepted]).await.unwrap();
+    // The queue has grown with what the receiver's buffer took at full speed.
+    let (held, allowed) = (accepted - arrived, (16 << 10) + accepted / 8);
+    assert!(held < allowed, "{held} of {accepted} bytes");
+}

@@ -13,7 +13,8 @@ use tokio::time::{sleep, timeout};
 use super::socket::{Socket, Stream};
 use super::{News, socks};
 use crate::carrier::Address;
-use crate::carriers::room::Room;
+use crate::carriers::queue;
+use crate::carriers::tcp::Tcp;
 use crate::failure::DialFailure;
 
 /// The largest frame, in bytes. Larger ones would hold up urgent messages on a slow circuit.
@@ -33,14 +34,13 @@ pub(super) enum Event {
 }
 
 /// The frames that a link has to send.
-pub(super) type Queue = mpsc::Receiver<Vec<u8>>;
+pub(super) type Queue = queue::Receiver;
 
 /// The task that runs one link, and reports to the transport.
 pub(super) struct LinkTask {
     pub(super) address: Address,
     pub(super) number: u64,
     pub(super) news: mpsc::Sender<News>,
-    pub(super) room: Room,
 }
 
 /// Hands the connections that tor delivers to the transport.
@@ -73,9 +73,7 @@ impl LinkTask {
     }
 
     pub(super) async fn serve(self, stream: TcpStream, queue: Queue) {
-        // Without it the link only has more latency.
-        let _ = stream.set_nodelay(true);
-        self.run(Box::new(stream), queue).await;
+        self.run(Box::new(Tcp::new(stream)), queue).await;
     }
 
     /// Moves frames until the connection ends. When the transport is dropped, the frames that it
@@ -90,7 +88,6 @@ impl LinkTask {
         };
         let write = async {
             while let Some(frame) = queue.recv().await {
-                self.room.wake();
                 let Ok(Ok(())) = timeout(TIMEOUT, writer.write_all(&encode(&frame))).await else {
                     return;
                 };

@@ -7,6 +7,8 @@ use std::{fmt, io};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
+use crate::carriers::tcp::Tcp;
+
 /// A connection over TCP or a Unix socket.
 pub(super) type Stream = Box<dyn Duplex>;
 
@@ -41,8 +43,7 @@ impl Socket {
         match self {
             Self::Tcp(address) => {
                 let stream = TcpStream::connect(address).await?;
-                stream.set_nodelay(true)?;
-                Ok(Box::new(stream))
+                Ok(Box::new(Tcp::new(stream)))
             }
             #[cfg(unix)]
             Self::Unix(path) => Ok(Box::new(tokio::net::UnixStream::connect(path).await?)),

@@ -40,7 +40,7 @@ pub mod fuzzing;
 pub(crate) mod line;
 pub(super) mod listener;
 mod noise;
-mod record;
+pub(super) mod record;
 mod session;
 mod store;
 mod upgrade;

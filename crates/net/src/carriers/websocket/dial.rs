@@ -21,6 +21,7 @@ use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, client_async_with_confi
 use super::covert::CovertError;
 use super::link::limits;
 use crate::carrier::Address;
+use crate::carriers::tcp::Tcp;
 use crate::failure::DialFailure;
 
 /// The longest answer of a proxy.
@@ -166,7 +167,7 @@ impl Dialler {
     pub(super) async fn connect(
         &self,
         address: &str,
-    ) -> Result<WebSocketStream<MaybeTlsStream<TcpStream>>, DialError> {
+    ) -> Result<WebSocketStream<MaybeTlsStream<Tcp>>, DialError> {
         let request = address.into_client_request()?;
         let stream = self.open(request.uri()).await?;
         let link = client_async_with_config(request, stream, Some(limits()));
@@ -174,7 +175,7 @@ impl Dialler {
     }
 
     /// Connects to the host of `uri`, with TLS for `wss://`.
-    pub(super) async fn open(&self, uri: &Uri) -> Result<MaybeTlsStream<TcpStream>, DialError> {
+    pub(super) async fn open(&self, uri: &Uri) -> Result<MaybeTlsStream<Tcp>, DialError> {
         let is_tls = uri.scheme_str() == Some("wss");
         let host = uri.host().unwrap_or_default();
         let port = uri.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
@@ -187,7 +188,7 @@ impl Dialler {
                 .await
                 .map_err(DialError::Connect)?,
         };
-        stream.set_nodelay(true).map_err(DialError::Connect)?;
+        let stream = Tcp::new(stream);
         if !is_tls {
             return Ok(MaybeTlsStream::Plain(stream));
         }

@@ -17,12 +17,22 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{WebSocketStream, accept_async_with_config};
 
+use super::LINKS;
+use super::covert::record;
 use super::dial::{DialError, Dialler};
 use super::slots::Slots;
-use super::{LINKS, QUEUE};
 use crate::carrier::Address;
+use crate::carriers::queue;
 use crate::carriers::room::Room;
+use crate::carriers::tcp::Tcp;
 
+/// The size of frames on a slow link: 2 KiB of a message, and headers. Nothing overtakes a frame
+/// that has begun, and this takes a quarter of a second at 64 kbit/s.
+pub(super) const SHORT_FRAME: usize = 3 << 10;
+/// The bytes that are collected for one write, if more frames are waiting.
+const WRITE: usize = 2 << 10;
+/// Maximum number of frames that wait for one link, while another link has room.
+const QUEUE: usize = 32 << 10;
 /// The longest frame.
 pub(super) const LONGEST: usize = 64 << 10;
 /// How long a link may take to come up.
@@ -42,7 +52,7 @@ pub(super) const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nContent-Len
 #[derive(Debug)]
 pub(super) enum News {
     /// Somebody has dialled this peer.
-    Taken(Address, mpsc::Sender<Vec<u8>>),
+    Taken(Address, queue::Sender),
     /// Somebody was reached.
     Open(Address),
     Frame(Address, Bytes),
@@ -62,9 +72,18 @@ pub(super) struct Shared {
     pub(super) slots: Slots,
 }
 
+impl Shared {
+    /// Returns the queue of a link. That of a covert one fills a record, which is padded otherwise.
+    pub(super) fn queue(&self, is_covert: bool) -> (queue::Sender, queue::Receiver) {
+        let min_bytes = if is_covert { record::CAPACITY } else { WRITE };
+        queue::channel(QUEUE, min_bytes, &self.room)
+    }
+}
+
 pub(super) fn limits() -> WebSocketConfig {
     let limits = WebSocketConfig::default();
     limits
+        .write_buffer_size(WRITE)
         .max_message_size(Some(LONGEST))
         .max_frame_size(Some(LONGEST))
 }
@@ -82,13 +101,11 @@ pub(super) async fn accept(listener: Weak<TcpListener>, shared: Shared) {
         let (shared, address) = (shared.clone(), Address::from(format!("{from}#{number}")));
         tokio::spawn(async move {
             let (_permits, tell) = ((place, slot), &shared.tell);
-            // It is only slower without.
-            let _ = stream.set_nodelay(true);
-            let accepting = accept_async_with_config(stream, Some(limits()));
+            let accepting = accept_async_with_config(Tcp::new(stream), Some(limits()));
             let Ok(Ok(link)) = timeout(DIALLING, accepting).await else {
                 return;
             };
-            let (frames, mut out) = mpsc::channel(QUEUE);
+            let (frames, mut out) = shared.queue(false);
             let news = News::Taken(Arc::clone(&address), frames);
             if tell.send(news).await.is_ok() {
                 carry(link, &address, None, &mut out, &shared).await;
@@ -140,7 +157,7 @@ async fn refuse(mut stream: TcpStream, _place: OwnedSemaphorePermit) {
 pub(super) async fn keep(
     dialler: Dialler,
     address: Address,
-    mut out: mpsc::Receiver<Vec<u8>>,
+    mut out: queue::Receiver,
     shared: Shared,
 ) {
     let tell = &shared.tell;
@@ -163,7 +180,7 @@ pub(super) async fn keep(
             Err(why) => drop(tell.send(News::Failed(Arc::clone(&address), why)).await),
         }
         // What waited was for this link: whoever has to be sure says it again.
-        while out.try_recv().is_ok() {}
+        while out.try_recv().is_some() {}
         if Instant::now() >= until || out.is_closed() {
             // If the carrier is gone, nobody needs to know.
             let _ = tell.send(News::Ended(address)).await;
@@ -189,28 +206,27 @@ pub(super) async fn keep(
 async fn carry<S: AsyncRead + AsyncWrite + Unpin>(
     link: WebSocketStream<S>,
     address: &Address,
-    first: Option<Vec<u8>>,
-    out: &mut mpsc::Receiver<Vec<u8>>,
-    Shared { tell, room, .. }: &Shared,
+    mut first: Option<Vec<u8>>,
+    out: &mut queue::Receiver,
+    Shared { tell, .. }: &Shared,
 ) {
     let (mut sink, mut stream) = link.split();
     let write = async {
         let mut ping = interval(PING);
-        let mut next = first.map(|frame| Message::Binary(frame.into()));
         loop {
-            let message = match next.take() {
-                Some(message) => message,
+            let message = match first.take() {
+                Some(frame) => Message::Binary(frame.into()),
                 None => tokio::select! {
                     frame = out.recv() => Message::Binary(frame?.into()),
                     _ = ping.tick() => Message::Ping(Bytes::new()),
                 },
             };
-            next = out.try_recv().ok().map(|it| Message::Binary(it.into()));
-            room.wake();
+            let ends_write = out.is_empty() || message.len() >= WRITE;
             let written = async {
-                match next {
-                    Some(_) => sink.feed(message).await,
-                    None => sink.send(message).await,
+                if ends_write {
+                    sink.send(message).await
+                } else {
+                    sink.feed(message).await
                 }
             };
             // A peer that reads nothing would otherwise exert back-pressure for ever.

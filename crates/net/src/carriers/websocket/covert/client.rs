@@ -6,7 +6,6 @@ use std::time::Duration;
 use data_encoding::BASE64;
 use peerglass_core::backoff;
 use tokio::io::AsyncWriteExt;
-use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::tungstenite::protocol::Role;
 
@@ -16,9 +15,11 @@ use super::super::slots::Slot;
 use super::connection::{Connection, Link, RESUME, jitter, new_session, read_head};
 use super::cookie::Claim;
 use super::noise::{Handshake, SecretKey};
+use super::session::Session;
 use super::store::Site;
 use super::{Covert, random_bytes, upgrade};
 use crate::carrier::Address;
+use crate::carriers::queue;
 
 /// Bounds of the pause between two dials.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
@@ -36,7 +37,7 @@ impl Client {
     pub(in super::super) async fn run(
         self,
         address: Address,
-        out: mpsc::Receiver<Vec<u8>>,
+        out: queue::Receiver,
         shared: Shared,
     ) -> Option<()> {
         let covert = self.covert.as_ref();
@@ -73,9 +74,9 @@ impl Client {
             }
             if since.elapsed() >= RESUME {
                 link.session = new_session();
-                while link.out.try_recv().is_ok() {}
+                while link.out.try_recv().is_some() {}
             }
-            link.fill();
+            link.fill(Session::has_room);
             link.report(News::Lost).await?;
             let pause = backoff::delay(SHORTEST_PAUSE, retries, LONGEST_PAUSE);
             wait(&mut link, pause).await?;

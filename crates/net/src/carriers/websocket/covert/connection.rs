@@ -11,7 +11,6 @@ use bytes::Bytes;
 use futures::stream::SplitStream;
 use futures::{SinkExt, StreamExt};
 use tokio::io::AsyncReadExt;
-use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_tungstenite::tungstenite::Message;
@@ -22,6 +21,8 @@ use super::super::link::{News, Shared, limits};
 use super::noise::{Cipher, Handshake};
 use super::session::Session;
 use crate::carrier::Address;
+use crate::carriers::queue;
+use crate::carriers::tcp::Tcp;
 
 /// How long a session keeps its frames without a connection. Later they would be stale.
 pub(super) const RESUME: Duration = Duration::from_secs(60);
@@ -35,7 +36,7 @@ const CLOSING: Duration = Duration::from_secs(1);
 /// Maximum size of an HTTP request or response before its body, in bytes.
 const LONGEST_HEAD: usize = 16 << 10;
 
-pub(super) type Stream = MaybeTlsStream<TcpStream>;
+pub(super) type Stream = MaybeTlsStream<Tcp>;
 type Socket = WebSocketStream<Stream>;
 
 /// A WebSocket whose other end has proved its key.
@@ -48,7 +49,7 @@ pub(super) struct Connection {
 pub(super) struct Link {
     pub(super) session: Session,
     pub(super) address: Address,
-    pub(super) out: mpsc::Receiver<Vec<u8>>,
+    pub(super) out: queue::Receiver,
     pub(super) shared: Shared,
     /// The file whose deletion ends the link: the listener's grant, or the user's line.
     pub(super) grant: Option<PathBuf>,
@@ -91,20 +92,19 @@ impl Link {
         self.shared.tell.send(news).await.ok()
     }
 
-    /// Moves queued frames into the session, while it has room.
-    pub(super) fn fill(&mut self) {
-        while self.session.has_room()
-            && let Ok(frame) = self.out.try_recv()
+    /// Moves queued frames into the session, while it `takes` them.
+    pub(super) fn fill(&mut self, takes: fn(&Session) -> bool) {
+        while takes(&self.session)
+            && let Some(frame) = self.out.try_recv()
         {
             self.session.push_frame(&frame);
         }
-        self.shared.room.wake();
     }
 
     /// Carries frames until the connection ends. Cancelling this loses no frame.
     pub(super) async fn carry(&mut self, Connection { socket, mut cipher }: Connection) {
         self.session.reconnect();
-        let ((mut sink, stream), (records, mut queued)) = (socket.split(), mpsc::channel(2));
+        let ((mut sink, stream), (records, mut queued)) = (socket.split(), mpsc::channel(1));
         // Reading must go on while a write is blocked, or both sides could wait for each other.
         let mut write = pin!(async {
             while let Some(record) = queued.recv().await {
@@ -135,12 +135,12 @@ impl Link {
         let (mut keepalive, mut dead) = (next_keepalive(), Instant::now() + DEAD);
         loop {
             tokio::select! {
-                Some(frame) = self.out.recv(), if self.session.has_room() => {
+                Some(frame) = self.out.recv(), if self.session.wants_frame() => {
                     self.session.push_frame(&frame);
-                    self.fill();
                 }
                 Ok(permit) = records.reserve(), if self.session.has_record() => {
                     self.check_access()?;
+                    self.fill(Session::wants_frame);
                     permit.send(cipher.encrypt(&self.session.pop_record())?.into());
                     keepalive = next_keepalive();
                 }
@@ -170,7 +170,7 @@ impl Link {
     /// Sends the frames that were queued when the transport was dropped.
     async fn flush(&mut self, records: mpsc::Sender<Bytes>, cipher: &mut Cipher) -> Option<()> {
         self.check_access()?;
-        self.fill();
+        self.fill(Session::has_room);
         while self.session.has_record() {
             let record = cipher.encrypt(&self.session.pop_record())?;
             records.send(record.into()).await.ok()?;

@@ -12,9 +12,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::protocol::Role;
 
+use super::super::LINKS;
 use super::super::link::{DIALLING, FULL, News, Shared, next_stream};
 use super::super::slots::Slot;
-use super::super::{LINKS, QUEUE};
 use super::connection::{Connection, Link, RESUME, Stream, new_session, read_head};
 use super::cookie::Claim;
 use super::line::{TicketId, Url};
@@ -23,6 +23,7 @@ use super::store::Store;
 use super::upgrade::{self, NOT_FOUND};
 use super::{Covert, CovertError, random_bytes};
 use crate::carrier::Address;
+use crate::carriers::tcp::Tcp;
 use crate::log::TARGET;
 
 pub(in super::super) struct Listener {
@@ -76,9 +77,7 @@ impl Listener {
         stream: TcpStream,
         permit: OwnedSemaphorePermit,
     ) -> Option<()> {
-        // It is only slower without.
-        let _ = stream.set_nodelay(true);
-        let mut stream = Stream::Plain(stream);
+        let mut stream = Stream::Plain(Tcp::new(stream));
         let head = read_head(&mut stream).await.unwrap_or_default();
         let this = Arc::clone(&self);
         let admitted = peerglass_node::blocking(move || this.admit(&head)).await;
@@ -132,7 +131,7 @@ async fn serve(
     let address = Address::from(format!("covert#{id}"));
     loop {
         let first = connections.recv().await?;
-        let (frames, out) = mpsc::channel(QUEUE);
+        let (frames, out) = shared.queue(true);
         let taken = News::Taken(Arc::clone(&address), frames);
         shared.tell.send(taken).await.ok()?;
         let link = Link {

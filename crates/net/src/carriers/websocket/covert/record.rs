@@ -11,7 +11,7 @@ pub(super) const LARGEST: usize = 16_384;
 /// What encryption adds to a record.
 pub(super) const TAG: usize = 16;
 /// Maximum number of stream bytes in a record.
-pub(super) const CAPACITY: usize = LARGEST - TAG - (1 + 8 + 2);
+pub(in super::super) const CAPACITY: usize = LARGEST - TAG - (1 + 8 + 2);
 
 const HELLO: u8 = 0;
 const DATA: u8 = 1;

@@ -82,6 +82,12 @@ impl Session {
         self.buffered < WINDOW
     }
 
+    /// Returns whether the next record has space left. Other frames wait where priorities apply.
+    pub(super) fn wants_frame(&self) -> bool {
+        let unsent = self.unacked.range(self.progress.next..).map(Vec::len);
+        self.has_room() && unsent.sum::<usize>() < self.progress.offset + CAPACITY
+    }
+
     /// Queues a frame. One above the transport's limit is dropped, because the other side would
     /// close every connection on which it is sent.
     pub(super) fn push_frame(&mut self, frame: &[u8]) {
