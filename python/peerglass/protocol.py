@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import dataclasses
 import inspect
+import tempfile
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import total_ordering
 from operator import index
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast, dataclass_transform
 
 from peerglass import _native, _values
@@ -219,6 +222,34 @@ class LawBroken(AssertionError, PeerglassError):
     """An invariant was violated. `run` holds the records up to the violation."""
 
     run: Run
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # A `Run` cannot be pickled. Temporary records are deleted with it, so they are copied.
+        state = dict(vars(self))
+        if (run := state.pop("run", None)) is None:
+            return type(self), self.args, state
+        records = run.folder.resolve()
+        if run._holder is not None:
+            files = filter(Path.is_file, records.rglob("*"))
+            records = {file.relative_to(records): file.read_bytes() for file in files}
+        return self._restore, (self.args, records), state
+
+    @classmethod
+    def _restore(cls, args: tuple[object, ...], records: Path | dict[Path, bytes]) -> LawBroken:
+        from peerglass.run import Run
+
+        error, holder = cls(*args), None
+        # The folder may be on another machine, and raising here would hang a process pool.
+        with suppress(OSError, PeerglassError):
+            if isinstance(records, dict):
+                holder = tempfile.TemporaryDirectory(prefix="peerglass-")
+                for name, content in records.items():
+                    file = holder.name / name
+                    file.parent.mkdir(parents=True, exist_ok=True)
+                    file.write_bytes(content)
+                records = Path(holder.name)
+            error.run = Run(records, _holder=holder)
+        return error
 
 
 def survivors(protocol: type[Protocol]) -> list[str]:
