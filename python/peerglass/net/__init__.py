@@ -12,7 +12,8 @@
 
 A *card* (`alice.card`) is a signed contact record, encoded as one token; anyone who has it can send
 to that peer. A *carrier* is a transport, and a *stranger* is a peer that is not a contact.
-`peerglass.world` runs the same code on a simulated network.
+`peerglass.world` runs the same code on a simulated network, and `blocking` needs no asyncio.
+A duration is a number of seconds or a `timedelta`.
 """
 
 # ruff: noqa: E402
@@ -20,6 +21,7 @@ from peerglass import _features
 
 _features.require("net", __name__)
 
+from peerglass.net import blocking
 from peerglass.net._connect import ConnectError
 from peerglass.net._covert import Covert, Grant
 from peerglass.net._credits import AccessTicket, Exhausted, TicketRefused
@@ -32,6 +34,7 @@ from peerglass.net._items import (
     Priority,
     Question,
     Sent,
+    State,
     Stranger,
     Unanswered,
 )
@@ -40,6 +43,7 @@ from peerglass.net._open import open
 from peerglass.net._payload import Answer, Format, Payload, PayloadError
 from peerglass.net._peer import Net
 from peerglass.net._plugin import Status
+from peerglass.net._retry import retry
 from peerglass.net._services import (
     CallError,
     Change,
@@ -84,10 +88,13 @@ __all__ = [
     "Route",
     "Sent",
     "Server",
+    "State",
     "Status",
     "Stranger",
     "TicketRefused",
     "Transport",
     "Unanswered",
+    "blocking",
     "open",
+    "retry",
 ]

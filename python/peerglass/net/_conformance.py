@@ -13,6 +13,7 @@ from peerglass import _native
 from peerglass._native import PeerglassError
 from peerglass.net._base import _result
 from peerglass.net._plugin import _invoke
+from peerglass.net._time import Duration, _seconds
 from peerglass.net._transport import Transport, _running
 
 Steps = list[tuple[str, float]]
@@ -28,7 +29,7 @@ async def check_transport(
     dialler: Transport,
     listener: Transport,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
     address: str | None = None,
 ) -> None:
     """Checks two unused instances of a transport, of which `dialler` can reach `listener`.
@@ -37,6 +38,7 @@ async def check_transport(
     is the listener's, for a transport that reports none. Raises `ConformanceError`.
     """
     __tracebackhide__ = True
+    timeout = _seconds(timeout)
     if dialler is listener:
         raise PeerglassError("the conformance suite needs two instances of the transport")
     steps: Steps = []

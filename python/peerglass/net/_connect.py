@@ -10,6 +10,7 @@ from peerglass.net._base import _Base, _result
 from peerglass.net._discovery import Discovery, _discovering
 from peerglass.net._items import Unanswered
 from peerglass.net._plugin import Status
+from peerglass.net._time import Duration, _timeout
 
 if TYPE_CHECKING:
     from peerglass.net._peer import Net
@@ -43,7 +44,7 @@ class _Connect(_Base):
     def _dialler(self) -> _native.NetDialler:
         return _native.NetDialler(self._peer)
 
-    async def connect(self, to: str, *, timeout: float = _TIMEOUT) -> str:
+    async def connect(self, to: str, *, timeout: Duration | None = _TIMEOUT) -> str:
         """Connects to a peer, adds it as a contact, and returns its key.
 
         `to` is `ws://host:port`, `host:port`, a multiaddr, `NAME.onion`, `TRANSPORT://ADDRESS`, a
@@ -55,7 +56,7 @@ class _Connect(_Base):
             # An empty topic is answered by the peer itself.
             await cast("Net", self).request(to, "", timeout=timeout, repeatable=True)
             return to
-        chosen = None if timeout is _TIMEOUT else timeout
+        chosen = None if timeout is _TIMEOUT else _timeout(timeout)
         kind, text = await _result(self._dialler.dial, to, chosen)
         if kind is not None:
             raise ConnectError(kind, text)

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from os import PathLike, fspath
 
 from peerglass import _native
+from peerglass.net._time import Duration, _seconds
 
 
 @dataclass(frozen=True)
@@ -30,13 +31,13 @@ class Covert:
     def __init__(self, file: str | PathLike[str]) -> None:
         self._state = _native.NetCovert(fspath(file))
 
-    def issue(self, name: str, *, expires: float = 7 * 24 * 3600) -> str:
+    def issue(self, name: str, *, expires: Duration = 7 * 24 * 3600) -> str:
         """Returns a new access line, which its user passes to `connect`.
 
         It admits the first peer that uses it within `expires` seconds, so pass it on like a
         password. Several lines may have the same name.
         """
-        return self._state.issue(name, expires)
+        return self._state.issue(name, _seconds(expires))
 
     def revoke(self, name: str) -> None:
         """Revokes all lines of this name, also on open connections. An unknown name is an error."""

@@ -11,6 +11,7 @@ from peerglass.net._base import _result
 from peerglass.net._offline import (
     _Offline,
 )
+from peerglass.net._time import Duration, _seconds, _timeout
 
 _TicketReason = Literal[
     "malformed", "foreign", "expired", "used", "already credited", "no contact", "unanswered"
@@ -73,7 +74,7 @@ class _Credits(_Offline):
         burst: int,
         *,
         refill: int = 0,
-        per: float = 1,
+        per: Duration = 1,
         stranger_burst: int | None = None,
         stranger_refill: int | None = None,
     ) -> None:
@@ -83,6 +84,7 @@ class _Credits(_Offline):
         while this peer runs. All strangers share one pool, by default of the same size. The
         allowance is stored.
         """
+        per = _seconds(per)
         if not per > 0:
             raise PeerglassError(f"invalid `per` {per!r}: pass a positive number of seconds")
         contacts = _units("burst", burst), _units("refill", refill)
@@ -114,9 +116,11 @@ class _Credits(_Offline):
         """Gives a peer extra credit, which is used when its allowance is exhausted."""
         await _result(self._credits.grant, who, resource, _units("amount", amount))
 
-    async def issue_ticket(self, resource: str, amount: int = 1, *, expires: float = 86_400) -> str:
+    async def issue_ticket(
+        self, resource: str, amount: int = 1, *, expires: Duration = 86_400
+    ) -> str:
         """Returns a token that this peer accepts once, within `expires` seconds, from anyone."""
-        amount = _units("amount", amount)
+        amount, expires = _units("amount", amount), _seconds(expires)
         ticket: str = await _result(self._credits.issue_ticket, resource, amount, expires)
         return ticket
 
@@ -133,10 +137,10 @@ class _Credits(_Offline):
         await _result(self._credits.accept_ticket, ticket, holder)
         return AccessTicket.parse(ticket)
 
-    async def redeem_ticket(self, ticket: str, *, timeout: float = 10) -> AccessTicket:
+    async def redeem_ticket(self, ticket: str, *, timeout: Duration | None = 10) -> AccessTicket:
         """Sends a ticket to its issuer, who credits this peer, or raises `TicketRefused`.
 
         Trying again is safe: if the first attempt has counted, the reason is `"already credited"`.
         """
-        await _result(self._credits.redeem_ticket, ticket, timeout)
+        await _result(self._credits.redeem_ticket, ticket, _timeout(timeout))
         return AccessTicket.parse(ticket)

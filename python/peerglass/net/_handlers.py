@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import re
 import traceback
-from collections.abc import AsyncIterable, Callable
+import warnings
+from collections.abc import AsyncIterable, AsyncIterator, Callable
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
@@ -24,6 +27,8 @@ _MAX_CONCURRENT = 64
 # The maximum number of characters of an exception that a refusal quotes.
 _MAX_REASON = 500
 _NO_STREAMS = "a handler cannot yield: return one value, or call `send` for each"
+# The wildcards of NATS, MQTT and AMQP. Names such as `c++` and `#general` are not patterns.
+_WILDCARD = re.compile(r"\*|(^|[./])[+#>]($|[./])")
 
 
 @dataclass
@@ -40,6 +45,7 @@ class _Handlers(_Base):
         self._routes: dict[str, _Route] = {}
         self._start_route: Callable[[_Route], None] | None = None
         self._has_run = False
+        self._adapt_handler: Callable[[Handler], Handler] = lambda handler: handler
 
     def on(self, topic: str, *, format: Format | None = None) -> Callable[[H], H]:
         """Returns a decorator that registers the handler of a topic, for `run` to call.
@@ -48,18 +54,23 @@ class _Handlers(_Base):
         `Broadcast` of the topic, including unread ones that arrived earlier. A message is accepted
         when the handler returns. A request is answered with the return value, encoded in `format`,
         or refused with the exception. Items of other topics remain for `async for`.
+
+        The topic is matched exactly. One that looks like a pattern gets a warning or an error.
         """
         if not isinstance(topic, str):
             raise TypeError('`on` takes a topic: write @peer.on("topic")')
         if topic.endswith("*"):
             raise PeerglassError(f"{topic!r}: `on` takes no patterns; filter in `async for`")
+        if _WILDCARD.search(topic):
+            why = f"{topic!r}: `on` matches topics exactly, not as patterns; filter in `async for`"
+            warnings.warn(why, stacklevel=2)
 
         def register(handler: H) -> H:
             if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
                 raise TypeError(_NO_STREAMS)
             if topic in self._routes:
                 raise PeerglassError(f"the topic {topic!r} already has a handler: use only one")
-            route = self._routes[topic] = _Route(handler, format)
+            route = self._routes[topic] = _Route(self._adapt_handler(handler), format)
             if self._started is not None:
                 self._subscribe()
             if self._start_route is not None:
@@ -80,7 +91,7 @@ class _Handlers(_Base):
             raise PeerglassError("the handlers are already running: call `run` once")
         self._has_run = True
         tasks: list[asyncio.Task[None]] = []
-        async with asyncio.TaskGroup() as group:
+        async with _task_group() as group:
 
             def start(route: _Route) -> None:
                 messages, requests, broadcasts = route.streams
@@ -108,7 +119,22 @@ class _Handlers(_Base):
     def _subscribe(self) -> None:
         """Keeps the items of the registered topics from `async for`."""
         for topic, route in self._routes.items():
-            route.streams = route.streams or tuple(map(_Stream, self._peer.subscribe(topic)))
+            if not route.streams:
+                route.streams = tuple(
+                    _Stream(it, self._owner) for it in self._peer.subscribe(topic)
+                )
+
+
+@asynccontextmanager
+async def _task_group() -> AsyncIterator[asyncio.TaskGroup]:
+    """Raises a failure of the peer once and by itself, though each of its streams reports it."""
+    try:
+        async with asyncio.TaskGroup() as group:
+            yield group
+    except ExceptionGroup as errors:
+        if all(isinstance(it, PeerglassError) for it in errors.exceptions):
+            raise errors.exceptions[0] from None
+        raise
 
 
 async def _handle_all(items: AsyncIterable[Message | Broadcast], handler: Handler) -> None:
@@ -127,7 +153,7 @@ async def _answer_all(
 ) -> None:
     """Answers requests concurrently. Those beyond the limit wait in the peer's bounded queue."""
     slots = asyncio.Semaphore(_MAX_CONCURRENT)
-    async with asyncio.TaskGroup() as group:
+    async with _task_group() as group:
         await slots.acquire()
         async for question in questions:
             task = group.create_task(_answer(handler, question, format))

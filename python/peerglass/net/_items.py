@@ -5,15 +5,17 @@ from __future__ import annotations
 import asyncio
 import logging
 from dataclasses import dataclass, field
-from typing import Any, Literal, Self
+from typing import Any, Literal, Self, cast
 
 from peerglass import _native
 from peerglass._native import PeerglassError
-from peerglass.net._base import _result
+from peerglass.net._base import _SIMULATED, _Owner, _result
 from peerglass.net._log import _log, logger
 from peerglass.net._payload import _BYTES, Format, _Decodable, encode
+from peerglass.net._time import Duration, _seconds
 
 Priority = Literal["urgent", "normal", "bulk"]
+State = Literal["queued", "sent", "held", "delivered", "refused", "expired", "cancelled"]
 
 
 @dataclass(frozen=True)
@@ -38,10 +40,12 @@ class Message(_Content, _Decodable):
     again: bool
     """Whether it may already have been delivered before a restart."""
     _item: _native.NetItem = field(repr=False)
+    _owner: _Owner = field(default=_SIMULATED, kw_only=True, compare=False, repr=False)
     priority: Priority = field(default="normal", kw_only=True, compare=False, repr=False)
 
     def accept(self) -> None:
         """Removes the message from the inbox. Call this after it is fully processed."""
+        self._owner.check()
         if self._item.accept():
             _log("message accepted", self.id)
 
@@ -51,6 +55,7 @@ class Question(_Content, _Decodable):
     """An incoming request. If it is never answered, the requester is notified."""
 
     _item: _native.NetItem = field(repr=False)
+    _owner: _Owner = field(default=_SIMULATED, kw_only=True, compare=False, repr=False)
     priority: Priority = field(default="normal", kw_only=True, compare=False, repr=False)
 
     def answer(self, answer: object, *, format: Format | None = None) -> None:
@@ -64,11 +69,13 @@ class Question(_Content, _Decodable):
             raise PeerglassError(_SETTLED)
 
     def _try_answer(self, answer: object, format: Format | None) -> bool:
+        self._owner.check()
         if is_first := self._item.answer(*encode(answer, format)):
             _log("request answered", self.id)
         return is_first
 
     def _try_refuse(self, why: str) -> bool:
+        self._owner.check()
         if is_first := self._item.refuse(why):
             _log("request refused", self.id)
         return is_first
@@ -103,12 +110,14 @@ _CLASSES = {
 }
 
 
-def _item(fields: dict[str, Any]) -> Any:
+def _item(fields: dict[str, Any], owner: _Owner) -> Any:
     """Builds an item from the fields that the native module gives."""
     kind = fields.pop("kind")
     if kind == "Stranger":
         return Stranger(**fields)
     of, event = _CLASSES[kind]
+    if "_item" in fields:
+        fields["_owner"] = owner
     item = of(**fields)
     _log(
         event,
@@ -124,18 +133,19 @@ def _item(fields: dict[str, Any]) -> Any:
 class _Stream:
     """Iterates over items. Cancelling a wait loses none, and concurrent readers take turns."""
 
-    def __init__(self, stream: _native.NetStream) -> None:
-        self._stream = stream
+    def __init__(self, stream: _native.NetStream, owner: _Owner) -> None:
+        self._stream, self._owner = stream, owner
         self._turn = asyncio.Lock()
 
     def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> Any:
+        self._owner.check()
         async with self._turn:
             while await _result(self._stream.readable):
                 if fields := self._stream.take():
-                    return _item(fields)
+                    return _item(fields, self._owner)
         raise StopAsyncIteration
 
 
@@ -168,12 +178,21 @@ class Unanswered(PeerglassError):
         super().__init__(why)
         self.became, self.id = became, id
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        # The default calls the class with `args`, which hold only the text.
+        return _restore_error, (type(self), self.args), vars(self)
+
+
+def _restore_error(kind: type[Exception], args: tuple[object, ...]) -> Exception:
+    return kind.__new__(kind, *args)
+
 
 @dataclass(frozen=True, repr=False)
 class Sent:
     """An outgoing message that is stored on the local disk."""
 
     _sent: _native.NetSent = field(repr=False)
+    _owner: _Owner = field(default=_SIMULATED, kw_only=True, compare=False, repr=False)
     _logged: set[str] = field(default_factory=set, init=False, compare=False, repr=False)
 
     @property
@@ -182,15 +201,18 @@ class Sent:
         return self._sent.id()
 
     @property
-    def state(self) -> str:
+    def state(self) -> State:
         """`queued`, `sent`, `held`, `delivered`, `refused`, `expired` or `cancelled`."""
-        return self._sent.state()
+        self._owner.check()
+        return cast("State", self._sent.state())
 
-    async def delivered(self, timeout: float | None = None) -> None:
+    async def delivered(self, timeout: Duration | None = None) -> None:
         """Waits until the message is on the receiver's disk.
 
         Raises `TimeoutError` after `timeout` seconds; sending continues.
         """
+        self._owner.check()
+        timeout = _seconds(timeout)
         try:
             async with asyncio.timeout(timeout):
                 await _result(self._sent.delivered)
@@ -202,7 +224,7 @@ class Sent:
             self._log_outcome()
 
     def __repr__(self) -> str:
-        return f"<Sent {self.id}: {self.state}>"
+        return f"<Sent {self.id}: {self._sent.state()}>"
 
     def _watch(self) -> None:
         """Logs the outcome even if the application never waits for it."""

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import json
 import warnings
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
 from os import PathLike, fspath
 from pathlib import Path
-from typing import Any, Literal, Self
+from typing import Any, Literal, Self, Unpack
 
 from peerglass import _native
 from peerglass._native import PeerglassError
 from peerglass.net._discovery import Discovery, _discovering
+from peerglass.net._keys import _as_json, _carrier_names, _Keys, _with_nat_traversal
 from peerglass.net._peer import Net
 from peerglass.net._transport import Transport, _running
 
@@ -30,7 +30,8 @@ def open(
     max_peers: int | None = None,
     listen: str | Sequence[str] = (),
     discovery: Discovery | Sequence[Discovery] = (),
-    **keys: Any,
+    enable_nat_traversal: bool | None = None,
+    **keys: Unpack[_Keys],
 ) -> Net:
     """Returns a peer that stores its identity and messages in `file`, or as `settings` specifies.
 
@@ -43,17 +44,22 @@ def open(
     `listen` is `host:port` for `websocket`, or a multiaddr for `libp2p`. `discovery` runs while the
     peer does. Any other key of a settings file may be passed too, a table as a dictionary:
     `tor={"control": "127.0.0.1:9051"}`.
+
+    `bitchat` is an alias of `ble`, and `betanet` of `websocket` with its key `covert` or `access`.
+    `enable_nat_traversal` sets `libp2p.upnp`.
     """
     if strangers not in (None, "ask", "welcome", "ignore"):
         raise PeerglassError(f"strangers is {strangers!r}, and has to be ask, welcome or ignore")
     if file is not None:
         _check_file(Path(file))
     listed: list[str | Transport] = _as_list(carriers or (), str | Transport, "carriers")
-    names = [one if isinstance(one, str) else one.name for one in listed]
-    keys |= {"name": name, "strangers": strangers, "mode": mode, "max_peers": max_peers}
-    keys["carriers"] = None if carriers is None else names
+    names = None if carriers is None else _carrier_names(listed, keys.get("websocket"))
+    if enable_nat_traversal is not None:
+        has_file = settings is not None
+        keys["libp2p"] = _with_nat_traversal(keys.get("libp2p"), enable_nat_traversal, has_file)
+    named = {"name": name, "strangers": strangers, "mode": mode, "max_peers": max_peers}
     path = None if settings is None else fspath(settings)
-    arguments = json.dumps(keys, ensure_ascii=False, default=_plain)
+    arguments = _as_json({**keys, **named, "carriers": names})
     start = partial(
         _native.open_net,
         None if file is None else fspath(file),
@@ -87,17 +93,6 @@ def _as_list(values: Any, kind: Any, argument: str) -> list[Any]:
             shown = _native.redact(repr(item))
             raise TypeError(f"`{argument}` cannot take {shown}: see `help(peerglass.net.open)`")
     return items
-
-
-def _plain(value: Any) -> object:
-    """Converts what JSON lacks."""
-    if isinstance(value, Mapping):
-        return dict(value)
-    if isinstance(value, PathLike):
-        return fspath(value)
-    if isinstance(value, set | frozenset):
-        return sorted(value)
-    raise TypeError(f"a setting cannot be a {type(value).__name__}: pass text, numbers or lists")
 
 
 def _check_mode(transports: list[Transport], settings: str | None, keys: str) -> None:
@@ -147,7 +142,8 @@ class _Opened(Net):
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await self.__exits.aclose()
+        if not self._owner.is_forked:
+            await self.__exits.aclose()
 
     async def __start_transport(self, transport: Transport, exits: AsyncExitStack) -> None:
         """Starts a transport. The mode decides later whether a failure is an error."""

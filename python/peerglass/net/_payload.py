@@ -10,6 +10,7 @@ import dataclasses
 import importlib
 import json
 from dataclasses import dataclass, field
+from datetime import date, time
 from functools import cached_property
 from types import ModuleType
 from typing import Any, Literal, Self, TypeVar
@@ -45,7 +46,9 @@ class _Decodable:
         return decode(self.body, self.content_type)
 
     def parse(self, message_class: type[M]) -> M:
-        """Decodes a Protocol Buffers payload as this class. Raises `PayloadError` otherwise."""
+        """Decodes the body as a pydantic or Protocol Buffers class, or raises `PayloadError`."""
+        if _is_model(message_class):
+            return _validate(self, message_class)
         if _check(self.body, self.content_type) != "protobuf":
             raise PayloadError(f"the payload is {self.content_type!r}, not Protocol Buffers")
         return _parse(self.body, _message_name(self.content_type), message_class)
@@ -135,20 +138,25 @@ def _serialize(value: object, format: str) -> tuple[bytes, str]:
             body = _JSON.encode(value).encode()
             _native.check_payload(body, content_type)
         else:
-            body = _optional("msgpack", "msgpack").packb(value, default=_fields)
+            body = _optional("msgpack", "msgpack").packb(value, default=_plain)
             decode(body, content_type)
     except (ValueError, OverflowError, RecursionError) as why:
         raise PayloadError(f"cannot encode the value as {format}: {why}") from None
     return body, content_type
 
 
-def _fields(value: object) -> dict[str, Any]:
+def _plain(value: Any) -> object:
     """Converts a value that the serializer does not know."""
+    if _is_model(type(value)):
+        # These options give the form that the same model validates.
+        return value.model_dump(mode="json", by_alias=True, round_trip=True)
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         return {one.name: getattr(value, one.name) for one in dataclasses.fields(value)}
+    if isinstance(value, date | time):
+        return value.isoformat()
     if isinstance(value, int):
         raise OverflowError("an integer has more than 64 bits: send it as a string")
-    remedy = "use dicts, lists, strings, numbers and dataclasses"
+    remedy = "use dicts, lists, strings, numbers, dataclasses and pydantic models"
     if isinstance(value, bytes | bytearray):
         remedy = 'pass format="msgpack" for bytes within a value'
     elif _is_protobuf(value):
@@ -156,9 +164,7 @@ def _fields(value: object) -> dict[str, Any]:
     raise TypeError(f"cannot send a {type(value).__name__}: {remedy}")
 
 
-_JSON = json.JSONEncoder(
-    ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_fields
-)
+_JSON = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_plain)
 
 
 def _check(body: bytes, content_type: str) -> str:
@@ -167,6 +173,23 @@ def _check(body: bytes, content_type: str) -> str:
         return _native.check_payload(body, content_type)
     except ValueError as why:
         raise PayloadError(str(why)) from None
+
+
+def _is_model(kind: type) -> bool:
+    """Recognises a model of pydantic 2 without importing that package."""
+    return hasattr(kind, "model_dump") and hasattr(kind, "model_validate_json")
+
+
+def _validate(payload: _Decodable, model: Any) -> Any:
+    format = _check(payload.body, payload.content_type)
+    if format not in ("json", "msgpack"):
+        raise PayloadError(f"the payload is {payload.content_type!r}, not JSON or MessagePack")
+    try:
+        if format == "json":
+            return model.model_validate_json(payload.body)
+        return model.model_validate(payload.value)
+    except ValueError as why:
+        raise PayloadError(f"the payload is not a valid {model.__name__}: {why}") from why
 
 
 def _is_protobuf(value: object) -> bool:

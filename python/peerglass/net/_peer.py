@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
 from collections.abc import Callable
 from functools import cached_property
 from typing import Self
 
 from peerglass import _native
 from peerglass._native import PeerglassError
-from peerglass.net._base import _result
+from peerglass.net._base import _Owner, _result
 from peerglass.net._connect import _Connect
 from peerglass.net._credits import _Credits
 from peerglass.net._gateways import _Gateways
-from peerglass.net._handlers import _Handlers
 from peerglass.net._items import (
     Broadcast,
     Message,
@@ -29,9 +29,10 @@ from peerglass.net._items import (
 from peerglass.net._log import _log
 from peerglass.net._payload import Answer, Format, encode
 from peerglass.net._services import _Services
+from peerglass.net._time import Duration, _seconds, _timeout
 
 
-class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
+class Net(_Connect, _Services, _Gateways, _Credits):
     """A messaging peer: an identity, contacts and messages. It runs inside `async with`."""
 
     def __init__(self, peer: _native.NetPeer | Callable[[], _native.NetPeer]) -> None:
@@ -43,6 +44,7 @@ class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
         if self._start is None or self._started is not None:
             raise PeerglassError("the peer was already started: call `open` again")
         self._started = await asyncio.to_thread(self._start)
+        self._owner = _Owner(os.getpid())
         self._subscribe()
         return self
 
@@ -53,8 +55,11 @@ class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
         """Stops the peer, and returns when its file is free. Leaving `async with` calls this.
 
         Contacts that are online first get up to two seconds to receive what was sent to them, or
-        two round trips of the slowest transport, at most 30 seconds.
+        two round trips of the slowest transport, at most 30 seconds. In a forked child, it does
+        nothing.
         """
+        if self._owner.is_forked:
+            return
         self._warn_if_never_run()
         await _result(self._peer.close)
 
@@ -101,7 +106,7 @@ class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
         body: object,
         *,
         topic: str = "",
-        expires: float | None = None,
+        expires: Duration | None = None,
         key: str | None = None,
         format: Format | None = None,
         priority: Priority = "normal",
@@ -115,8 +120,8 @@ class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
         transports that hide who talks to whom.
         """
         payload = encode(body, format)
-        options = (topic, expires, key, priority, private)
-        sent = Sent(await _result(self._peer.send, to, payload, options))
+        options = (topic, _seconds(expires), key, priority, private)
+        sent = Sent(await _result(self._peer.send, to, payload, options), _owner=self._owner)
         _log("message queued", sent.id, to=to, topic=topic, bytes=len(payload[0]))
         sent._watch()
         return sent
@@ -131,7 +136,7 @@ class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
         topic: str,
         body: object = b"",
         *,
-        timeout: float = 10,
+        timeout: Duration | None = 10,
         repeatable: bool = False,
         format: Format | None = None,
         priority: Priority = "normal",
@@ -144,7 +149,8 @@ class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
         to whom. Raises `Unanswered` if there is no response in time, with the reason for each
         failed dial.
         """
-        payload, options = encode(body, format), (topic, timeout, repeatable, priority, private)
+        payload = encode(body, format)
+        options = (topic, _timeout(timeout), repeatable, priority, private)
         id, answer, failure = await _result(self._peer.request, to, payload, options)
         if failure:
             became, why = failure
@@ -174,4 +180,4 @@ class Net(_Handlers, _Connect, _Services, _Gateways, _Credits):
 
     @cached_property
     def _unrouted(self) -> _Stream:
-        return _Stream(self._peer.unrouted())
+        return _Stream(self._peer.unrouted(), self._owner)

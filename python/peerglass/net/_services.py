@@ -12,11 +12,12 @@ from typing import Any, Literal, Self
 
 from peerglass import _native
 from peerglass._native import PeerglassError
-from peerglass.net._base import _Base, _result
-from peerglass.net._handlers import _answer_all
+from peerglass.net._base import _SIMULATED, _Owner, _result
+from peerglass.net._handlers import _answer_all, _Handlers
 from peerglass.net._items import Priority, Question, Unanswered, _item
 from peerglass.net._log import _log
 from peerglass.net._payload import Answer, Format, encode
+from peerglass.net._time import Duration, _seconds, _store_seconds, _timeout
 
 Trust = Literal["contacts", "anyone"] | Iterable[str]
 Cause = Literal[
@@ -63,13 +64,14 @@ class Retry:
 
     attempts: int = 3
     """The maximum number of attempts, including the first."""
-    delay: float = 0.1
+    delay: Duration = 0.1
     """The delay after the first attempt. It doubles, and jitter adds up to as much again."""
-    max_delay: float = 10
+    max_delay: Duration = 10
     """The maximum delay before jitter, and the longest wait for a rate limit or an open circuit."""
 
     def __post_init__(self) -> None:
         _check_count("attempts", self.attempts)
+        _store_seconds(self, "delay", "max_delay")
 
 
 @dataclass(frozen=True)
@@ -78,11 +80,12 @@ class CircuitBreaker:
 
     failures: int = 5
     """The number of attempts in a row without an answer that opens the circuit."""
-    cooldown: float = 30
+    cooldown: Duration = 30
     """The seconds after which an open circuit admits one trial."""
 
     def __post_init__(self) -> None:
         _check_count("failures", self.failures)
+        _store_seconds(self, "cooldown")
 
 
 def _check_count(name: str, count: int) -> None:
@@ -114,8 +117,8 @@ class Change:
 class _Reader:
     """Reads a native stream so that a cancelled read loses nothing."""
 
-    def __init__(self, source: _native.NetServer | _native.NetProviders) -> None:
-        self._source = source
+    def __init__(self, source: _native.NetServer | _native.NetProviders, owner: _Owner) -> None:
+        self._source, self._owner = source, owner
         self._pending: asyncio.Future[Any] | None = None
         self._turn = asyncio.Lock()
 
@@ -126,6 +129,7 @@ class _Reader:
                 self._pending.get_loop().call_soon_threadsafe(self._pending.cancel)
 
     async def next(self) -> Any:
+        self._owner.check()
         async with self._turn:
             if self._pending is None:
                 self._pending = asyncio.ensure_future(_result(self._source.next))
@@ -136,15 +140,16 @@ class _Reader:
         return item
 
     async def close(self) -> None:
-        await _result(self._source.close)
-        self._pending = None
+        if not self._owner.is_forked:
+            await _result(self._source.close)
+            self._pending = None
 
 
 class Providers:
     """An asynchronous iterator over the arrivals and departures of providers."""
 
-    def __init__(self, watch: _native.NetProviders) -> None:
-        self._stream = _Reader(watch)
+    def __init__(self, watch: _native.NetProviders, _owner: _Owner = _SIMULATED) -> None:
+        self._stream = _Reader(watch, _owner)
 
     async def close(self) -> None:
         """Ends the watch. Leaving an `async with` block does the same."""
@@ -173,11 +178,14 @@ class Server:
         service: _native.NetService,
         handler: Callable[[Question], object] | None,
         format: Format | None,
+        _owner: _Owner = _SIMULATED,
     ) -> None:
+        self._owner = _owner
         self._peer, self._service, self._handler = peer, service, handler
         self._format: Format | None = format
         self._running: tuple[_native.NetServer, _Reader] | None = None
         self._task: asyncio.Task[None] | None = None
+        self._answering: set[asyncio.Task[None]] = set()
         self._is_used = False
         self._ends_with_loop = False
 
@@ -188,17 +196,38 @@ class Server:
 
     def set_healthy(self, healthy: bool) -> None:
         """Tells callers whether the service takes calls. An unhealthy one is still listed."""
-        if self._running is None:
-            raise PeerglassError("the service is not started: use `async with serve(…) as server`")
-        self._running[0].set_healthy(healthy)
+        self._require_started()[0].set_healthy(healthy)
+
+    async def drain(self, timeout: Duration | None = 30) -> None:
+        """Withdraws the service, and waits until its handler has finished the running calls.
+
+        Calls that no handler has received move to other providers. Raises `TimeoutError` after
+        `timeout` seconds; the calls continue. A handler that awaits this waits for itself.
+        """
+        await self._require_started()[1].close()
+        if self._answering:
+            timeout = _seconds(timeout)
+            _, running = await asyncio.wait(self._answering, timeout=timeout)
+            if running:
+                raise TimeoutError(
+                    f"the service is withdrawn, but calls still run after {timeout} s: call "
+                    "`drain` again, or close the peer to cancel them"
+                )
 
     async def close(self) -> None:
-        """Withdraws the service. Calls that no handler has received move to other providers."""
+        """Withdraws the service. Calls that no handler has received move to other providers.
+
+        Handlers that run in the background are cancelled: call `drain` first to let them finish.
+        """
+        if self._owner.is_forked:
+            return
         if self._running is not None:
             await self._running[1].close()
         if self._task is not None:
             self._task.cancel()
             await asyncio.wait([self._task])
+            if not self._task.cancelled():
+                self._task.result()
 
     def __await__(self) -> Generator[Any, None, Self]:
         self._is_used = True
@@ -220,7 +249,7 @@ class Server:
     async def __anext__(self) -> Question:
         stream = await self._start()
         try:
-            question: Any = _item(await stream.next())
+            question: Any = _item(await stream.next(), self._owner)
         except asyncio.CancelledError:
             # Otherwise the traceback keeps a service alive that the application cannot reach.
             if self._ends_with_loop:
@@ -228,11 +257,18 @@ class Server:
             raise
         return question
 
+    def _require_started(self) -> tuple[_native.NetServer, _Reader]:
+        if self._running is None:
+            raise PeerglassError("the service is not started: use `async with serve(…) as server`")
+        self._owner.check()
+        return self._running
+
     async def _start(self) -> _Reader:
         self._is_used = True
+        self._owner.check()
         if self._running is None:
             server = await _result(self._service.serve, self._peer)
-            self._running = server, _Reader(server)
+            self._running = server, _Reader(server, self._owner)
         return self._running[1]
 
     async def _run(self) -> Self:
@@ -247,18 +283,21 @@ class Server:
     async def _serve(self, handler: Callable[[Question], object]) -> None:
         """Answers calls. Handlers that still run when the peer stops are cancelled."""
         answering = asyncio.ensure_future(_answer_all(self, handler, self._format))
+        self._answering.add(answering)
+        answering.add_done_callback(self._answering.discard)
         stopped = asyncio.ensure_future(_result(self._peer.closed))
         try:
             await asyncio.wait([answering, stopped], return_when=asyncio.FIRST_COMPLETED)
         finally:
             stopped.cancel()
             answering.cancel()
-            await asyncio.wait([answering])
-        if not answering.cancelled():
-            answering.result()
+            outcomes = await asyncio.gather(answering, stopped, return_exceptions=True)
+        for outcome in outcomes:
+            if isinstance(outcome, Exception):
+                raise outcome
 
 
-class _Services(_Base):
+class _Services(_Handlers):
     def serve(
         self,
         name: str,
@@ -267,7 +306,7 @@ class _Services(_Base):
         *,
         metadata: Mapping[str, str] | None = None,
         public: bool = False,
-        life: float = 90,
+        life: Duration = 90,
         format: Format | None = None,
     ) -> Server:
         """Provides a service to this peer's contacts, under a semantic version such as `"1.2.0"`.
@@ -282,8 +321,9 @@ class _Services(_Base):
         """
         if handler is not None and not callable(handler):
             raise TypeError(f"`handler` must be a function of the request, not {handler!r}")
-        service = _native.NetService(name, version, dict(metadata or {}), life, public)
-        return Server(self._peer, service, handler, format)
+        service = _native.NetService(name, version, dict(metadata or {}), _seconds(life), public)
+        handler = None if handler is None else self._adapt_handler(handler)
+        return Server(self._peer, service, handler, format, self._owner)
 
     def find(
         self,
@@ -299,7 +339,7 @@ class _Services(_Base):
         of `metadata`. `trust` is `"contacts"`, `"anyone"` or a list of keys. A stranger that was
         only welcomed does not count as a contact here.
         """
-        return Providers(_query(name, versions, metadata, trust).find(self._peer))
+        return Providers(_query(name, versions, metadata, trust).find(self._peer), self._owner)
 
     async def call(
         self,
@@ -307,7 +347,7 @@ class _Services(_Base):
         versions: str,
         argument: object = b"",
         *,
-        timeout: float = 10,
+        timeout: Duration | None = 10,
         repeatable: bool = False,
         metadata: Mapping[str, str] | None = None,
         trust: Trust = "contacts",
@@ -323,7 +363,7 @@ class _Services(_Base):
         """
         call = _query(name, versions, metadata, trust).call
         body, content_type = encode(argument, format)
-        options = (timeout, repeatable, priority, private)
+        options = (_timeout(timeout), repeatable, priority, private)
         id, answer, failure = await _result(call, self._peer, body, content_type, options)
         if failure:
             why, kind, may_have_run, retry_after = failure
@@ -336,13 +376,13 @@ class _Services(_Base):
     def set_retry(self, retry: Retry | None) -> None:
         """Sets the retry policy of `request` and `call`. Their timeout applies to each attempt."""
         _check_policy("retry", retry, Retry)
-        policy = retry and (retry.attempts, retry.delay, retry.max_delay)
+        policy = retry and (retry.attempts, _seconds(retry.delay), _seconds(retry.max_delay))
         _native.net_set_retry(self._peer, policy)
 
     def set_circuit_breaker(self, breaker: CircuitBreaker | None) -> None:
         """Sets the circuit breaker of `request` and `call`, and closes all circuits."""
         _check_policy("breaker", breaker, CircuitBreaker)
-        policy = breaker and (breaker.failures, breaker.cooldown)
+        policy = breaker and (breaker.failures, _seconds(breaker.cooldown))
         _native.net_set_circuit_breaker(self._peer, policy)
 
 

@@ -15,6 +15,7 @@ from peerglass import _native
 from peerglass._native import PeerglassError
 from peerglass.net._base import _result
 from peerglass.net._plugin import _Plugin
+from peerglass.net._time import Duration, _seconds, _store_seconds
 
 _SMALLEST_FRAME = 1200
 # The seconds that a transport gets for the last frames of a peer that has stopped.
@@ -34,7 +35,7 @@ class Capabilities:
     """Whether peers relay frames without infrastructure. The mode `mesh` requires this."""
     max_frame: int = _SMALLEST_FRAME
     """The size of its largest frame in bytes, at least 1,200. Larger ones are dropped."""
-    round_trip: float = 0.005
+    round_trip: Duration = 0.005
     """The typical round-trip time in seconds."""
     rate: int | None = None
     """The bytes per second that it carries, if it is slow. Frames are paced to that."""
@@ -45,6 +46,7 @@ class Capabilities:
         if self.max_frame < _SMALLEST_FRAME:
             raise PeerglassError("`max_frame` is below 1200: split frames inside the transport")
         _check_rate(self.rate)
+        _store_seconds(self, "round_trip")
 
 
 def _check_rate(rate: float | None) -> int | None:
@@ -157,7 +159,8 @@ async def _running(transport: Transport) -> AsyncIterator[_native.NetLink]:
             f"invalid transport name {name!r}: use up to 32 letters, digits and `_+.-`, and none "
             f"of {', '.join(_RESERVED)}"
         )
-    link = _native.NetLink(name, can.tier, can.private, can.mesh, can.max_frame, can.round_trip)
+    round_trip = _seconds(can.round_trip)
+    link = _native.NetLink(name, can.tier, can.private, can.mesh, can.max_frame, round_trip)
     link.set_rate(_check_rate(can.rate))
     transport._link, transport._neighbors = link, ()
     try:

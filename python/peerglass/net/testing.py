@@ -16,6 +16,7 @@ from typing import Any, Self
 from peerglass._native import PeerglassError
 from peerglass.net import Net, Transport
 from peerglass.net._conformance import ConformanceError, check_transport
+from peerglass.net._time import Duration, _seconds
 
 __all__ = [
     "ConformanceError",
@@ -29,7 +30,7 @@ __all__ = [
 _FIRST_INTERVAL = 0.001
 
 
-async def assert_eventually(condition: Callable[[], Any], *, timeout: float = 10) -> Any:
+async def assert_eventually(condition: Callable[[], Any], *, timeout: Duration = 10) -> Any:
     """Waits until `condition` returns a true value, and returns that.
 
     `condition` may be asynchronous, and a failed `assert` in it counts as false. It is checked at
@@ -38,6 +39,7 @@ async def assert_eventually(condition: Callable[[], Any], *, timeout: float = 10
     __tracebackhide__ = True
     failure: AssertionError | None = None
     last, interval = "it never returned", _FIRST_INTERVAL
+    timeout = _seconds(timeout)
     deadline = asyncio.timeout(timeout)
     try:
         async with deadline:
@@ -97,7 +99,7 @@ async def measure(
     *,
     size: int = 100,
     concurrency: int = 1,
-    timeout: float = 60,
+    timeout: Duration = 60,
 ) -> Measurement:
     """Measures the throughput and latency of durable messages to a contact.
 

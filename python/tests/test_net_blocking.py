@@ -1,0 +1,134 @@
+"""`net.blocking`, on sockets."""
+
+import signal
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+from peerglass import PeerglassError, net
+from peerglass.net import blocking
+
+Pair = tuple[blocking.Net, blocking.Net]
+
+
+@pytest.fixture
+def pair(tmp_path: Path) -> Iterator[Pair]:
+    with (
+        blocking.open(tmp_path / "a", carriers=["websocket"]) as a,
+        blocking.open(tmp_path / "b", carriers=["websocket"], listen="127.0.0.1:0") as b,
+    ):
+        b.add(a.card)
+        assert a.connect(b.addresses[0], timeout=None) == b.key
+        yield a, b
+
+
+@pytest.mark.parametrize("name", ["Net", "Sent", "Server", "Providers"])
+def test_each_class_has_the_members_of_its_namesake(name: str) -> None:
+    missing = set(dir(getattr(net, name))) - set(dir(getattr(blocking, name)))
+    assert not [it for it in missing if not it.startswith("_")]
+
+
+def test_threads_share_a_peer(pair: Pair) -> None:
+    a, b = pair
+    with pytest.raises(TimeoutError):
+        b.receive(timedelta(0))
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda n: a.send(b.key, n).delivered(), range(24)))
+        assert sorted(pool.map(lambda _: next(b).value, range(24))) == list(range(24))
+
+
+def test_a_message_is_cancelled(pair: Pair) -> None:
+    a, b = pair
+    b.close()
+    a.cancel(sent := a.send(b.key, "late"))
+    with pytest.raises(PeerglassError, match="cannot deliver"):
+        sent.delivered()
+    assert sent.state == "cancelled" and sent.id in repr(sent)
+
+
+def test_handlers_block_concurrently_and_call_their_peer(pair: Pair) -> None:
+    a, b = pair
+    together = threading.Barrier(8, timeout=60)
+
+    def count(_: net.Question) -> int:
+        together.wait()
+        return len(b.people())
+
+    with b.serve("count", "1.0.0", count) as server, a.find("count") as providers:
+        assert next(providers).kind == "arrived"
+        with ThreadPoolExecutor(8) as pool:
+            assert set(pool.map(lambda _: a.call("count", "1", timeout=60), range(8))) == {b"1"}
+        server.drain()
+        assert next(providers).kind == "left"
+
+
+def test_handlers_that_would_hang_refuse_instead(pair: Pair) -> None:
+    a, b = pair
+
+    async def on_the_loop(_: net.Question) -> None:
+        b.close()
+
+    b.serve("loop", "1.0.0", on_the_loop)
+    b.serve("stop", "1.0.0", lambda _: next(iter(())))
+    for name, why in ("loop", "its own event loop"), ("stop", "StopIteration"):
+        with pytest.raises(net.CallError, match=why):
+            a.call(name, "1", timeout=60)
+
+
+def test_a_handler_closes_its_peer_which_ends_all_waits(pair: Pair, tmp_path: Path) -> None:
+    a, b = pair
+    b.on("quit")(lambda _: b.close())
+    with ThreadPoolExecutor() as pool:
+        waits = [pool.submit(list, it) for it in (b, b.find("job"), b.serve("job", "1.0.0"))]
+        a.send(b.key, "", topic="quit")
+        b.run()
+        assert [it.result() for it in waits] == [[], [], []]
+    b.close()
+    with pytest.raises(PeerglassError, match="closed"):
+        b.people()
+    blocking.open(tmp_path / "b", carriers=["websocket"]).close()
+
+
+def test_an_exit_in_a_handler_reaches_run(pair: Pair) -> None:
+    a, b = pair
+    b.on("quit")(lambda _: sys.exit(3))
+    a.send(b.key, "", topic="quit")
+    with pytest.raises(SystemExit, match="3"):
+        b.run()
+    assert len(b.people()) == 1
+
+
+def test_ctrl_c_interrupts_a_call_and_leaves_the_peer_running(pair: Pair) -> None:
+    a, b = pair
+    main = threading.get_ident()
+    b.on("interrupt")(lambda _: signal.pthread_kill(main, signal.SIGINT))
+    a.send(b.key, "", topic="interrupt")
+    with pytest.raises(KeyboardInterrupt):
+        b.run()
+    assert len(b.people()) == 1
+
+
+def test_a_failed_start_leaves_no_loop(tmp_path: Path) -> None:
+    with pytest.raises(PeerglassError, match="pigeon"):
+        blocking.open(tmp_path / "a", carriers=["pigeon"])
+    assert "peerglass-net" not in [it.name for it in threading.enumerate()]
+
+
+def test_a_script_that_does_not_close_delivers_and_exits(tmp_path: Path) -> None:
+    script = """
+import sys
+from peerglass import net
+peer = net.blocking.open(sys.argv[1], carriers=["websocket"])
+peer.send(peer.connect(sys.argv[2], timeout=60), "goodbye")
+"""
+    keys = {"carriers": ["websocket"], "listen": "127.0.0.1:0", "strangers": "welcome"}
+    with blocking.open(tmp_path / "b", **keys) as b:
+        command = [sys.executable, "-W", "error", "-c", script, tmp_path / "a", b.addresses[0]]
+        ran = subprocess.run(command, capture_output=True, text=True)
+        assert (ran.returncode, ran.stderr) == (0, "")
+        assert next(it for it in b if isinstance(it, net.Message)).text == "goodbye"
