@@ -164,3 +164,20 @@ def test_betanet_listens_covertly_and_a_custom_transport_keeps_its_name(tmp_path
         assert [it.name for it in peer.transports()][:2] == ["websocket", "bitchat"]
         assert peer.addresses == []
         assert net.Covert(tmp_path / "a").issue("bob", expires=MINUTE).startswith("pgw1")
+
+
+@pytest.mark.parametrize("carriers", [["betanet"], ["betanet", "websocket"]])
+def test_betanet_alone_dials_no_plain_address(carriers: list[str], tmp_path: Path) -> None:
+    site = {"listen": "127.0.0.1:0", "covert": f"ws://127.0.0.1/{secrets.token_hex(16)}"}
+    with net.blocking.open(tmp_path / "site", carriers=["betanet"], websocket=site):
+        access = {"access": net.Covert(tmp_path / "site").issue("alice")}
+    with (
+        net.blocking.open(tmp_path / "a", carriers=carriers, websocket=access) as alice,
+        net.blocking.open(tmp_path / "b", carriers=["websocket"], listen="127.0.0.1:0") as bob,
+    ):
+        bob.add(alice.card)
+        if "websocket" in carriers:
+            assert alice.connect(bob.addresses[0]) == bob.key
+        else:
+            with pytest.raises(net.ConnectError, match="covert"):
+                alice.connect(bob.addresses[0], timeout=2)

@@ -408,7 +408,7 @@ impl Settings {
     /// Makes this the peer of a chat: sets its file, its key, its pass and the default transports.
     pub(crate) fn embed(&mut self, file: PathBuf, identity: ([u8; 32], [u8; 16])) {
         (self.file, self.identity) = (file, Some(identity));
-        self.ways.websocket.is_covert_only = self.is_covert();
+        self.ways.websocket.is_covert_only |= self.is_covert();
         if self.is_unspecified() {
             self.ways.names = self.chat_transports();
         }

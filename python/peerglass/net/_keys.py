@@ -34,17 +34,22 @@ class _Keys(TypedDict, total=False):
     retry: _Table
 
 
-def _carrier_names(listed: list[str | Transport], websocket: _Table) -> list[str]:
+def _carrier_names(listed: list[str | Transport]) -> list[str]:
     """Returns the names with aliases resolved. A custom transport keeps its name."""
-    if "betanet" in listed and not any(map((websocket or {}).get, ("covert", "access"))):
+    repeated = [alias for alias, name in _ALIASES.items() if name in listed]
+    kept = (one for one in listed if one not in repeated)
+    return [_ALIASES.get(one, one) if isinstance(one, str) else one.name for one in kept]
+
+
+def _for_betanet(websocket: _Table, is_only_covert: bool) -> _Table:
+    """Returns the table `websocket` as the transport `betanet` asks for it."""
+    if not websocket or not any(map(websocket.get, ("covert", "access"))):
         raise PeerglassError(
             "the transport `betanet` is covert HTTPS, and has no plain fallback: pass "
             '`websocket={"access": line}` or `websocket={"listen": …, "covert": url}`, or use '
             "the name `websocket`"
         )
-    repeated = [alias for alias, name in _ALIASES.items() if name in listed]
-    kept = (one for one in listed if one not in repeated)
-    return [_ALIASES.get(one, one) if isinstance(one, str) else one.name for one in kept]
+    return {"covert_only": is_only_covert, **websocket}
 
 
 def _with_nat_traversal(libp2p: _Table, is_enabled: bool, has_file: bool) -> _Table:

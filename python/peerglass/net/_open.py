@@ -13,7 +13,7 @@ from typing import Any, Literal, Self, Unpack
 from peerglass import _native
 from peerglass._native import PeerglassError
 from peerglass.net._discovery import Discovery, _discovering
-from peerglass.net._keys import _as_json, _carrier_names, _Keys, _with_nat_traversal
+from peerglass.net._keys import _as_json, _carrier_names, _for_betanet, _Keys, _with_nat_traversal
 from peerglass.net._peer import Net
 from peerglass.net._transport import Transport, _running
 
@@ -53,7 +53,9 @@ def open(
     if file is not None:
         _check_file(Path(file))
     listed: list[str | Transport] = _as_list(carriers or (), str | Transport, "carriers")
-    names = None if carriers is None else _carrier_names(listed, keys.get("websocket"))
+    names = None if carriers is None else _carrier_names(listed)
+    if "betanet" in listed:
+        keys["websocket"] = _for_betanet(keys.get("websocket"), "websocket" not in listed)
     if enable_nat_traversal is not None:
         has_file = settings is not None
         keys["libp2p"] = _with_nat_traversal(keys.get("libp2p"), enable_nat_traversal, has_file)

@@ -23,7 +23,7 @@ pub(crate) struct Keys {
     /// An access line. It is a secret.
     pub(crate) access: Option<String>,
     /// Whether plain addresses on contacts' cards are ignored. A covert chat sets it.
-    #[serde(skip)]
+    #[serde(rename = "covert_only")]
     pub(crate) is_covert_only: bool,
 }
 
