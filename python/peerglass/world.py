@@ -25,6 +25,7 @@ from typing import Any, Self, TypeVar
 from peerglass import _native, net
 from peerglass._native import PeerglassError
 from peerglass._world_loop import WorldLoop
+from peerglass.net._time import Duration, _seconds
 from peerglass.replay import Replay
 from peerglass.units import seconds
 
@@ -53,18 +54,20 @@ class World:
     """A simulated network, used in a `with` block or closed by `close`. Times are in seconds.
 
     `carriers` maps the name of each transport to its round-trip time. `record=False` saves the time
-    and memory that `replay` needs. A notebook displays a world as its replay.
+    and memory that `replay` needs. A notebook displays a world as its replay. Arguments also take
+    a `timedelta`.
     """
 
     def __init__(
-        self, seed: int = 0, carriers: Mapping[str, float] | None = None, *, record: bool = True
+        self, seed: int = 0, carriers: Mapping[str, Duration] | None = None, *, record: bool = True
     ) -> None:
         if isinstance(carriers, list | tuple | set) and any(isinstance(it, str) for it in carriers):
             raise TypeError('`carriers` maps names to round-trip times, such as {"lan": 0.002}')
         self._record = record
         self._seed = seed
         self._carriers = dict(carriers or {"lan": 0.002})
-        self._world = _native.NetWorld(seed, list(self._carriers.items()), record)
+        round_trips = [(name, _seconds(time)) for name, time in self._carriers.items()]
+        self._world = _native.NetWorld(seed, round_trips, record)
         self._runner = WorldLoop(self._world)
         self._applications: dict[str, Application | None] = {}
         self._own: dict[str, list[str]] = {}
@@ -192,7 +195,13 @@ class World:
         return self.start(name, application) if application else self.open(name)
 
     def trouble(
-        self, carrier: str, *, lasting: float, loss: float = 0, doubles: float = 0, delay: float = 0
+        self,
+        carrier: str,
+        *,
+        lasting: Duration,
+        loss: float = 0,
+        doubles: float = 0,
+        delay: Duration = 0,
     ) -> None:
         """Injects faults into a transport for the next `lasting` seconds.
 
@@ -201,13 +210,14 @@ class World:
         """
         if not (0 <= loss <= 1 and 0 <= doubles <= 1):
             raise PeerglassError("`loss` and `doubles` are probabilities from 0 to 1: 40 % is 0.4")
+        delay, lasting = _seconds(delay), _seconds(lasting)
         self._world.trouble(self._carrier(carrier), loss, doubles, delay, lasting)
 
-    def partition(self, side: Iterable[str], *, lasting: float) -> None:
+    def partition(self, side: Iterable[str], *, lasting: Duration) -> None:
         """Cuts the peers of `side` off from all others for the next `lasting` seconds."""
-        self._world.partition([self._peer(name) for name in _names(side)], lasting)
+        self._world.partition([self._peer(name) for name in _names(side)], _seconds(lasting))
 
-    def run(self, test: Awaitable[T], *, timeout: float | None = 86_400) -> T:
+    def run(self, test: Awaitable[T], *, timeout: Duration | None = 86_400) -> T:
         """Advances the simulation until `test` completes, and returns its result.
 
         It also works inside a running event loop, which waits meanwhile, and is not awaited there.
@@ -223,11 +233,11 @@ class World:
             if asyncio.iscoroutine(test):
                 test.close()
             raise
-        return self._runner.run(self._watch(test, timeout))
+        return self._runner.run(self._watch(test, _seconds(timeout)))
 
-    def run_for(self, lasting: float) -> None:
+    def run_for(self, lasting: Duration) -> None:
         """Advances the simulation by `lasting` seconds."""
-        self.run(asyncio.sleep(lasting), timeout=None)
+        self.run(asyncio.sleep(_seconds(lasting)), timeout=None)
 
     def check(self) -> None:
         """Raises unless every message reported as delivered is on its receiver's disk."""
@@ -235,8 +245,8 @@ class World:
 
     def replay(
         self,
-        start: str | float | None = None,
-        end: str | float | None = None,
+        start: str | Duration | None = None,
+        end: str | Duration | None = None,
         *,
         filter: str | None = None,
     ) -> Replay:
@@ -246,7 +256,7 @@ class World:
         """
         if not self._record:
             raise PeerglassError("the world has no replay: create it without `record=False`")
-        first, last = (None if time is None else seconds(time) for time in (start, end))
+        first, last = (None if time is None else seconds(_seconds(time)) for time in (start, end))
         return Replay(self._world.replay(first, last, filter))
 
     def __repr__(self) -> str:

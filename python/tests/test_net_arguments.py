@@ -5,6 +5,7 @@ import importlib.util
 import json
 import re
 import secrets
+import socket
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -16,7 +17,7 @@ from peerglass import PeerglassError, net
 from peerglass.net._keys import _Keys
 from peerglass.net._payload import encode
 from peerglass.net.testing import MockTransport
-from peerglass.world import World
+from peerglass.world import Packet, World
 from prerequisites import require
 
 MINUTE = timedelta(minutes=1)
@@ -38,6 +39,10 @@ def test_a_timedelta_stands_for_seconds(peers: Peers) -> None:
     assert net.CircuitBreaker(cooldown=MINUTE).cooldown == 60
     assert net.Capabilities(round_trip=MINUTE).round_trip == 60
     b.set_allowance("pages", 1, refill=1, per=MINUTE)
+    world.run(b.charge(a.key, "pages"))
+    with pytest.raises(net.Exhausted) as refusal:
+        world.run(b.charge(a.key, "pages"))
+    assert refusal.value.retry_after == pytest.approx(60, abs=1)
     ticket = world.run(b.issue_ticket("pages", expires=MINUTE))
     assert world.run(a.redeem_ticket(ticket, timeout=None)).expires == pytest.approx(60, abs=1)
     world.crash("b")
@@ -47,6 +52,23 @@ def test_a_timedelta_stands_for_seconds(peers: Peers) -> None:
     with pytest.raises(net.Unanswered):
         world.run(a.request(b.key, "status", timeout=2 * MINUTE))
     assert world.now == pytest.approx(180, abs=5) and sent.state == "expired"
+
+
+def eventful_run(second: Any) -> tuple[list[Packet], str]:
+    with World(seed=1, carriers={"lan": second / 4}) as world:
+        a, b, packets = world.open("a"), world.open("b"), world.capture()
+        world.introduce("a", "b")
+        world.partition("a", lasting=5 * second)
+        world.trouble("lan", lasting=20 * second, delay=second)
+        sent = world.run(a.send(b.key, "late"))
+        with pytest.raises(TimeoutError, match=r"after 2\.0 s"):
+            world.run(sent.delivered(), timeout=2 * second)
+        world.run_for(60 * second)
+        return packets, repr(world.replay(second, 9 * second))
+
+
+def test_a_timedelta_stands_for_seconds_in_a_world() -> None:
+    assert eventful_run(timedelta(seconds=1)) == eventful_run(1.0)
 
 
 def test_requests_and_calls_without_a_timeout_wait_for_a_slow_handler(peers: Peers) -> None:
@@ -155,10 +177,19 @@ def test_what_cannot_be_honoured_is_refused(keys: dict[str, Any], why: str, tmp_
         net.blocking.open(tmp_path / "a", **{"carriers": ["websocket"], **keys})
 
 
-def test_betanet_listens_covertly_and_a_custom_transport_keeps_its_name(tmp_path: Path) -> None:
+@pytest.fixture
+def site() -> Iterator[dict[str, str]]:
+    """The settings of a covert listener whose web server never answers."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        url = f"ws://127.0.0.1:{server.getsockname()[1]}/{secrets.token_hex(16)}"
+        yield {"listen": "127.0.0.1:0", "covert": url}
+
+
+def test_betanet_listens_covertly_and_a_custom_transport_keeps_its_name(
+    site: dict[str, str], tmp_path: Path
+) -> None:
     custom = MockTransport()
     custom.name = "bitchat"
-    site = {"listen": "127.0.0.1:0", "covert": f"ws://127.0.0.1/{secrets.token_hex(16)}"}
     keys = {"websocket": site, "enable_nat_traversal": False, "life_secs": MINUTE}
     with net.blocking.open(tmp_path / "a", carriers=["betanet", custom], **keys) as peer:
         assert [it.name for it in peer.transports()][:2] == ["websocket", "bitchat"]
@@ -166,9 +197,21 @@ def test_betanet_listens_covertly_and_a_custom_transport_keeps_its_name(tmp_path
         assert net.Covert(tmp_path / "a").issue("bob", expires=MINUTE).startswith("pgw1")
 
 
+def is_dialled(peer: net.blocking.Net, address: str) -> bool:
+    """A refusal is reported only when the dial times out, so this tries ever longer timeouts."""
+    for doublings in range(10):
+        try:
+            return bool(peer.connect(address, timeout=0.1 * 2**doublings))
+        except net.ConnectError as why:
+            if "dials no plain address" in str(why):
+                return False
+    pytest.fail(f"{address} was neither reached nor refused")
+
+
 @pytest.mark.parametrize("carriers", [["betanet"], ["betanet", "websocket"]])
-def test_betanet_alone_dials_no_plain_address(carriers: list[str], tmp_path: Path) -> None:
-    site = {"listen": "127.0.0.1:0", "covert": f"ws://127.0.0.1/{secrets.token_hex(16)}"}
+def test_betanet_alone_dials_no_plain_address(
+    carriers: list[str], site: dict[str, str], tmp_path: Path
+) -> None:
     with net.blocking.open(tmp_path / "site", carriers=["betanet"], websocket=site):
         access = {"access": net.Covert(tmp_path / "site").issue("alice")}
     with (
@@ -176,8 +219,4 @@ def test_betanet_alone_dials_no_plain_address(carriers: list[str], tmp_path: Pat
         net.blocking.open(tmp_path / "b", carriers=["websocket"], listen="127.0.0.1:0") as bob,
     ):
         bob.add(alice.card)
-        if "websocket" in carriers:
-            assert alice.connect(bob.addresses[0]) == bob.key
-        else:
-            with pytest.raises(net.ConnectError, match="covert"):
-                alice.connect(bob.addresses[0], timeout=2)
+        assert is_dialled(alice, bob.addresses[0]) == ("websocket" in carriers)

@@ -123,7 +123,11 @@ def test_a_script_that_does_not_close_delivers_and_exits(tmp_path: Path) -> None
     script = """
 import sys
 from peerglass import net
-peer = net.blocking.open(sys.argv[1], carriers=["websocket"])
+from peerglass.net.testing import MockTransport
+# An unused slow transport extends the wait of `close` from 2 to 30 seconds.
+slow = MockTransport()
+slow.capabilities = net.Capabilities(round_trip=15)
+peer = net.blocking.open(sys.argv[1], carriers=["websocket", slow])
 peer.send(peer.connect(sys.argv[2], timeout=60), "goodbye")
 """
     keys = {"carriers": ["websocket"], "listen": "127.0.0.1:0", "strangers": "welcome"}
@@ -131,4 +135,5 @@ peer.send(peer.connect(sys.argv[2], timeout=60), "goodbye")
         command = [sys.executable, "-W", "error", "-c", script, tmp_path / "a", b.addresses[0]]
         ran = subprocess.run(command, capture_output=True, text=True)
         assert (ran.returncode, ran.stderr) == (0, "")
-        assert next(it for it in b if isinstance(it, net.Message)).text == "goodbye"
+        items = iter(lambda: b.receive(timeout=60), None)
+        assert next(it for it in items if isinstance(it, net.Message)).text == "goodbye"

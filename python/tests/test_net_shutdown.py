@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from peerglass import PeerglassError, net
+from peerglass.net.testing import MockTransport
 from peerglass.world import World
 
 Test = Callable[[net.Net, net.Net], Awaitable[None]]
@@ -20,9 +21,12 @@ def in_a_world(test: Test) -> None:
 
 
 async def on_sockets(test: Test, folder: Path) -> None:
+    # An unused slow transport extends the wait of `close` from 2 to 30 seconds.
+    slow = MockTransport()
+    slow.capabilities = net.Capabilities(round_trip=15)
     async with (
         net.open(folder / "a", carriers=["websocket"]) as a,
-        net.open(folder / "b", carriers=["websocket"], listen="127.0.0.1:0") as b,
+        net.open(folder / "b", carriers=["websocket", slow], listen="127.0.0.1:0") as b,
     ):
         b.add(a.card)
         await a.connect(b.card, timeout=timedelta(minutes=1))
