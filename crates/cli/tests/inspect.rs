@@ -37,14 +37,9 @@ fn a_run_is_overviewed_filtered_counted_and_traced() {
         "{text}"
     );
 
-    let lines = home.out(&[
-        "inspect",
-        "run",
-        "--filter",
-        "type == FIND_NODE && kind == sent && peer == 7",
-        "--limit",
-        "3",
-    ]);
+    let filter = "type == FIND_NODE && kind == sent && peer == 7";
+    let first_three = ["inspect", "run", "--filter", filter, "--limit", "3"];
+    let lines = home.out(&first_three);
     assert_eq!(lines.lines().count(), 3, "{lines}");
     assert!(
         lines
@@ -53,16 +48,7 @@ fn a_run_is_overviewed_filtered_counted_and_traced() {
         "{lines}"
     );
 
-    let table = home.out(&[
-        "inspect",
-        "run",
-        "--filter",
-        "type == FIND_NODE && kind == sent && peer == 7",
-        "--limit",
-        "3",
-        "--as",
-        "table",
-    ]);
+    let table = home.out(&[&first_three[..], &["--as", "table"]].concat());
     assert_eq!(table, lines);
     home.run(&["inspect", "run", "--as", "table", "-o", "records.txt"])
         .fails(2, &["csv"]);

@@ -138,7 +138,7 @@ fn spawn(files: &Files, flags: &[OsString]) -> Result<(), Failure> {
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
     let mut node = command.spawn().while_doing(doing)?;
     let began = Instant::now();
-    while matches!(files.status_if_served(), Ok(None)) {
+    while !files.is_served() {
         let ended = node.try_wait().while_doing(doing)?;
         // A daemon that another command has just started is as good.
         let others = || matches!(DiskStore::open(home), Err(OpenError::InUse(_)));

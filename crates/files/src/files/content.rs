@@ -31,7 +31,7 @@ impl Files {
     ///
     /// # Errors
     ///
-    /// Fails with [`ErrorKind::NotFound`] if there is no such share.
+    /// Fails with [`NotFound`](crate::ErrorKind::NotFound) if there is no such share.
     pub async fn unshare(&self, what: impl AsRef<Path>) -> Result<Vec<Entry>, Error> {
         self.remove(Collection::Shares, what.as_ref().to_owned())
             .await

@@ -51,6 +51,12 @@ impl Files {
 
 #[doc(hidden)]
 impl Files {
+    /// Returns whether a process serves the directory, without waiting for an answer from it.
+    #[must_use]
+    pub fn is_served(&self) -> bool {
+        self.dir.is_served()
+    }
+
     /// As [`Files::status`], but `None` if no process serves the directory.
     pub fn status_if_served(&self) -> Result<Option<Status>, Error> {
         self.dir.status()

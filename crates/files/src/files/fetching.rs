@@ -28,13 +28,13 @@ impl Files {
     /// `target` is a new path, or a directory into which a file goes. Content that is already there
     /// is not fetched again. A code is accepted unseen; [`Files::redeem`] shows its offers first.
     /// The handle's own node serves the download to peers that know its CID, unless it is
-    /// [download-only](Options::download_only).
+    /// [download-only](crate::Options::download_only).
     ///
     /// # Errors
     ///
-    /// Fails if `source` is invalid, no peer provides it within [`Options::timeout`], or other
-    /// content is in the way. If only some entries of a directory or offers of a code fail, the
-    /// others are delivered, and the error names each one that is missing.
+    /// Fails if `source` is invalid, no peer provides it [in time](crate::Options::timeout), or
+    /// other content is in the way. If only some entries of a directory or offers of a code fail,
+    /// the others are delivered, and the error names each one that is missing.
     pub async fn get_with(
         &self,
         source: &str,
@@ -42,7 +42,7 @@ impl Files {
         options: GetOptions,
     ) -> Result<Vec<Fetched>, Error> {
         let out = std::path::absolute(target).blaming_input(|| "use the target path".to_owned())?;
-        let (query, accept, mut all) = (Query::of(source, &[])?, Accept::Anything, Vec::new());
+        let (query, accept, mut all) = (self.query(source)?, Accept::Anything, Vec::new());
         self.get_each(query, Some(&out), options, accept, &mut push_to(&mut all))
             .await?;
         Ok(all.into_iter().map(|delivery| delivery.fetched).collect())
@@ -55,7 +55,7 @@ impl Files {
     ///
     /// As [`Files::get_with`]; also if the content is not one such text in UTF-8.
     pub async fn get_text(&self, source: &str) -> Result<String, Error> {
-        let (query, mut text) = (Query::of(source, &[])?, String::new());
+        let (query, mut text) = (self.query(source)?, String::new());
         let emit = &mut |Delivery { content, .. }| {
             text = content.map(read_text).transpose()?.unwrap_or_default();
             Ok(())
@@ -63,6 +63,12 @@ impl Files {
         self.get_each(query, None, GetOptions::new(), Accept::Text, emit)
             .await?;
         Ok(text)
+    }
+
+    /// A closed handle says so even if `source` is invalid.
+    fn query(&self, source: &str) -> Result<Query, Error> {
+        self.dir_with_node()?;
+        Query::of(source, &[])
     }
 
     /// As [`Files::get_with`]. `out` defaults to the content's name, and `-` is standard output.

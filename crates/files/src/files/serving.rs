@@ -73,7 +73,7 @@ impl Files {
         })
     }
 
-    /// Waits until the handle's own node is closed or, as a [daemon](Options::daemon), receives
+    /// Waits until the handle's own node is closed or, as a [daemon](crate::Options::daemon), receives
     /// `peerglass stop`. Call [`Files::close`] then. For an attached handle it returns at once.
     pub async fn stop_requested(&self) {
         if let Some(service) = self.dir_with_node().ok().and_then(|dir| dir.service) {
@@ -82,7 +82,7 @@ impl Files {
     }
 
     /// Stops the handle's own node; an attached process keeps running. Later operations of all
-    /// clones fail with [`ErrorKind::Closed`]. The data directory is unlocked once running
+    /// clones fail with [`Closed`](crate::ErrorKind::Closed). The directory is unlocked once running
     /// operations and background verification have ended, which can be after this returns.
     ///
     /// # Errors
