@@ -383,6 +383,19 @@ impl Settings {
         self.ways.mode == Some(Mode::Anonymous)
     }
 
+    /// Returns the files that the peer and its built-in transports may lock.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn databases(&self) -> Vec<PathBuf> {
+        let node = self.ways.libp2p.folder(&self.file);
+        vec![
+            self.file.clone(),
+            self.file.with_added_extension("mesh"),
+            node.join("index.redb"),
+            node.join("protocols/mail.redb"),
+        ]
+    }
+
     /// Returns whether the peer is a covert listener, or the user of one.
     #[doc(hidden)]
     #[must_use]

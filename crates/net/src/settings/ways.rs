@@ -251,9 +251,14 @@ impl Ways {
 }
 
 impl Libp2pKeys {
-    async fn open(&self, file: &Path, max_peers: Option<usize>) -> Result<Libp2p, String> {
+    /// Returns the directory of the node of the peer in `file`.
+    pub(super) fn folder(&self, file: &Path) -> PathBuf {
         let folder = self.folder.clone();
-        let folder = folder.unwrap_or_else(|| file.with_extension("node"));
+        folder.unwrap_or_else(|| file.with_extension("node"))
+    }
+
+    async fn open(&self, file: &Path, max_peers: Option<usize>) -> Result<Libp2p, String> {
+        let folder = self.folder(file);
         let apply = self.overrides(max_peers)?;
         let opened = Libp2p::start(|| apply(Options::new(&folder))).await;
         opened.map_err(|why| why.to_string())
