@@ -1,4 +1,4 @@
-"""Exceptions and peers that cross the boundary of a process."""
+"""Exceptions and peers that cross the boundary of a process or thread."""
 
 import asyncio
 import gc
@@ -6,9 +6,12 @@ import inspect
 import multiprocessing
 import pickle
 import shutil
+import weakref
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import peerglass as pg
 import pytest
@@ -111,3 +114,18 @@ def test_a_simulated_peer_works_after_a_fork() -> None:
     with World() as world:
         peer = world.open("a")
         assert_passes_in_child(lambda: world.run(peer.people()))
+
+
+@pytest.mark.filterwarnings("error::pytest.PytestUnraisableExceptionWarning")
+def test_a_world_that_another_thread_collects_is_freed_by_its_own() -> None:
+    worlds, condition = [World()], Mock()
+    worlds[0]._world.drop_if(condition)
+    worlds[0].close()
+    held = weakref.ref(condition)
+    del condition
+    with ThreadPoolExecutor() as pool:
+        pool.submit(lambda: (worlds.clear(), gc.collect(), World().close())).result()
+    assert held() is not None
+    World().close()
+    gc.collect()
+    assert held() is None

@@ -46,6 +46,8 @@ mod subject;
 mod table;
 mod text;
 #[cfg(feature = "net")]
+mod thread_bound;
+#[cfg(feature = "net")]
 mod world;
 
 use pyo3::prelude::*;

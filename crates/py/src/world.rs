@@ -15,14 +15,15 @@ use crate::call::{Executor, WorldCalls};
 use crate::error::{PeerglassError, raise};
 use crate::net::{NetPeer, seconds};
 use crate::replay::{Replay, selection};
+use crate::thread_bound::ThreadBound;
 
 /// A world, and the calls that wait for it. The package sees to it that names exist.
-#[pyclass(unsendable, module = "peerglass._native")]
+#[pyclass(module = "peerglass._native")]
 pub(crate) struct NetWorld {
-    world: World,
+    world: ThreadBound<World>,
     executor: Arc<WorldCalls>,
     called: UnboundedReceiver<BoxFuture<'static, ()>>,
-    calls: FuturesUnordered<BoxFuture<'static, ()>>,
+    calls: ThreadBound<FuturesUnordered<BoxFuture<'static, ()>>>,
 }
 
 #[pymethods]
@@ -46,10 +47,10 @@ impl NetWorld {
         let (queue, called) = unbounded_channel();
         let is_running = false.into();
         Ok(Self {
-            world,
+            world: ThreadBound::new(world),
             executor: Arc::new(WorldCalls { queue, is_running }),
             called,
-            calls: FuturesUnordered::new(),
+            calls: ThreadBound::new(FuturesUnordered::new()),
         })
     }
 
