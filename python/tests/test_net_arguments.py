@@ -189,7 +189,7 @@ def test_betanet_listens_covertly_and_a_custom_transport_keeps_its_name(
     site: dict[str, str], tmp_path: Path
 ) -> None:
     custom = MockTransport()
-    custom.name = "bitchat"
+    custom.name, custom.timeout = "bitchat", MINUTE
     keys = {"websocket": site, "enable_nat_traversal": False, "life_secs": MINUTE}
     with net.blocking.open(tmp_path / "a", carriers=["betanet", custom], **keys) as peer:
         assert [it.name for it in peer.transports()][:2] == ["websocket", "bitchat"]

@@ -9,6 +9,7 @@ from contextlib import asynccontextmanager
 from peerglass import _native
 from peerglass.net._base import _result
 from peerglass.net._plugin import _Plugin
+from peerglass.net._time import _seconds
 
 
 class Discovery(_Plugin):
@@ -42,7 +43,7 @@ class Discovery(_Plugin):
         card = await cards.get()
         while True:
             if not await self._call("announce", lambda: self.announce(card)):  # noqa: B023
-                await asyncio.sleep(self.timeout)
+                await asyncio.sleep(_seconds(self.timeout))
             else:
                 card = await cards.get()
             while not cards.empty():

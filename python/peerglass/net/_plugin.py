@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any, Literal
 
 from peerglass._native import PeerglassError
+from peerglass.net._time import Duration, _seconds
 
 _log = logging.getLogger("peerglass.net")
 
@@ -33,7 +34,7 @@ class _Plugin:
 
     name: str = "custom"
     """The name in logs and statuses. For a transport, also on cards and in `NAME://ADDRESS`."""
-    timeout: float = 10
+    timeout: Duration = 10
     """The seconds after which a call of any method but `run` is cancelled and counts as failed."""
 
     _state: Literal["up", "down", "unavailable", "stopped"] = "stopped"
@@ -69,7 +70,8 @@ class _Plugin:
 
         A failure marks the plugin as down until the same method succeeds.
         """
-        limit = asyncio.timeout(None if method == "run" else self.timeout)
+        timeout = _seconds(self.timeout)
+        limit = asyncio.timeout(None if method == "run" else timeout)
         try:
             async with limit:
                 await _invoke(call)
@@ -77,7 +79,7 @@ class _Plugin:
             task = asyncio.current_task()
             if task and task.cancelling():
                 raise
-            outcome = f"took more than {self.timeout} s" if limit.expired() else f"raised {error!r}"
+            outcome = f"took more than {timeout} s" if limit.expired() else f"raised {error!r}"
             reason = f"{type(self).__name__}.{method} {outcome}"
             # Retransmissions would fill the log with one failure.
             if reason != self._reason:
@@ -117,7 +119,7 @@ class _Plugin:
                 for task in tasks:
                     task.cancel()
                 if tasks:
-                    await asyncio.wait(tasks, timeout=self.timeout)
+                    await asyncio.wait(tasks, timeout=_seconds(self.timeout))
                 await self._call("stop", self.stop)
         finally:
             self._tasks = None
