@@ -2,9 +2,13 @@
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
+from typing import Any
+
+from prerequisites import require
 
 COVERAGE = "COVERAGE_PROCESS_CONFIG"
 """The variable that makes a subprocess record coverage."""
@@ -18,6 +22,14 @@ def python(
     done = subprocess.run(command, env=environment, capture_output=True, errors="replace")
     assert done.returncode == code, done.stdout + done.stderr
     return done
+
+
+def run_offline(command: list[Any], folder: Path) -> None:
+    """Runs a command in a network namespace that has only loopback."""
+    offline = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && "$@"', "-"]
+    works = shutil.which("unshare") and subprocess.run([*offline, "true"]).returncode == 0
+    require(works, "network namespaces")
+    subprocess.run([*offline, *command], cwd=folder, check=True)
 
 
 def examples(page: str) -> list[str]:

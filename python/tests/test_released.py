@@ -18,7 +18,7 @@ from typing import Any
 import peerglass as pg
 import pytest
 from prerequisites import require
-from programs import python
+from programs import python, run_offline
 
 SECOND, THIRD = RELEASES = [
     Path(__file__).resolve().parents[2] / "released" / commit for commit in ("5675c0d", "4be2d850")
@@ -35,14 +35,6 @@ def unpack(samples: Path, name: str, folder: Path) -> Path:
     with tarfile.open(samples / f"{name}.tar.gz") as archive:
         archive.extractall(folder, filter="tar")
     return folder / name
-
-
-def run_offline(command: list[Any], folder: Path) -> None:
-    """Runs a command in a network namespace that has only loopback."""
-    offline = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && "$@"', "-"]
-    works = shutil.which("unshare") and subprocess.run([*offline, "true"]).returncode == 0
-    require(works, "network namespaces")
-    subprocess.run([*offline, *command], cwd=folder, check=True)
 
 
 def find(name: str) -> Any:

@@ -1,7 +1,9 @@
 from collections.abc import Callable
+from pathlib import Path
 
 from peerglass._native import Call, NetPeer
 
+def leak(object: object) -> None: ...
 def net_is_anonymous(custom: list[str], *, settings: str | None, keys: str) -> bool: ...
 def open_net(
     file: str | None,
@@ -12,6 +14,7 @@ def open_net(
     listen: list[str],
     links: list[NetLink],
     failed: list[tuple[str, str]],
+    track: Callable[[list[Path], int], None],
 ) -> NetPeer: ...
 
 class NetDialler:

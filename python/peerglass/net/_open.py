@@ -13,6 +13,7 @@ from typing import Any, Literal, Self, Unpack
 from peerglass import _native
 from peerglass._native import PeerglassError
 from peerglass.net._discovery import Discovery, _discovering
+from peerglass.net._fork import _resources
 from peerglass.net._keys import _as_json, _carrier_names, _for_betanet, _Keys, _with_nat_traversal
 from peerglass.net._peer import Net
 from peerglass.net._transport import Transport, _running
@@ -121,7 +122,8 @@ class _Opened(Net):
     ) -> None:
         links: list[_native.NetLink] = []
         failed: list[tuple[str, str]] = []
-        super().__init__(partial(start, links=links, failed=failed))
+        track = partial(_resources.add, self)
+        super().__init__(partial(start, links=links, failed=failed, track=track))
         self.__check, self.__links, self.__failed = check, links, failed
         self.__transports, self.__discoveries = transports, discoveries
         self.__max_peers = max_peers
@@ -134,6 +136,7 @@ class _Opened(Net):
         self.__links.clear()
         self.__failed.clear()
         async with AsyncExitStack() as exits:
+            exits.callback(_resources.remove, self)
             for transport in self.__transports:
                 await self.__start_transport(transport, exits)
             await super().__aenter__()

@@ -1,6 +1,7 @@
 //! Starts a messaging peer from Python's arguments, and connects it to others.
 
 mod discovery;
+mod fork;
 mod link;
 
 use std::path::PathBuf;
@@ -21,6 +22,7 @@ pub(super) fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<NetDialler>()?;
     module.add_class::<NetDiscovery>()?;
     module.add_class::<NetLink>()?;
+    module.add_function(wrap_pyfunction!(fork::leak, module)?)?;
     module.add_function(wrap_pyfunction!(net_is_anonymous, module)?)?;
     module.add_function(wrap_pyfunction!(open_net, module)?)
 }
@@ -47,8 +49,10 @@ fn wrong(why: SettingsError) -> PyErr {
 
 /// Starts a peer. `keys` is a JSON object with keys of a settings file. `links` are the custom
 /// transports that have started, and `failed` the names of the others, each with the reason.
+/// `track` is the callback of [`fork::report`].
 #[pyfunction]
-#[pyo3(signature = (file, *, settings, log, keys, listen, links, failed))]
+#[pyo3(signature = (file, *, settings, log, keys, listen, links, failed, track))]
+#[allow(clippy::too_many_arguments, reason = "Python gives them by name")]
 fn open_net(
     file: Option<PathBuf>,
     settings: Option<PathBuf>,
@@ -57,6 +61,7 @@ fn open_net(
     listen: Vec<String>,
     links: Bound<'_, PyAny>,
     failed: Vec<(String, String)>,
+    track: Bound<'_, PyAny>,
 ) -> PyResult<NetPeer> {
     let mut wanted = match (file, settings) {
         (Some(file), None) => Settings::new(file),
@@ -86,6 +91,7 @@ fn open_net(
     if let Some(log) = log {
         wanted = wanted.log(log);
     }
+    fork::report(&wanted, &track)?;
     links.py().detach(|| {
         let started = runtime()?.block_on(wanted.start());
         let net = started.map_err(|why| raise("start the peer", &why))?;
