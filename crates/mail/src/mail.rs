@@ -461,7 +461,7 @@ impl Protocol for Mail {
             Timer::Person(who) => self.look_after(who, cx),
             Timer::Acks(who) => self.send_acks(who, cx),
             Timer::Patience(number) => self.check_gap(number, cx),
-            Timer::Request(id) => self.give_up(id, cx),
+            Timer::Request(id) => self.on_request_timer(id, cx),
             Timer::Upkeep => self.keep_up_if_due(cx),
         }
     }

@@ -39,6 +39,7 @@ mod serving;
 mod tests;
 mod wire;
 
+use core::time::Duration;
 use std::collections::BTreeMap;
 
 use peerglass_core::{Cx, Saved, Time};
@@ -168,7 +169,11 @@ fn reply(tag: Tag, reply: Reply, cx: &mut Cx<'_, Endpoint>) {
 struct Alarm(Option<Time>);
 
 impl Alarm {
+    /// A replaced timer stays until it fires, so a later alarm fires early and is set again.
+    const LONGEST: Duration = Duration::from_secs(3600);
+
     fn set(&mut self, at: Time, timer: Timer, cx: &mut Cx<'_, Endpoint>) {
+        let at = at.min(cx.now() + Self::LONGEST);
         if self.0.is_none_or(|set| at < set) {
             self.0 = Some(at);
             cx.wake_in(at.since(cx.now()), endpoint::Timer::Services(timer));

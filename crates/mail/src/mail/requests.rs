@@ -34,6 +34,8 @@ const ABANDONED: Duration = Duration::from_secs(600);
 const OVERLOADED: &str = "too many requests are open, and this one has not run: try again later";
 /// How much earlier than its sender believes a request may have come.
 const SLACK: Duration = Duration::from_secs(1);
+/// A timer cannot be cancelled and outlives its request, so a longer timeout takes several.
+const LONGEST_TIMER: Duration = Duration::from_secs(60);
 
 /// A request of one's own.
 #[derive(Clone, Debug)]
@@ -43,10 +45,20 @@ struct Asked {
     topic: String,
     body: Bytes,
     until: Time,
+    /// Whether its timer fires before `until`.
+    has_early_timer: bool,
     /// When it left first.
     since: Option<Time>,
     is_repeatable: bool,
     headers: Headers,
+}
+
+impl Asked {
+    fn set_timer(&mut self, id: Id, cx: &mut Cx<'_, Mail>) {
+        let left = self.until.since(cx.now());
+        self.has_early_timer = left > LONGEST_TIMER;
+        cx.wake_in(left.min(LONGEST_TIMER), Timer::Request(id));
+    }
 }
 
 /// A request of somebody else.
@@ -256,24 +268,32 @@ impl Mail {
             false => person.request_ids.next(is_private, cx.rng()),
         };
         person.live.push_back(id);
-        let asked = Asked {
+        let mut asked = Asked {
             tag,
             to,
             topic,
             body,
             until: cx.now() + patience,
+            has_early_timer: false,
             since: None,
             is_repeatable,
             headers,
         };
+        asked.set_timer(id, cx);
         self.requests.asked.insert(id, asked);
-        cx.wake_in(patience, Timer::Request(id));
         self.hurry_for(to, is_private, cx);
         self.pump(to, cx);
     }
 
+    pub(super) fn on_request_timer(&mut self, id: Id, cx: &mut Cx<'_, Self>) {
+        match self.requests.asked.get_mut(&id) {
+            Some(asked) if asked.has_early_timer => asked.set_timer(id, cx),
+            _ => self.give_up(id, cx),
+        }
+    }
+
     /// A request has had its time.
-    pub(super) fn give_up(&mut self, id: Id, cx: &mut Cx<'_, Self>) {
+    fn give_up(&mut self, id: Id, cx: &mut Cx<'_, Self>) {
         let Some(asked) = self.requests.asked.remove(&id) else {
             return;
         };

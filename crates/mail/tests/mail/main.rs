@@ -17,4 +17,5 @@ mod pair;
 mod promises;
 mod requests;
 mod strangers;
+mod timeouts;
 mod world;

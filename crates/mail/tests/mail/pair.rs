@@ -24,7 +24,7 @@ pub(crate) struct Machine {
     pub(crate) sent: Vec<Message>,
     /// Whether its frames are lost.
     pub(crate) is_muted: bool,
-    timers: Vec<(Time, Timer)>,
+    pub(crate) timers: Vec<(Time, Timer)>,
 }
 
 /// Alice and bob, who know each other. Frames take no time.
