@@ -30,6 +30,8 @@ const PEERS: usize = 256;
 const REPEATS: usize = 256;
 /// How many blocks a peer may send that a run before this one, which was killed, may have asked for.
 const LEFTOVERS: usize = 256;
+/// Calls of [`Asked::age`] after which an absent peer is forgotten.
+const MAX_AGE: u32 = 10;
 
 /// What to do with a block that arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +58,8 @@ struct OfPeer {
     repeats: usize,
     /// Blocks that nobody here asked for, but an earlier run may have.
     leftovers: usize,
+    /// Calls of [`Asked::age`] since the peer was last connected or asked.
+    age: u32,
 }
 
 /// What was asked of whom.
@@ -78,6 +82,7 @@ impl Asked {
             return;
         }
         let peer = self.peers.entry(to).or_default();
+        peer.age = 0;
         if message.full {
             let before = std::mem::take(&mut peer.wanted);
             before
@@ -143,6 +148,14 @@ impl Asked {
     pub(crate) fn is_wanted(&self, peer: Peer, cid: &Cid) -> bool {
         let of_peer = self.peers.get(&peer);
         of_peer.is_some_and(|of_peer| of_peer.wanted.contains(cid))
+    }
+
+    /// Forgets the peers that have been away for a while. The driver calls this periodically.
+    pub(crate) fn age(&mut self, is_connected: impl Fn(Peer) -> bool) {
+        self.peers.retain(|peer, it| {
+            it.age = if is_connected(*peer) { 0 } else { it.age + 1 };
+            it.age <= MAX_AGE
+        });
     }
 
     /// `peer`, or a stream to it, was lost. Whether anything had been asked of it: that may still come, over
@@ -305,5 +318,18 @@ mod tests {
         let excused = (0..1000).take_while(|_| asked.arrived(PEER, &cid(1)) == Fate::Again);
         assert_eq!(excused.count(), LEFTOVERS);
         assert_eq!(asked.arrived(PEER, &cid(1)), Fate::Unasked);
+    }
+
+    #[test]
+    fn past_sources_are_forgotten_and_a_connected_one_is_not() {
+        let (mut asked, want) = (Asked::default(), wants(&[(1, false)], false));
+        asked.sent(PEER, &want, false);
+        for source in (100..5000).map(Peer) {
+            asked.sent(source, &want, false);
+            asked.age(|peer| peer == PEER);
+            assert_eq!(asked.arrived(source, &cid(1)), Fate::Wanted);
+        }
+        assert_eq!(asked.peers.len(), 1 + MAX_AGE as usize);
+        assert!(asked.is_asked(PEER));
     }
 }

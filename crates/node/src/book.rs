@@ -22,7 +22,7 @@
 //! do with IPv6. It also accepts addresses given by the local user, found by mDNS or confirmed by a
 //! connection, but does not advertise these unless they are in scope.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::net::IpAddr;
 
 use libp2p::multiaddr::Protocol;
@@ -38,6 +38,9 @@ use crate::way::{is_relayed, relay_of};
 
 /// This node's own handle, unless it is one of a group ([`Book::of_group`]).
 pub const ME: Peer = Peer(0);
+
+/// Failed dials in a row after which an address counts as outdated.
+const FAILURES: u32 = 3;
 
 /// Bounds of the book.
 #[derive(Clone, Copy, Debug)]
@@ -108,6 +111,8 @@ pub struct Book {
     me: Peer,
     /// Peers that the application has handles of.
     met: BTreeSet<Peer>,
+    /// The peers that were entered last, the latest first.
+    entered: VecDeque<Peer>,
     rows: HashMap<Peer, Row>,
     handles: HashMap<PeerId, Peer>,
     next: u32,
@@ -127,6 +132,7 @@ impl Book {
             internal: Vec::new(),
             me: ME,
             met: BTreeSet::new(),
+            entered: VecDeque::new(),
             rows: HashMap::new(),
             handles: HashMap::new(),
             next: 0,
@@ -167,12 +173,15 @@ impl Book {
         Some(peer)
     }
 
-    /// Like [`Book::meet`], but a sweep may remove the peer.
+    /// Like [`Book::meet`], but sweeps spare only the latest such peers, up to a sixteenth of the
+    /// book. That leaves time to pass the handle to a protocol, which then holds it.
     pub(crate) fn enter(&mut self, info: &PeerInfo) -> Option<Peer> {
         let peer = self.peer(info.id)?;
         for address in &info.addresses {
             self.learn(peer, address, Source::User);
         }
+        self.entered.truncate(self.bounds.peers / 16);
+        self.entered.push_front(peer);
         Some(peer)
     }
 
@@ -310,7 +319,7 @@ impl Book {
         }
         // What only others said and what never worked is not worth its place.
         row.addresses
-            .retain(|known| known.failures < 3 || known.source > Source::Hearsay);
+            .retain(|known| known.failures < FAILURES || known.source > Source::Hearsay);
         row.sort();
     }
 
@@ -375,6 +384,10 @@ impl Book {
         self.announced = addresses;
     }
 
+    pub(crate) fn announced(&self) -> &[Multiaddr] {
+        &self.announced
+    }
+
     /// Ranks these addresses of ours last, from the next [`set_own`](Self::set_own) on.
     pub(crate) fn set_internal(&mut self, ips: Vec<IpAddr>) {
         self.internal = ips;
@@ -427,7 +440,7 @@ impl Book {
     /// Forgets all peers that `mark` does not show. How many went.
     pub fn sweep(&mut self, mark: impl FnOnce(&mut dyn FnMut(Peer))) -> usize {
         let mut held = std::collections::HashSet::from([self.me]);
-        held.extend(&self.met);
+        held.extend(self.met.iter().chain(&self.entered));
         mark(&mut |peer| {
             held.insert(peer);
         });
@@ -446,7 +459,9 @@ impl Row {
     /// Drops the worst address if it is worth less than one from `source`.
     fn make_room(&mut self, source: Source) -> bool {
         let worst = self.addresses.last().is_some_and(|worst| {
-            worst.source < source || (worst.source == source && worst.failures > 0)
+            // A peer that moves often would otherwise be known only where it once was.
+            let is_outdated = source > Source::Hearsay && worst.failures >= FAILURES;
+            is_outdated || worst.source < source || (worst.source == source && worst.failures > 0)
         });
         if worst {
             self.addresses.pop();

@@ -212,7 +212,7 @@ impl Codes {
                 // A search that fails is repeated like one that finds no peer.
                 let _ = self.node.add_providers(search, &mut found).await;
                 for peer in found.peers {
-                    if let Ok(Some(peer)) = self.node.meet(peer).await {
+                    if let Ok(Some(peer)) = self.node.enter(peer).await {
                         // If nobody takes orders any more, the search is over.
                         let _ = self.desk.order(Command::Met { peer }).await;
                     }

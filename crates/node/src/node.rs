@@ -167,6 +167,7 @@ impl Node {
     }
 
     /// What came of reaching the peers that it was told of: to join through, and as sources.
+    /// Beyond 64 peers, the sources that were named longest ago are left out.
     pub async fn attempts(&self) -> Result<Vec<Attempt>, Stopped> {
         self.request(|reply| Request::Attempts { reply }).await
     }

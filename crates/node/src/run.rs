@@ -208,9 +208,16 @@ impl Node {
     }
 
     /// The handle by which protocols on this node know a peer, who need not be connected. `None` if
-    /// the address book is full.
+    /// the address book is full. The peer stays in the book as long as the node runs.
     pub async fn meet(&self, peer: PeerInfo) -> Result<Option<Peer>, Stopped> {
         self.request(|reply| Request::Meet { peer, reply }).await
+    }
+
+    /// Like [`Node::meet`], for a handle that goes to a protocol at once: it stays valid only while
+    /// a protocol holds it.
+    #[doc(hidden)]
+    pub async fn enter(&self, peer: PeerInfo) -> Result<Option<Peer>, Stopped> {
+        self.request(|reply| Request::Enter { peer, reply }).await
     }
 
     /// Who stands behind a handle.

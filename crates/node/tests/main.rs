@@ -8,6 +8,7 @@
 mod any_protocol;
 mod common;
 mod connections;
+mod departures;
 mod dht;
 mod exchange;
 mod hostile;

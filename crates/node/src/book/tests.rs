@@ -153,3 +153,35 @@ fn loopback_is_given_to_others_only_when_there_is_nothing_else() {
     book.set_own(&[at("/ip4/127.0.0.1/tcp/1"), at("/ip4/192.168.0.9/tcp/1")]);
     assert_eq!(book.addresses_of(ME), [at("/ip4/192.168.0.9/tcp/1")]);
 }
+
+#[test]
+fn entered_peers_survive_the_next_sweep_and_never_fill_the_book() {
+    let mut book = book(Scope::Any, 32);
+    let info = |id| PeerInfo {
+        id,
+        addresses: Vec::new(),
+    };
+    let met = book.meet(&info(id(1)));
+    for _ in 0..1000 {
+        let id = PeerId::random();
+        let peer = book.enter(&info(id)).unwrap();
+        if book.wants_sweep() {
+            book.sweep(|_| {});
+        }
+        assert_eq!(book.id_of(peer), Some(id));
+    }
+    assert_eq!(book.find(&id(1)), met);
+}
+
+#[test]
+fn addresses_that_worked_once_give_way_to_new_first_hand_ones() {
+    let mut book = book(Scope::Any, 10);
+    let peer = book.peer(id(1)).unwrap();
+    for day in 1..=90 {
+        let address = at(&format!("/ip4/10.0.0.{day}/tcp/1"));
+        assert!(book.learn(peer, &address, Source::User));
+        book.tried(peer, &address, true);
+        (0..FAILURES).for_each(|_| book.tried(peer, &address, false));
+    }
+    assert!(!book.learn(peer, &at("/ip4/10.6.6.6/tcp/1"), Source::Hearsay));
+}

@@ -57,6 +57,7 @@ impl Driver {
                 }
             }
             Request::Meet { peer, reply } => drop(reply.send(self.env.book.meet(&peer))),
+            Request::Enter { peer, reply } => drop(reply.send(self.env.book.enter(&peer))),
             Request::Who { peer, reply } => drop(reply.send(self.env.book.info(peer))),
             Request::Open { peer, opening } => match self.env.book.enter(&peer) {
                 Some(peer) => self.dialer.open(&mut self.env, peer, opening),
@@ -143,7 +144,9 @@ impl Driver {
         for peer in self.dialer.introduce_all(&mut self.env, &wanted.sources) {
             self.survey_peer(tag, peer);
         }
-        let providers = providers.iter().filter_map(|info| self.env.book.meet(info));
+        let providers = providers
+            .iter()
+            .filter_map(|info| self.env.book.enter(info));
         for peer in [providers.collect(), self.dialer.connections().peers()].concat() {
             match privacy.is_confined() {
                 true => self.request_proofs(peer),

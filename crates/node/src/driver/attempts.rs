@@ -1,7 +1,5 @@
 //! What came of reaching the peers that the user named, to be told when something did not arrive.
 
-use std::collections::BTreeMap;
-
 use peerglass_core::Peer;
 
 use crate::book::Book;
@@ -43,9 +41,9 @@ pub struct Attempt {
     pub outcome: Outcome,
 }
 
-/// The driver's list.
+/// The driver's list, in the order in which the peers were last named.
 #[derive(Debug, Default)]
-pub(crate) struct Attempts(BTreeMap<Peer, (Role, Outcome)>);
+pub(crate) struct Attempts(Vec<(Peer, Role, Outcome)>);
 
 impl Attempts {
     /// The user named `peer`, which may be connected already.
@@ -54,9 +52,14 @@ impl Attempts {
             true => Outcome::Connected,
             false => Outcome::Pending,
         };
-        if self.0.len() < MOST {
-            self.0.entry(peer).or_insert((role, outcome));
+        let known = self.0.extract_if(.., |(it, ..)| *it == peer).next();
+        if self.0.len() >= MOST {
+            // Relays and bootstrap peers explain later failures too, so they go last.
+            let oldest = |role| self.0.iter().position(|(_, it, _)| *it == role);
+            let oldest = oldest(Role::Source).or_else(|| oldest(Role::Bootstrap));
+            self.0.remove(oldest.unwrap_or(0));
         }
+        self.0.push(known.unwrap_or((peer, role, outcome)));
     }
 
     pub(super) fn worked(&mut self, peer: Peer) {
@@ -68,24 +71,50 @@ impl Attempts {
     }
 
     fn end(&mut self, peer: Peer, outcome: Outcome) {
-        if let Some(known) = self.0.get_mut(&peer) {
-            known.1 = outcome;
+        if let Some((.., known)) = self.0.iter_mut().find(|(it, ..)| *it == peer) {
+            *known = outcome;
         }
     }
 
     pub(super) fn told(&self, book: &Book) -> Vec<Attempt> {
-        let told = |(peer, (role, outcome)): (&Peer, &(Role, Outcome))| {
+        let told = |(peer, role, outcome): &(Peer, Role, Outcome)| {
             Some(Attempt {
                 peer: book.info(*peer)?,
                 role: *role,
                 outcome: outcome.clone(),
             })
         };
-        self.0.iter().filter_map(told).collect()
+        let mut all: Vec<_> = self.0.iter().collect();
+        all.sort_by_key(|(peer, ..)| *peer);
+        all.into_iter().filter_map(told).collect()
     }
 
     /// Shows the peers that it names.
     pub(super) fn visit(&self, visit: &mut dyn FnMut(Peer)) {
-        self.0.keys().for_each(|peer| visit(*peer));
+        self.0.iter().for_each(|(peer, ..)| visit(*peer));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_source_replaces_the_one_that_was_named_longest_ago() {
+        let mut attempts = Attempts::default();
+        attempts.begin(Peer(1), Role::Bootstrap, true);
+        attempts.begin(Peer(2), Role::Source, true);
+        for peer in (3..=1000).map(Peer) {
+            attempts.begin(Peer(2), Role::Source, false);
+            attempts.begin(peer, Role::Source, false);
+        }
+        assert_eq!(attempts.0.len(), MOST);
+        for kept in [
+            (Peer(1), Role::Bootstrap, Outcome::Connected),
+            (Peer(2), Role::Source, Outcome::Connected),
+            (Peer(1000), Role::Source, Outcome::Pending),
+        ] {
+            assert!(attempts.0.contains(&kept), "{kept:?}");
+        }
     }
 }

@@ -433,6 +433,11 @@ impl Connections {
         }
     }
 
+    /// Forgets the peers that are no longer shut out.
+    pub(crate) fn prune(&mut self, now: Time) {
+        self.shut_out.retain(|_, until| *until > now);
+    }
+
     /// Whether `peer` is shut out.
     pub(crate) fn is_shut_out(&mut self, peer: Peer, now: Time) -> bool {
         match self.shut_out.get(&peer) {
@@ -647,5 +652,7 @@ mod tests {
         (0..5000).for_each(|i| connections.shut_out(Peer(i), Time::from_secs(u64::from(i))));
         assert_eq!(connections.shut_out.len(), SHUT_OUT);
         assert!(connections.is_shut_out(Peer(4999), Time::ZERO));
+        connections.prune(Time::from_secs(4998));
+        assert!(connections.shut_out.keys().eq([&Peer(4999)]));
     }
 }

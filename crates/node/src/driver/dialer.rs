@@ -558,7 +558,13 @@ impl Dialer {
         self.attempts.visit(visit);
         self.relays.visit(visit);
         self.tries.visit(visit);
-        self.guard.visit(visit);
+    }
+
+    /// Forgets what only concerns past peers.
+    pub(super) fn prune(&mut self, book: &Book, now: Time) {
+        self.connections.prune(now);
+        self.relays.prune();
+        self.guard.prune(book);
     }
 
     /// Closes all connections, and waits until they are gone.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use libp2p::Swarm;
+use libp2p::{Multiaddr, Swarm};
 use tokio::sync::{mpsc, watch};
 
 use super::inputs::Input;
@@ -44,6 +44,11 @@ impl Gateway {
     /// Whether it lets others in.
     pub(super) fn is_open(&self) -> bool {
         !self.told.borrow().addresses().is_empty()
+    }
+
+    /// Returns whether the router forwards `address` to this node.
+    pub(super) fn forwards(&self, address: &Multiaddr) -> bool {
+        self.told.borrow().addresses().contains(address)
     }
 
     /// Whether the router has not answered yet.

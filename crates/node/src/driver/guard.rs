@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use libp2p::PeerId;
 use peerglass_core::Peer;
 
+use crate::book::Book;
 use crate::invitation::Invitation;
 use crate::swarm::{OpenError, Substream};
 
@@ -69,9 +70,9 @@ impl Guard {
         }
     }
 
-    /// Shows the relays.
-    pub(super) fn visit(&self, visit: &mut dyn FnMut(Peer)) {
-        self.carriers.iter().for_each(|peer| visit(*peer));
+    /// Forgets the relays that have left the `book`. A dial through one names it again.
+    pub(super) fn prune(&mut self, book: &Book) {
+        self.carriers.retain(|peer| book.id_of(*peer).is_some());
     }
 
     /// Keeps a stream of a newcomer for later. One too many is reset.
@@ -104,5 +105,25 @@ impl Guard {
         } else {
             Verdict::Refused
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    use crate::book::Bounds;
+    use crate::scope::Scope;
+
+    #[test]
+    fn relays_are_forgotten_with_their_rows_in_the_book() {
+        let mut book = Book::new(PeerId::random(), Scope::Any, Bounds::default());
+        let mut guard = Guard::default();
+        guard
+            .carriers
+            .extend((0..1000).filter_map(|_| book.peer(PeerId::random())));
+        book.sweep(|visit| visit(Peer(7)));
+        guard.prune(&book);
+        assert_eq!(guard.carriers, [Peer(7)].into());
     }
 }

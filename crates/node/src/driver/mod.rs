@@ -33,6 +33,7 @@
 //! | `proofs`, `surveys` | which peers may learn the CIDs of a fetch; which blocks peers have |
 //! | `searches`, `offences` | peers that were lost; peers that misbehave |
 //! | `reaching`, `gateway` | reachability; port forwarding on the local router |
+//! | `observed` | the external addresses that peers have reported |
 //! | `dialer` | the swarm, and the parts below |
 //! | `connections`, `tries` | the connections and the paths to a peer |
 //! | `relays`, `relay_problems` | reservations; which relays are unavailable or limited |
@@ -54,6 +55,7 @@ mod joins;
 mod kad;
 mod messages;
 mod network;
+mod observed;
 mod offences;
 mod proofs;
 mod reaching;
@@ -67,15 +69,15 @@ mod surveys;
 mod tries;
 pub(crate) mod watchers;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
 use libp2p::swarm::SwarmEvent;
 use libp2p::{Multiaddr, Swarm};
-use peerglass_core::{Acquaintances, Cx, Describe, Effect, Fields, Protocol, Shown, Sink};
-use peerglass_stack::{Command, Privacy, Stack};
+use peerglass_core::{Acquaintances, Cx, Describe, Effect, Fields, Protocol, Shown, Sink, Time};
+use peerglass_stack::{Command, Message, Privacy, Stack};
 use peerglass_trace::{Cause, What};
 use peerglass_wired::Timers;
 use tokio::sync::{broadcast, mpsc, watch};
@@ -107,6 +109,10 @@ use surveys::Surveys;
 
 /// Inputs handled before others get a turn.
 const BURST: usize = 64;
+/// Minimum interval between prunings of what departed peers have left.
+const PRUNE: Duration = Duration::from_secs(60);
+/// Pause after a sweep that leaves the address book full. Otherwise each input would cause one.
+const SWEEP_AGAIN: Duration = Duration::from_secs(1);
 
 /// What a driver is made of, besides the [`Options`].
 pub(crate) struct Parts {
@@ -157,6 +163,8 @@ pub(crate) struct Driver {
     searches: Searches,
     offences: Offences,
     waiters: Waiters,
+    next_prune: Time,
+    next_sweep: Time,
 }
 
 impl Driver {
@@ -189,6 +197,8 @@ impl Driver {
             searches: Searches::default(),
             offences: Offences::default(),
             waiters: Waiters::default(),
+            next_prune: Time::ZERO,
+            next_sweep: Time::ZERO,
             config: parts.config,
             disk,
         };
@@ -319,24 +329,61 @@ impl Driver {
         while let Some((command, cause)) = self.later.pop_front() {
             self.command(command, cause);
         }
-        if self.env.book.wants_sweep() {
-            self.env.book.sweep(|visit| {
-                self.stack.peers(visit);
-                self.guests.visit(visit);
-                self.dialer.visit(visit);
-                self.searches.visit(visit);
-                self.proofs.visit(visit);
-                self.waiters.visit(visit);
-                let queued = self.kad.peers().chain(self.sending.peers());
-                queued.for_each(visit);
-            });
-            self.offences.sweep(&self.env.book);
+        let now = self.env.log.now();
+        if now >= self.next_prune {
+            self.prune(now);
+        }
+        if self.env.book.wants_sweep() && now >= self.next_sweep {
+            self.sweep(now);
         }
         self.kad.tidy();
         let queues = self.kad.peers().len() + self.sending.peers().len();
         if queues > self.limits.connections as usize * 2 {
             self.kad.forget_closed();
             self.sending.forget_closed();
+        }
+    }
+
+    /// Forgets what departed peers have left. It needs no timer: an idle node gains no state.
+    fn prune(&mut self, now: Time) {
+        self.next_prune = now + PRUNE;
+        self.dialer.prune(&self.env.book, now);
+        let is_connected = |peer| self.dialer.connections().is_connected(peer);
+        self.disk.asked().age(is_connected);
+        let mut departed = BTreeSet::new();
+        if let Some(transfer) = self.stack.transfer() {
+            transfer.peers(&mut |peer| {
+                if transfer.wantlist_len(peer) > 0 && !is_connected(peer) {
+                    departed.insert(peer);
+                }
+            });
+        }
+        for peer in departed {
+            // An empty wantlist replaces theirs. Reporting them as unreachable would also evict
+            // idle contacts from the routing table.
+            let empty = Message::Transfer(Box::new(peerglass_transfer::Message {
+                full: true,
+                ..Default::default()
+            }));
+            self.feed(Cause::NONE, |stack, cx| stack.on_message(peer, empty, cx));
+        }
+    }
+
+    /// Removes the peers that no part holds from the address book.
+    fn sweep(&mut self, now: Time) {
+        self.env.book.sweep(|visit| {
+            self.stack.peers(visit);
+            self.guests.visit(visit);
+            self.dialer.visit(visit);
+            self.searches.visit(visit);
+            self.proofs.visit(visit);
+            self.waiters.visit(visit);
+            let queued = self.kad.peers().chain(self.sending.peers());
+            queued.for_each(visit);
+        });
+        self.offences.sweep(&self.env.book);
+        if self.env.book.wants_sweep() {
+            self.next_sweep = now + SWEEP_AGAIN;
         }
     }
 

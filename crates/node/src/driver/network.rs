@@ -80,7 +80,8 @@ impl Driver {
     pub(super) fn own_addresses(&mut self) {
         let swarm = self.dialer.swarm();
         self.gateway.tell_router(swarm);
-        self.reaching.update(swarm, &mut self.env.book);
+        let (book, now) = (&mut self.env.book, self.env.log.now());
+        self.reaching.update(swarm, book, &self.gateway, now);
         self.adapt();
     }
 
@@ -227,8 +228,11 @@ impl Driver {
                 self.adapt();
                 self.reaching.help(self.dialer.swarm());
             }
-            let swarm = self.dialer.swarm();
-            if self.reaching.seen_outside(swarm, &link, alone, observed) {
+            let (swarm, now) = (self.dialer.swarm(), self.env.log.now());
+            if self
+                .reaching
+                .seen_outside(swarm, &link, alone, observed, now)
+            {
                 self.own_addresses();
             }
             let offers = info.protocols.contains(&relay::HOP_PROTOCOL_NAME);

@@ -8,10 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, PeerId, Swarm};
-use peerglass_core::Peer;
+use peerglass_core::{Peer, Time};
 use peerglass_kad::Mode;
 
 use super::connections::{Connection, Connections};
+use super::gateway::Gateway;
+use super::observed::Observed;
 use crate::book::Book;
 use crate::interfaces::internal_addresses;
 use crate::profile::Network;
@@ -23,14 +25,12 @@ use crate::way::{is_quic, is_relayed, relay_of};
 
 /// Addresses through one relay that are told: over QUIC, and over TCP.
 const OF_ONE: usize = 2;
-/// Addresses at which others came in, as they say, that are believed: of public and of private
-/// ones each, so that peers on the LAN leave room for the public address.
-const DOORS: usize = 4;
 
 /// What the driver knows of who reaches whom.
 #[derive(Debug)]
 pub(crate) struct Reaching {
     evidence: Evidence,
+    observed: Observed,
     /// Whether the mode of Kademlia follows the evidence.
     adapts: bool,
     network: Network,
@@ -40,6 +40,7 @@ impl Reaching {
     pub(super) fn new(network: Network, adapts: bool) -> Self {
         Self {
             evidence: Evidence::default(),
+            observed: Observed::default(),
             adapts,
             network,
         }
@@ -51,9 +52,25 @@ impl Reaching {
     }
 
     /// Updates the addresses at which this node listens, and those that it tells others.
-    pub(super) fn update(&mut self, swarm: &mut Swarm<Driven>, book: &mut Book) {
+    pub(super) fn update(
+        &mut self,
+        swarm: &mut Swarm<Driven>,
+        book: &mut Book,
+        gateway: &Gateway,
+        now: Time,
+    ) {
         let listened: Vec<_> = swarm.listeners().cloned().collect();
         self.evidence.listens(&listened);
+        let is_certain = |it: &Multiaddr| {
+            is_relayed(it)
+                || listened.contains(it)
+                || book.announced().contains(it)
+                || gateway.forwards(it)
+        };
+        let observed = swarm.external_addresses().filter(|it| !is_certain(it));
+        for stale in self.observed.update(observed.cloned().collect(), now) {
+            swarm.remove_external_address(&stale);
+        }
         self.help(swarm);
         book.set_internal(internal_addresses());
         book.set_own(&told_addresses(swarm));
@@ -76,21 +93,23 @@ impl Reaching {
     /// Others may reach us at `observed`, where a peer sees us on `link`. It is `alone` if all
     /// connections to that peer are direct. Returns whether an external address was added.
     pub(super) fn seen_outside(
-        &self,
+        &mut self,
         swarm: &mut Swarm<Driven>,
         link: &Connection,
         alone: bool,
         observed: &Multiaddr,
+        now: Time,
     ) -> bool {
+        self.observed.refresh(observed, now);
         let Some(ip) = ip_of(observed).filter(|ip| !ip.is_loopback()) else {
             return false;
         };
         if !link.dialled {
-            let alike = |address: &&Multiaddr| Reach::of(address) == Reach::of(observed);
-            let doors = swarm.external_addresses().filter(alike).count();
+            let external = swarm.external_addresses();
+            let has_room = self.observed.has_room(external, observed, now);
             // It came in there, so others can: a machine in a data centre, a forwarded port, or a
             // relay inside a company network or VPN.
-            if alone && self.network == Network::Private && doors < DOORS {
+            if alone && self.network == Network::Private && has_room {
                 swarm.add_external_address(observed.clone());
                 return true;
             }

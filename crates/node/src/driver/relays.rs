@@ -32,6 +32,8 @@ use crate::way::{Way, is_relayed};
 
 /// Relays that pass others on to us at once.
 const ENOUGH: usize = 2;
+/// Number of candidates beyond which absent ones are forgotten. Each join adds its contacts.
+const CANDIDATES: usize = 64;
 /// How long a restarted relay may take to offer relaying. It does once a peer has reached it.
 const FIRST_OFFER: Duration = Duration::from_secs(5);
 /// The first and the longest pause before a relay is asked again.
@@ -100,6 +102,15 @@ impl Relays {
     /// Whether `peer` has said where it sees us.
     pub(super) fn has_met(&self, peer: Peer) -> bool {
         self.met.contains(&peer)
+    }
+
+    /// Forgets the oldest candidates beyond [`CANDIDATES`] that are neither named nor connected.
+    pub(super) fn prune(&mut self) {
+        let excess = self.known.len().saturating_sub(CANDIDATES);
+        let absent = self.known.extract_if(.., |peer, relay| {
+            !relay.named && !relay.is_in_use() && !self.met.contains(peer)
+        });
+        absent.take(excess).for_each(drop);
     }
 
     /// Shows the relays.
@@ -287,6 +298,7 @@ impl Relays {
 
     /// Tells `reply` once it is known how others reach us.
     pub(super) fn settle(&mut self, reply: oneshot::Sender<()>) {
+        self.settling.retain(|reply| !reply.is_closed());
         self.settling.push(reply);
     }
 
@@ -349,5 +361,28 @@ mod tests {
         ] {
             assert_eq!(relays(all).is_settled(router), settled, "{all:?} {router}");
         }
+    }
+
+    #[test]
+    fn past_bootstrap_peers_are_forgotten_unless_they_are_named_used_or_connected() {
+        let mut all = [(false, State::Failed); 1000];
+        all[0].0 = true;
+        all[1].1 = State::Serves(ListenerId::next());
+        let mut relays = relays(&all);
+        relays.met(Peer(3), true);
+        relays.prune();
+        assert_eq!(relays.known.len(), CANDIDATES);
+        let kept = [1, 2, 3, 4, 1000].map(|n| relays.known.contains_key(&Peer(n)));
+        assert_eq!(kept, [true, true, true, false, true]);
+    }
+
+    #[test]
+    fn callers_that_have_stopped_waiting_do_not_accumulate() {
+        let (mut relays, (reply, mut patient)) = (Relays::default(), oneshot::channel());
+        relays.settle(reply);
+        (0..1000).for_each(|_| relays.settle(oneshot::channel().0));
+        assert_eq!(relays.settling.len(), 2);
+        relays.tell_settled(false);
+        assert_eq!(patient.try_recv(), Ok(()));
     }
 }

@@ -87,6 +87,11 @@ pub(crate) enum Request {
         peer: PeerInfo,
         reply: oneshot::Sender<Option<Peer>>,
     },
+    /// The same, for as long as a protocol holds the handle.
+    Enter {
+        peer: PeerInfo,
+        reply: oneshot::Sender<Option<Peer>>,
+    },
     /// Who stands behind a handle?
     Who {
         peer: Peer,
