@@ -1,6 +1,6 @@
 //! The sender's operations.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::{Files, single};
 use crate::codes::parse_code;
@@ -46,6 +46,7 @@ impl Files {
     ///
     /// As [`Files::share_with`]; also if the text is too long, or `options` name, list or publish it.
     pub async fn share_text(&self, text: &str, options: ShareOptions) -> Result<Share, Error> {
+        self.release_texts().await;
         let text = text.to_owned();
         let file = self.blocking(move |_| Piped::with_text(&text)).await?;
         let share = self
@@ -139,6 +140,32 @@ impl Files {
             single(files.submit(&plan, Daemon::Existing, &mut |_| Ok(()))?)
         })
         .await
+    }
+
+    /// Deletes the files of texts that are no longer shared. Each holds a process and descriptors.
+    async fn release_texts(&self) {
+        // A text that is shared after this may be missing from the list.
+        let mut ended: Vec<PathBuf> = {
+            let state = self.state();
+            let texts = state.iter().flat_map(|state| &state.texts);
+            texts.map(|text| text.directory().to_owned()).collect()
+        };
+        if ended.is_empty() {
+            return;
+        }
+        // After a failure, the next text tries again.
+        let Ok(shares) = self.list().await else {
+            return;
+        };
+        for directory in shares.iter().filter_map(|it| Path::new(&it.path).parent()) {
+            // The name is random, and the rest may differ by symbolic links.
+            ended.retain(|it| it.file_name() != directory.file_name());
+        }
+        if let Some(state) = &mut *self.state() {
+            state
+                .texts
+                .retain(|text| !ended.iter().any(|it| it == text.directory()));
+        }
     }
 
     /// Ends the shares of texts, whose files are about to be deleted.

@@ -269,3 +269,18 @@ async fn a_fetched_text_is_not_kept_and_a_refusal_is_final_once_the_share_has_en
     b.get(&code, world.path("x.bin")).await.unwrap();
     assert_eq!(outcomes(&a, &code).await, [Declined]);
 }
+
+#[tokio::test]
+async fn the_file_of_a_text_that_is_no_longer_shared_goes_with_the_next_text() {
+    let world = World::new();
+    let (a, _) = pair(&world).await;
+    let share = async |text| {
+        let share = a.share_text(text, ShareOptions::new()).await.unwrap();
+        let mut entries = a.list().await.unwrap().into_iter();
+        entries.find(|it| it.cid == share.cid).unwrap().path
+    };
+    let (kept, ended) = (share("kept").await, share("ended").await);
+    a.unshare(&ended).await.unwrap();
+    let exist = [kept, ended, share("next").await].map(|it| fs::exists(it).unwrap());
+    assert_eq!(exist, [true, false, true]);
+}
