@@ -181,14 +181,7 @@ impl Chat {
             if token.user != sender.user {
                 return Err("it takes back a token of somebody else");
             }
-            let now = cx.now();
-            self.inbox
-                .revoked
-                .retain(|_, until| *until >= now.as_secs());
-            if self.inbox.revoked.len() < cx.config().people {
-                let hash = Key::of(text.as_bytes()).high();
-                self.inbox.revoked.insert(hash, token.expiry);
-            }
+            self.inbox.revoke(text, token.expiry, cx);
         }
         if token.is_none() || message.get("MESSAGE_ID").is_some() {
             self.roster.part(&sender.who, cx);
@@ -323,6 +316,21 @@ impl Inbox {
             revoked: BTreeMap::new(),
             seen,
             seen_order: order.into_iter().map(|(_, hash)| hash).collect(),
+        }
+    }
+
+    /// Remembers a revoked token until its expiry, if there is room.
+    fn revoke(&mut self, token: &str, expiry: u64, cx: &Cx<'_, Chat>) {
+        let (now, most) = (cx.now().as_secs(), cx.config().people);
+        self.revoked.retain(|_, until| *until >= now);
+        if self.revoked.len() >= most {
+            // Tokens that hold for too long are refused anyway, and would keep their places.
+            self.revoked
+                .retain(|_, until| *until - now <= LONGEST_TOKEN);
+        }
+        if self.revoked.len() < most {
+            self.revoked
+                .insert(Key::of(token.as_bytes()).high(), expiry);
         }
     }
 

@@ -50,6 +50,10 @@ pub(crate) struct Outbox {
     /// Messages that were sent once and may yet be acknowledged, by attempt. They delay no other.
     awaited: BTreeMap<u64, Awaited>,
     attempts: u64,
+    /// The number of running [`Timer::Expired`].
+    timers: usize,
+    /// Letters from this number on have none yet.
+    unwatched: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -232,7 +236,7 @@ impl Chat {
         if !letter.open.is_empty() {
             cx.save((Outbox::ROW, number), letter.save());
             self.outbox.letters.insert(number, letter);
-            cx.wake_in(cx.config().patience, Timer::Expired { entry: number });
+            self.watch_outbox(cx);
         }
         for who in &to {
             // Getting a post does not make a passer-by a contact.
@@ -547,15 +551,21 @@ impl Chat {
             self.settle(number, &who, Delivery::Failed, cx);
             self.pump(&who, cx);
         }
+        self.outbox.timers = self.outbox.timers.saturating_sub(1);
+        self.watch_outbox(cx);
     }
 
-    /// After a restart: what is still to be delivered is kept no longer than it was to be.
-    pub(crate) fn watch_outbox(&self, cx: &mut Cx<'_, Self>) {
-        for (entry, letter) in &self.outbox.letters {
-            cx.wake_in(
-                letter.until.since(cx.now()),
-                Timer::Expired { entry: *entry },
-            );
+    /// Sets the expiry timers that are missing.
+    ///
+    /// A timer outlives a delivered message by days, so no more run than the outbox holds messages.
+    /// Later messages expire later, and can wait for one of those timers to fire.
+    pub(crate) fn watch_outbox(&mut self, cx: &mut Cx<'_, Self>) {
+        let outbox = &mut self.outbox;
+        let room = cx.config().outbox.max(1).saturating_sub(outbox.timers);
+        for (&entry, letter) in outbox.letters.range(outbox.unwatched..).take(room) {
+            cx.wake_in(letter.until.since(cx.now()), Timer::Expired { entry });
+            outbox.timers += 1;
+            outbox.unwatched = entry.saturating_add(1);
         }
     }
 

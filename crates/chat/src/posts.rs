@@ -4,6 +4,8 @@
 //! selects the receivers, and whose posts are shown. A post that is not shown is declined, so that
 //! it is not sent again.
 
+use core::time::Duration;
+
 use peerglass_core::{Cx, Saved};
 
 use crate::Chat;
@@ -14,6 +16,8 @@ use crate::talk::Event;
 
 /// How much of a post is quoted.
 const QUOTED: usize = 40;
+/// Absence after which a follower may lose its place to a new one.
+const DEPARTED: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// Who gets this peer's posts, and whose posts it shows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -157,7 +161,8 @@ impl Chat {
         let follows = message.kind == Kind::Follow;
         let people = self.roster.people().iter();
         let followers = people.filter(|(_, person)| person.follows).count();
-        if follows && followers >= cx.config().audience {
+        let is_full = follows && followers >= cx.config().audience;
+        if is_full && !self.make_room_to_follow(sender, message, cx) {
             self.decline(sender, message, cx);
             return Err("there are as many followers as there may be");
         }
@@ -176,6 +181,32 @@ impl Chat {
         self.roster.confirm_follow(sender, message.kind, cx);
         self.acknowledge(sender, message, cx);
         Ok(())
+    }
+
+    /// Drops the follower that departed first, if `message` adds one. Returns whether it did.
+    fn make_room_to_follow(
+        &mut self,
+        sender: &Sender,
+        message: &Message,
+        cx: &mut Cx<'_, Self>,
+    ) -> bool {
+        let follows = self.roster.person(&sender.who).is_some_and(|it| it.follows);
+        if follows || self.inbox.has_come(sender, message) {
+            return false;
+        }
+        // A remote contact can read posts without ever being present.
+        let has_departed = |it: &Person| it.link.is_none() && cx.now().since(it.heard) >= DEPARTED;
+        let people = self.roster.people().iter();
+        let departed = people.filter(|(_, it)| it.follows && has_departed(it));
+        let first = departed.min_by_key(|(_, it)| it.heard);
+        let Some(who) = first.map(|(who, _)| who.clone()) else {
+            return false;
+        };
+        if let Some(person) = self.roster.person_mut(&who) {
+            person.follows = false;
+        }
+        self.roster.save_person(&who, true, cx);
+        true
     }
 
     /// Likes a post, by the number of its entry, or somebody's last one; or likes it no longer.

@@ -15,6 +15,7 @@ mod files;
 mod games;
 mod groups;
 mod interop;
+mod months;
 mod posts;
 mod relay;
 mod remote;

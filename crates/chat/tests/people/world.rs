@@ -193,7 +193,7 @@ pub(crate) struct Alone {
     me: Peer,
     config: Config,
     dice: Rng,
-    timers: Vec<(Time, peerglass_chat::Timer)>,
+    pub(crate) timers: Vec<(Time, peerglass_chat::Timer)>,
     pub(crate) saved: Saved,
 }
 

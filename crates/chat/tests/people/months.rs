@@ -1,0 +1,70 @@
+//! A chat that runs for months keeps bounded state, and still has room for newcomers.
+
+use core::time::Duration;
+
+use peerglass_chat::{Command, Config, Delivery, Event, Timer};
+
+use crate::world::{Alone, Came, NOW, dm};
+
+const DAY: u64 = 24 * 3600;
+const PING: &str = "TYPE: PING\nUSER_ID: sam@10.0.0.5\n\n";
+
+fn alice() -> Alone {
+    let config = Config {
+        announce: Duration::from_secs(10 * DAY),
+        outbox: 4,
+        audience: 2,
+        people: 8,
+        ..Config::default()
+    };
+    Alone::at(NOW, config)
+}
+
+fn follow(alice: &mut Alone, at: u32) -> Came {
+    let (user, now) = (format!("u{at}@10.0.0.{at}"), alice.now.as_secs());
+    let head = format!("TYPE: FOLLOW\nMESSAGE_ID: {now:x}\nFROM: {user}\nTO: alice@10.0.0.1");
+    alice.hear(at, &format!("{head}\nTOKEN: {user}|{now}|follow\n\n"))
+}
+
+#[test]
+fn sent_messages_leave_few_timers_and_a_waiting_one_still_expires_on_time() {
+    let mut alice = alice();
+    for _ in 0..100 {
+        alice.hear(5, PING);
+        assert_eq!(alice.ask(dm("sam", "hello")).sent("DM").len(), 1);
+        alice.wait(DAY / 4);
+        let timers = alice.timers.iter();
+        let expiries = timers.filter(|(_, it)| matches!(it, Timer::Expired { .. }));
+        assert!(expiries.count() <= 4);
+    }
+    alice.ask(dm("sam", "are you there?"));
+    assert_eq!(alice.wait(7 * DAY - 1).states(), []);
+    assert_eq!(alice.wait(1).states(), [Delivery::Failed]);
+}
+
+#[test]
+fn a_new_follower_replaces_only_one_that_has_been_away_for_a_month() {
+    let mut alice = alice();
+    follow(&mut alice, 10);
+    for at in 11..30 {
+        alice.wait(15 * DAY);
+        assert_eq!(follow(&mut alice, at).said().len(), 1);
+        assert_eq!(follow(&mut alice, 50).said(), []);
+    }
+    alice.restart();
+    let Event::People(people) = alice.ask(Command::People).told.remove(0) else {
+        panic!("no list of people")
+    };
+    let followers = people.iter().filter(|it| it.follows);
+    assert!(followers.map(|it| &it.label).eq(["u28", "u29"]));
+}
+
+#[test]
+fn revoked_tokens_that_never_expire_leave_room_for_others() {
+    let mut alice = alice();
+    for expiry in (1..=80).map(|n| 2 * NOW + n).chain([NOW]) {
+        let token = format!("u5@10.0.0.5|{expiry}|follow");
+        alice.hear(5, &format!("TYPE: REVOKE\nTOKEN: {token}\n\n"));
+    }
+    assert!(follow(&mut alice, 5).dropped[0].contains("taken back"));
+}
