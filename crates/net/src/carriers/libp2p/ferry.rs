@@ -25,7 +25,8 @@ pub(super) struct Cargo(Bytes);
 #[derive(Debug)]
 pub(super) struct Ship {
     pub(super) to: Peer,
-    pub(super) frame: Bytes,
+    /// `None` only holds the handle.
+    pub(super) frame: Option<Bytes>,
 }
 
 #[derive(Debug)]
@@ -68,7 +69,9 @@ impl Protocol for Ferry {
 
     fn on_command(&mut self, Ship { to, frame }: Ship, cx: &mut Cx<'_, Self>) {
         self.hold(to, cx);
-        cx.send(to, Cargo(frame));
+        if let Some(frame) = frame {
+            cx.send(to, Cargo(frame));
+        }
     }
 
     fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {

@@ -123,7 +123,7 @@ impl Harbour {
         } else if !to.starts_with("/p2p/") {
             self.aliases.remove(&peer);
         }
-        let frame = frame.into();
+        let frame = Some(frame.into());
         // If the node has stopped, the news says so.
         let _ = self.running.command(Ship { to: peer, frame }).await;
         None
@@ -191,7 +191,7 @@ impl Harbour {
         let before = before.and_then(|(_, line)| self::info(line));
         info.addresses
             .extend(before.into_iter().flat_map(|before| before.addresses));
-        let peer = self.node.meet(info).await.ok()??;
+        let peer = self.node.enter(info).await.ok()??;
         self.peers.insert(Arc::clone(address), peer);
         Some(peer)
     }
@@ -201,6 +201,9 @@ impl Harbour {
         if let Some(address) = self.addresses.get(&peer) {
             return Some(Arc::clone(address));
         }
+        // A cached handle must stay valid until the ferry reports that it has forgotten it.
+        let (to, frame) = (peer, None);
+        self.running.command(Ship { to, frame }).await.ok()?;
         let info = self.node.peer(peer).await.ok()??;
         let address = short(&info);
         self.addresses.insert(peer, Arc::clone(&address));
@@ -260,7 +263,7 @@ impl Harbour {
                 && let Some(found) = found.peers.into_iter().find(|found| found.id == info.id)
             {
                 // What is found is in the address book then, for the next try.
-                let _ = node.meet(found).await;
+                let _ = node.enter(found).await;
             }
         });
     }
