@@ -32,10 +32,11 @@ mod taking;
 
 use core::fmt;
 use core::time::Duration;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use peerglass_core::{Cx, Describe, Fields, Operation, Peer, Protocol};
 
+use crate::neighbours::Neighbours;
 use crate::{Code, Parcel};
 use giving::Offer;
 pub use message::{Message, Wire};
@@ -59,7 +60,7 @@ pub struct Config {
     pub givers: u32,
     /// At most so many codes of a peer are open at once.
     pub codes: u32,
-    /// At most so many others are known.
+    /// The number of most recently met peers that are remembered.
     pub neighbours: u32,
     /// At most so many who know a code wait for what it is for.
     pub guests: u32,
@@ -223,8 +224,7 @@ pub enum Timer {
 /// One peer.
 #[derive(Clone, Debug, Default)]
 pub struct Handover {
-    /// Who else runs the protocol.
-    neighbours: BTreeSet<Peer>,
+    neighbours: Neighbours,
     /// Codes of ours, by number.
     offers: BTreeMap<u32, Offer>,
     search: Option<Search>,
@@ -275,9 +275,7 @@ impl Protocol for Handover {
     fn on_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
         match command {
             Command::Met { peer } => {
-                if self.neighbours.len() < cx.config().neighbours as usize {
-                    self.neighbours.insert(peer);
-                }
+                self.neighbours.meet(peer, cx.config().neighbours);
                 self.ask_newcomer(peer, cx);
             }
             Command::Give {
@@ -311,7 +309,7 @@ impl Protocol for Handover {
     }
 
     fn on_unreachable(&mut self, peer: Peer, _: &mut Cx<'_, Self>) {
-        self.neighbours.remove(&peer);
+        self.neighbours.remove(peer);
         self.guest_is_gone(peer);
         if let Some(search) = &mut self.search {
             search.forget(peer);
@@ -319,7 +317,7 @@ impl Protocol for Handover {
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
-        self.neighbours.iter().for_each(|peer| visit(*peer));
+        self.neighbours.iter().for_each(&mut *visit);
         self.offers.values().for_each(|offer| offer.peers(visit));
         self.search.iter().for_each(|search| search.peers(visit));
     }

@@ -22,6 +22,7 @@ pub mod handover;
 pub mod listing;
 pub mod parcel;
 
+mod neighbours;
 mod proof;
 
 pub use code::{Code, CodeError};

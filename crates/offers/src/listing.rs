@@ -10,7 +10,6 @@
 //! ```
 
 use core::time::Duration;
-use std::collections::BTreeSet;
 
 use peerglass_core::codec::Codec;
 use peerglass_core::layout::{Format, Holds, Kind, Known};
@@ -18,6 +17,7 @@ use peerglass_core::wire::{Directory, FieldReader, WireError, put_bytes_field, p
 use peerglass_core::{Cx, Describe, Fields, Peer, Protocol};
 
 use crate::Parcel;
+use crate::neighbours::Neighbours;
 use crate::parcel::{ITEM, LONGEST_NAME, text};
 
 /// The protocol's name in records and streams.
@@ -26,7 +26,7 @@ pub const NAME: &str = "listing";
 /// Parameters of all peers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// At most so many others are known.
+    /// The number of most recently met peers that are remembered.
     pub neighbours: u32,
 }
 
@@ -39,8 +39,7 @@ impl Default for Config {
 /// One peer.
 #[derive(Clone, Debug, Default)]
 pub struct Listing {
-    /// Who else runs the protocol.
-    neighbours: BTreeSet<Peer>,
+    neighbours: Neighbours,
     /// What the owner calls this machine, and what is offered on it.
     offered: Option<(String, Parcel)>,
     /// Which look is under way.
@@ -131,7 +130,7 @@ impl Protocol for Listing {
             (Message::Look, None) => {}
             (Message::Here { host, parcel }, _) => {
                 // Only what was asked for, and whom.
-                if self.looking.is_some() && self.neighbours.contains(&from) {
+                if self.looking.is_some() && self.neighbours.contains(from) {
                     let peer = from;
                     cx.emit(Event::Seen { peer, host, parcel });
                 }
@@ -145,7 +144,7 @@ impl Protocol for Listing {
             .take_if(|under_way| *under_way == look)
             .is_some()
         {
-            let asked = self.neighbours.len() as u32;
+            let asked = self.neighbours.iter().len() as u32;
             cx.emit(Event::Over { asked });
         }
     }
@@ -153,8 +152,7 @@ impl Protocol for Listing {
     fn on_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
         match command {
             Command::Met { peer } => {
-                let has_room = self.neighbours.len() < cx.config().neighbours as usize;
-                if has_room && self.neighbours.insert(peer) && self.looking.is_some() {
+                if self.neighbours.meet(peer, cx.config().neighbours) && self.looking.is_some() {
                     cx.send(peer, Message::Look);
                 }
             }
@@ -166,19 +164,19 @@ impl Protocol for Listing {
                 self.looks += 1;
                 self.looking = Some(self.looks);
                 cx.wake_in(patience, Timer::Over { look: self.looks });
-                for peer in &self.neighbours {
-                    cx.send(*peer, Message::Look);
+                for peer in self.neighbours.iter() {
+                    cx.send(peer, Message::Look);
                 }
             }
         }
     }
 
     fn on_unreachable(&mut self, peer: Peer, _: &mut Cx<'_, Self>) {
-        self.neighbours.remove(&peer);
+        self.neighbours.remove(peer);
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
-        self.neighbours.iter().for_each(|peer| visit(*peer));
+        self.neighbours.iter().for_each(visit);
     }
 }
 

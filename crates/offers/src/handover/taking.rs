@@ -131,7 +131,7 @@ impl Handover {
             heard: cx.now(),
         });
         cx.wake_in(patience, Timer::Over { search });
-        for peer in self.neighbours.clone() {
+        for peer in self.neighbours.clone().iter() {
             self.ask(peer, cx);
         }
     }

@@ -1,0 +1,53 @@
+//! [`Neighbours`]: the other peers that run a protocol.
+
+use std::collections::BTreeMap;
+
+use peerglass_core::Peer;
+
+/// The most recently met peers. A departure shows only when a message fails, so on a node that
+/// rarely searches, most of them may have left.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Neighbours {
+    /// The number of each peer's latest meeting.
+    peers: BTreeMap<Peer, u64>,
+    meetings: u64,
+}
+
+impl Neighbours {
+    /// Notes a meeting, and returns whether it added the peer.
+    pub(crate) fn meet(&mut self, peer: Peer, capacity: u32) -> bool {
+        self.meetings += 1;
+        let is_new = self.peers.insert(peer, self.meetings).is_none();
+        if self.peers.len() > capacity as usize
+            && let Some((&oldest, _)) = self.peers.iter().min_by_key(|(_, meeting)| **meeting)
+        {
+            self.remove(oldest);
+        }
+        is_new && self.contains(peer)
+    }
+
+    pub(crate) fn remove(&mut self, peer: Peer) {
+        self.peers.remove(&peer);
+    }
+
+    pub(crate) fn contains(&self, peer: Peer) -> bool {
+        self.peers.contains_key(&peer)
+    }
+
+    pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = Peer> {
+        self.peers.keys().copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_newcomer_replaces_the_peer_that_was_met_longest_ago() {
+        let mut neighbours = Neighbours::default();
+        let added = [1, 2, 1, 3].map(|peer| neighbours.meet(Peer(peer), 2));
+        assert_eq!(added, [true, true, false, true]);
+        assert!(neighbours.iter().eq([Peer(1), Peer(3)]));
+    }
+}
