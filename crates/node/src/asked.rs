@@ -54,6 +54,8 @@ struct OfPeer {
     late: VecDeque<Cid>,
     given_up: VecDeque<Cid>,
     arrived: VecDeque<Cid>,
+    /// Blocks that the user gave up while they were being stored.
+    overtaken: VecDeque<Cid>,
     /// Blocks that came once more since the last that was new.
     repeats: usize,
     /// Blocks that nobody here asked for, but an earlier run may have.
@@ -94,6 +96,8 @@ impl Asked {
                 peer.wanted.insert(want.cid);
             } else if peer.wanted.remove(&want.cid) {
                 peer.take_back(want.cid, giving_up);
+            } else if giving_up && peer.arrived.contains(&want.cid) {
+                remember(&mut peer.overtaken, want.cid);
             }
         }
     }
@@ -119,6 +123,7 @@ impl Asked {
         let peer = self.peers.entry(from).or_default();
         if peer.wanted.remove(cid) {
             peer.repeats = 0;
+            forget(&mut peer.overtaken, cid);
             remember(&mut peer.arrived, *cid);
             Fate::Wanted
         } else if forget(&mut peer.late, cid) {
@@ -134,6 +139,14 @@ impl Asked {
             Fate::Again
         } else {
             Fate::Unasked
+        }
+    }
+
+    /// Removes the blocks that were given up after they arrived. The stack has forgotten that it
+    /// asked for them, and would ban their sender.
+    pub(crate) fn remove_overtaken(&mut self, from: Peer, message: &mut Message) {
+        if let Some(OfPeer { overtaken, .. }) = self.peers.get_mut(&from) {
+            message.blocks.retain(|it| !forget(overtaken, &it.cid));
         }
     }
 
@@ -211,7 +224,7 @@ fn forget(list: &mut VecDeque<Cid>, cid: &Cid) -> bool {
 mod tests {
     use super::*;
     use peerglass_store::{HashKind, cid_of};
-    use peerglass_transfer::{Presence, Want, WantKind};
+    use peerglass_transfer::{Block, Presence, Want, WantKind};
 
     const PEER: Peer = Peer(7);
 
@@ -242,6 +255,19 @@ mod tests {
         assert_eq!(asked.arrived(PEER, &cid(2)), Fate::Unasked);
         assert_eq!(asked.arrived(PEER, &cid(1)), Fate::Wanted);
         assert_eq!(asked.arrived(PEER, &cid(1)), Fate::Again);
+    }
+
+    #[test]
+    fn a_block_that_is_given_up_while_it_is_stored_does_not_reach_the_stack() {
+        let (mut asked, mut message) = (Asked::default(), Message::default());
+        asked.sent(PEER, &wants(&[(1, false), (2, false)], false), false);
+        for cid in [cid(1), cid(2)] {
+            assert_eq!(asked.arrived(PEER, &cid), Fate::Wanted);
+            message.blocks.push(Block { cid, size: 1 });
+        }
+        asked.sent(PEER, &wants(&[(1, true)], false), true);
+        asked.remove_overtaken(PEER, &mut message);
+        assert!(message.blocks.iter().map(|it| it.cid).eq([cid(2)]));
     }
 
     #[test]

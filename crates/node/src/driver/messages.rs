@@ -134,7 +134,8 @@ impl Driver {
         self.feed(cause, |stack, cx| stack.on_message(from, message, cx));
     }
 
-    fn on_transfer(&mut self, peer: Peer, message: transfer::Message, arrived: OnWire) {
+    fn on_transfer(&mut self, peer: Peer, mut message: transfer::Message, arrived: OnWire) {
+        self.disk.asked().remove_overtaken(peer, &mut message);
         self.note_wants(peer, &message.wants);
         let (env, stack) = (&mut self.env, &mut self.stack);
         self.sending.apply_cancels(env, stack, peer, &message);
