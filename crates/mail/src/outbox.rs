@@ -33,6 +33,9 @@ const AFTERLIFE: Duration = Duration::from_secs(24 * 3600);
 /// A message's lane and number, which is the order in which messages are sent.
 pub(crate) type Turn = (Lane, u64);
 
+/// See [`Draft::about`].
+type About = (Public, Option<Id>);
+
 /// A message that was said.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Draft {
@@ -46,7 +49,7 @@ pub(crate) struct Draft {
     pub(crate) state: State,
     /// For letters that a friend is to hold: for whom, and which message is in it. For those that
     /// are forwarded: from whom.
-    pub(crate) about: Option<(Public, Option<Id>)>,
+    pub(crate) about: Option<About>,
     pub(crate) headers: Headers,
     /// See [`crate::parcel::Order`]. Zero: it has none.
     pub(crate) position: u64,
@@ -59,6 +62,8 @@ pub(crate) struct Draft {
 pub(crate) struct Outbox {
     drafts: BTreeMap<u64, Draft>,
     ids: BTreeMap<(Public, Id), u64>,
+    /// The letters that have a [`Draft::about`]: that, their receivers and their numbers.
+    relayed: BTreeSet<(About, Public, u64)>,
     /// When something is to be done about which: its life is over, or its afterlife.
     ends: BTreeSet<(Time, u64)>,
     next: u64,
@@ -104,9 +109,21 @@ impl Outbox {
 
     /// Returns whether a parcel of `from` was taken for forwarding to `to`.
     pub(crate) fn has_forwarded(&self, from: Public, to: Public) -> bool {
-        let theirs = self.ids.range((to, Id([0; 16]))..=(to, Id([u8::MAX; 16])));
-        let mut drafts = theirs.filter_map(|(_, number)| self.get(*number));
-        drafts.any(|draft| draft.kind == Kind::Forward && draft.about == Some((from, None)))
+        let about = (from, None);
+        let theirs = self.relayed.range((about, to, 0)..=(about, to, u64::MAX));
+        let mut drafts = theirs.filter_map(|(_, _, number)| self.get(*number));
+        drafts.any(|draft| draft.kind == Kind::Forward)
+    }
+
+    /// Returns the friends that were asked to hold a message, and the numbers of those letters.
+    pub(crate) fn hold_requests(&self, to: Public, id: Id) -> impl Iterator<Item = (Public, u64)> {
+        let about = (to, Some(id));
+        let later = self
+            .relayed
+            .range((about, Public::from_bytes([0; 32]), 0)..);
+        later
+            .take_while(move |it| it.0 == about)
+            .map(|&(_, friend, number)| (friend, number))
     }
 
     pub(crate) fn open(&self) -> usize {
@@ -137,6 +154,8 @@ impl Outbox {
 
     fn put(&mut self, number: u64, draft: Draft) {
         self.ids.insert((draft.to, draft.id), number);
+        self.relayed
+            .extend(draft.about.map(|about| (about, draft.to, number)));
         let is_final = draft.state.is_final();
         let end = draft.until + if is_final { AFTERLIFE } else { Duration::ZERO };
         self.ends.insert((end, number));
@@ -239,6 +258,9 @@ impl Outbox {
     pub(crate) fn forget(&mut self, number: u64) -> Option<Draft> {
         let draft = self.drafts.remove(&number)?;
         self.ids.remove(&(draft.to, draft.id));
+        if let Some(about) = draft.about {
+            self.relayed.remove(&(about, draft.to, number));
+        }
         self.ends.remove(&(draft.until, number));
         self.ends.remove(&(draft.until + AFTERLIFE, number));
         if !draft.state.is_final() {

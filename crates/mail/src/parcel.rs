@@ -76,8 +76,8 @@ impl fmt::Debug for Id {
 pub(crate) struct Sequence([Option<Id>; 2]);
 
 impl Sequence {
-    /// Returns the next id. Private items count apart, so that a friend who holds two messages
-    /// cannot tell that private ones were sent in between.
+    /// Returns the next id. Private items count apart, so that the ids of plain ones do not show
+    /// that private ones were sent in between.
     pub(crate) fn next(&mut self, is_private: bool, rng: &mut Rng) -> Id {
         let last = &mut self.0[usize::from(is_private)];
         let next = last.map(|id| Id(id.number().wrapping_add(1).to_le_bytes()));

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use peerglass_core::Cx;
 
 use super::Mail;
+use super::holding::hold_id;
 use super::receiving::Origin;
 use super::sending::AT_ONCE;
 use crate::flight::What;
@@ -48,8 +49,8 @@ impl Mail {
         if !is_current(&body) {
             self.pass_card(to, from, cx);
         }
-        // Two friends may ask under one id, by chance or not.
-        let forward = id.mixed(&from.to_bytes());
+        // A hash, so that no friend can choose the id of another letter for `to`.
+        let forward = Id::of(&[b"forward", &from.to_bytes(), &id.0]);
         if let Some(number) = self.outbox.find(to, forward)
             && let Some(held) = self.outbox.get(number)
             && is_current(&body)
@@ -65,7 +66,6 @@ impl Mail {
             return Err(Refusal::Full);
         }
         self.charge_holding(from, (id, to), body.len(), cx)?;
-        self.note_id(from, id, left, cx);
         let draft = Draft {
             id: forward,
             to,
@@ -135,7 +135,6 @@ impl Mail {
         &mut self,
         friend: Public,
         id: Id,
-        left: Duration,
         body: &[u8],
         cx: &mut Cx<'_, Self>,
     ) -> Result<bool, Refusal> {
@@ -144,12 +143,12 @@ impl Mail {
         let Some(acks) = self.take_parcel(origin, parcel, cx) else {
             return Ok(false);
         };
-        self.note_id(friend, id, left, cx);
         // Saved together with the message, so that no crash loses the acknowledgement.
         if !acks.is_empty() {
             let items = acks.into_iter().map(Item::ack);
             let (about, life) = ((origin.who, None), cx.config().life);
-            self.hand_to(friend, id, about, items.collect(), life, cx);
+            let request = hold_id(friend, origin.who, id);
+            self.hand_to(friend, request, about, items.collect(), life, cx);
         }
         Ok(true)
     }

@@ -53,8 +53,8 @@ impl Backoff {
     }
 }
 
-/// Returns the id of the letter that asks `friend` to hold the message `id` for `to`. One message
-/// to several receivers has one id, so the receiver is part of it.
+/// Returns the id of the letter that asks `friend` to hold, for `to`, the acknowledgement of the
+/// forwarded letter `id`. The function is its own inverse, by which the friend finds that letter.
 pub(super) fn hold_id(friend: Public, to: Public, id: Id) -> Id {
     let id = id.mixed(&friend.to_bytes()[..16]);
     id.mixed(&to.to_bytes()[16..])
@@ -112,14 +112,9 @@ impl Mail {
 
     /// Forgets all requests to hold messages for `who`, so that each is made again.
     pub(super) fn forget_requests(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        let mut asked = Vec::new();
-        for (friend, _) in self.people.known.iter().filter(|(_, it)| it.is_friend) {
-            let drafts = self.holdable(who);
-            asked.extend(drafts.filter_map(|(_, draft)| self.hold_request(*friend, draft)));
-        }
-        for number in asked {
-            self.advance(number, State::Cancelled, cx);
-            self.forget_draft(number, cx);
+        let ids: Vec<Id> = self.holdable(who).map(|(_, draft)| draft.id).collect();
+        for id in ids {
+            self.take_back(who, id, cx);
         }
     }
 
@@ -155,18 +150,34 @@ impl Mail {
 
     /// Returns the number of the letter that asked `friend` to hold `draft`.
     fn hold_request(&self, friend: Public, draft: &Draft) -> Option<u64> {
-        let id = hold_id(friend, draft.to, draft.id);
-        self.outbox.find(friend, id)
+        let mut requests = self.outbox.hold_requests(draft.to, draft.id);
+        requests.find_map(|(holder, number)| (holder == friend).then_some(number))
     }
 
     fn ask_to_hold(&mut self, friend: Public, who: Public, turn: Turn, cx: &mut Cx<'_, Self>) {
-        if let Some(letter @ Item::Letter { id, left, .. }) = self.letter(turn, cx) {
-            self.hand_to(friend, id, (who, Some(id)), vec![letter], left, cx);
+        if let Some(letter @ Item::Letter { id, left, .. }) = self.letter(turn, cx)
+            && let Some(draft) = self.outbox.get(turn.1)
+        {
+            let request = self.hold_request_id(friend, draft);
+            self.hand_to(friend, request, (who, Some(id)), vec![letter], left, cx);
         }
     }
 
-    /// Asks a friend to hold `items` for the contact in `about`, unless the same request is
-    /// pending.
+    /// Returns the id under which `friend` is asked to hold `draft`. It hides the message's own id,
+    /// from which the friend could count the messages that have gone directly.
+    fn hold_request_id(&self, friend: Public, draft: &Draft) -> Id {
+        // Versions up to 0.1.1 derived another id, and a repetition must keep it.
+        if let Some(earlier) = self
+            .hold_request(friend, draft)
+            .and_then(|it| self.outbox.get(it))
+        {
+            return earlier.id;
+        }
+        let (secret, to) = (self.identity.secret().seed(), draft.to.to_bytes());
+        Id::of(&[b"hold", &secret, &friend.to_bytes(), &to, &draft.id.0])
+    }
+
+    /// Asks a friend to hold `items` for the contact in `about`, unless the request `id` is pending.
     pub(super) fn hand_to(
         &mut self,
         friend: Public,
@@ -176,7 +187,6 @@ impl Mail {
         left: Duration,
         cx: &mut Cx<'_, Self>,
     ) {
-        let id = hold_id(friend, about.0, id);
         if self.outbox.is_open(friend, id) {
             return;
         }
@@ -229,12 +239,9 @@ impl Mail {
         }
     }
 
-    /// Cancels and forgets the requests to hold a message that is over.
+    /// Cancels and forgets the requests to hold a message.
     pub(super) fn take_back(&mut self, to: Public, id: Id, cx: &mut Cx<'_, Self>) {
-        let people = self.people.known.iter();
-        let friends = people.filter(|(who, person)| person.is_friend && **who != to);
-        let asked = friends.filter_map(|(who, _)| self.outbox.find(*who, hold_id(*who, to, id)));
-        for number in asked.collect::<Vec<_>>() {
+        for (_, number) in self.outbox.hold_requests(to, id).collect::<Vec<_>>() {
             self.advance(number, State::Cancelled, cx);
             self.forget_draft(number, cx);
         }

@@ -286,7 +286,8 @@ impl Mail {
                 body,
                 headers,
             } => {
-                if self.inbox.note_cast(id) {
+                // Every receiver learns the id, and could send its own broadcast under it first.
+                if self.inbox.note_cast(Id::of(&[&who.to_bytes(), &id.0])) {
                     let from = who;
                     let event = Event::Heard { from, topic, body };
                     self.upcalls.emit(event, id, headers, cx);
@@ -339,7 +340,7 @@ impl Mail {
             Kind::Hold => self
                 .hold(who, (id, to), left, (body, headers.priority), cx)
                 .map(|()| true),
-            Kind::Forward => self.open_held(who, id, left, &body, cx),
+            Kind::Forward => self.open_held(who, id, &body, cx),
         };
         if outcome == Ok(false)
             && let (Kind::Forward, Some(path)) = (kind, origin.path)
@@ -353,8 +354,7 @@ impl Mail {
         }
     }
 
-    /// Saves the id of something that is not handed over from the inbox: a request, or a letter
-    /// that is held or forwarded, which its sender may name as the predecessor of a message.
+    /// Saves the id of something that is not handed over from the inbox: a request or a charge.
     pub(super) fn note_id(&mut self, from: Public, id: Id, left: Duration, cx: &mut Cx<'_, Self>) {
         if !self.inbox.has(from, id) {
             let until = self.date(cx) + left.min(cx.config().longest_life);
