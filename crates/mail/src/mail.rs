@@ -169,6 +169,7 @@ impl Mail {
         self.announce(cx);
         self.ledger.checkpoint(cx);
         self.sweep_requests(cx.now());
+        self.requests.watch_deadlines(cx);
         self.check_gaps(cx);
         // A timer that fires while the clock stands still finds nothing due, and is not set again.
         self.keep_up_if_due(cx);
@@ -461,7 +462,7 @@ impl Protocol for Mail {
             Timer::Person(who) => self.look_after(who, cx),
             Timer::Acks(who) => self.send_acks(who, cx),
             Timer::Patience(number) => self.check_gap(number, cx),
-            Timer::Request(id) => self.on_request_timer(id, cx),
+            Timer::Request(id) => self.give_up(id, cx),
             Timer::Upkeep => self.keep_up_if_due(cx),
         }
     }

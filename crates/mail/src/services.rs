@@ -42,6 +42,7 @@ mod wire;
 use core::time::Duration;
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use peerglass_core::{Cx, Saved, Time};
 
 pub use self::breaker::CircuitBreaker;
@@ -80,6 +81,7 @@ impl Services {
 impl Endpoint {
     pub(crate) fn start_services(&mut self, saved: &Saved, _: &mut Cx<'_, Self>) {
         self.services.serving = serving::Serving::restore(saved);
+        self.mail.upcalls.busy = Some(decline_as_busy);
     }
 
     pub(crate) fn on_services_request(
@@ -157,6 +159,12 @@ impl Endpoint {
             event => Some((event, headers)),
         }
     }
+}
+
+/// Returns the refusal that lets a caller move on. `None`: the request is not a call.
+fn decline_as_busy(topic: &str, call: &Bytes) -> Option<String> {
+    let (prefix, _) = wire::Prefix::split(call).filter(|_| topic.starts_with(TOPIC))?;
+    Some(wire::Decline::Busy.encode(prefix.token))
 }
 
 fn reply(tag: Tag, reply: Reply, cx: &mut Cx<'_, Endpoint>) {

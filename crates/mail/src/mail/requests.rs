@@ -34,8 +34,6 @@ const ABANDONED: Duration = Duration::from_secs(600);
 const OVERLOADED: &str = "too many requests are open, and this one has not run: try again later";
 /// How much earlier than its sender believes a request may have come.
 const SLACK: Duration = Duration::from_secs(1);
-/// A timer cannot be cancelled and outlives its request, so a longer timeout takes several.
-const LONGEST_TIMER: Duration = Duration::from_secs(60);
 
 /// A request of one's own.
 #[derive(Clone, Debug)]
@@ -45,19 +43,22 @@ struct Asked {
     topic: String,
     body: Bytes,
     until: Time,
-    /// Whether its timer fires before `until`.
-    has_early_timer: bool,
     /// When it left first.
     since: Option<Time>,
     is_repeatable: bool,
     headers: Headers,
+    has_timer: bool,
 }
 
 impl Asked {
-    fn set_timer(&mut self, id: Id, cx: &mut Cx<'_, Mail>) {
+    /// Sets the timer once the deadline is near. Timers cannot be cancelled, so one for a distant
+    /// deadline would take memory long after the answer.
+    fn watch(&mut self, id: Id, cx: &mut Cx<'_, Mail>) {
         let left = self.until.since(cx.now());
-        self.has_early_timer = left > LONGEST_TIMER;
-        cx.wake_in(left.min(LONGEST_TIMER), Timer::Request(id));
+        if !self.has_timer && left / 2 <= cx.config().announce.max(REMEMBERED) {
+            self.has_timer = true;
+            cx.wake_in(left, Timer::Request(id));
+        }
     }
 }
 
@@ -104,9 +105,9 @@ pub(super) struct Requests {
     bytes: usize,
     /// Whether a request was refused since the last sweep.
     is_overloaded: bool,
-    /// The latest closed requests, and the same with the oldest first.
+    /// The latest closed requests, and the same with their deadlines, the oldest first.
     closed: BTreeMap<(Public, Id), Closed>,
-    closing_order: VecDeque<(Public, Id)>,
+    closing_order: VecDeque<((Public, Id), Time)>,
     next: u64,
     /// When this peer started, if its saved state had not recorded the ids of requests.
     upgraded: Option<Time>,
@@ -170,13 +171,20 @@ impl Requests {
             && self.served.get(&number).is_some_and(|it| it.from == from)
             && let Some(served) = self.remove(number)
         {
-            self.close((from, served.id), Closed::Acknowledged);
+            self.close((from, served.id), served.until, Closed::Acknowledged);
         }
     }
 
     /// Returns whether a request from or to `who` is open.
     pub(super) fn involves(&self, who: Public) -> bool {
         self.load.contains_key(&who) || self.asked.values().any(|asked| asked.to == who)
+    }
+
+    /// Sets the timers of the requests that may end before the next announcement.
+    pub(super) fn watch_deadlines(&mut self, cx: &mut Cx<'_, Mail>) {
+        for (id, asked) in &mut self.asked {
+            asked.watch(*id, cx);
+        }
     }
 
     fn has_room(&self, from: Public, room: usize) -> bool {
@@ -210,12 +218,12 @@ impl Requests {
         Some(served)
     }
 
-    fn close(&mut self, request: (Public, Id), how: Closed) {
+    fn close(&mut self, request: (Public, Id), until: Time, how: Closed) {
         if self.closed.insert(request, how).is_none() {
-            self.closing_order.push_back(request);
+            self.closing_order.push_back((request, until));
         }
         if self.closed.len() > PER_CALLER
-            && let Some(oldest) = self.closing_order.pop_front()
+            && let Some((oldest, _)) = self.closing_order.pop_front()
         {
             self.closed.remove(&oldest);
         }
@@ -226,6 +234,10 @@ impl Mail {
     /// Forgets the requests whose callers no longer wait, and stops sending their answers.
     pub(super) fn sweep_requests(&mut self, now: Time) {
         let requests = &mut self.requests;
+        let is_old = |(_, until): &mut (_, Time)| *until + ABANDONED <= now;
+        while let Some((old, _)) = requests.closing_order.pop_front_if(is_old) {
+            requests.closed.remove(&old);
+        }
         let is_overloaded = core::mem::take(&mut requests.is_overloaded);
         let is_abandoned = |answered: Time| is_overloaded && answered + ABANDONED <= now;
         let is_over = |it: &Served| it.until <= now || it.answered.is_some_and(is_abandoned);
@@ -274,26 +286,19 @@ impl Mail {
             topic,
             body,
             until: cx.now() + patience,
-            has_early_timer: false,
             since: None,
             is_repeatable,
             headers,
+            has_timer: false,
         };
-        asked.set_timer(id, cx);
+        asked.watch(id, cx);
         self.requests.asked.insert(id, asked);
         self.hurry_for(to, is_private, cx);
         self.pump(to, cx);
     }
 
-    pub(super) fn on_request_timer(&mut self, id: Id, cx: &mut Cx<'_, Self>) {
-        match self.requests.asked.get_mut(&id) {
-            Some(asked) if asked.has_early_timer => asked.set_timer(id, cx),
-            _ => self.give_up(id, cx),
-        }
-    }
-
     /// A request has had its time.
-    fn give_up(&mut self, id: Id, cx: &mut Cx<'_, Self>) {
+    pub(super) fn give_up(&mut self, id: Id, cx: &mut Cx<'_, Self>) {
         let Some(asked) = self.requests.asked.remove(&id) else {
             return;
         };
@@ -350,7 +355,13 @@ impl Mail {
             let answer = match closed {
                 None if topic.is_empty() => Ok(Bytes::new()),
                 None if may_have_run => Err(Failure::Restarted),
-                _ => Err(self.refuse(from, id, cx)),
+                _ => {
+                    self.note_refusal((from, id), now + left, cx);
+                    let why = self.upcalls.busy.and_then(|busy| busy(&topic, &body));
+                    Err(Failure::Refused(
+                        why.unwrap_or_else(|| OVERLOADED.to_owned()),
+                    ))
+                }
             };
             self.answer_once(origin, id, answer, cx);
             return false;
@@ -388,14 +399,13 @@ impl Mail {
         true
     }
 
-    /// Notes that there is no room for a request, and returns the refusal.
-    fn refuse(&mut self, from: Public, id: Id, cx: &mut Cx<'_, Self>) -> Failure {
-        if !self.requests.closed.contains_key(&(from, id)) {
-            self.requests.close((from, id), Closed::Refused);
+    /// Notes that there is no room for a request whose caller waits until `until`.
+    fn note_refusal(&mut self, request: (Public, Id), until: Time, cx: &mut Cx<'_, Self>) {
+        if !self.requests.closed.contains_key(&request) {
+            self.requests.close(request, until, Closed::Refused);
             self.requests.is_overloaded = true;
             self.note_overflow("request", cx);
         }
-        Failure::Refused(OVERLOADED.to_owned())
     }
 
     /// Answers without keeping state. The request is left unacknowledged, so that its caller

@@ -3,6 +3,7 @@
 use core::mem::take;
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
 use peerglass_core::Cx;
 
 use super::Mail;
@@ -17,6 +18,9 @@ use crate::talk::Event;
 pub(crate) struct Upcalls {
     /// Whether there are layers. Without them nothing is kept.
     pub(crate) is_enabled: bool,
+    /// Words the refusal of a request that found no room, given its topic and body, if a layer has
+    /// a format of its own for that.
+    pub(crate) busy: Option<fn(&str, &Bytes) -> Option<String>>,
     headers: Vec<Headers>,
     controls: Vec<Control>,
     reachable: BTreeSet<Public>,
