@@ -115,8 +115,8 @@ pub(crate) struct Gateways {
     gateway: Option<Gateway>,
     /// The gateways that this peer uses.
     uplinks: BTreeMap<Public, Uplink>,
-    /// The number of contacts when routes were last matched with them.
-    contacts: usize,
+    /// The revision of the contacts when routes were last matched with them.
+    contacts: (u64, usize),
     is_advertise_due: bool,
     is_sweep_due: bool,
     forwarded_frames: u64,
@@ -232,7 +232,7 @@ impl Endpoint {
 
     /// Follows up on a call into the delivery layer.
     pub(crate) fn after_mail_for_gateways(&mut self, cx: &mut Cx<'_, Self>) {
-        let contacts = self.mail.people.len();
+        let contacts = self.mail.people.revision();
         if core::mem::replace(&mut self.gateways.contacts, contacts) != contacts {
             self.remove_former_contacts(cx);
             self.offer_routes(cx);

@@ -173,11 +173,12 @@ impl Mail {
         self.check_gaps(cx);
         // A timer that fires while the clock stands still finds nothing due, and is not set again.
         self.keep_up_if_due(cx);
-        for who in self.people.select(|_| true) {
+        for who in self.people.select_active(|_| true) {
             self.look_after(who, cx);
             self.resume_deferred(who, cx);
             self.remind_friends(who, cx);
         }
+        self.people.deactivate_idle(cx.now(), cx.config().announce);
     }
 
     fn keep_up_if_due(&mut self, cx: &mut Cx<'_, Self>) {
@@ -364,7 +365,8 @@ impl Mail {
 
     fn near(&self, cx: &Cx<'_, Self>) -> Vec<Public> {
         let (now, announce) = (cx.now(), cx.config().announce);
-        self.people.select(|person| person.is_near(now, announce))
+        self.people
+            .select_active(|person| person.is_near(now, announce))
     }
 
     /// Executes a command. `headers` go with its body, if it has one.

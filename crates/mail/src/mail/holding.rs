@@ -63,7 +63,7 @@ pub(super) fn hold_id(friend: Public, to: Public, id: Id) -> Id {
 impl Mail {
     /// Hands friends what waits for all contacts who are away.
     pub(super) fn entrust_all(&mut self, cx: &mut Cx<'_, Self>) {
-        for who in self.people.select(Person::needs_friends) {
+        for who in self.people.select_active(Person::needs_friends) {
             self.entrust(who, cx);
         }
     }
@@ -123,9 +123,8 @@ impl Mail {
         if !self.people.get(who).is_some_and(Person::needs_friends) {
             return Vec::new();
         }
-        let others = self.people.known.iter().filter(|(key, _)| **key != who);
-        let friends = others.filter(|(_, person)| person.is_friend && !person.is_silent());
-        friends.map(|(key, _)| *key).collect()
+        self.people
+            .select_active(|it| it.is_friend && !it.is_silent() && it.card.key != who)
     }
 
     /// Returns the waiting messages for a contact, in order.

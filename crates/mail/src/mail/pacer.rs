@@ -208,11 +208,8 @@ impl Mail {
     }
 
     fn flight_numbered(&mut self, parcel: u64) -> Option<(Public, Id, &mut Flight)> {
-        self.people.known.iter_mut().find_map(|(who, person)| {
-            let mut flights = person.flights.iter_mut();
-            let (id, flight) = flights.find(|(_, flight)| flight.parcel == parcel)?;
-            Some((*who, *id, flight))
-        })
+        let (who, id) = self.people.find_flight(parcel)?;
+        Some((who, id, self.people.get_mut(who)?.flights.get_mut(&id)?))
     }
 
     /// Sends the frames whose turn has come, and returns the timers for the others.

@@ -37,6 +37,8 @@ pub(super) enum Pace {
 #[derive(Clone, Debug)]
 pub(crate) struct Person {
     row: u64,
+    /// Whether the contact is in [`People::active`].
+    is_active: bool,
     /// The card of the highest precedence, and the latest of the other kind, plain or private.
     pub(crate) card: Card,
     pub(super) other_card: Option<Card>,
@@ -85,6 +87,7 @@ impl Person {
     fn new(row: u64, card: Card, is_friend: bool) -> Self {
         Self {
             row,
+            is_active: false,
             card,
             other_card: None,
             is_private: false,
@@ -188,6 +191,9 @@ struct Stranger {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct People {
     pub(super) known: BTreeMap<Public, Person>,
+    /// The friends, and at least the contacts that are near or have work pending. Searches for each
+    /// message cover only these, so that contacts which have left cost no time.
+    active: BTreeSet<Public>,
     next: u64,
     /// Strangers that were told of.
     strangers: BTreeMap<Public, Stranger>,
@@ -221,6 +227,11 @@ impl People {
         self.known.len()
     }
 
+    /// Returns a value that changes whenever a contact is added or removed.
+    pub(crate) fn revision(&self) -> (u64, usize) {
+        (self.next, self.len())
+    }
+
     /// Returns the keys of the contacts that pass a test, in order.
     pub(crate) fn select(&self, test: impl Fn(&Person) -> bool) -> Vec<Public> {
         let selected = self.known.iter().filter(|(_, person)| test(person));
@@ -237,7 +248,42 @@ impl People {
     }
 
     pub(super) fn get_mut(&mut self, who: Public) -> Option<&mut Person> {
-        self.known.get_mut(&who)
+        let person = self.known.get_mut(&who)?;
+        if !core::mem::replace(&mut person.is_active, true) {
+            self.active.insert(who);
+        }
+        Some(person)
+    }
+
+    fn active(&self) -> impl Iterator<Item = (Public, &Person)> {
+        self.active
+            .iter()
+            .filter_map(|who| Some((*who, self.get(*who)?)))
+    }
+
+    /// Like [`Self::select`], for a test that only active contacts can pass.
+    pub(super) fn select_active(&self, test: impl Fn(&Person) -> bool) -> Vec<Public> {
+        let selected = self.active().filter(|(_, person)| test(person));
+        selected.map(|(who, _)| who).collect()
+    }
+
+    /// Returns the receiver and the id of the flight with this parcel number.
+    pub(super) fn find_flight(&self, parcel: u64) -> Option<(Public, Id)> {
+        self.active().find_map(|(who, person)| {
+            let (id, _) = person.flights.iter().find(|(_, it)| it.parcel == parcel)?;
+            Some((who, *id))
+        })
+    }
+
+    /// Takes the idle contacts off the active ones, until they are next changed.
+    pub(super) fn deactivate_idle(&mut self, now: Time, announce: Duration) {
+        self.active.retain(|who| {
+            self.known.get_mut(who).is_some_and(|it| {
+                let has_work = it.is_wanted() || !it.open.is_empty() || it.alarm.is_some();
+                it.is_active = has_work || it.is_friend || it.is_near(now, announce);
+                it.is_active
+            })
+        });
     }
 
     /// Notes that a stranger was heard of. False if that is no news.

@@ -33,8 +33,6 @@ const NOT_AGAIN: Duration = Duration::from_secs(5);
 /// Bounds of the interval between searches for a silent contact.
 pub(super) const SHORTEST_SILENCE: Duration = Duration::from_secs(1);
 const LONGEST_SILENCE: Duration = Duration::from_secs(300);
-/// An absent visitor is dialled for the life of a message, and at least this long.
-const SHORTEST_CALLING: Duration = Duration::from_secs(24 * 3600);
 /// Maximum number of discovered addresses.
 const DISCOVERED: usize = 256;
 /// A card is shown at one place so often at most.
@@ -185,7 +183,7 @@ impl Mail {
         let Some(person) = self.people.get(who) else {
             return;
         };
-        if person.is_absent_for(cx.config().life.max(SHORTEST_CALLING), cx.now()) {
+        if person.is_long_gone(cx) {
             return;
         }
         let lately = cx.now() - cx.config().announce * 2;

@@ -468,7 +468,7 @@ impl Mail {
     pub(crate) fn answering(&self) -> Vec<Public> {
         let is_answer = |id: &Id| self.requests.answers.contains_key(id);
         self.people
-            .select(|it| it.live.iter().chain(it.flights.keys()).any(is_answer))
+            .select_active(|it| it.live.iter().chain(it.flights.keys()).any(is_answer))
     }
 
     /// Sends a request or an answer, unless it is on its way.

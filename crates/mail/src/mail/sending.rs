@@ -251,9 +251,9 @@ impl Mail {
     /// Somebody tells which units of a parcel have come.
     pub(super) fn got(&mut self, from: Path, parcel: u64, there: &[u8], cx: &mut Cx<'_, Self>) {
         let (now, is_private) = (cx.now(), cx.config().is_private(from));
-        let found = self.people.known.iter_mut().find_map(|(who, person)| {
-            let mut flights = person.flights.iter_mut();
-            let (id, flight) = flights.find(|(_, flight)| flight.parcel == parcel)?;
+        let found = self.people.find_flight(parcel).and_then(|(who, id)| {
+            let person = self.people.get_mut(who)?;
+            let flight = person.flights.get_mut(&id)?;
             // The next round would follow this unauthenticated frame onto a plain path.
             if flight.is_private && !is_private {
                 return None;
@@ -266,7 +266,7 @@ impl Mail {
             person.paths.carried(from, bytes, took);
             // Anybody could say so; but it costs nothing to go on.
             person.unanswered = Some(now);
-            Some((*who, *id, flight.again == Some(now)))
+            Some((who, id, flight.again == Some(now)))
         });
         if let Some((who, id, is_over)) = found {
             if is_over {

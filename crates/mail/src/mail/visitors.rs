@@ -9,9 +9,12 @@ use core::time::Duration;
 use peerglass_core::{Cx, Time};
 
 use super::Mail;
-use super::people::Person;
+use super::people::{Pace, Person};
 use crate::keys::Public;
 use crate::talk::Strangers;
+
+/// An absent visitor is dialled for the life of a message, and at least this long.
+const SHORTEST_CALLING: Duration = Duration::from_secs(24 * 3600);
 
 impl Mail {
     /// Returns the policy for unknown peers, given the limit on contacts.
@@ -44,6 +47,11 @@ impl Mail {
         let now = cx.now();
         for person in self.people.known.values_mut().filter(|it| it.is_visitor()) {
             person.last_seen = person.last_heard().or(Some(now));
+            // The layers send their records and searches to every contact that is not silent.
+            if person.is_long_gone(cx) && !person.is_wanted() {
+                let (delay, next) = (Duration::ZERO, now);
+                person.pace = Pace::Silent { delay, next };
+            }
         }
         if let Some(absence) = self.presence.forget_visitors {
             let gone = self
@@ -73,8 +81,13 @@ impl Mail {
 }
 
 impl Person {
+    /// Returns whether this is a visitor that is dialled only if something waits for it.
+    pub(super) fn is_long_gone(&self, cx: &Cx<'_, Mail>) -> bool {
+        self.is_absent_for(cx.config().life.max(SHORTEST_CALLING), cx.now())
+    }
+
     /// Returns whether this is a visitor that has not been heard for `time`.
-    pub(super) fn is_absent_for(&self, time: Duration, now: Time) -> bool {
+    fn is_absent_for(&self, time: Duration, now: Time) -> bool {
         self.is_visitor() && self.last_heard().is_some_and(|heard| heard + time <= now)
     }
 
@@ -140,7 +153,13 @@ mod tests {
             let calls =
                 host.call(|it, cx| collect(cx, cx.config(), |cx| it.mail.call_on(who, true, cx)).1);
             assert_eq!(calls.unwrap().len(), usize::from(day < 7), "day {day}");
-            assert_eq!(host.endpoint.mail.people.has(who), day < 9, "day {day}");
+            let people = &host.endpoint.mail.people;
+            assert_eq!(
+                people.select(|it| !it.is_silent()).len(),
+                usize::from(day < 7)
+            );
+            assert_eq!(people.select_active(|_| true), []);
+            assert_eq!(people.has(who), day < 9, "day {day}");
         }
     }
 }
