@@ -1,10 +1,11 @@
 //! Parcels that are arriving in parts. Anybody can send parts, so what they may hold is bounded: in
 //! all, and for each sender.
 
+use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use peerglass_core::Peer;
+use peerglass_core::{Peer, Time};
 
 use crate::frame::UNIT;
 use crate::keys::Public;
@@ -15,6 +16,10 @@ use crate::paths::Path;
 const ROOM: usize = 16 << 20;
 /// What those of one sender may hold.
 const EACH: usize = 2 << 20;
+/// The maximum number of incomplete parcels, however short their parts are.
+const PARCELS: usize = ROOM / UNIT;
+/// A parcel that has not grown for this long is abandoned.
+const ABANDONED: Duration = Duration::from_secs(24 * 3600);
 /// Parcels that are remembered after they were put together.
 const DONE: usize = 256;
 
@@ -50,6 +55,10 @@ pub(crate) struct Arriving {
     parcels: BTreeMap<(Path, u64), Partial>,
     bytes: usize,
     parts: u64,
+    /// The time of the last sweep, and `parts` then.
+    swept: (Time, u64),
+    /// The number of parcels that were dropped for lack of room, and are not reported yet.
+    pub(crate) evicted: usize,
     /// Those that were put together last: from whom, and what was acknowledged.
     done: VecDeque<((Path, u64), Acknowledged)>,
 }
@@ -115,6 +124,17 @@ impl Arriving {
         Came::Units(there)
     }
 
+    /// Forgets the abandoned parcels.
+    pub(crate) fn sweep(&mut self, now: Time) {
+        let (last, parts) = self.swept;
+        if last + ABANDONED <= now {
+            self.swept = (now, self.parts);
+            for (_, partial) in self.parcels.extract_if(.., |_, it| it.touched <= parts) {
+                self.bytes -= partial.bytes;
+            }
+        }
+    }
+
     /// Shows everybody whose parcels are arriving.
     pub(crate) fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.parcels.keys().for_each(|(path, _)| visit(path.peer));
@@ -140,8 +160,9 @@ impl Arriving {
                 return;
             };
             self.remove(oldest);
+            self.evicted += 1;
         }
-        while self.bytes > ROOM {
+        while self.bytes > ROOM || self.parcels.len() > PARCELS {
             let oldest = self
                 .parcels
                 .iter()
@@ -150,6 +171,7 @@ impl Arriving {
                 return;
             };
             self.remove(oldest);
+            self.evicted += 1;
         }
     }
 }

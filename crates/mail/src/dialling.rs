@@ -120,6 +120,7 @@ impl Endpoint {
             Request::Add(card) => self.with_mail(cx, |mail, cx| mail.adopt(card, None, cx)),
             Request::MaxPeers(max) => self.mail.presence.max_peers = Some(max),
             Request::ForgetVisitors(after) => self.mail.presence.forget_visitors = Some(after),
+            Request::MaxKeys(max) => self.mail.finished.max_keys = Some(max),
             Request::Found(hints) => self.with_mail(cx, |mail, cx| mail.discover(&hints, cx)),
             Request::Lost(hints) => self.mail.presence.forget(&hints, cx.config()),
             Request::Carriers => reply(tag, self.dialling.carriers(cx.config()), cx),

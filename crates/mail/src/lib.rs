@@ -50,6 +50,7 @@
 //! | | `sending`, `pacer` | send scheduling and retransmission; the queue of a slow transport |
 //! | | `receiving`, `inbox`, `requests` | the receive path; incoming messages; requests and responses |
 //! | | `order`, `seen` | when a gap between messages is skipped; the ids that reject duplicates |
+//! | | `finished` | how many finished messages and idempotency keys are remembered |
 //! | | `presence`, `privacy` | announcements and discovery; the separation of plain and private transports |
 //! | | `holding`, `forwarding`, `couriers`, `charging` | store-and-forward, and who pays for it |
 //! | | `control`, `routed`, `upcalls` | the traffic, routes and notifications of the layers |

@@ -6,6 +6,7 @@
 pub(crate) mod charging;
 pub(crate) mod control;
 mod couriers;
+mod finished;
 mod forwarding;
 mod holding;
 mod identity;
@@ -29,6 +30,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use peerglass_core::{Cx, Peer, Protocol, Save, Saved, Time};
 
+use self::finished::Finished;
 use self::identity::Identity;
 use self::inbox::Inbox;
 use self::pacer::Pacer;
@@ -65,6 +67,7 @@ pub struct Mail {
     pub(crate) pacer: Pacer,
     pub(crate) routed: Routed,
     pub(crate) ledger: Ledger,
+    pub(crate) finished: Finished,
     pub(crate) upcalls: Upcalls,
     calendar: Calendar,
     outbox: Outbox,
@@ -86,6 +89,7 @@ impl Mail {
             pacer: Pacer::default(),
             routed: Routed::default(),
             ledger: Ledger::default(),
+            finished: Finished::default(),
             upcalls: Upcalls::default(),
             calendar: Calendar::default(),
             outbox: Outbox::default(),
@@ -168,6 +172,7 @@ impl Mail {
         self.review_visitors(cx);
         self.announce(cx);
         self.ledger.checkpoint(cx);
+        self.arriving.sweep(cx.now());
         self.sweep_requests(cx.now());
         self.requests.watch_deadlines(cx);
         self.check_gaps(cx);
@@ -238,8 +243,9 @@ impl Mail {
 
     /// Removes a message that is over from the outbox and from the disk.
     fn forget_draft(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
-        self.outbox.forget(number);
-        cx.unsave((Outbox::ROW, number));
+        if self.outbox.forget(number).is_some() {
+            cx.unsave((Outbox::ROW, number));
+        }
     }
 
     /// The application has something to say.
@@ -267,7 +273,9 @@ impl Mail {
         let Some(person) = self.people.get_mut(to) else {
             return;
         };
-        let id = chosen.unwrap_or_else(|| person.message_ids.next(draft.is_private, cx.rng()));
+        let alias = chosen.filter(|_| draft.id.is_none() && self.finished.max_keys.is_some());
+        let fixed = chosen.filter(|_| alias.is_none());
+        let id = fixed.unwrap_or_else(|| person.message_ids.next(draft.is_private, cx.rng()));
         let position = person.next_position(self.identity.card(false));
         let until = self.date(cx) + cx.config().life_of(draft.life);
         let state = State::Queued;
@@ -285,6 +293,7 @@ impl Mail {
                 headers,
                 position,
                 is_remembered: chosen.is_some(),
+                alias,
             },
             cx,
         );
@@ -409,6 +418,7 @@ impl Mail {
         mail.requests = Requests::new(saved.get(VERSION.0).is_none().then(|| cx.now()));
         mail.people = People::restore(saved);
         mail.outbox = Outbox::restore(saved);
+        mail.finished = Finished::restore(&mail.outbox);
         mail.inbox = Inbox::restore(saved, &mut mail.upcalls, cx);
         mail.line_up(cx);
         mail.begin(cx);

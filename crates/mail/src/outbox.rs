@@ -55,6 +55,8 @@ pub(crate) struct Draft {
     pub(crate) position: u64,
     /// Whether it is kept after its delivery, because its id may be looked up again.
     pub(crate) is_remembered: bool,
+    /// The hash of its idempotency key, if that is not its id. It is found under both.
+    pub(crate) alias: Option<Id>,
 }
 
 /// All messages that were said, by their numbers.
@@ -138,10 +140,13 @@ impl Outbox {
         self.held
     }
 
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, &Draft)> {
+        self.drafts.iter().map(|(number, draft)| (*number, draft))
+    }
+
     /// Those that are not over.
     pub(crate) fn waiting(&self) -> impl Iterator<Item = (u64, &Draft)> {
-        let all = self.drafts.iter().map(|(number, draft)| (*number, draft));
-        all.filter(|(_, draft)| !draft.state.is_final())
+        self.iter().filter(|(_, draft)| !draft.state.is_final())
     }
 
     /// Adds a message, and gives its number and what is to be saved.
@@ -153,7 +158,8 @@ impl Outbox {
     }
 
     fn put(&mut self, number: u64, draft: Draft) {
-        self.ids.insert((draft.to, draft.id), number);
+        self.ids
+            .extend(draft.ids().map(|id| ((draft.to, id), number)));
         self.relayed
             .extend(draft.about.map(|about| (about, draft.to, number)));
         let is_final = draft.state.is_final();
@@ -257,7 +263,9 @@ impl Outbox {
     /// Forgets a message altogether.
     pub(crate) fn forget(&mut self, number: u64) -> Option<Draft> {
         let draft = self.drafts.remove(&number)?;
-        self.ids.remove(&(draft.to, draft.id));
+        for id in draft.ids() {
+            self.ids.remove(&(draft.to, id));
+        }
         if let Some(about) = draft.about {
             self.relayed.remove(&(about, draft.to, number));
         }
@@ -273,6 +281,10 @@ impl Outbox {
 impl Draft {
     pub(crate) fn lane(&self) -> Lane {
         (self.headers.priority, self.body.len() >= LARGE)
+    }
+
+    fn ids(&self) -> impl Iterator<Item = Id> {
+        [self.id].into_iter().chain(self.alias)
     }
 
     fn save(&self) -> Vec<u8> {
@@ -306,6 +318,9 @@ impl Draft {
         self.headers.put(13, &mut out);
         put_varint_field(&mut out, 14, self.position);
         put_varint_field(&mut out, 15, self.is_remembered.into());
+        if let Some(alias) = self.alias {
+            put_bytes_field(&mut out, 16, &alias.0);
+        }
         out
     }
 
@@ -315,7 +330,7 @@ impl Draft {
         let (mut body, mut until, mut is_private) = (&[][..], Time::ZERO, false);
         let (mut state, mut reason, mut by, mut about) = (0, 0, None, (None, None));
         let (mut headers, mut fields) = (Headers::default(), FieldReader::new(row));
-        let (mut position, mut is_remembered) = (0, true);
+        let (mut position, mut is_remembered, mut alias) = (0, true, None);
         while let Some((field, value)) = fields.next()? {
             match field {
                 1 => id = Some(Id::read(value.bytes()?)?),
@@ -333,6 +348,7 @@ impl Draft {
                 13 => headers = Headers::read(value.bytes()?)?,
                 14 => position = value.varint()?,
                 15 => is_remembered = value.varint()? != 0,
+                16 => alias = Some(Id::read(value.bytes()?)?),
                 _ => {}
             }
         }
@@ -357,6 +373,7 @@ impl Draft {
             headers,
             position,
             is_remembered,
+            alias,
         })
     }
 }
@@ -380,6 +397,7 @@ mod tests {
             headers: Headers::new(Some("text/plain".to_owned()), Priority::Bulk),
             position: 7,
             is_remembered: false,
+            alias: Some(Id([6; 16])),
         }
     }
 

@@ -30,6 +30,8 @@ pub enum Request {
     MaxPeers(usize),
     /// Removes automatically added contacts after this long an absence.
     ForgetVisitors(Duration),
+    /// Remembers only this many idempotency keys of finished messages, and none at receivers.
+    MaxKeys(usize),
     /// Starts announcing this peer at discovered addresses.
     Found(Vec<Hint>),
     /// Stops announcing this peer at discovered addresses.
@@ -105,6 +107,7 @@ impl Describe for Request {
             Self::Add(_) => "add",
             Self::MaxPeers(_) => "max_peers",
             Self::ForgetVisitors(_) => "forget_visitors",
+            Self::MaxKeys(_) => "max_keys",
             Self::Found(_) => "found",
             Self::Lost(_) => "lost",
             Self::Carriers => "carriers",

@@ -79,6 +79,7 @@ impl Mail {
             headers: priority.into(),
             position: 0,
             is_remembered: true,
+            alias: None,
         };
         self.add_draft(draft, cx);
         self.hurry(to, cx);

@@ -207,6 +207,7 @@ impl Mail {
             headers: priority.unwrap_or_default().into(),
             position: 0,
             is_remembered: about.1.is_some(),
+            alias: None,
         };
         self.add_draft(draft, cx);
         self.pump(friend, cx);

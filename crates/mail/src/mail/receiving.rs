@@ -86,6 +86,9 @@ impl Mail {
                     Came::Units(_) => {}
                     Came::Nonsense => drop_it(path, "it is no part of a parcel", cx),
                 }
+                for _ in 0..core::mem::take(&mut self.arriving.evicted) {
+                    self.note_overflow("reassembly", cx);
+                }
             }
             Frame::Got { parcel, units } => self.got(path, parcel, &units, cx),
         }

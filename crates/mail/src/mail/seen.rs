@@ -19,7 +19,11 @@ use crate::parcel::Id;
 
 /// Disjoint ranges, by their sender and first id.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Seen(BTreeMap<(Public, u128), Range>);
+pub(super) struct Seen {
+    ranges: BTreeMap<(Public, u128), Range>,
+    /// The argument of the last [`Self::forget`].
+    swept: Time,
+}
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Range {
@@ -54,7 +58,7 @@ impl Seen {
             Vec::new(),
         );
         for first in [below, id.checked_add(1)].into_iter().flatten() {
-            if let Some(other) = self.0.remove(&(from, first)) {
+            if let Some(other) = self.ranges.remove(&(from, first)) {
                 // The higher row stays, so that a restart does not reuse the number of a message.
                 deleted.push(range.row.min(other.row));
                 range.row = range.row.max(other.row);
@@ -63,14 +67,18 @@ impl Seen {
             }
         }
         let first = below.unwrap_or(id);
-        self.0.insert((from, first), range);
+        self.ranges.insert((from, first), range);
         let saved = (range.row, range.save(from, first));
         Change { saved, deleted }
     }
 
     /// Forgets the ranges whose lives were over before `since`, and returns their rows.
     pub(super) fn forget(&mut self, since: Time) -> Vec<u64> {
-        let gone = self.0.extract_if(.., |_, range| range.until < since);
+        // It is called whenever a message expires, but `since` moves only when a key does.
+        if core::mem::replace(&mut self.swept, since) == since {
+            return Vec::new();
+        }
+        let gone = self.ranges.extract_if(.., |_, range| range.until < since);
         gone.map(|(_, range)| range.row).collect()
     }
 
@@ -89,14 +97,14 @@ impl Seen {
                 _ => {}
             }
         }
-        self.0
+        self.ranges
             .insert((from?, first?.number()), Range { row, ..range });
         Some(())
     }
 
     /// Returns the first id of the range that has `id`.
     fn containing(&self, from: Public, id: u128) -> Option<u128> {
-        let ((_, first), range) = self.0.range((from, 0)..=(from, id)).next_back()?;
+        let ((_, first), range) = self.ranges.range((from, 0)..=(from, id)).next_back()?;
         (id - first <= range.more.into()).then_some(*first)
     }
 }

@@ -360,6 +360,10 @@ impl Mail {
 
     /// A message has come further: on disk if that matters, and told.
     pub(crate) fn advance(&mut self, number: u64, state: State, cx: &mut Cx<'_, Self>) {
+        let was_open = self
+            .outbox
+            .get(number)
+            .is_some_and(|it| !it.state.is_final());
         let Some(row) = self.outbox.advance(number, state) else {
             return;
         };
@@ -372,6 +376,10 @@ impl Mail {
             self.forget_draft(number, cx);
         } else if let Some(row) = row {
             cx.save((Outbox::ROW, number), row);
+            if was_open && state.is_final() {
+                self.finished.push(number, draft);
+                self.trim_finished(cx);
+            }
         }
         if state.is_final()
             && let Some(person) = self.people.get_mut(to)

@@ -1,0 +1,67 @@
+//! [`Finished`]: bounds on the messages that stay in the outbox when they are over.
+//!
+//! An idempotency key has to be remembered somewhere, in one of two ways:
+//!
+//! | `max_keys` | the id of the message | a repetition is recognised by | state |
+//! |---|---|---|---|
+//! | not set | a hash of the key | the receiver, if the sender has forgotten it | a range for each key |
+//! | set | the next in sequence | the sender alone, by the hash as an alias | bounded |
+
+use std::collections::VecDeque;
+
+use peerglass_core::Cx;
+
+use super::Mail;
+use crate::outbox::{Draft, Outbox};
+use crate::parcel::Kind;
+
+/// The maximum number of finished messages without an alias.
+const MAX_OTHERS: usize = 10_000;
+
+/// The numbers of finished messages, the oldest first. Some may have left the outbox since.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Finished {
+    /// The maximum number of those with an alias. `None`: new messages get none.
+    pub(crate) max_keys: Option<usize>,
+    aliased: VecDeque<u64>,
+    others: VecDeque<u64>,
+}
+
+impl Finished {
+    pub(super) fn restore(outbox: &Outbox) -> Self {
+        let mut finished = Self::default();
+        for (number, draft) in outbox.iter().filter(|(_, it)| it.state.is_final()) {
+            finished.push(number, draft);
+        }
+        finished
+    }
+
+    pub(super) fn push(&mut self, number: u64, draft: &Draft) {
+        match draft.kind {
+            Kind::Own if draft.alias.is_some() => self.aliased.push_back(number),
+            // Saved by a version up to 0.1.1: its key would lead to another id without it.
+            Kind::Own if draft.position == 0 => {}
+            // It ends with the message in it, which would otherwise be handed over again.
+            Kind::Hold if draft.is_remembered => {}
+            _ => self.others.push_back(number),
+        }
+    }
+
+    fn pop_excess(&mut self, outbox: &Outbox) -> Option<u64> {
+        let pop = |numbers: &mut VecDeque<u64>, max| {
+            let is_full = numbers.len() > max;
+            numbers.pop_front_if(|oldest| is_full || outbox.get(*oldest).is_none())
+        };
+        let max_keys = self.max_keys.unwrap_or(usize::MAX);
+        pop(&mut self.aliased, max_keys).or_else(|| pop(&mut self.others, MAX_OTHERS))
+    }
+}
+
+impl Mail {
+    /// Forgets the oldest finished messages beyond the bounds.
+    pub(super) fn trim_finished(&mut self, cx: &mut Cx<'_, Self>) {
+        while let Some(number) = self.finished.pop_excess(&self.outbox) {
+            self.forget_draft(number, cx);
+        }
+    }
+}
