@@ -144,6 +144,9 @@ impl Endpoint {
     ) -> Result<(), Duration> {
         let payer = self.mail.payer(who);
         let charged = self.mail.ledger.charge(payer, resource, amount, cx);
+        if charged.is_err() {
+            self.mail.note_overflow("credit", cx);
+        }
         charged.map_err(|wait| wait.unwrap_or(Duration::MAX))
     }
 

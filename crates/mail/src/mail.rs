@@ -74,7 +74,7 @@ pub struct Mail {
     inbox: Inbox,
     arriving: Arriving,
     requests: Requests,
-    /// How many incoming items found no room, by their kind.
+    /// How many items found no room, by their kind.
     overflows: BTreeMap<&'static str, u64>,
     /// When the next upkeep is due.
     upkeep: Option<Time>,
@@ -143,8 +143,8 @@ impl Mail {
         self.calendar.read(cx.now())
     }
 
-    /// Counts and logs an incoming item that has found no room.
-    pub(crate) fn note_overflow(&mut self, item: &'static str, cx: &mut Cx<'_, Self>) {
+    /// Counts and logs an item that has found no room. `docs/limits.md` lists the kinds.
+    pub(crate) fn note_overflow(&mut self, item: &'static str, cx: &mut Cx<'_, impl Protocol>) {
         *self.overflows.entry(item).or_default() += 1;
         cx.step(sending::operation(), |step| {
             step.named("overflow").with("item", item)
@@ -153,7 +153,7 @@ impl Mail {
 
     pub(crate) fn sample(&self, samples: &mut Vec<Sample>) {
         self.pacer.sample(samples);
-        let help = "Incoming items that found no room";
+        let help = "Items that found no room";
         for (item, count) in &self.overflows {
             samples.push(Sample::counter("overflows", help, *count as f64).with("item", *item));
         }
@@ -268,7 +268,7 @@ impl Mail {
             return cx.emit(Event::Refused { tag, why });
         }
         if let Err(why) = self.check(to, &draft, cx.config()) {
-            return cx.emit(Event::Refused { tag, why });
+            return self.refuse_draft(tag, why, cx);
         }
         let Some(person) = self.people.get_mut(to) else {
             return;
@@ -300,6 +300,15 @@ impl Mail {
         cx.emit(Event::Queued { tag, to, id, state });
         self.hurry_for(to, draft.is_private, cx);
         self.pump(to, cx);
+    }
+
+    fn refuse_draft(&mut self, tag: u64, why: Unsent, cx: &mut Cx<'_, Self>) {
+        match why {
+            Unsent::Full { .. } => self.note_overflow("outbox", cx),
+            Unsent::TooLong { .. } => self.note_overflow("size", cx),
+            Unsent::NoContact | Unsent::NoPrivateCarrier => {}
+        }
+        cx.emit(Event::Refused { tag, why });
     }
 
     /// Returns the id for an idempotency key, which no other peer can predict.

@@ -79,16 +79,18 @@ impl Endpoint {
             return effects;
         }
         let mut kept = Vec::new();
-        for effect in effects {
-            match effect {
-                Effect::Send { to, message } => {
-                    let message = self.mail.enqueue(to, message);
-                    kept.extend(message.map(|message| Effect::Send { to, message }));
+        let (timers, released) = collect(cx, cx.config(), |cx| {
+            for effect in effects {
+                match effect {
+                    Effect::Send { to, message } => {
+                        let message = self.mail.enqueue(to, message, cx);
+                        kept.extend(message.map(|message| Effect::Send { to, message }));
+                    }
+                    other => kept.push(other),
                 }
-                other => kept.push(other),
             }
-        }
-        let (timers, released) = collect(cx, cx.config(), |cx| self.mail.release(cx));
+            self.mail.release(cx)
+        });
         for (delay, timer) in timers {
             cx.wake_in(delay, endpoint::Timer::Pacing(timer));
         }

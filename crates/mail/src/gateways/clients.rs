@@ -103,10 +103,13 @@ impl Endpoint {
             && let Some(stranger) = gateway.clients.keys().copied().find(|it| is_stranger(*it))
         {
             gateway.clients.remove(&stranger);
+            self.mail.note_overflow("gateway_client", cx);
         }
         let known = gateway.clients.get(&from);
-        let is_full = gateway.clients.len() >= MAX_CLIENTS;
-        if known.map_or(is_full, |client| hello.stamp <= client.stamp) {
+        if known.is_none() && gateway.clients.len() >= MAX_CLIENTS {
+            return self.mail.note_overflow("gateway_client", cx);
+        }
+        if known.is_some_and(|client| hello.stamp <= client.stamp) {
             return;
         }
         let is_new = known.is_none_or(|client| !client.feed.continues(hello));

@@ -91,6 +91,7 @@ impl Endpoint {
             return Err("policy");
         }
         if !self.mail.pacer.has_room(path, envelope.share()) {
+            self.mail.note_overflow("frame", cx);
             return Err("queue_full");
         }
         // The neighbour pays, because it alone is authenticated here.

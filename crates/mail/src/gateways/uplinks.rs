@@ -294,6 +294,8 @@ impl Endpoint {
                         let adverts = &mut uplink.adverts;
                         if adverts.len() < MAX_ROUTES || adverts.contains_key(&hops) {
                             adverts.insert(hops, advert);
+                        } else {
+                            self.mail.note_overflow("route", cx);
                         }
                     }
                     Change::Add(..) => {}

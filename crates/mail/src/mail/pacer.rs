@@ -165,7 +165,12 @@ impl Mail {
     }
 
     /// Queues a frame, or returns it if its carrier is fast.
-    pub(crate) fn enqueue(&mut self, peer: Peer, message: Message) -> Option<Message> {
+    pub(crate) fn enqueue(
+        &mut self,
+        peer: Peer,
+        message: Message,
+        cx: &mut Cx<'_, Self>,
+    ) -> Option<Message> {
         let carrier = message.carrier;
         let path = Path { carrier, peer };
         let Some(scope) = self.pacer.scope(path) else {
@@ -203,6 +208,7 @@ impl Mail {
             link.queue.push(class, line, queued);
         } else {
             self.pacer.dropped += 1;
+            self.note_overflow("frame", cx);
         }
         None
     }

@@ -17,7 +17,7 @@ use crate::outbox::{Outbox, Turn};
 use crate::parcel::{Id, Kind, Sequence};
 use crate::paths::{Path, Paths, is_route};
 use crate::seal::Sealer;
-use crate::talk::{Contact, Event};
+use crate::talk::{Contact, Event, Strangers};
 
 /// Strangers that are remembered, so that each is told of once.
 const STRANGERS: usize = 1_024;
@@ -516,6 +516,9 @@ impl Mail {
             is_suspect: is_private && !card.is_private,
         };
         if self.people.meet(card.key, stranger) {
+            if cx.config().strangers == Strangers::Welcome {
+                self.note_overflow("visitor", cx);
+            }
             let mut known = self.people.known.values().map(|person| &person.card);
             let namesake = known.find(|known| known.name == card.name && !card.name.is_empty());
             let namesake = namesake.map(|known| known.key);

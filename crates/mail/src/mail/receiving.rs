@@ -345,6 +345,12 @@ impl Mail {
                 .map(|()| true),
             Kind::Forward => self.open_held(who, id, &body, cx),
         };
+        match outcome {
+            Ok(false) if kind == Kind::Own => self.note_overflow("inbox", cx),
+            Err(Refusal::Full) => self.note_overflow("held", cx),
+            Err(Refusal::TooLong) => self.note_overflow("size", cx),
+            _ => {}
+        }
         if outcome == Ok(false)
             && let (Kind::Forward, Some(path)) = (kind, origin.path)
         {
@@ -486,6 +492,7 @@ impl Mail {
         cx: &mut Cx<'_, Self>,
     ) -> bool {
         if share.is_some_and(|share| !self.pacer.has_room(path, share)) {
+            self.note_overflow("frame", cx);
             return false;
         }
         let label = self.routed.label(path, &items);

@@ -314,6 +314,7 @@ impl Mail {
                 && let Some((oldest, _)) = returns.min_by_key(|(_, known)| known.used)
             {
                 self.withdraw(*oldest, cx);
+                self.note_overflow("route", cx);
             }
         }
         let (path, known) = self.routed.entry(hops, cx.now());

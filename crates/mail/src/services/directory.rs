@@ -106,8 +106,9 @@ impl Directory {
     }
 
     /// Restores the bounds after an insertion. A gateway that floods the table evicts its own
-    /// records. `contacts` is the number of peers for which `is_contact` holds.
-    pub(super) fn trim(&mut self, contacts: usize, is_contact: impl Fn(Public) -> bool) {
+    /// records. `contacts` is the number of peers for which `is_contact` holds. Returns whether
+    /// strangers had too many records.
+    pub(super) fn trim(&mut self, contacts: usize, is_contact: impl Fn(Public) -> bool) -> bool {
         let strangers: usize = self.strangers.values().map(VecDeque::len).sum();
         if strangers > OF_STRANGERS
             && let Some(longest) = self.strangers.values_mut().max_by_key(|queue| queue.len())
@@ -127,6 +128,7 @@ impl Directory {
             self.providers
                 .retain(|who, _| is_contact(*who) || listed().any(|(other, _)| other == who));
         }
+        strangers > OF_STRANGERS
     }
 
     /// Returns the provider's latest record, if `record` is too old to be stored.

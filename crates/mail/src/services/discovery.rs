@@ -136,9 +136,14 @@ impl Endpoint {
         match directory.insert(advert, (!is_known(provider)).then_some(via), cx.now()) {
             Ok(true) => {}
             Ok(false) => return,
-            Err(why) => return self.services.counters.reject(why),
+            Err(why) => {
+                self.mail.note_overflow("service_record", cx);
+                return self.services.counters.reject(why);
+            }
         }
-        directory.trim(people.len(), is_known);
+        if directory.trim(people.len(), is_known) {
+            self.mail.note_overflow("service_record", cx);
+        }
         if is_public {
             self.services_changed(cx);
         }

@@ -37,6 +37,7 @@ impl Endpoint {
                 let displacing = core::mem::take(&mut may_displace).then_some(query);
                 let Some(idle) = self.idle_provider(displacing, cx.now()) else {
                     is_full = true;
+                    self.mail.note_overflow("provider", cx);
                     return false;
                 };
                 self.with_mail(cx, |mail, cx| mail.remove_person(idle, cx));
