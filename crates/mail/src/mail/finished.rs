@@ -4,7 +4,7 @@
 //!
 //! | `max_keys` | the id of the message | a repetition is recognised by | state |
 //! |---|---|---|---|
-//! | not set | a hash of the key | the receiver, if the sender has forgotten it | a range for each key |
+//! | not set | a hash of the key | the sender, and later the receiver | an entry for each key at both |
 //! | set | the next in sequence | the sender alone, by the hash as an alias | bounded |
 
 use std::collections::VecDeque;
@@ -15,7 +15,7 @@ use super::Mail;
 use crate::outbox::{Draft, Outbox};
 use crate::parcel::Kind;
 
-/// The maximum number of finished messages without an alias.
+/// The maximum number of finished messages without a key.
 const MAX_OTHERS: usize = 10_000;
 
 /// The numbers of finished messages, the oldest first. Some may have left the outbox since.
@@ -39,8 +39,8 @@ impl Finished {
     pub(super) fn push(&mut self, number: u64, draft: &Draft) {
         match draft.kind {
             Kind::Own if draft.alias.is_some() => self.aliased.push_back(number),
-            // Saved by a version up to 0.1.1: its key would lead to another id without it.
-            Kind::Own if draft.position == 0 => {}
+            // Its key holds until a day after its life.
+            Kind::Own if draft.is_remembered => {}
             // It ends with the message in it, which would otherwise be handed over again.
             Kind::Hold if draft.is_remembered => {}
             _ => self.others.push_back(number),
