@@ -337,7 +337,7 @@ impl Driver {
                 self.metrics.received(carrier);
                 self.make_room();
                 let Some(from) = self.parts.table.handle(carrier, &from) else {
-                    return;
+                    return self.command(endpoint::Command::Overflow("address"));
                 };
                 let Ok(read) = Frame::decode(&frame) else {
                     return;

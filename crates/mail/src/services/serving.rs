@@ -339,7 +339,11 @@ impl Endpoint {
         if prefix.token == Prefix::PROBE {
             return Ok(());
         }
-        if offer.record.status != Status::Healthy || offer.backlog.len() >= BACKLOG {
+        if offer.backlog.len() >= BACKLOG {
+            self.mail.note_overflow("call", cx);
+            return Err(Decline::Busy);
+        }
+        if offer.record.status != Status::Healthy {
             return Err(Decline::Busy);
         }
         let charged = self.charge(from, CALLS, 1, cx);
