@@ -102,6 +102,8 @@ pub(crate) struct Desk {
     people: BTreeMap<u64, oneshot::Sender<Vec<Contact>>>,
     replies: BTreeMap<Tag, mpsc::UnboundedSender<Reply>>,
     watched: BTreeMap<(Public, Id), watch::Sender<State>>,
+    /// The size of `watched` at which the messages without a handle are next removed.
+    next_sweep: usize,
     /// The new keys of contacts, by those under which messages were sent to them.
     replaced: BTreeMap<Public, Public>,
 }
@@ -139,6 +141,7 @@ impl Desk {
             people: BTreeMap::new(),
             replies: BTreeMap::new(),
             watched: BTreeMap::new(),
+            next_sweep: 0,
             replaced: BTreeMap::new(),
         };
         let ends = Ends {
@@ -293,6 +296,10 @@ impl Desk {
     }
 
     fn queued(&mut self, tag: u64, key: (Public, Id), state: State) {
+        if self.watched.len() >= self.next_sweep {
+            self.watched.retain(|_, sender| !sender.is_closed());
+            self.next_sweep = 2 * self.watched.len();
+        }
         let watched = self.watched.entry(key);
         let sender = watched.or_insert_with(|| watch::channel(state).0);
         let receiver = sender.subscribe();

@@ -28,6 +28,8 @@ use crate::talk::{Event, Letter, Timer};
 
 /// Broadcasts that are remembered.
 const CASTS: usize = 1_024;
+/// The maximum number of unaccepted messages: short ones take far more memory than their bodies.
+const MAX_MESSAGES: usize = 1 << 18;
 
 /// How far a message is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -170,7 +172,9 @@ impl Inbox {
     ) -> bool {
         // Waiting messages must not take the room of the one that they wait for.
         let waiting = self.before(&came).map_or(0, |_| self.waiting_bytes);
-        if self.handed_bytes + waiting + came.body.len() > cx.config().room {
+        let exempt = self.before(&came).map_or(self.followers.len(), |_| 0);
+        let is_crowded = self.came.len() >= MAX_MESSAGES + exempt;
+        if is_crowded || self.handed_bytes + waiting + came.body.len() > cx.config().room {
             return false;
         }
         let number = self.next_number();
