@@ -2,6 +2,7 @@
 
 mod identity;
 mod keys;
+mod limits;
 mod mode;
 mod syntax;
 #[cfg(test)]
@@ -41,6 +42,8 @@ use crate::places::{ME, Table};
 const LISTENING: Duration = Duration::from_secs(15);
 /// The transports of a chat whose settings select none.
 const CHAT_DEFAULTS: [&str; 2] = ["libp2p", "websocket"];
+/// The default of [`Settings::max_keys`] in a chat, which recognises repeated messages itself.
+const CHAT_KEYS: usize = 10_000;
 
 /// How a peer is set up.
 ///
@@ -57,6 +60,7 @@ pub struct Settings {
     /// The secret key of a new peer, instead of a random one, and the pass of its invitation.
     identity: Option<([u8; 32], [u8; 16])>,
     ways: Ways,
+    max_keys: Option<usize>,
     tables: Tables,
     forget_visitors: Option<Duration>,
     config: Config,
@@ -162,6 +166,7 @@ impl Settings {
             name: None,
             identity: None,
             ways: Ways::default(),
+            max_keys: None,
             tables: Tables::default(),
             forget_visitors: None,
             config: Config::default(),
@@ -231,6 +236,15 @@ impl Settings {
         self
     }
 
+    /// Remembers the idempotency keys of only the last `max` finished messages, and leaves none at
+    /// their receivers. An older key then makes a new message. By default, each key takes memory at
+    /// both ends for weeks.
+    #[must_use]
+    pub fn max_keys(mut self, max: usize) -> Self {
+        self.max_keys = Some(max);
+        self
+    }
+
     /// Removes a contact that [`Strangers::Welcome`] has added once it has been offline for this
     /// long, unless a message or request to or from it is pending.
     #[must_use]
@@ -293,12 +307,14 @@ impl Settings {
     ///
     /// When its file or one of its carriers cannot be used.
     pub async fn start(self) -> Result<Net, OpenError> {
+        limits::check(&self.config)?;
         let is_anonymous = self.is_anonymous();
         let Self {
             file,
             name,
             identity,
             ways,
+            max_keys,
             tables,
             forget_visitors,
             mut config,
@@ -332,6 +348,7 @@ impl Settings {
         let mut requests = transport_requests(max_peers, unavailable);
         let forget = forget_visitors.map(dialling::Request::ForgetVisitors);
         requests.extend(forget.map(Request::Dialling));
+        requests.extend(max_keys.map(|max| Request::Dialling(dialling::Request::MaxKeys(max))));
         requests.extend(tables.requests(&names)?);
         let table = Table::new(names);
         config.places = Arc::new(table.clone());
@@ -421,6 +438,7 @@ impl Settings {
     /// Makes this the peer of a chat: sets its file, its key, its pass and the default transports.
     pub(crate) fn embed(&mut self, file: PathBuf, identity: ([u8; 32], [u8; 16])) {
         (self.file, self.identity) = (file, Some(identity));
+        self.max_keys.get_or_insert(CHAT_KEYS);
         self.ways.websocket.is_covert_only |= self.is_covert();
         if self.is_unspecified() {
             self.ways.names = self.chat_transports();

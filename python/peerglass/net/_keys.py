@@ -20,6 +20,7 @@ class _Keys(TypedDict, total=False):
 
     prefer: Literal["measured", "order"] | None
     life_secs: int | timedelta | None
+    max_keys: int | None
     forget_visitors_secs: int | timedelta | None
     longest: int | None
     waiting: int | None

@@ -25,6 +25,7 @@ struct Keys {
     name: Option<String>,
     carriers: Option<Vec<String>>,
     mode: Option<String>,
+    max_keys: Option<usize>,
     max_peers: Option<usize>,
     forget_visitors_secs: Option<u64>,
     prefer: Option<String>,
@@ -206,6 +207,7 @@ impl Settings {
         if let Some(mode) = keys.mode {
             ways.mode = Some(mode.parse()?);
         }
+        self.max_keys = keys.max_keys.or(self.max_keys);
         ways.max_peers = keys.max_peers.or(ways.max_peers);
         let absence = keys.forget_visitors_secs.map(Duration::from_secs);
         self.forget_visitors = absence.or(self.forget_visitors);
