@@ -206,6 +206,20 @@ mod tests {
         }
     }
 
+    #[test]
+    fn only_a_parcel_that_has_stopped_growing_is_swept() {
+        let mut arriving = Arriving::default();
+        for day in 1..=2 {
+            arriving.add(path(1), day.into(), 5_000, 0, vec![0; UNIT].into());
+            arriving.sweep(Time::ZERO + ABANDONED * day);
+            assert_eq!(
+                Vec::from_iter(arriving.parcels.keys()),
+                [&(path(1), day.into())]
+            );
+            assert_eq!(arriving.bytes, UNIT);
+        }
+    }
+
     proptest! {
         #[test]
         fn parts_in_any_order_and_doubled_make_the_parcel(length in 1usize..20_000, each in 1usize..9, seed: u64) {

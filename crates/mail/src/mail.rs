@@ -169,6 +169,9 @@ impl Mail {
 
     /// Does the periodic work for all contacts, at each announcement.
     fn tick(&mut self, cx: &mut Cx<'_, Self>) {
+        if self.pacer.is_idle() {
+            self.routed.forget_posted();
+        }
         self.review_visitors(cx);
         self.announce(cx);
         self.ledger.checkpoint(cx);

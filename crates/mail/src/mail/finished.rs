@@ -65,3 +65,50 @@ impl Mail {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::credits::tests::machine::Machine;
+    use crate::{Command, Event, Id, Public, endpoint};
+
+    /// Sends a message, cancels it, and returns its id.
+    fn finish(host: &mut Machine, to: Public, key: Option<&str>) -> Id {
+        let draft = crate::Draft {
+            key: key.map(str::to_owned),
+            ..Default::default()
+        };
+        host.command(Command::Send { tag: 0, to, draft }.into());
+        let Some(endpoint::Event::Mail(Event::Queued { id, .. }, _)) = host.events.pop() else {
+            panic!("the message was not queued");
+        };
+        host.command(Command::Cancel { to, id }.into());
+        id
+    }
+
+    #[test]
+    fn the_latest_keys_hold_across_a_restart_and_so_do_those_from_before_the_setting() {
+        let (mut host, other) = Machine::pair();
+        let send = |host: &mut Machine, key| finish(host, other.key(), Some(key));
+        let old = send(&mut host, "old");
+        host.endpoint.mail.finished.max_keys = Some(2);
+        let [a, b] = ["a", "b"].map(|key| send(&mut host, key));
+        assert_eq!(b.number(), a.number() + 1);
+        host.restart(host.now);
+        host.endpoint.mail.finished.max_keys = Some(2);
+        send(&mut host, "c");
+        assert_eq!(["old", "b"].map(|key| send(&mut host, key)), [old, b]);
+        assert_ne!(send(&mut host, "a"), a);
+        assert_eq!(host.disk.row(Outbox::ROW).count(), 3);
+    }
+
+    #[test]
+    fn failed_messages_are_bounded_and_displace_no_key() {
+        let (mut host, other) = Machine::pair();
+        finish(&mut host, other.key(), Some("kept"));
+        for _ in 0..MAX_OTHERS + 5 {
+            finish(&mut host, other.key(), None);
+        }
+        assert_eq!(host.disk.row(Outbox::ROW).count(), MAX_OTHERS + 1);
+    }
+}

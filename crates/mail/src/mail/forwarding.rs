@@ -168,3 +168,38 @@ impl Mail {
         Ok((origin, parcel))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::credits::tests::machine::{DAY, Machine};
+    use crate::{Command, talk};
+
+    #[test]
+    fn a_friend_cannot_have_a_letter_forwarded_under_the_id_of_the_holders_next_message() {
+        let ((mut host, receiver), friend) = (Machine::pair(), Machine::new(3));
+        let (card, from, to) = (
+            friend.endpoint.mail.card().clone(),
+            friend.key(),
+            receiver.key(),
+        );
+        host.command(
+            Command::Add {
+                card,
+                is_friend: true,
+            }
+            .into(),
+        );
+        let (tag, draft) = (0, talk::Draft::default());
+        host.command(Command::Send { tag, to, draft }.into());
+        let first = host.endpoint.mail.outbox.get(0).unwrap().id;
+        let next = Id((first.number() + 1).to_le_bytes());
+        for id in [next, next.mixed(&from.to_bytes())] {
+            let hold = |mail: &mut Mail, cx: &mut Cx<'_, Mail>| {
+                mail.hold(from, (id, Some(to)), DAY, Default::default(), cx)
+            };
+            assert_eq!(host.call(|it, cx| it.with_mail(cx, hold)), Some(Ok(())));
+        }
+        assert_eq!(host.endpoint.mail.outbox.find(to, next), None);
+    }
+}

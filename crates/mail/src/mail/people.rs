@@ -416,6 +416,9 @@ impl Mail {
             self.seal_anew(who);
             self.forget_requests(who, cx);
         }
+        if is_newer {
+            self.repeat_requests(who, cx);
+        }
         true
     }
 

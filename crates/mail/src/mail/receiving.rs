@@ -266,7 +266,7 @@ impl Mail {
                 Taken::Nothing
             }
             Item::Ack { id, refused } => {
-                self.requests.acknowledged(who, id);
+                self.requests.acknowledged(who, id, cx.now());
                 self.acknowledged(who, id, refused, origin.path, cx);
                 Taken::Nothing
             }

@@ -31,6 +31,10 @@ const PER_CALLER: usize = 8_192;
 const CALLERS: usize = 4;
 /// Under overload, a caller that has not acknowledged an answer for this long counts as gone.
 const ABANDONED: Duration = Duration::from_secs(600);
+/// The same without overload, for callers that would wait for ever.
+const ANSWER_LIFE: Duration = Duration::from_secs(7 * 24 * 3600);
+/// How long a closed request is remembered. A later copy is told that it may have run.
+const CLOSED_LIFE: Duration = Duration::from_secs(6 * 3600);
 const OVERLOADED: &str = "too many requests are open, and this one has not run: try again later";
 /// How much earlier than its sender believes a request may have come.
 const SLACK: Duration = Duration::from_secs(1);
@@ -105,7 +109,7 @@ pub(super) struct Requests {
     bytes: usize,
     /// Whether a request was refused since the last sweep.
     is_overloaded: bool,
-    /// The latest closed requests, and the same with their deadlines, the oldest first.
+    /// The latest closed requests, and the same with the times of closing, the oldest first.
     closed: BTreeMap<(Public, Id), Closed>,
     closing_order: VecDeque<((Public, Id), Time)>,
     next: u64,
@@ -166,12 +170,12 @@ impl Requests {
     }
 
     /// Closes the request whose answer `from` has acknowledged, if `id` is that of an answer.
-    pub(super) fn acknowledged(&mut self, from: Public, id: Id) {
+    pub(super) fn acknowledged(&mut self, from: Public, id: Id, now: Time) {
         if let Some(&number) = self.answers.get(&id)
             && self.served.get(&number).is_some_and(|it| it.from == from)
             && let Some(served) = self.remove(number)
         {
-            self.close((from, served.id), served.until, Closed::Acknowledged);
+            self.close((from, served.id), now, Closed::Acknowledged);
         }
     }
 
@@ -218,9 +222,9 @@ impl Requests {
         Some(served)
     }
 
-    fn close(&mut self, request: (Public, Id), until: Time, how: Closed) {
+    fn close(&mut self, request: (Public, Id), now: Time, how: Closed) {
         if self.closed.insert(request, how).is_none() {
-            self.closing_order.push_back((request, until));
+            self.closing_order.push_back((request, now));
         }
         if self.closed.len() > PER_CALLER
             && let Some((oldest, _)) = self.closing_order.pop_front()
@@ -234,12 +238,17 @@ impl Mail {
     /// Forgets the requests whose callers no longer wait, and stops sending their answers.
     pub(super) fn sweep_requests(&mut self, now: Time) {
         let requests = &mut self.requests;
-        let is_old = |(_, until): &mut (_, Time)| *until + ABANDONED <= now;
+        let is_old = |(_, closed): &mut (_, Time)| *closed + CLOSED_LIFE <= now;
         while let Some((old, _)) = requests.closing_order.pop_front_if(is_old) {
             requests.closed.remove(&old);
         }
         let is_overloaded = core::mem::take(&mut requests.is_overloaded);
-        let is_abandoned = |answered: Time| is_overloaded && answered + ABANDONED <= now;
+        let life = if is_overloaded {
+            ABANDONED
+        } else {
+            ANSWER_LIFE
+        };
+        let is_abandoned = |answered: Time| answered + life <= now;
         let is_over = |it: &Served| it.until <= now || it.answered.is_some_and(is_abandoned);
         let over = requests.served.iter().filter(|(_, it)| is_over(it));
         for number in over.map(|(number, _)| *number).collect::<Vec<_>>() {
@@ -295,6 +304,16 @@ impl Mail {
         self.requests.asked.insert(id, asked);
         self.hurry_for(to, is_private, cx);
         self.pump(to, cx);
+    }
+
+    /// Sends again the requests with distant deadlines to a contact that may have restarted. It
+    /// has then lost those that it had acknowledged, and says so only when asked.
+    pub(super) fn repeat_requests(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        let asked = self.requests.asked.iter();
+        let distant = asked.filter(|(_, it)| it.to == who && it.since.is_some() && !it.has_timer);
+        for id in distant.map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.send_live(who, id, cx);
+        }
     }
 
     /// A request has had its time.
@@ -356,7 +375,7 @@ impl Mail {
                 None if topic.is_empty() => Ok(Bytes::new()),
                 None if may_have_run => Err(Failure::Restarted),
                 _ => {
-                    self.note_refusal((from, id), now + left, cx);
+                    self.note_refusal((from, id), cx);
                     let why = self.upcalls.busy.and_then(|busy| busy(&topic, &body));
                     Err(Failure::Refused(
                         why.unwrap_or_else(|| OVERLOADED.to_owned()),
@@ -399,10 +418,10 @@ impl Mail {
         true
     }
 
-    /// Notes that there is no room for a request whose caller waits until `until`.
-    fn note_refusal(&mut self, request: (Public, Id), until: Time, cx: &mut Cx<'_, Self>) {
+    /// Notes that there is no room for a request.
+    fn note_refusal(&mut self, request: (Public, Id), cx: &mut Cx<'_, Self>) {
         if !self.requests.closed.contains_key(&request) {
-            self.requests.close(request, until, Closed::Refused);
+            self.requests.close(request, cx.now(), Closed::Refused);
             self.requests.is_overloaded = true;
             self.note_overflow("request", cx);
         }

@@ -141,6 +141,11 @@ impl Routed {
         }
     }
 
+    /// Forgets those marks. No frame may be waiting.
+    pub(super) fn forget_posted(&mut self) {
+        self.posted.clear();
+    }
+
     pub(crate) const fn known(&self) -> &BTreeMap<Peer, Known> {
         &self.known
     }

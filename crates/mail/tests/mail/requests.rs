@@ -6,7 +6,7 @@ use bytes::Bytes;
 use peerglass_mail::{Command, Event, Unanswered};
 use peerglass_sim::LinkFault;
 
-use crate::pair::{ALICE, BOB, Pair};
+use crate::pair::{ALICE, BOB, DAY, Pair};
 use crate::world::{LAN, World, key, world};
 
 fn ask(world: &mut World, to: u32, topic: &str, is_repeatable: bool) {
@@ -166,4 +166,31 @@ fn unacknowledged_answers_take_room_until_their_caller_has_given_up() {
     pair.request();
     pair.run(10);
     assert_eq!(pair.runs(), 2);
+}
+
+#[test]
+fn a_long_request_ends_at_its_deadline_or_when_its_receiver_restarts() {
+    for (patience, restarts) in [(Duration::from_secs(300), false), (DAY * 365, true)] {
+        let mut pair = Pair::new();
+        let ask = Command::Ask {
+            tag: 0,
+            to: key(1),
+            topic: "pay".to_owned(),
+            body: Bytes::new(),
+            patience,
+            is_repeatable: false,
+        };
+        pair.command(ALICE, ask);
+        pair.run(299);
+        assert_eq!(answers_among(&pair.machines[ALICE].person.told), []);
+        if restarts {
+            pair.restart(BOB, pair.machines[BOB].clock);
+        }
+        pair.run(2);
+        let answers = answers_among(&pair.machines[ALICE].person.told);
+        assert_eq!(
+            (answers, pair.runs()),
+            (vec![Err(Unanswered::MayHaveRun)], 1)
+        );
+    }
 }
