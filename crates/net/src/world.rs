@@ -39,6 +39,8 @@
 //! | `executor` | runs applications in step with the simulator |
 
 mod counts;
+#[cfg(test)]
+mod endurance;
 mod executor;
 mod faults;
 mod outlet;
@@ -105,8 +107,8 @@ pub struct World {
     woken: u64,
     /// The time of the latest [`World::introduce`], whose commands may still be queued.
     introduced: Option<Time>,
-    /// The messages that were reported as delivered: sender, receiver and id.
-    delivered: Vec<(Peer, Public, Id)>,
+    /// The messages that were reported as delivered: sender, receiver, id and time.
+    delivered: Vec<(Peer, Public, Id, Time)>,
 }
 
 impl World {
@@ -294,7 +296,8 @@ impl World {
         self.card(other)
     }
 
-    /// Checks that every message that was reported as delivered is on its receiver's disk.
+    /// Checks that every message that was reported as delivered is on its receiver's disk, unless
+    /// that was so long ago that the receiver may have forgotten it.
     ///
     /// # Errors
     ///
@@ -304,11 +307,15 @@ impl World {
             let name = self.topology.name(panic.peer);
             return Err(format!("the messaging stack of {name} failed: {panic:?}"));
         }
-        for (peer, to, id) in &self.delivered {
+        for (peer, to, id, at) in &self.delivered {
             let from = self.card(*peer).key;
-            let mut others = self.sim.peers().map(|(_, peer)| peer.endpoint.mail());
-            let receiver = others.find(|mail| mail.card().key == *to);
-            if !receiver.is_some_and(|receiver| receiver.has(from, *id)) {
+            let mut others = self
+                .sim
+                .peers()
+                .map(|(peer, it)| (peer, it.endpoint.mail()));
+            let receiver = others.find(|(_, mail)| mail.card().key == *to);
+            let is_old = |peer| *at + self.topology.config(peer).longest_life < self.sim.now();
+            if !receiver.is_some_and(|(peer, mail)| mail.has(from, *id) || is_old(peer)) {
                 return Err(format!(
                     "{id} of {peer} was called delivered, and is not there"
                 ));

@@ -189,7 +189,7 @@ impl World {
             if let endpoint::Event::Mail(Event::Progress { to, id, state }, _) = &event
                 && *state == State::Delivered
             {
-                self.delivered.push((peer, *to, *id));
+                self.delivered.push((peer, *to, *id, self.sim.now()));
             }
             if let Some((desk, _)) = &mut self.programs[peer.index()].desk {
                 desk.tell(event);

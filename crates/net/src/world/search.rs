@@ -35,10 +35,8 @@ const CALM: Duration = Duration::from_secs(3600);
 
 #[test]
 fn messages_arrive_once_a_path_exists_and_requests_run_at_most_once() {
-    let seeds = std::env::var("PEERGLASS_PLANS").unwrap_or_else(|_| "0..30".to_owned());
-    let (first, end) = seeds.split_once("..").expect("a range, like 0..5000");
+    let seeds = chosen_seeds().unwrap_or(0..30);
     let mut total = Coverage::default();
-    let seeds: Range<u64> = first.parse().unwrap()..end.parse().unwrap();
     for seed in seeds.clone() {
         let plan = Plan::random(seed);
         if let Err(why) = run(&plan, &mut total) {
@@ -52,6 +50,13 @@ fn messages_arrive_once_a_path_exists_and_requests_run_at_most_once() {
     // A single plan may have no case of some kind, but a search must.
     let least = total.direct.min(total.forwarded).min(total.requests);
     assert!(least >= seeds.count() / 4, "{total:?}");
+}
+
+/// Returns the seeds that `PEERGLASS_PLANS` selects.
+pub(super) fn chosen_seeds() -> Option<Range<u64>> {
+    let seeds = std::env::var("PEERGLASS_PLANS").ok()?;
+    let (first, end) = seeds.split_once("..").expect("a range, like 0..5000");
+    Some(first.parse().unwrap()..end.parse().unwrap())
 }
 
 /// How many cases the invariants applied to.
@@ -273,7 +278,7 @@ impl<'a> Run<'a> {
 
     fn is_confirmed(&self, said: &Said) -> bool {
         let mut delivered = self.world.delivered.iter();
-        delivered.any(|(_, _, id)| *id == said.id)
+        delivered.any(|(_, _, id, _)| *id == said.id)
     }
 
     fn check(&self, coverage: &mut Coverage) -> Result<(), String> {

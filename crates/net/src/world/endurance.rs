@@ -1,0 +1,336 @@
+//! Weeks of traffic above the limits, with random faults.
+//!
+//! Each day a sender floods a slow receiver with messages, requests and calls, and a visitor drops
+//! in. A third peer is their friend and gateway. The limits are small and the lives short, so that a
+//! run reaches the former and outlasts the latter. These invariants hold at the end of every day:
+//!
+//! | invariant | meaning |
+//! |---|---|
+//! | once | each message that `send` took has arrived, and only a marked redelivery repeats it |
+//! | in order | within a priority, apart from messages that expire |
+//! | answered or refused | an answered request ran once, and a refused one never. Only an outage leaves that open |
+//! | bounded | memory, disk and timers stay under fixed sizes |
+//!
+//! `PEERGLASS_LONG=1` runs more and longer plans, and `PEERGLASS_PLANS=7..8` selects seeds.
+
+mod apps;
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::rc::Rc;
+use std::time::Duration;
+
+use peerglass_core::{Peer, Rng};
+use peerglass_mail::dialling::Request::{MaxKeys, MaxPeers};
+use peerglass_mail::endpoint::Request;
+use peerglass_record::Off;
+
+use self::apps::{Outcome, Shared};
+use crate::{
+    About, Config, Message, Net, Priority, SendError, Strangers, Tier, Trouble, Unsent, World,
+};
+
+const NAMES: [&str; 3] = ["sender", "receiver", "friend"];
+const SECOND: Duration = Duration::from_secs(1);
+const HOUR: Duration = Duration::from_secs(3600);
+const DAY: Duration = Duration::from_secs(24 * 3600);
+/// How long the service and the gateway run each day. Their keepalives would dominate otherwise.
+const BUSY: Duration = Duration::from_secs(40);
+/// The bounds on [`Run::size`].
+const MAX_SIZE: [usize; 3] = [90_000, 16_000, 12];
+
+#[test]
+fn weeks_of_overload_and_faults_keep_the_invariants() {
+    let is_long = std::env::var_os("PEERGLASS_LONG").is_some();
+    let (seeds, days) = if is_long { (0..20, 70) } else { (0..3, 21) };
+    let mut overflows = BTreeSet::new();
+    for seed in super::search::chosen_seeds().unwrap_or(seeds) {
+        println!("replay with PEERGLASS_PLANS={seed}..{}", seed + 1);
+        let (mut run, mut rng) = (Run::new(seed), Rng::new(seed));
+        for day in 0..days {
+            let faults = [Fault::random(&mut rng), Fault::random(&mut rng)];
+            println!("day {day}: {faults:?}");
+            run.visit(&format!("visitor {day}"));
+            run.day(&faults);
+            overflows.extend(run.overflows());
+        }
+    }
+    for item in ["outbox", "inbox", "held", "request"] {
+        assert!(
+            overflows.contains(item),
+            "{item} is not among {overflows:?}"
+        );
+    }
+}
+
+/// The events count the handlers that run, and the size of the state bounds what one can scan.
+#[test]
+fn the_work_for_each_message_stays_flat_over_ninety_days() {
+    let mut run = Run::new(0);
+    let mut period = |days: Range<u32>| {
+        let (events, sent) = (run.world.sim.stats().events, run.sent.len());
+        for day in days {
+            let detour = Fault::Detour { has_gateway: false };
+            run.day(&[if day % 5 == 0 { detour } else { Fault::None }]);
+        }
+        let events = (run.world.sim.stats().events - events) as usize;
+        let [memory, disk, timers] = run.size();
+        [100 * events / (run.sent.len() - sent), memory, disk, timers]
+    };
+    let [_, early, _, late] = [0..10, 10..25, 25..75, 75..90].map(&mut period);
+    let is_flat = early
+        .iter()
+        .zip(late)
+        .all(|(early, late)| late <= early + early / 10);
+    assert!(is_flat, "{early:?} became {late:?}");
+}
+
+/// What happens in the middle of a burst.
+#[derive(Clone, Copy, Debug)]
+enum Fault {
+    None,
+    Trouble(Trouble),
+    Restart(&'static str),
+    /// A peer is down for hours.
+    Crash(&'static str),
+    Partition(&'static str, Duration),
+    /// For hours, only the friend reaches both others.
+    Detour {
+        has_gateway: bool,
+    },
+}
+
+impl Fault {
+    fn random(rng: &mut Rng) -> Self {
+        let who = NAMES[rng.index(NAMES.len())];
+        match rng.below(8) {
+            0 => Self::Trouble(Trouble::Loss(rng.unit() / 2.0)),
+            1 => Self::Trouble(Trouble::Doubles(rng.unit())),
+            2 => Self::Trouble(Trouble::Delay(rng.duration(Duration::ZERO, SECOND * 3))),
+            3 => Self::Restart(who),
+            4 => Self::Crash(who),
+            5 => Self::Partition(who, rng.duration(SECOND, HOUR)),
+            _ => Self::Detour {
+                has_gateway: rng.chance(0.5),
+            },
+        }
+    }
+}
+
+struct Run {
+    world: World,
+    seen: Shared,
+    /// The next number of a message, request or call.
+    next: usize,
+    /// The messages that must arrive.
+    sent: BTreeSet<usize>,
+}
+
+impl Run {
+    fn new(seed: u64) -> Self {
+        let config = Config {
+            life: DAY,
+            longest_life: DAY * 2,
+            rotation: DAY,
+            announce: HOUR * 4,
+            each: 12,
+            held: 2_000,
+            strangers: Strangers::Ignore,
+            ..Config::default()
+        };
+        let carriers = vec![About::new("lan", Tier::Direct)];
+        let mut world = World::with(seed, carriers, config, Box::new(Off));
+        let seen = Shared::default();
+        for name in NAMES {
+            let seen = Rc::clone(&seen);
+            world.start(name, move |net| {
+                net.notify(Request::Dialling(MaxKeys(8)));
+                net.notify(Request::Dialling(MaxPeers(3)));
+                seen.borrow_mut().nets.insert(name, net.clone());
+                apps::receive(net, Rc::clone(&seen))
+            });
+        }
+        world.configure("receiver", |config| {
+            (config.room, config.strangers) = (800, Strangers::Welcome);
+        });
+        let mut run = Self {
+            world,
+            seen,
+            next: 0,
+            sent: BTreeSet::new(),
+        };
+        let [sender, receiver, friend] = run.nets();
+        run.world.introduce("sender", "receiver");
+        for net in [sender, receiver] {
+            net.add_friend(friend.card());
+            friend.add_friend(net.card());
+        }
+        run.world.run_for(BUSY);
+        run
+    }
+
+    fn nets(&self) -> [Net; 3] {
+        NAMES.map(|name| self.seen.borrow().nets[name].clone())
+    }
+
+    /// A new peer reaches the receiver, which has room for one visitor, and never returns.
+    fn visit(&mut self, name: &str) {
+        let visitor = self.world.open(name);
+        let receiver = visitor.add(self.nets()[1].card());
+        assert_eq!(self.world.run(visitor.connect(receiver)), Ok(Ok(())));
+        self.world.crash(name);
+    }
+
+    fn day(&mut self, faults: &[Fault]) {
+        let (end, [_, receiver, _]) = (self.world.now() + DAY, self.nets());
+        self.world.spawn(
+            Peer(1),
+            Box::pin(apps::serve(receiver, Rc::clone(&self.seen))),
+        );
+        self.world.run_for(SECOND);
+        for fault in faults {
+            self.burst();
+            self.inject(*fault);
+            self.burst();
+            self.world.run_for(BUSY / 4);
+        }
+        self.world.run_for(BUSY);
+        let [sender, receiver, friend] = self.nets();
+        sender.leave_gateway(friend.key());
+        receiver.leave_gateway(friend.key());
+        self.world.run_for(HOUR * 2);
+        self.world.heal("sender", "receiver");
+        for (at, name) in NAMES.iter().enumerate() {
+            if self.world.programs[at].desk.is_none() {
+                self.world.restart(name);
+            }
+        }
+        self.world.run_for(end - self.world.now());
+        self.check(
+            faults
+                .iter()
+                .any(|it| !matches!(it, Fault::None | Fault::Trouble(_))),
+        );
+    }
+
+    fn inject(&mut self, fault: Fault) {
+        let [sender, receiver, friend] = self.nets();
+        match fault {
+            Fault::None => {}
+            Fault::Trouble(trouble) => self.world.trouble("lan", trouble, BUSY),
+            Fault::Restart(who) => self.world.restart(who),
+            Fault::Crash(who) => self.world.crash(who),
+            Fault::Partition(who, lasting) => self.world.partition(&[who], lasting),
+            Fault::Detour { has_gateway } => {
+                self.world.cut("sender", "receiver");
+                if has_gateway {
+                    friend.become_gateway();
+                    sender.use_gateway(friend.key());
+                    receiver.use_gateway(friend.key());
+                }
+            }
+        }
+    }
+
+    /// Sends faster than a round trip, so that much is in flight afterwards.
+    fn burst(&mut self) {
+        let [sender, receiver, _] = self.nets();
+        if self.world.programs[0].desk.is_none() {
+            return;
+        }
+        for number in self.next..self.next + 15 {
+            if number % 15 < 4 {
+                let ask = apps::ask(
+                    sender.clone(),
+                    receiver.key(),
+                    number,
+                    Rc::clone(&self.seen),
+                );
+                self.world.spawn(Peer(0), Box::pin(ask));
+            } else {
+                self.send(number);
+            }
+            self.world.run_for(Duration::from_micros(200));
+        }
+        self.next += 15;
+    }
+
+    fn send(&mut self, number: usize) {
+        let [sender, receiver, _] = self.nets();
+        let message = Message::new(format!("{number:0100}")).priority(priority(number));
+        let is_brief = number % 15 == 7;
+        let copies = match number % 3 {
+            _ if is_brief => vec![message.expires(SECOND)],
+            0 => vec![message.key(number.to_string()); 2],
+            _ => vec![message],
+        };
+        for message in copies {
+            match self
+                .world
+                .run(sender.send(receiver.key(), message))
+                .unwrap()
+            {
+                Ok(_) => self.sent.extend((!is_brief).then_some(number)),
+                Err(why) => assert!(
+                    matches!(why, SendError::Unsent(Unsent::Full { .. })),
+                    "{why}"
+                ),
+            }
+        }
+    }
+
+    fn check(&self, had_outage: bool) {
+        self.world.check().unwrap();
+        let seen = &mut *self.seen.borrow_mut();
+        for lane in Priority::ALL {
+            let is_in_lane = |it: &&usize| priority(**it) == lane && self.sent.contains(it);
+            let arrived: Vec<_> = seen.messages.iter().filter(is_in_lane).collect();
+            assert_eq!(arrived, Vec::from_iter(self.sent.iter().filter(is_in_lane)));
+        }
+        for (number, outcome) in std::mem::take(&mut seen.outcomes) {
+            let is_true = match outcome {
+                Outcome::Answered => seen.runs.contains(&number),
+                Outcome::Refused => !seen.runs.contains(&number),
+                Outcome::Unknown => had_outage,
+            };
+            assert!(is_true, "request {number} is {outcome:?}");
+        }
+        let size = self.size();
+        assert!(
+            size.iter().zip(MAX_SIZE).all(|(size, max)| *size <= max),
+            "{size:?}"
+        );
+    }
+
+    /// Returns the length of the peers' state as `Debug` prints it, which misses no table; their
+    /// bytes on disk; and the number of timers.
+    fn size(&self) -> [usize; 3] {
+        let (sim, mut memory, mut disk) = (&self.world.sim, 0, 0);
+        for peer in [0, 1, 2].map(Peer) {
+            memory += format!("{:?}", sim.peer(peer).unwrap().endpoint).len();
+            disk += sim
+                .saved(peer)
+                .unwrap()
+                .iter()
+                .map(|(_, row)| row.len())
+                .sum::<usize>();
+        }
+        [memory, disk, sim.stats().pending]
+    }
+
+    /// Returns the kinds of item that have found no room.
+    fn overflows(&self) -> impl Iterator<Item = String> {
+        let samples = self
+            .world
+            .sim
+            .peers()
+            .flat_map(|(_, it)| it.endpoint.samples());
+        samples
+            .filter(|it| it.name == "overflows")
+            .map(|it| it.labels[0].1.clone())
+    }
+}
+
+const fn priority(number: usize) -> Priority {
+    Priority::ALL[number % 2]
+}

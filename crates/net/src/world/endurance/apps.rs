@@ -1,0 +1,99 @@
+//! The applications of the endurance tests. Every body is the number of its item.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use super::{BUSY, DAY, SECOND};
+use crate::services::{Query, ServiceErrorKind};
+use crate::{AskError, Item, Net, Public, Question, Received, Unanswered};
+
+pub(super) type Shared = Rc<RefCell<Seen>>;
+
+/// What the applications have seen, across all their restarts.
+#[derive(Default)]
+pub(super) struct Seen {
+    pub(super) nets: BTreeMap<&'static str, Net>,
+    /// In the order of their first arrival.
+    pub(super) messages: Vec<usize>,
+    pub(super) runs: BTreeSet<usize>,
+    pub(super) outcomes: BTreeMap<usize, Outcome>,
+}
+
+/// What a caller was told.
+#[derive(Debug)]
+pub(super) enum Outcome {
+    Answered,
+    Refused,
+    Unknown,
+}
+
+/// Answers requests at once, but accepts messages only in a pause, so that the inbox fills.
+pub(super) async fn receive(net: Net, seen: Shared) {
+    let mut unaccepted = Vec::new();
+    loop {
+        let item = match unaccepted.is_empty() {
+            true => Some(net.next().await),
+            false => net.timeout(SECOND / 2, net.next()).await.ok(),
+        };
+        match item {
+            Some(Some(Item::Message(message))) => {
+                let (number, messages) =
+                    (number_in(message.body()), &mut seen.borrow_mut().messages);
+                let is_new = !messages.contains(&number);
+                assert!(is_new || message.is_again(), "message {number} came twice");
+                messages.extend(is_new.then_some(number));
+                unaccepted.push(message);
+            }
+            Some(Some(Item::Question(request))) => answer(request, &seen),
+            Some(Some(_)) => {}
+            Some(None) => return,
+            None => unaccepted.drain(..).for_each(Received::accept),
+        }
+    }
+}
+
+pub(super) async fn serve(net: Net, seen: Shared) {
+    let mut server = net.serve("work", "1.0.0").await.unwrap();
+    while let Ok(Some(call)) = net.timeout(BUSY, server.next()).await {
+        answer(call, &seen);
+    }
+}
+
+/// Two unacknowledged answers exceed the receiver's room.
+fn answer(request: Question, seen: &Shared) {
+    let number = number_in(request.body());
+    assert!(
+        seen.borrow_mut().runs.insert(number),
+        "request {number} ran twice"
+    );
+    request.answer(vec![0; 500]);
+}
+
+/// Makes a request or a call, and notes its outcome.
+pub(super) async fn ask(net: Net, to: Public, number: usize, seen: Shared) {
+    seen.borrow_mut().outcomes.insert(number, Outcome::Unknown);
+    let body = number.to_string();
+    let outcome = if number.is_multiple_of(2) {
+        match net.ask(to, "work", body, DAY * 365, false).await {
+            Ok(_) => Outcome::Answered,
+            Err(AskError::Unanswered(Unanswered::Refused(_))) => Outcome::Refused,
+            Err(_) => Outcome::Unknown,
+        }
+    } else {
+        let query = Query::new("work", "^1").unwrap().timeout(BUSY * 3);
+        match net.call_with(&query, body).await {
+            Ok(_) => Outcome::Answered,
+            Err(why) if !why.may_have_run() => Outcome::Refused,
+            Err(why) => {
+                assert_eq!(why.kind(), ServiceErrorKind::NoAnswer, "{why}");
+                Outcome::Unknown
+            }
+        }
+    };
+    seen.borrow_mut().outcomes.insert(number, outcome);
+}
+
+fn number_in(body: &[u8]) -> usize {
+    str::from_utf8(body).unwrap().parse().unwrap()
+}
