@@ -176,7 +176,7 @@ impl Mail {
         Id::of(&[b"hold", &secret, &friend.to_bytes(), &to, &draft.id.0])
     }
 
-    /// Asks a friend to hold `items` for the contact in `about`, unless the request `id` is pending.
+    /// Asks a friend to hold `items` for the contact in `about`, unless request `id` is pending.
     pub(super) fn hand_to(
         &mut self,
         friend: Public,

@@ -1,8 +1,8 @@
 //! Weeks of traffic above the limits, with random faults.
 //!
 //! Each day a sender floods a slow receiver with messages, requests and calls, and a visitor drops
-//! in. A third peer is their friend and gateway. The limits are small and the lives short, so that a
-//! run reaches the former and outlasts the latter. These invariants hold at the end of every day:
+//! in. A third peer is their friend and gateway. The limits are small and the lives short, so that
+//! a run reaches the former and outlasts the latter. These invariants hold after every day:
 //!
 //! | invariant | meaning |
 //! |---|---|
