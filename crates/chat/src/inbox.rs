@@ -323,10 +323,12 @@ impl Inbox {
     fn revoke(&mut self, token: &str, expiry: u64, cx: &Cx<'_, Chat>) {
         let (now, most) = (cx.now().as_secs(), cx.config().people);
         self.revoked.retain(|_, until| *until >= now);
-        if self.revoked.len() >= most {
-            // Tokens that hold for too long are refused anyway, and would keep their places.
-            self.revoked
-                .retain(|_, until| *until - now <= LONGEST_TOKEN);
+        // A token that holds for too long is refused anyway, and would keep its place for years.
+        if self.revoked.len() >= most
+            && let Some((&latest, &until)) = self.revoked.iter().max_by_key(|(_, until)| **until)
+            && until > expiry.max(now + 2 * LONGEST_TOKEN)
+        {
+            self.revoked.remove(&latest);
         }
         if self.revoked.len() < most {
             self.revoked

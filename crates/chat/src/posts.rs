@@ -195,7 +195,8 @@ impl Chat {
             return false;
         }
         // A remote contact can read posts without ever being present.
-        let has_departed = |it: &Person| it.link.is_none() && cx.now().since(it.heard) >= DEPARTED;
+        let has_departed =
+            |it: &Person| it.link.is_none() && self.roster.absence(it, cx.now()) >= DEPARTED;
         let people = self.roster.people().iter();
         let departed = people.filter(|(_, it)| it.follows && has_departed(it));
         let first = departed.min_by_key(|(_, it)| it.heard);

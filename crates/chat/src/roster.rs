@@ -94,6 +94,11 @@ impl Roster {
         &self.profile.user
     }
 
+    /// Returns how long `person` has been silent in this run. The saved time is only a lower bound.
+    pub(crate) fn absence(&self, person: &Person, now: Time) -> core::time::Duration {
+        now.since(person.heard.max(self.started))
+    }
+
     pub(crate) fn people(&self) -> &People {
         &self.people
     }

@@ -51,7 +51,9 @@ fn a_new_follower_replaces_only_one_that_has_been_away_for_a_month() {
         assert_eq!(follow(&mut alice, at).said().len(), 1);
         assert_eq!(follow(&mut alice, 50).said(), []);
     }
+    alice.wait(15 * DAY);
     alice.restart();
+    assert_eq!(follow(&mut alice, 51).said(), []);
     let Event::People(people) = alice.ask(Command::People).told.remove(0) else {
         panic!("no list of people")
     };

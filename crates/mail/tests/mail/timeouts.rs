@@ -37,7 +37,7 @@ fn an_answered_request_leaves_no_timer_after_a_minute() {
 }
 
 #[test]
-fn a_timeout_that_takes_several_timers_ends_on_time() {
+fn a_distant_timeout_ends_on_time() {
     let mut pair = ask("pay", Duration::from_secs(150));
     pair.run(149);
     assert!(!has_ended(&pair));

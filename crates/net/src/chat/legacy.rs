@@ -12,27 +12,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use peerglass_mail::Public;
 use peerglass_node::{Node, RunError};
-use tokio::time::Instant;
 
 use crate::carrier::{Address, Carrier, Signal};
 use crate::carriers::Libp2p;
 
 /// Maximum number of friends.
 const CAPACITY: usize = 256;
-/// Silence after which a friend who is not trusted may lose its place to a new one.
-const DEPARTED: Duration = Duration::from_secs(7 * 24 * 3600);
 
 pub(super) struct Legacy {
     carrier: Libp2p,
     pub(super) node: Node,
     /// The addresses of the node, once they are known.
     pub(super) address: Option<Address>,
-    /// Each friend, and when it last wrote or this run began.
-    friends: Vec<(Address, Instant)>,
+    friends: Vec<Address>,
     /// The trusted friends who have announced themselves in this run. Only the user can add keys.
     trusted: BTreeMap<Public, Address>,
     /// The IDs of the friends who have upgraded in this run. Their late datagrams do not add them
@@ -51,12 +46,11 @@ impl Legacy {
         let file = folder.join(Self::FRIENDS);
         // Without the file there are no friends yet.
         let text = std::fs::read_to_string(&file).unwrap_or_default();
-        let friends = text.lines().take(CAPACITY);
         Ok(Self {
             carrier: Libp2p::carrying("lsnp", node.clone(), Some(folder)).await?,
             node,
             address: None,
-            friends: friends.map(|it| (it.into(), Instant::now())).collect(),
+            friends: text.lines().take(CAPACITY).map(Address::from).collect(),
             trusted: BTreeMap::new(),
             upgraded: BTreeSet::new(),
             file,
@@ -73,27 +67,23 @@ impl Legacy {
         self.carrier.id()
     }
 
-    pub(super) fn friends(&self) -> impl Iterator<Item = &Address> {
-        self.friends.iter().map(|(address, _)| address)
+    pub(super) fn friends(&self) -> &[Address] {
+        &self.friends
     }
 
     /// Adds a friend, or updates a friend's addresses. Returns whether anything has changed.
     pub(super) fn befriend(&mut self, address: &Address) -> bool {
         let (id, known) = (id_of(address), self.position(address));
-        let now = Instant::now();
-        if let Some(known) = known {
-            self.friends[known].1 = now;
-        }
         // An ID alone says less than the addresses that are known.
         let is_news = known
-            .is_none_or(|known| self.friends[known].0 != *address && !address.starts_with("/p2p/"));
+            .is_none_or(|known| self.friends[known] != *address && !address.starts_with("/p2p/"));
         if !is_news || id == self.id() || self.upgraded.contains(id) {
             return false;
         }
-        match known.or_else(|| replaceable(&self.friends, &self.trusted, now)) {
-            Some(place) => self.friends[place] = (Arc::clone(address), now),
+        match known {
+            Some(known) => self.friends[known] = Arc::clone(address),
             None if self.friends.len() >= CAPACITY => return false,
-            None => self.friends.push((Arc::clone(address), now)),
+            None => self.friends.push(Arc::clone(address)),
         }
         self.save();
         true
@@ -116,8 +106,7 @@ impl Legacy {
 
     /// Removes a friend who has upgraded.
     pub(super) fn retire(&mut self, address: &str) {
-        self.friends
-            .retain(|(other, _)| id_of(other) != id_of(address));
+        self.friends.retain(|other| id_of(other) != id_of(address));
         if self.upgraded.len() < CAPACITY {
             self.upgraded.insert(id_of(address).to_owned());
         }
@@ -129,49 +118,18 @@ impl Legacy {
     }
 
     fn position(&self, address: &str) -> Option<usize> {
-        let mut friends = self.friends();
+        let mut friends = self.friends.iter();
         friends.position(|friend| id_of(friend) == id_of(address))
     }
 
     fn save(&self) {
-        let lines = self.friends().map(|friend| format!("{friend}\n"));
+        let lines = self.friends.iter().map(|friend| format!("{friend}\n"));
         // After a failure, the list still holds until this program exits.
         let _ = peerglass_store::private::replace(&self.file, lines.collect::<String>().as_bytes());
     }
 }
 
-/// Returns the position of the friend who makes room, if the list is full and one has departed.
-fn replaceable(
-    friends: &[(Address, Instant)],
-    trusted: &BTreeMap<Public, Address>,
-    now: Instant,
-) -> Option<usize> {
-    let is_trusted = |friend| trusted.values().any(|it| id_of(it) == id_of(friend));
-    let all = friends.iter().enumerate();
-    let departed = all.filter(|(_, (it, heard))| now - *heard >= DEPARTED && !is_trusted(it));
-    let (place, _) = departed.min_by_key(|(_, (_, heard))| *heard)?;
-    (friends.len() >= CAPACITY).then_some(place)
-}
-
 /// Returns the peer ID that an address ends in.
 pub(super) fn id_of(address: &str) -> &str {
     address.rsplit("/p2p/").next().unwrap_or(address)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_full_list_gives_up_the_untrusted_friend_who_departed_first() {
-        let start = Instant::now();
-        let friend = |n| (Address::from(format!("/p2p/{n}")), start);
-        let mut friends: Vec<_> = (0..CAPACITY).map(friend).collect();
-        friends[1].1 += DEPARTED;
-        let trusted = [(Public::from_bytes([1; 32]), friend(0).0)].into();
-        let (soon, late) = (start + DEPARTED / 2, start + 3 * DEPARTED);
-        assert_eq!(replaceable(&friends, &trusted, soon), None);
-        assert_eq!(replaceable(&friends, &trusted, late), Some(2));
-        assert_eq!(replaceable(&friends[1..], &trusted, late), None);
-    }
 }

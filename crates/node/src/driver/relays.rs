@@ -104,11 +104,12 @@ impl Relays {
         self.met.contains(&peer)
     }
 
-    /// Forgets the oldest candidates beyond [`CANDIDATES`] that are neither named nor connected.
+    /// Forgets the oldest candidates beyond [`CANDIDATES`] that are neither named nor connected,
+    /// and whose reservation is not being retried.
     pub(super) fn prune(&mut self) {
         let excess = self.known.len().saturating_sub(CANDIDATES);
         let absent = self.known.extract_if(.., |peer, relay| {
-            !relay.named && !relay.is_in_use() && !self.met.contains(peer)
+            !relay.named && !relay.is_in_use() && relay.failures == 0 && !self.met.contains(peer)
         });
         absent.take(excess).for_each(drop);
     }
@@ -370,10 +371,11 @@ mod tests {
         all[1].1 = State::Serves(ListenerId::next());
         let mut relays = relays(&all);
         relays.met(Peer(3), true);
+        relays.known.get_mut(&Peer(5)).unwrap().failures = 1;
         relays.prune();
         assert_eq!(relays.known.len(), CANDIDATES);
-        let kept = [1, 2, 3, 4, 1000].map(|n| relays.known.contains_key(&Peer(n)));
-        assert_eq!(kept, [true, true, true, false, true]);
+        let kept = [1, 2, 3, 4, 5, 1000].map(|n| relays.known.contains_key(&Peer(n)));
+        assert_eq!(kept, [true, true, true, false, true, true]);
     }
 
     #[test]
