@@ -48,6 +48,46 @@ asyncio.run(main())
 logged.wait()
 """
 
+# Each wait runs twice: across the failure, and after it.
+BLOCKING = """
+import resource
+from concurrent.futures import ThreadPoolExecutor
+from peerglass import PeerglassError, net
+
+def open(name):
+    return net.blocking.open(name, carriers=["websocket"])
+
+def fill():
+    resource.setrlimit(resource.RLIMIT_FSIZE, (4 << 20, 4 << 20))
+    while True:
+        peer.send(to, bytes(200_000))
+
+def expect_failure(waits):
+    for name, wait in {name: pool.submit(wait) for name, wait in waits.items()}.items():
+        why = wait.exception(60)
+        assert isinstance(why, PeerglassError) and "a.db" in str(why), (name, why)
+
+with ThreadPoolExecutor(16) as pool, open("a.db") as peer:
+    with open("b.db") as absent, open("c.db") as other:
+        to, full = peer.add(absent.card), peer.add(other.card)
+    sent, *_ = pool.map(lambda n: peer.send(full, n), range(1000))
+    peer.on("topic")(print)
+    handled, iterated = peer.serve("handled", "1.0.0", print), peer.serve("iterated", "1.0.0")
+    waits = {
+        "run": peer.run,
+        "items": lambda: list(peer),
+        "receive": peer.receive,
+        "calls": lambda: list(iterated),
+        "providers": lambda: list(peer.find("other")),
+        "room": lambda: peer.send(full, "more", wait=True),
+        "delivered": sent.delivered,
+        "send": fill,
+    }
+    expect_failure(waits)
+    expect_failure(waits | {"serve": lambda: peer.serve("late", "1.0.0")})
+    expect_failure({"drain": iterated.drain, "background": handled.close})
+"""
+
 
 @pytest.mark.skipif(sys.platform == "win32", reason="needs a limit on file sizes")
 def test_a_full_disk_is_raised_by_every_wait_and_logged_once(tmp_path: Path) -> None:
@@ -57,3 +97,10 @@ def test_a_full_disk_is_raised_by_every_wait_and_logged_once(tmp_path: Path) -> 
     [line] = ran.stdout.splitlines()
     assert line.startswith("ERROR the peer has stopped: ")
     assert "a.db" in line
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="needs a limit on file sizes")
+def test_a_full_disk_is_raised_by_every_wait_of_a_blocking_peer(tmp_path: Path) -> None:
+    command = [sys.executable, "-c", BLOCKING]
+    ran = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120)
+    assert ran.returncode == 0, ran.stderr

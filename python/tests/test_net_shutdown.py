@@ -91,8 +91,10 @@ def test_drain_ends_an_iteration() -> None:
         with pytest.raises(PeerglassError, match="not started"):
             await server.drain()
         async for request in server:
-            await server.drain()
+            with pytest.raises(TimeoutError, match="calls still run"):
+                await server.drain(1)
             request.answer("last")
+        await server.drain()
         assert await call == b"last"
 
     in_a_world(test)

@@ -121,6 +121,7 @@ impl Endpoint {
             self.on_reachable_for_services(who, cx);
         }
         self.after_mail_for_gateways(cx);
+        self.after_mail_for_flow(cx);
     }
 
     fn on_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {
@@ -200,6 +201,7 @@ impl Protocol for Endpoint {
         match timer {
             Timer::Mail(timer) => self.with_mail(cx, |mail, cx| mail.on_timer(timer, cx)),
             Timer::Pacing(timer) => self.with_mail(cx, |mail, cx| mail.on_pacing_timer(timer, cx)),
+            Timer::Flow(timer) => self.on_flow_timer(timer, cx),
             Timer::Dialling(timer) => self.on_dialling_timer(timer, cx),
             Timer::Services(timer) => self.on_services_timer(timer, cx),
             Timer::Gateways(timer) => self.on_gateways_timer(timer, cx),
@@ -214,6 +216,7 @@ impl Protocol for Endpoint {
                     self.with_mail(cx, |mail, cx| mail.execute(command, headers, cx));
                 }
             }
+            Command::Flow(command) => self.on_flow_command(command, cx),
             Command::Link(report) => self.on_link(report, cx),
             Command::Request(tag, request) => self.on_request(tag, request, cx),
             Command::Overflow(item) => self.with_mail(cx, |mail, cx| mail.note_overflow(item, cx)),

@@ -26,6 +26,10 @@ pub struct Headers {
     pub priority: Priority,
     /// The id of the message, request or broadcast. Set in events, and ignored in commands.
     pub id: Option<Id>,
+    /// How often the receiving application has rejected the message. Never on the wire.
+    pub rejections: u32,
+    /// The topic that a dead letter was sent on. Never on the wire.
+    pub original_topic: Option<String>,
     /// Whether a request and its answer take private carriers only.
     pub is_private: bool,
 }
@@ -41,6 +45,8 @@ impl Headers {
             content_type,
             priority,
             id: None,
+            rejections: 0,
+            original_topic: None,
             is_private: false,
         }
     }

@@ -17,8 +17,8 @@
 //!
 //! # Guarantees
 //!
-//! 1. **No duplicates.** A message is delivered to the application once. It is redelivered only if
-//!    the receiver restarts before accepting it, and is then marked as a redelivery.
+//! 1. **No duplicates.** A message enters the inbox once. The application gets it again, marked as
+//!    a redelivery, only if it rejects the message or restarts before accepting it.
 //! 2. **Durability.** A message that is reported as delivered is on the receiver's disk.
 //! 3. **Eventual delivery.** A message on the sender's disk arrives before it expires, provided
 //!    that a path exists for long enough, directly or through one store-and-forward relay.
@@ -45,9 +45,10 @@
 //! | level | module | contents |
 //! |---|---|---|
 //! | layers | `endpoint` | [`Mail`] with the layers |
-//! | | `dialling`, `services`, `gateways`, `credits`, `pacing`, `bundles`, `detached` | the layers that `peerglass-net` documents |
+//! | | `dialling`, `services`, `gateways`, `credits`, `pacing`, `flow`, `bundles`, `detached` | the layers that `peerglass-net` documents |
 //! | delivery, in `mail` | `identity`, `people`, `visitors` | this peer's keys and cards; its contacts; those that were added automatically |
 //! | | `sending`, `pacer` | send scheduling and retransmission; the queue of a slow transport |
+//! | | `admission` | sends that wait for room |
 //! | | `receiving`, `inbox`, `requests` | the receive path; incoming messages; requests and responses |
 //! | | `order`, `seen` | when a gap between messages is skipped; the ids that reject duplicates |
 //! | | `finished` | how many finished messages and idempotency keys are remembered |
@@ -74,6 +75,8 @@ pub mod dialling;
 #[doc(hidden)]
 pub mod endpoint;
 mod flight;
+#[doc(hidden)]
+pub mod flow;
 pub mod frame;
 #[doc(hidden)]
 pub mod gateways;

@@ -3,6 +3,7 @@
 //! What is `pub(crate)` here and in the submodules is the interface for the layers above, and
 //! [`Upcalls`] is the only way back to them. All else is visible to delivery alone.
 
+pub(crate) mod admission;
 pub(crate) mod charging;
 pub(crate) mod control;
 mod couriers;
@@ -30,6 +31,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use peerglass_core::{Cx, Peer, Protocol, Save, Saved, Time};
 
+use self::admission::Admission;
 use self::finished::Finished;
 use self::identity::Identity;
 use self::inbox::Inbox;
@@ -70,6 +72,7 @@ pub struct Mail {
     pub(crate) finished: Finished,
     pub(crate) upcalls: Upcalls,
     calendar: Calendar,
+    admission: Admission,
     outbox: Outbox,
     inbox: Inbox,
     arriving: Arriving,
@@ -92,6 +95,7 @@ impl Mail {
             finished: Finished::default(),
             upcalls: Upcalls::default(),
             calendar: Calendar::default(),
+            admission: Admission::default(),
             outbox: Outbox::default(),
             inbox: Inbox::default(),
             arriving: Arriving::default(),
@@ -152,6 +156,8 @@ impl Mail {
     }
 
     pub(crate) fn sample(&self, samples: &mut Vec<Sample>) {
+        self.admission.sample(samples);
+        self.inbox.sample(samples);
         self.pacer.sample(samples);
         let help = "Items that found no room";
         for (item, count) in &self.overflows {
@@ -270,7 +276,8 @@ impl Mail {
             let why = Unsent::TooLong { length, limit };
             return cx.emit(Event::Refused { tag, why });
         }
-        if let Err(why) = self.check(to, &draft, cx.config()) {
+        let verdict = self.check(to, &draft, cx.config());
+        if let Err(why) = verdict.and_then(|()| self.check_turn(cx.config())) {
             return self.refuse_draft(tag, why, cx);
         }
         let Some(person) = self.people.get_mut(to) else {

@@ -125,7 +125,7 @@
 //! | `presence`, `peers` | announces; known keys |
 //! | `relay`, `seen` | flooding and the spool; deduplication |
 //! | `public`, `sync` | public messages and their repair |
-//! | `sessions`, `outbox`, `inbox` | Noise sessions; retransmission; exactly-once delivery |
+//! | `sessions`, `outbox`, `inbox` | Noise sessions; retransmission; duplicate detection |
 //! | `couriers` | store-and-forward |
 //! | `mentions` | reports of pictures, voice and other content that is not supported |
 //! | `clock`, `stored`, `signatures` | timestamps; the saved state; [`SignatureCache`] |

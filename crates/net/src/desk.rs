@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use peerglass_mail::endpoint::{self, Headers, Priority, Reply, Request, Tag};
+use peerglass_mail::flow::{self, Outgoing};
 use peerglass_mail::{Card, Command, Contact, Event, Id, Public, State, Unanswered, Unsent};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -32,6 +33,14 @@ pub(crate) enum Call {
     Send {
         to: Public,
         message: Message,
+        reply: oneshot::Sender<Result<Watched, Unsent>>,
+    },
+    /// A send that waits for room.
+    SendWaiting {
+        ticket: Tag,
+        to: Public,
+        message: Message,
+        timeout: Option<Duration>,
         reply: oneshot::Sender<Result<Watched, Unsent>>,
     },
     Ask {
@@ -110,6 +119,10 @@ pub(crate) struct Desk {
 
 /// What a driver has to see to itself.
 #[derive(Debug)]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "nearly every call is the large variant"
+)]
 pub(crate) enum Wanted {
     Command(endpoint::Command),
     Wake(Duration, oneshot::Sender<()>),
@@ -180,6 +193,27 @@ impl Desk {
                 self.sends.insert(tag, reply);
                 let Message { draft, headers } = message;
                 (Command::Send { tag, to, draft }, headers)
+            }
+            Call::SendWaiting {
+                ticket,
+                to,
+                message: Message { draft, headers },
+                timeout,
+                reply,
+            } => {
+                self.sends.insert(tag, reply);
+                let message = Box::new(Outgoing {
+                    tag,
+                    to,
+                    draft,
+                    headers,
+                });
+                let send = flow::Command::Send {
+                    ticket,
+                    message,
+                    timeout,
+                };
+                return Wanted::Command(endpoint::Command::Flow(send));
             }
             Call::Ask { to, request, reply } => {
                 self.asks.insert(tag, reply);

@@ -85,7 +85,7 @@ pub use carrier::{Address, Carrier, Signal};
 pub use driver::BoxedRecorder;
 pub use failure::DialFailure;
 pub use message::{
-    Broadcast, Incoming, Item, Message, Question, Received, ReceivedBroadcast, Stranger,
+    Broadcast, Incoming, Item, Message, Question, Received, ReceivedBroadcast, Redelivery, Stranger,
 };
 pub use net::{
     Answer, AskError, Net, ReachError, Request, RequestError, SendError, Sent, Stopped,

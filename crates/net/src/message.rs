@@ -1,6 +1,7 @@
 //! The messages, requests and broadcasts that applications send and receive.
 
 mod incoming;
+mod redelivery;
 
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use peerglass_mail::{Card, Draft, Public};
 
 pub(crate) use self::incoming::id_of;
 pub use self::incoming::{Incoming, Question, Received, ReceivedBroadcast};
+pub use self::redelivery::Redelivery;
 use crate::payload::Payload;
 
 /// An outgoing message. Strings, bytes and a [`Payload`] convert into one.

@@ -132,12 +132,12 @@ impl Metrics {
 
     /// Counts what an event says about messages.
     pub(crate) fn count(&self, event: &endpoint::Event) {
-        let endpoint::Event::Mail(event, _) = event else {
+        let endpoint::Event::Mail(event, headers) = event else {
             return;
         };
         match event {
             Event::Queued { state, .. } | Event::Progress { state, .. } => self.progress(*state),
-            Event::Letter(_) => {
+            Event::Letter(_) if headers.rejections == 0 => {
                 self.came.inc();
             }
             _ => {}

@@ -2,6 +2,7 @@
 
 mod close;
 mod request;
+mod waiting;
 
 use std::pin::pin;
 use std::sync::atomic::AtomicU64;
@@ -245,6 +246,7 @@ impl Net {
     /// # Errors
     ///
     /// When it is not taken: the receiver is no contact, it is too long, too much waits already.
+    /// [`Net::send_waiting`] waits for room instead.
     pub async fn send(&self, to: Public, message: impl Into<Message>) -> Result<Sent, SendError> {
         let message = message.into();
         let sent = self.dispatch(|reply| Call::Send { to, message, reply });

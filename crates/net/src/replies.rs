@@ -49,7 +49,7 @@ impl Net {
         self.tell(Command::Request(self.next_tag(), request));
     }
 
-    fn next_tag(&self) -> Tag {
+    pub(crate) fn next_tag(&self) -> Tag {
         self.tags.fetch_add(1, Ordering::Relaxed)
     }
 }

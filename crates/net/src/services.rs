@@ -25,14 +25,17 @@ mod keys;
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::pin::pin;
 
 use futures::FutureExt;
+use futures::future::{Either, select};
 use peerglass_mail::Id;
 use peerglass_mail::endpoint::{self, Headers};
 pub use peerglass_mail::services::{
     Change, CircuitBreaker, Provider, Query, Retry, Service, ServiceError, ServiceErrorKind,
 };
 use peerglass_mail::services::{Reply, Request};
+use tokio::sync::watch;
 use tokio::task::unconstrained;
 
 pub(crate) use self::keys::RetryKeys;
@@ -68,6 +71,7 @@ impl Net {
                     name,
                     replies,
                     waiting: VecDeque::new(),
+                    running: watch::Sender::new(()),
                 });
             }
         }
@@ -179,16 +183,15 @@ pub struct Server {
     replies: Replies,
     /// The [`Reply::Called`] that have been read ahead, to learn which have expired.
     waiting: VecDeque<Reply>,
+    /// Each call that the application holds has a receiver.
+    running: watch::Sender<()>,
 }
 
 impl Server {
     /// Waits for the next call, and skips those whose timeout has passed. `None`: the peer has
     /// stopped. This is cancel safe.
     pub async fn next(&mut self) -> Option<Question> {
-        loop {
-            while let Some(reply) = unconstrained(self.replies.next()).now_or_never() {
-                self.note(reply.ok()?);
-            }
+        while self.readable().await {
             if let Some(Reply::Called {
                 number,
                 from,
@@ -205,10 +208,52 @@ impl Server {
                 );
                 let (calls, topic) = (self.net.calls.clone(), self.name.clone());
                 let question = Question::new(calls, number, from, topic, body, headers);
-                return Some(question.refusing_on_drop(interruption));
+                return Some(question.into_call(interruption, self.running.subscribe()));
             }
-            let reply = self.replies.next().await.ok()?;
+        }
+        None
+    }
+
+    /// Waits until there is a call, without taking it. False: the peer has stopped.
+    #[doc(hidden)]
+    pub async fn readable(&mut self) -> bool {
+        loop {
+            let reply = match unconstrained(self.replies.next()).now_or_never() {
+                Some(reply) => reply,
+                None if self.waiting.is_empty() => self.replies.next().await,
+                None => return true,
+            };
+            let Ok(reply) = reply else {
+                return false;
+            };
             self.note(reply);
+        }
+    }
+
+    /// Withdraws the service, and waits until each call that [`Server::next`] has returned is
+    /// answered, refused or dropped. The other calls move to other providers.
+    ///
+    /// Cancelling the wait, as with [`Net::timeout`], does not affect the running calls. Follow it
+    /// with [`Net::close`], which lets the last answers reach their callers.
+    ///
+    /// # Errors
+    ///
+    /// When the peer stops first.
+    pub async fn drain(self) -> Result<(), Stopped> {
+        let idle = self.idle();
+        drop(self);
+        idle.await
+    }
+
+    /// Returns the wait of [`Server::drain`], which outlives the server, for the Python package.
+    #[doc(hidden)]
+    pub fn idle(&self) -> impl Future<Output = Result<(), Stopped>> + use<> {
+        let (net, running) = (self.net.clone(), self.running.clone());
+        async move {
+            match select(pin!(net.closed()), pin!(running.closed())).await {
+                Either::Left(_) => Err(net.stopped()),
+                Either::Right(_) => Ok(()),
+            }
         }
     }
 

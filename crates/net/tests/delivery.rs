@@ -1,5 +1,7 @@
-//! Priorities, pacing and back-pressure, and whom a broadcast reaches.
+//! Priorities, pacing, back-pressure and redelivery, and whom a broadcast reaches.
 
 mod back_pressure;
 mod broadcasts;
 mod priorities;
+mod redelivery;
+mod waiting;

@@ -2,6 +2,7 @@
 
 mod calls;
 mod discovery;
+mod drain;
 mod gateways;
 mod policies;
 

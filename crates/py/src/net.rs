@@ -116,11 +116,13 @@ impl NetPeer {
         })
     }
 
+    /// `wait` says whether to wait for room, and for how long at most.
     fn send(
         &self,
         to: &str,
         payload: Encoded,
         options: (String, Option<f64>, Option<String>, String, bool),
+        wait: (bool, Option<f64>),
         done: Done,
     ) -> PyResult<Call> {
         let (net, executor, to) = (self.0.clone(), self.1.clone(), read_key(to)?);
@@ -142,8 +144,13 @@ impl NetPeer {
         if let Some(key) = key {
             message = message.key(key);
         }
+        let timeout = wait.1.map(|it| seconds(it, "wait for room")).transpose()?;
         self.1.spawn_in_order(done, async move {
-            let sent = net.send(to, message).await;
+            let sent = if wait.0 {
+                net.send_waiting(to, message, timeout).await
+            } else {
+                net.send(to, message).await
+            };
             Ok(NetSent(
                 sent.map_err(|why| raise("send it", &why))?,
                 executor,

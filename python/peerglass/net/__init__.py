@@ -43,6 +43,7 @@ from peerglass.net._open import open
 from peerglass.net._payload import Answer, Format, Payload, PayloadError
 from peerglass.net._peer import Net
 from peerglass.net._plugin import Status
+from peerglass.net._redelivery import Redelivery
 from peerglass.net._retry import retry
 from peerglass.net._services import (
     CallError,
@@ -84,6 +85,7 @@ __all__ = [
     "Provider",
     "Providers",
     "Question",
+    "Redelivery",
     "Retry",
     "Route",
     "Sent",

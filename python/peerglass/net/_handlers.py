@@ -18,6 +18,8 @@ from peerglass.net._items import Broadcast, Message, Question, _Stream
 from peerglass.net._log import logger
 from peerglass.net._payload import Format
 from peerglass.net._plugin import _invoke
+from peerglass.net._policy import _check_policy
+from peerglass.net._redelivery import Redelivery
 
 Handler = Callable[[Any], object]
 H = TypeVar("H", bound=Handler)
@@ -35,6 +37,7 @@ _WILDCARD = re.compile(r"\*|(^|[./])[+#>]($|[./])")
 class _Route:
     handler: Handler
     format: Format | None
+    redelivery: Redelivery | None
     streams: tuple[_Stream, ...] = ()
     """The topic's messages, requests and broadcasts, once the peer has started."""
 
@@ -47,7 +50,9 @@ class _Handlers(_Base):
         self._has_run = False
         self._adapt_handler: Callable[[Handler], Handler] = lambda handler: handler
 
-    def on(self, topic: str, *, format: Format | None = None) -> Callable[[H], H]:
+    def on(
+        self, topic: str, *, format: Format | None = None, redelivery: Redelivery | None = None
+    ) -> Callable[[H], H]:
         """Returns a decorator that registers the handler of a topic, for `run` to call.
 
         The handler, a function or coroutine function, gets each `Message`, `Question` and
@@ -55,10 +60,13 @@ class _Handlers(_Base):
         when the handler returns. A request is answered with the return value, encoded in `format`,
         or refused with the exception. Items of other topics remain for `async for`.
 
+        With `redelivery`, a message whose handler raises is rejected with that policy.
+
         The topic is matched exactly. One that looks like a pattern gets a warning or an error.
         """
         if not isinstance(topic, str):
             raise TypeError('`on` takes a topic: write @peer.on("topic")')
+        _check_policy("redelivery", redelivery, Redelivery)
         if topic.endswith("*"):
             raise PeerglassError(f"{topic!r}: `on` takes no patterns; filter in `async for`")
         if _WILDCARD.search(topic):
@@ -70,7 +78,7 @@ class _Handlers(_Base):
                 raise TypeError(_NO_STREAMS)
             if topic in self._routes:
                 raise PeerglassError(f"the topic {topic!r} already has a handler: use only one")
-            route = self._routes[topic] = _Route(self._adapt_handler(handler), format)
+            route = self._routes[topic] = _Route(self._adapt_handler(handler), format, redelivery)
             if self._started is not None:
                 self._subscribe()
             if self._start_route is not None:
@@ -84,7 +92,8 @@ class _Handlers(_Base):
 
         A topic's messages are handled one at a time, in order, and its requests concurrently. An
         exception in a handler is logged and affects only its item: a message then stays in the
-        inbox, and is redelivered after a restart.
+        inbox, and is redelivered after a restart or as its `redelivery` says. If the peer stops on
+        an error, that is raised.
         """
         peer = self._peer
         if self._start_route is not None:
@@ -96,7 +105,7 @@ class _Handlers(_Base):
             def start(route: _Route) -> None:
                 messages, requests, broadcasts = route.streams
                 for loop in (
-                    _handle_all(messages, route.handler),
+                    _handle_all(messages, route.handler, route.redelivery),
                     _answer_all(requests, route.handler, route.format),
                     _handle_all(broadcasts, route.handler),
                 ):
@@ -137,12 +146,18 @@ async def _task_group() -> AsyncIterator[asyncio.TaskGroup]:
         raise
 
 
-async def _handle_all(items: AsyncIterable[Message | Broadcast], handler: Handler) -> None:
+async def _handle_all(
+    items: AsyncIterable[Message | Broadcast],
+    handler: Handler,
+    redelivery: Redelivery | None = None,
+) -> None:
     async for item in items:
         try:
             await _call(handler, item)
         except Exception as why:
             _log_failure(item, why)
+            if redelivery is not None and isinstance(item, Message):
+                item.reject(redelivery)
         else:
             if isinstance(item, Message):
                 item.accept()

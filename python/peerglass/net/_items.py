@@ -12,6 +12,8 @@ from peerglass._native import PeerglassError
 from peerglass.net._base import _SIMULATED, _Owner, _result
 from peerglass.net._log import _log, logger
 from peerglass.net._payload import _BYTES, Format, _Decodable, encode
+from peerglass.net._policy import _check_policy
+from peerglass.net._redelivery import Redelivery
 from peerglass.net._time import Duration, _seconds
 
 Priority = Literal["urgent", "normal", "bulk"]
@@ -38,16 +40,30 @@ class Message(_Content, _Decodable):
     """A received message. It stays on disk, and is redelivered after a restart, until accepted."""
 
     again: bool
-    """Whether it may already have been delivered before a restart."""
+    """Whether it was rejected before, or may have been delivered before a restart."""
     _item: _native.NetItem = field(repr=False)
     _owner: _Owner = field(default=_SIMULATED, kw_only=True, compare=False, repr=False)
     priority: Priority = field(default="normal", kw_only=True, compare=False, repr=False)
+    rejections: int = field(default=0, kw_only=True, compare=False, repr=False)
+    """How often it has been rejected, also before restarts."""
+    original_topic: str | None = field(default=None, kw_only=True, compare=False, repr=False)
+    """The topic that a dead letter was sent on. `None` for any other message."""
 
     def accept(self) -> None:
         """Removes the message from the inbox. Call this after it is fully processed."""
         self._owner.check()
         if self._item.accept():
             _log("message accepted", self.id)
+
+    def reject(self, redelivery: Redelivery | None = None) -> None:
+        """Leaves the message in the inbox, to be delivered again after a backoff or a restart.
+
+        Later messages overtake it. Only the first call of `accept` or `reject` has an effect.
+        """
+        self._owner.check()
+        _check_policy("redelivery", redelivery, Redelivery)
+        if self._item.reject((redelivery or Redelivery())._to_native()):
+            _log("message rejected", self.id, logging.INFO, rejections=self.rejections + 1)
 
 
 @dataclass(frozen=True)

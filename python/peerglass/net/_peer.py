@@ -111,6 +111,7 @@ class Net(_Connect, _Services, _Gateways, _Credits):
         format: Format | None = None,
         priority: Priority = "normal",
         private: bool = False,
+        wait: bool | Duration = False,
     ) -> Sent:
         """Stores a message on disk, and retransmits it until it is delivered or expires.
 
@@ -118,10 +119,15 @@ class Net(_Connect, _Services, _Gateways, _Credits):
         is sent as JSON unless `format` is `msgpack`. `expires` is in seconds. `key` is an
         idempotency key: calls with the same key send one message. A `private` message takes only
         transports that hide who talks to whom.
+
+        A full outbox refuses the message. `wait=True` waits for room instead, in the order of the
+        calls, and a duration waits that long before the refusal.
         """
         payload = encode(body, format)
         options = (topic, _seconds(expires), key, priority, private)
-        sent = Sent(await _result(self._peer.send, to, payload, options), _owner=self._owner)
+        waiting = (bool(wait), None if isinstance(wait, bool) else _seconds(wait))
+        queued = await _result(self._peer.send, to, payload, options, waiting)
+        sent = Sent(queued, _owner=self._owner)
         _log("message queued", sent.id, to=to, topic=topic, bytes=len(payload[0]))
         sent._watch()
         return sent

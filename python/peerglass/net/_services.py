@@ -17,6 +17,7 @@ from peerglass.net._handlers import _answer_all, _Handlers
 from peerglass.net._items import Priority, Question, Unanswered, _item
 from peerglass.net._log import _log
 from peerglass.net._payload import Answer, Format, encode
+from peerglass.net._policy import _check_count, _check_policy
 from peerglass.net._time import Duration, _seconds, _store_seconds, _timeout
 
 Trust = Literal["contacts", "anyone"] | Iterable[str]
@@ -86,11 +87,6 @@ class CircuitBreaker:
     def __post_init__(self) -> None:
         _check_count("failures", self.failures)
         _store_seconds(self, "cooldown")
-
-
-def _check_count(name: str, count: int) -> None:
-    if not 1 <= count < 2**32:
-        raise PeerglassError(f"invalid `{name}` {count}: use a whole number from 1 to {2**32 - 1}")
 
 
 @dataclass(frozen=True)
@@ -199,20 +195,25 @@ class Server:
         self._require_started()[0].set_healthy(healthy)
 
     async def drain(self, timeout: Duration | None = 30) -> None:
-        """Withdraws the service, and waits until its handler has finished the running calls.
+        """Withdraws the service, and waits until the running calls are answered or refused.
 
-        Calls that no handler has received move to other providers. Raises `TimeoutError` after
-        `timeout` seconds; the calls continue. A handler that awaits this waits for itself.
+        Calls that the application has not received move to other providers. Raises `TimeoutError`
+        after `timeout` seconds; the calls continue. A call that awaits this waits for itself.
         """
-        await self._require_started()[1].close()
-        if self._answering:
-            timeout = _seconds(timeout)
-            _, running = await asyncio.wait(self._answering, timeout=timeout)
-            if running:
-                raise TimeoutError(
-                    f"the service is withdrawn, but calls still run after {timeout} s: call "
-                    "`drain` again, or close the peer to cancel them"
-                )
+        server, stream = self._require_started()
+        await stream.close()
+        timeout = _seconds(timeout)
+        try:
+            async with asyncio.timeout(timeout):
+                await _result(server.idle)
+                # A handler may go on after its answer.
+                if self._answering:
+                    await asyncio.wait(self._answering)
+        except TimeoutError:
+            raise TimeoutError(
+                f"the service is withdrawn, but calls still run after {timeout} s: call `drain` "
+                "again, or close the peer to cancel them"
+            ) from None
 
     async def close(self) -> None:
         """Withdraws the service. Calls that no handler has received move to other providers.
@@ -247,15 +248,17 @@ class Server:
         return self
 
     async def __anext__(self) -> Question:
-        stream = await self._start()
+        server, stream = await self._start()
         try:
-            question: Any = _item(await stream.next(), self._owner)
+            while True:
+                await stream.next()
+                if fields := server.take():
+                    return _item(fields, self._owner)
         except asyncio.CancelledError:
             # Otherwise the traceback keeps a service alive that the application cannot reach.
             if self._ends_with_loop:
                 await self.close()
             raise
-        return question
 
     def _require_started(self) -> tuple[_native.NetServer, _Reader]:
         if self._running is None:
@@ -263,13 +266,13 @@ class Server:
         self._owner.check()
         return self._running
 
-    async def _start(self) -> _Reader:
+    async def _start(self) -> tuple[_native.NetServer, _Reader]:
         self._is_used = True
         self._owner.check()
         if self._running is None:
             server = await _result(self._service.serve, self._peer)
             self._running = server, _Reader(server, self._owner)
-        return self._running[1]
+        return self._running
 
     async def _run(self) -> Self:
         await self._start()
@@ -384,11 +387,6 @@ class _Services(_Handlers):
         _check_policy("breaker", breaker, CircuitBreaker)
         policy = breaker and (breaker.failures, _seconds(breaker.cooldown))
         _native.net_set_circuit_breaker(self._peer, policy)
-
-
-def _check_policy(name: str, policy: object, kind: type) -> None:
-    if policy is not None and not isinstance(policy, kind):
-        raise TypeError(f"`{name}` must be a `net.{kind.__name__}` or None, not {policy!r}")
 
 
 def _query(

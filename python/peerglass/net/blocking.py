@@ -21,6 +21,7 @@ from peerglass.net import _items, _open, _peer, _services
 from peerglass.net._handlers import H
 from peerglass.net._items import Broadcast, Message, Question, State, Stranger
 from peerglass.net._payload import Format
+from peerglass.net._redelivery import Redelivery
 from peerglass.net._thread import _Closed, _in_thread, _LoopThread
 from peerglass.net._time import Duration, _seconds
 
@@ -167,9 +168,12 @@ class Net(_Source[Message | Question | Broadcast | Stranger]):
         """The addresses in the card."""
         return self._inner.addresses
 
-    def on(self, topic: str, *, format: Format | None = None) -> Callable[[H], H]:
+    def on(
+        self, topic: str, *, format: Format | None = None, redelivery: Redelivery | None = None
+    ) -> Callable[[H], H]:
         """Returns a decorator that registers the handler of a topic, for `run` to call."""
-        return functools.partial(self._thread.call, self._inner.on(topic, format=format))
+        register = self._inner.on(topic, format=format, redelivery=redelivery)
+        return functools.partial(self._thread.call, register)
 
     def cancel(self, sent: Sent) -> None:
         """Cancels a message, unless it has been delivered."""

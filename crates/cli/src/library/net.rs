@@ -22,8 +22,9 @@
 pub use peerglass_net::{
     About, Address, Answer, AskError, Broadcast, Card, CardError, Carrier, Config, Contact,
     DialFailure, Hint, Id, Incoming, Item, Message, Net, OpenError, Payload, Priority, Public,
-    Question, ReachError, Received, ReceivedBroadcast, Request, RequestError, SendError, Sent,
-    Settings, SettingsError, Signal, State, Stopped, Stranger, Strangers, Stuck, Tier,
-    TimeoutError, Trouble, Unanswered, Undelivered, Unsent, World, bundles, carrier, carriers,
-    connect, credits, detached, discovery, gateways, mesh, mix, payload, services, testing, topics,
+    Question, ReachError, Received, ReceivedBroadcast, Redelivery, Request, RequestError,
+    SendError, Sent, Settings, SettingsError, Signal, State, Stopped, Stranger, Strangers, Stuck,
+    Tier, TimeoutError, Trouble, Unanswered, Undelivered, Unsent, World, bundles, carrier,
+    carriers, connect, credits, detached, discovery, gateways, mesh, mix, payload, services,
+    testing, topics,
 };

@@ -4,7 +4,7 @@ use peerglass_core::{Describe, Fields};
 
 use crate::headers::{Headers, Priority};
 use crate::talk::Tag;
-use crate::{bundles, credits, detached, dialling, gateways, pacing, services};
+use crate::{bundles, credits, detached, dialling, flow, gateways, pacing, services};
 
 /// What the application or the driver asks for.
 #[derive(Clone, Debug)]
@@ -12,6 +12,8 @@ use crate::{bundles, credits, detached, dialling, gateways, pacing, services};
 pub enum Command {
     /// A command for the delivery layer.
     Mail(crate::Command, Headers),
+    /// A command for [`flow`].
+    Flow(flow::Command),
     /// What a carrier reports about its rate and its queue.
     Link(pacing::Report),
     /// A request to another layer, which may cause any number of [`Event::Reply`].
@@ -84,6 +86,8 @@ pub enum Reply {
 pub enum Timer {
     /// Of the delivery layer.
     Mail(crate::Timer),
+    /// Of [`flow`].
+    Flow(flow::Timer),
     /// Of [`pacing`].
     Pacing(pacing::Timer),
     /// Of [`dialling`].
@@ -100,6 +104,7 @@ impl Describe for Command {
     fn name(&self) -> &'static str {
         match self {
             Self::Mail(inner, _) => inner.name(),
+            Self::Flow(inner) => inner.name(),
             Self::Link(inner) => inner.name(),
             Self::Request(_, inner) => inner.name(),
             Self::Abandon(_) => "abandon",
@@ -110,6 +115,7 @@ impl Describe for Command {
     fn fields(&self, fields: &mut Fields) {
         match self {
             Self::Mail(inner, _) => inner.fields(fields),
+            Self::Flow(inner) => inner.fields(fields),
             Self::Link(inner) => inner.fields(fields),
             Self::Request(_, inner) => inner.fields(fields),
             Self::Abandon(_) | Self::Overflow(_) => {}
@@ -205,6 +211,7 @@ impl Describe for Timer {
     fn name(&self) -> &'static str {
         match self {
             Self::Mail(inner) => inner.name(),
+            Self::Flow(inner) => inner.name(),
             Self::Pacing(_) => "pacing",
             Self::Dialling(inner) => inner.name(),
             Self::Services(inner) => inner.name(),
@@ -216,7 +223,7 @@ impl Describe for Timer {
     fn fields(&self, fields: &mut Fields) {
         match self {
             Self::Mail(inner) => inner.fields(fields),
-            Self::Pacing(_) => {}
+            Self::Flow(_) | Self::Pacing(_) => {}
             Self::Dialling(inner) => inner.fields(fields),
             Self::Services(inner) => inner.fields(fields),
             Self::Gateways(inner) => inner.fields(fields),

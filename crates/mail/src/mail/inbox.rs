@@ -3,12 +3,14 @@
 //! ```text
 //!   came ──save──▶ waiting for one before it ──▶ handed over ──accept──▶ only the id is left
 //!          │                                         ▲
-//!          └─ack                                     └── again after each restart
+//!          └─ack                                     └── again after a rejection or a restart
 //! ```
 //!
 //! A message is known by its id for as long as a copy of it could be opened: until its life is over
 //! and every sealing key of that time is gone. So nobody can bring an old one to life again. The
 //! ids of requests are kept in the same way, by [`Seen`].
+
+mod rejection;
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -36,6 +38,8 @@ const MAX_MESSAGES: usize = 1 << 18;
 enum Stage {
     Waiting,
     Handed,
+    /// Handed over before, and waiting for its redelivery.
+    Rejected,
 }
 
 /// An incoming message.
@@ -83,6 +87,8 @@ pub(super) struct Inbox {
     handed_bytes: usize,
     /// Broadcasts that came.
     casts: VecDeque<Id>,
+    /// The number of rejections since the start, by outcome.
+    rejections: BTreeMap<&'static str, u64>,
 }
 
 impl Inbox {
@@ -268,16 +274,7 @@ impl Inbox {
             // Otherwise it would wait again after a restart.
             cx.save((Self::ROW, number), came.save());
         }
-        let (topic, body, headers) = (came.topic.clone(), came.body.clone(), came.headers.clone());
-        let letter = Letter {
-            number,
-            id,
-            from,
-            topic,
-            body,
-            is_again: number < self.old,
-        };
-        upcalls.emit(Event::Letter(letter), id, headers, cx);
+        came.emit(number, number < self.old, upcalls, cx);
         if cx.config().accepts_at_once {
             self.accept(number, cx);
         }
@@ -325,6 +322,19 @@ impl Stored {
         Some(((self.from, lane), self.place?))
     }
 
+    /// Passes it to the application.
+    fn emit(&self, number: u64, is_again: bool, upcalls: &mut Upcalls, cx: &mut Cx<'_, Mail>) {
+        let letter = Letter {
+            number,
+            id: self.id,
+            from: self.from,
+            topic: self.topic.clone(),
+            body: self.body.clone(),
+            is_again,
+        };
+        upcalls.emit(Event::Letter(letter), self.id, self.headers.clone(), cx);
+    }
+
     fn save(&self) -> Vec<u8> {
         let mut out = Vec::new();
         put_bytes_field(&mut out, 1, &self.from.to_bytes());
@@ -340,6 +350,13 @@ impl Stored {
             put_varint_field(&mut out, 8, place.position);
             put_varint_field(&mut out, 9, place.deadline.as_nanos());
             put_varint_field(&mut out, 10, place.is_private.into());
+        }
+        // Field 11 belongs to the rows of `Seen`.
+        if self.headers.rejections > 0 {
+            put_varint_field(&mut out, 12, self.headers.rejections.into());
+        }
+        if let Some(topic) = &self.headers.original_topic {
+            put_bytes_field(&mut out, 13, topic.as_bytes());
         }
         out
     }
@@ -360,6 +377,8 @@ impl Stored {
                 8 => place.position = value.varint()?,
                 9 => place.deadline = Time::from_nanos(value.varint()?),
                 10 => place.is_private = value.varint()? != 0,
+                12 => headers.rejections = value.varint()?.try_into().unwrap_or(u32::MAX),
+                13 => headers.original_topic = Some(String::from_utf8_lossy(value.bytes()?).into()),
                 _ => {}
             }
         }

@@ -4,11 +4,11 @@ use std::fmt;
 
 use bytes::Bytes;
 use peerglass_mail::endpoint::{self, Headers, Priority};
-use peerglass_mail::{Command, Id, Letter, Public};
-use tokio::sync::mpsc;
-use tracing::{debug, warn};
+use peerglass_mail::{Command, Id, Letter, Public, flow};
+use tokio::sync::{mpsc, watch};
+use tracing::{debug, info, warn};
 
-use super::{Broadcast, Item, Stranger};
+use super::{Broadcast, Item, Redelivery, Stranger};
 use crate::desk::Call;
 use crate::log::TARGET;
 use crate::payload::Payload;
@@ -76,6 +76,8 @@ pub struct Received {
     number: u64,
     content: Content,
     is_again: bool,
+    rejections: u32,
+    original_topic: Option<String>,
     calls: mpsc::UnboundedSender<Call>,
 }
 
@@ -83,10 +85,12 @@ impl Received {
     pub(crate) fn new(
         calls: mpsc::UnboundedSender<Call>,
         letter: Letter,
-        headers: Headers,
+        mut headers: Headers,
     ) -> Self {
         Self {
             number: letter.number,
+            rejections: headers.rejections,
+            original_topic: headers.original_topic.take(),
             content: Content::new(letter.from, letter.topic, letter.body, headers),
             is_again: letter.is_again,
             calls,
@@ -135,10 +139,42 @@ impl Received {
         self.content.priority
     }
 
-    /// Returns whether the message may have been delivered before a restart.
+    /// Returns whether the message was rejected before, or may have been delivered before a
+    /// restart.
     #[must_use]
     pub fn is_again(&self) -> bool {
         self.is_again
+    }
+
+    /// Returns how often the message has been rejected, also before restarts.
+    #[must_use]
+    pub fn rejections(&self) -> u32 {
+        self.rejections
+    }
+
+    /// Returns the topic that a dead letter was sent on. `None`: it is not a dead letter.
+    #[must_use]
+    pub fn original_topic(&self) -> Option<&str> {
+        self.original_topic.as_deref()
+    }
+
+    /// Leaves the message in the inbox, to be delivered again as `policy` says or after a restart,
+    /// whichever is first. Later messages overtake it, and the sender is not told.
+    ///
+    /// It has no effect with [`Config::accepts_at_once`](crate::Config::accepts_at_once).
+    #[doc(alias = "nack", alias = "nak")]
+    pub fn reject(self, policy: &Redelivery) {
+        let (number, (delay, dead_letter)) = (self.number, policy.apply(&self));
+        info!(target: TARGET, id = %self.id(), ?delay, dead_letter, "message rejected");
+        let reject = flow::Command::Reject {
+            number,
+            delay,
+            dead_letter,
+        };
+        // If the peer has stopped, the message is redelivered after the next start.
+        let _ = self
+            .calls
+            .send(Call::Command(endpoint::Command::Flow(reject)));
     }
 
     /// Removes the message from the inbox. Call this after it is fully processed.
@@ -163,6 +199,8 @@ pub struct Question {
     calls: Option<mpsc::UnboundedSender<Call>>,
     /// The refusal if it is dropped, instead of the usual one.
     on_drop: Option<String>,
+    /// Makes the `drain` of its service wait.
+    running: Option<watch::Receiver<()>>,
 }
 
 impl Question {
@@ -179,11 +217,13 @@ impl Question {
             content: Content::new(from, topic, body, headers),
             calls: Some(calls),
             on_drop: None,
+            running: None,
         }
     }
 
-    pub(crate) fn refusing_on_drop(mut self, why: String) -> Self {
-        self.on_drop = Some(why);
+    /// Makes it a call to a service.
+    pub(crate) fn into_call(mut self, on_drop: String, running: watch::Receiver<()>) -> Self {
+        (self.on_drop, self.running) = (Some(on_drop), Some(running));
         self
     }
 

@@ -7,18 +7,19 @@ use futures::future::BoxFuture;
 use peerglass_net::payload::Format;
 use peerglass_net::topics::Subscription;
 use peerglass_net::{Id, Net, Payload, Priority, Public, Question, Received};
-use peerglass_net::{Incoming, ReceivedBroadcast};
+use peerglass_net::{Incoming, ReceivedBroadcast, Redelivery};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict};
 
-use super::failure;
+use super::{failure, seconds};
 use crate::call::{Call, Done, Executor};
 use crate::error::{PeerglassError, raise};
 
 /// Adds this file's classes and functions to the module.
 pub(super) fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<NetItem>()?;
+    module.add_class::<NetRedelivery>()?;
     module.add_class::<NetStream>()?;
     module.add_function(wrap_pyfunction!(check_payload, module)?)
 }
@@ -164,6 +165,8 @@ impl<'py> IntoPyObject<'py> for Shown {
                 set_content(item.from(), item.id(), item.topic(), item.payload())?;
                 fields.set_item("priority", item.priority().name())?;
                 fields.set_item("again", item.is_again())?;
+                fields.set_item("rejections", item.rejections())?;
+                fields.set_item("original_topic", item.original_topic())?;
                 "Message"
             }
             Incoming::Request(item) => {
@@ -193,6 +196,24 @@ impl<'py> IntoPyObject<'py> for Shown {
     }
 }
 
+/// The policy for a rejected message.
+#[pyclass(frozen, module = "peerglass._native")]
+struct NetRedelivery(Redelivery);
+
+#[pymethods]
+impl NetRedelivery {
+    #[new]
+    fn new(delay: f64, max_delay: f64, dead_letter: Option<(String, u32)>) -> PyResult<Self> {
+        let policy = Redelivery::default()
+            .delay(seconds(delay, "set the delay")?)
+            .max_delay(seconds(max_delay, "set the maximum delay")?);
+        Ok(Self(match dead_letter {
+            Some((topic, attempts)) => policy.dead_letter(topic, attempts),
+            None => policy,
+        }))
+    }
+}
+
 /// A message or request until it is settled. Each method returns false if it already was.
 #[pyclass(frozen, module = "peerglass._native")]
 pub(crate) struct NetItem(Mutex<Option<Incoming>>);
@@ -204,6 +225,14 @@ impl NetItem {
             return false;
         };
         message.accept();
+        true
+    }
+
+    fn reject(&self, policy: &NetRedelivery) -> bool {
+        let Some(Incoming::Message(message)) = self.take() else {
+            return false;
+        };
+        message.reject(&policy.0);
         true
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
 
-use futures::future::{Either, select};
+use futures::future::{BoxFuture, Either, FutureExt, Shared, select};
 use peerglass_net::Net;
 use peerglass_net::services::{
     Change, CircuitBreaker, Health, Providers, Query, Retry, Server, Service,
@@ -75,9 +75,11 @@ impl NetService {
         peer.1.spawn(done, async move {
             let server = net.serve_with(service).await;
             let server = server.map_err(|why| raise("serve", &why))?;
+            let idle = server.idle().map(drop).boxed().shared();
             Ok(NetServer(
                 server.health(),
                 Stream::new(server, net, executor),
+                idle,
             ))
         })
     }
@@ -157,9 +159,9 @@ impl NetQuery {
     }
 }
 
-/// A running service.
+/// A running service: its health, its calls, and the wait for those that are running.
 #[pyclass(frozen, module = "peerglass._native")]
-struct NetServer(Health, Stream<Server>);
+struct NetServer(Health, Stream<Server>, Shared<BoxFuture<'static, ()>>);
 
 #[pymethods]
 impl NetServer {
@@ -167,12 +169,30 @@ impl NetServer {
         self.0.set(is_healthy);
     }
 
-    /// The next call, as an item. `None`: the service or the peer was closed.
+    /// Waits for a call, and leaves it for `take`, so that one which the application never reads
+    /// can move to another provider. `None`: the service or the peer was closed.
     fn next(&self, done: Done) -> PyResult<Call> {
         let server = Arc::clone(&self.1.source);
         self.1.until_closed(done, async move {
-            Some(Shown::from(server.lock().await.as_mut()?.next().await?))
+            let is_readable = server.lock().await.as_mut()?.readable().await;
+            is_readable.then_some(true)
         })
+    }
+
+    /// Returns the next call, if there is one.
+    fn take(&self) -> Option<Shown> {
+        let mut server = self.1.source.try_lock().ok()?;
+        server.as_mut()?.next().now_or_never()?.map(Shown::from)
+    }
+
+    /// Waits, after `close`, until no call runs or the peer has stopped. Raises its failure.
+    fn idle(&self, done: Done) -> PyResult<Call> {
+        let (net, executor) = (self.1.net.clone(), self.1.executor.clone());
+        let idle = self
+            .2
+            .clone()
+            .map(move |()| failure::check(&net, &executor));
+        self.1.executor.spawn(done, idle)
     }
 
     fn close(&self, done: Done) -> PyResult<Call> {

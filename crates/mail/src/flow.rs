@@ -1,0 +1,118 @@
+//! Flow control for the application: sends that wait for room, and messages that it rejects.
+//!
+//! The state is in the delivery layer, beside the outbox and in the inbox. This layer adds the
+//! commands and timers. Nothing here is visible to other peers.
+
+use core::time::Duration;
+
+use peerglass_core::{Cx, Describe, Fields};
+
+use crate::endpoint::{self, Endpoint, Tag};
+use crate::keys::Public;
+use crate::mail::Mail;
+pub use crate::mail::admission::Outgoing;
+
+/// What the application asks for.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Command {
+    /// As [`crate::Command::Send`], but waits for room.
+    Send {
+        /// Its place in the queue: the lowest is first.
+        ticket: Tag,
+        /// The message.
+        message: Box<Outgoing>,
+        /// How long it may wait. `None`: without a limit.
+        timeout: Option<Duration>,
+    },
+    /// Refuses the send with this receiver and ticket, if it still waits.
+    StopWaiting(Public, Tag),
+    /// Hands a message of the inbox over again.
+    Reject {
+        /// Its number.
+        number: u64,
+        /// The time until then.
+        delay: Duration,
+        /// The dead-letter topic to which it moves.
+        dead_letter: Option<String>,
+    },
+}
+
+/// The timers of this layer.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Timer {
+    /// The timeout of the send with this receiver and ticket has passed.
+    StopWaiting(Public, Tag),
+    /// The backoff of the rejected message with this number is over.
+    Redeliver(u64),
+}
+
+impl Endpoint {
+    pub(crate) fn on_flow_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
+        match command {
+            Command::Send {
+                ticket,
+                message,
+                timeout,
+            } => {
+                let timer = Timer::StopWaiting(message.to, ticket);
+                let waits = self.with_mail(cx, |mail, cx| mail.send_or_wait(ticket, *message, cx));
+                if let Some(timeout) = timeout.filter(|_| waits) {
+                    cx.wake_in(timeout, endpoint::Timer::Flow(timer));
+                }
+            }
+            Command::StopWaiting(to, ticket) => {
+                self.with_mail(cx, |mail, cx| mail.stop_waiting(to, ticket, cx));
+            }
+            Command::Reject {
+                number,
+                delay,
+                dead_letter,
+            } => {
+                self.with_mail(cx, |mail, cx| mail.reject(number, dead_letter, cx));
+                cx.wake_in(delay, endpoint::Timer::Flow(Timer::Redeliver(number)));
+            }
+        }
+    }
+
+    pub(crate) fn on_flow_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
+        self.with_mail(cx, |mail, cx| match timer {
+            Timer::StopWaiting(to, ticket) => mail.stop_waiting(to, ticket, cx),
+            Timer::Redeliver(number) => mail.redeliver(number, cx),
+        });
+    }
+
+    /// Gives the room that a handler has freed to the sends that wait for it.
+    pub(crate) fn after_mail_for_flow(&mut self, cx: &mut Cx<'_, Self>) {
+        if self.mail.next_admitted(cx.config()).is_some() {
+            self.with_mail(cx, Mail::admit_sends);
+        }
+    }
+}
+
+impl Describe for Command {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Send { .. } => "send",
+            Self::StopWaiting(..) => "stop_waiting",
+            Self::Reject { .. } => "reject",
+        }
+    }
+
+    fn fields(&self, fields: &mut Fields) {
+        if let Self::Send { message, .. } = self {
+            fields.add("to", message.to.short());
+            fields.add("length", message.draft.body.len());
+        }
+    }
+}
+
+impl Describe for Timer {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::StopWaiting(..) => "stop_waiting",
+            Self::Redeliver(_) => "redeliver",
+        }
+    }
+}

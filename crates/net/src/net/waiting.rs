@@ -1,0 +1,55 @@
+//! [`Net::send_waiting`]: back-pressure instead of a refusal.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use peerglass_mail::{Public, endpoint, flow};
+
+use super::{Net, SendError, Sent};
+use crate::desk::Call;
+use crate::message::Message;
+
+impl Net {
+    /// Like [`Net::send`], but waits for room in the outbox: for `timeout`, or with `None` without
+    /// a limit. The message is in memory only, and its life does not begin, until this returns.
+    ///
+    /// Sends get room in the order of their first polls, but a contact that is at its own limit
+    /// holds up no other. Dropping the future withdraws the message, unless it has got room by
+    /// then. After the timeout it is certain not to be sent.
+    ///
+    /// # Errors
+    ///
+    /// [`Unsent::Full`](crate::Unsent::Full) after the timeout. At once if even an empty outbox
+    /// would refuse the message. When the contact is removed or replaced, or the peer stops.
+    pub async fn send_waiting(
+        &self,
+        to: Public,
+        message: impl Into<Message>,
+        timeout: impl Into<Option<Duration>>,
+    ) -> Result<Sent, SendError> {
+        let (ticket, message, timeout) = (self.next_tag(), message.into(), timeout.into());
+        let mut on_cancel = TellOnDrop(self, Some(flow::Command::StopWaiting(to, ticket)));
+        let call = |reply| Call::SendWaiting {
+            ticket,
+            to,
+            message,
+            timeout,
+            reply,
+        };
+        let outcome = self.dispatch(call).await;
+        on_cancel.1.take();
+        let (id, state) = outcome??;
+        let end = Arc::clone(&self.end);
+        Ok(Sent { id, to, state, end })
+    }
+}
+
+struct TellOnDrop<'a>(&'a Net, Option<flow::Command>);
+
+impl Drop for TellOnDrop<'_> {
+    fn drop(&mut self) {
+        if let Some(command) = self.1.take() {
+            self.0.tell(endpoint::Command::Flow(command));
+        }
+    }
+}
