@@ -36,6 +36,7 @@ mod node;
 mod payload;
 mod services;
 mod store;
+mod subscriptions;
 mod tor;
 mod trace;
 mod transfer;
@@ -64,6 +65,7 @@ pub const TARGETS: &[Target] = &[
     ("mail_parcel", mail::parcel),
     ("mail_route", gateways::route),
     ("mail_service", services::service),
+    ("mail_subscriptions", subscriptions::notice),
     ("mail_ticket", credits::ticket),
     ("mesh_packet", mesh::packet),
     ("mesh_payload", mesh::payload),

@@ -1,7 +1,7 @@
 //! [`Endpoint`]: [`Mail`] together with the layers that build on it.
 //!
 //! ```text
-//!   dialling    services and calls    credits    bundles      own commands, replies and timers
+//!   dialling  services  subscriptions  credits  bundles       own commands, replies and timers
 //!   ───────────────────── Mail ─────────────────────────      delivery and encryption
 //!   gateways                                                  one more carrier
 //! ```
@@ -32,6 +32,7 @@ use crate::parcel::{Channel, Parcel};
 use crate::paths::Path;
 pub use crate::sample::Sample;
 use crate::services::Services;
+use crate::subscriptions::Subscriptions;
 use crate::talk::Config;
 pub use crate::talk::Tag;
 
@@ -41,6 +42,7 @@ pub struct Endpoint {
     pub(crate) mail: Mail,
     pub(crate) dialling: Dialling,
     pub(crate) services: Services,
+    pub(crate) subscriptions: Subscriptions,
     pub(crate) gateways: Gateways,
     pub(crate) credits: Credits,
     bundles: Bundles,
@@ -55,6 +57,7 @@ impl Endpoint {
             mail,
             dialling: Dialling::default(),
             services: Services::default(),
+            subscriptions: Subscriptions::default(),
             gateways: Gateways::default(),
             credits: Credits::default(),
             bundles: Bundles::default(),
@@ -73,6 +76,7 @@ impl Endpoint {
         let mut samples = Vec::new();
         self.mail.sample(&mut samples);
         self.services.sample(&mut samples);
+        self.subscriptions.sample(&mut samples);
         self.gateways.sample(&mut samples);
         self.sample_credits(&mut samples);
         samples
@@ -92,6 +96,7 @@ impl Endpoint {
     /// Tells the contacts who are near that this peer is closing. A driver calls this last.
     pub fn leave(&mut self, cx: &mut Cx<'_, Self>) {
         self.withdraw_services(cx);
+        self.close_subscriptions(|_| true, cx);
         self.with_mail(cx, Mail::leave);
         self.close_gateways(cx);
     }
@@ -107,6 +112,7 @@ impl Endpoint {
                 Effect::Event(event) => {
                     let headers = headers_of(&event, &mut headers);
                     let passed = self.intercept_for_services(*event, headers, cx);
+                    let passed = passed.and_then(|it| self.intercept_for_subscriptions(it, cx));
                     if let Some((event, headers)) = passed {
                         cx.emit(Event::Mail(event, headers));
                     }
@@ -119,6 +125,7 @@ impl Endpoint {
         }
         for who in reachable {
             self.on_reachable_for_services(who, cx);
+            self.on_reachable_for_subscriptions(who, cx);
         }
         self.after_mail_for_gateways(cx);
         self.after_mail_for_flow(cx);
@@ -127,6 +134,7 @@ impl Endpoint {
     fn on_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {
         match control.channel {
             Channel::Services => self.on_services_control(control, cx),
+            Channel::Subscriptions => self.on_subscriptions_control(control, cx),
             Channel::Gateways => self.on_gateways_control(control, cx),
             Channel::Credits => self.on_credits_control(control, cx),
         }
@@ -136,6 +144,7 @@ impl Endpoint {
         match request {
             Request::Dialling(request) => self.on_dialling_request(tag, request, cx),
             Request::Services(request) => self.on_services_request(tag, request, cx),
+            Request::Subscriptions(request) => self.on_subscriptions_request(tag, request, cx),
             Request::Gateways(request) => self.on_gateways_request(tag, request, cx),
             Request::Credits(request) => self.on_credits_request(tag, request, cx),
             Request::Bundles(request) => {
@@ -160,6 +169,7 @@ impl Endpoint {
         self.start_dialling(saved, cx);
         self.start_credits(saved, cx);
         self.start_services(saved, cx);
+        self.review_subscriptions(cx);
     }
 }
 
@@ -178,6 +188,8 @@ impl Protocol for Endpoint {
     fn restore(saved: &Saved, cx: &mut Cx<'_, Self>) -> Option<Self> {
         let (mail, effects) = collect(cx, cx.config(), |cx| Mail::restore_for(true, saved, cx));
         let mut endpoint = Self::new(mail?);
+        // The effects include the messages that are restored for subscriptions.
+        endpoint.subscriptions = Subscriptions::restore(saved);
         endpoint.carry_out(effects, cx);
         endpoint.start_layers(saved, cx);
         Some(endpoint)
@@ -199,11 +211,17 @@ impl Protocol for Endpoint {
 
     fn on_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
         match timer {
-            Timer::Mail(timer) => self.with_mail(cx, |mail, cx| mail.on_timer(timer, cx)),
+            Timer::Mail(timer) => {
+                self.with_mail(cx, |mail, cx| mail.on_timer(timer, cx));
+                if timer == crate::Timer::Announce {
+                    self.review_subscriptions(cx);
+                }
+            }
             Timer::Pacing(timer) => self.with_mail(cx, |mail, cx| mail.on_pacing_timer(timer, cx)),
             Timer::Flow(timer) => self.on_flow_timer(timer, cx),
             Timer::Dialling(timer) => self.on_dialling_timer(timer, cx),
             Timer::Services(timer) => self.on_services_timer(timer, cx),
+            Timer::Subscriptions(who) => self.on_subscriptions_timer(who, cx),
             Timer::Gateways(timer) => self.on_gateways_timer(timer, cx),
             Timer::Credits(credits::Timer::Redeem(number)) => self.retry_redemption(number, cx),
         }
@@ -223,6 +241,7 @@ impl Protocol for Endpoint {
             Command::Abandon(tag) => {
                 self.dialling.abandon(tag);
                 self.abandon_for_services(tag, cx);
+                self.abandon_for_subscriptions(tag, cx);
             }
         }
     }

@@ -32,6 +32,8 @@ pub struct Headers {
     pub original_topic: Option<String>,
     /// Whether a request and its answer take private carriers only.
     pub is_private: bool,
+    /// The receiver's subscription for which a message was published.
+    pub(crate) subscription: Option<u64>,
 }
 
 impl Headers {
@@ -48,6 +50,7 @@ impl Headers {
             rejections: 0,
             original_topic: None,
             is_private: false,
+            subscription: None,
         }
     }
 
@@ -73,6 +76,9 @@ impl Headers {
         }
         if self.is_private {
             put_varint_field(&mut fields, 4, 1);
+        }
+        if let Some(subscription) = self.subscription {
+            put_varint_field(&mut fields, 8, subscription);
         }
         if !fields.is_empty() {
             put_bytes_field(out, field, &fields);
@@ -103,6 +109,7 @@ impl Headers {
                     headers.content_type = common.map(|it| (*it).to_owned());
                 }
                 4 => headers.is_private = value.varint()? != 0,
+                8 => headers.subscription = Some(value.varint()?),
                 _ => {}
             }
         }

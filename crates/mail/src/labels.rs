@@ -6,6 +6,8 @@ use crate::parcel::{Channel, Item, Kind};
 
 /// The topic of a call is this prefix and the name of the service.
 pub(crate) const TOPIC: &str = "peerglass.service/";
+/// The topic under which a federation lets subscriptions cross.
+const SUBSCRIPTIONS: &str = "peerglass.subscriptions";
 /// The maximum number of topics, and of services, in a list. Lists travel with routes.
 pub(crate) const MAX_PATTERNS: usize = 32;
 /// The maximum length of a pattern or of a label, in bytes.
@@ -93,6 +95,9 @@ impl Label {
             | Item::Gap { .. }
             | Item::Skip { .. } => Some(Self::Protocol),
             Item::Control { channel, .. } if *channel == Channel::Credits => Some(Self::Protocol),
+            Item::Control { channel, .. } if *channel == Channel::Subscriptions => {
+                Some(Self::Topic(SUBSCRIPTIONS.to_owned()))
+            }
             _ => None,
         }
     }

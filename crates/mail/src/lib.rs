@@ -45,7 +45,7 @@
 //! | level | module | contents |
 //! |---|---|---|
 //! | layers | `endpoint` | [`Mail`] with the layers |
-//! | | `dialling`, `services`, `gateways`, `credits`, `pacing`, `flow`, `bundles`, `detached` | the layers that `peerglass-net` documents |
+//! | | `dialling`, `services`, `subscriptions`, `gateways`, `credits`, `pacing`, `flow`, `bundles`, `detached` | the layers that `peerglass-net` documents |
 //! | delivery, in `mail` | `identity`, `people`, `visitors` | this peer's keys and cards; its contacts; those that were added automatically |
 //! | | `sending`, `pacer` | send scheduling and retransmission; the queue of a slow transport |
 //! | | `admission` | sends that wait for room |
@@ -54,7 +54,7 @@
 //! | | `finished` | how many finished messages and idempotency keys are remembered |
 //! | | `presence`, `privacy` | announcements and discovery; the separation of plain and private transports |
 //! | | `holding`, `forwarding`, `couriers`, `charging` | store-and-forward, and who pays for it |
-//! | | `control`, `routed`, `upcalls` | the traffic, routes and notifications of the layers |
+//! | | `control`, `copies`, `routed`, `upcalls` | the traffic, routes and notifications of the layers |
 //! | data | `talk`, `sample` | configuration, commands, events; metrics |
 //! | | [`card`], `keys`, `seal` | identities and encryption |
 //! | | [`frame`], `parcel`, `headers`, `labels` | the wire format, the encrypted envelope inside it, and metadata |
@@ -94,6 +94,8 @@ mod sample;
 mod seal;
 #[doc(hidden)]
 pub mod services;
+#[doc(hidden)]
+pub mod subscriptions;
 mod talk;
 
 pub use card::{Card, CardError, Hint};

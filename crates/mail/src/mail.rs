@@ -6,6 +6,7 @@
 pub(crate) mod admission;
 pub(crate) mod charging;
 pub(crate) mod control;
+pub(crate) mod copies;
 mod couriers;
 mod finished;
 mod forwarding;

@@ -153,13 +153,19 @@ pub(crate) enum Channel {
     Services = 0,
     Gateways = 1,
     Credits = 2,
+    Subscriptions = 3,
 }
 
 impl Channel {
     /// `None`: a layer of a later version.
     pub(crate) fn numbered(number: u64) -> Option<Self> {
-        let mut all = [Self::Services, Self::Gateways, Self::Credits].into_iter();
-        all.find(|channel| *channel as u64 == number)
+        let all = [
+            Self::Services,
+            Self::Gateways,
+            Self::Credits,
+            Self::Subscriptions,
+        ];
+        all.into_iter().find(|channel| *channel as u64 == number)
     }
 }
 

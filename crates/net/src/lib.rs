@@ -37,6 +37,7 @@
 //! | [`payload`], [`topics`] | structured bodies; streams of one topic |
 //! | [`connect`], [`discovery`] | addresses, pinned keys and modes; custom discovery |
 //! | [`services`] | versioned services, retries and circuit breakers |
+//! | [`subscriptions`] | publish and subscribe |
 //! | [`gateways`], [`credits`] | live forwarding; allowances and access tickets |
 //! | [`bundles`], [`detached`] | messages as files; encryption and signatures of data |
 //! | `settings` | [`Settings`], from code, a file and the environment |
@@ -76,6 +77,7 @@ mod replies;
 pub mod services;
 mod settings;
 mod steps;
+pub mod subscriptions;
 pub mod testing;
 pub mod topics;
 mod udp;

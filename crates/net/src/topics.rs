@@ -23,6 +23,8 @@
 //! Each item goes to one reader: a subscription to its topic if there is one, and otherwise
 //! [`Net::next`]. A new subscription takes over the unread items of its topic, including messages
 //! that were restored from disk, and a dropped one returns its unread items.
+//!
+//! Topics match exactly. For wildcards, see [`subscriptions`](crate::subscriptions).
 
 mod queues;
 
@@ -47,7 +49,7 @@ impl Net {
     /// Subscribes to the messages of a topic.
     #[must_use]
     pub fn messages(&self, topic: impl Into<String>) -> Subscription<Received> {
-        self.subscribe(Kind::Message, topic.into(), |item| match item {
+        self.stream(Kind::Message, topic.into(), |item| match item {
             Incoming::Message(message) => Some(message),
             _ => None,
         })
@@ -56,7 +58,7 @@ impl Net {
     /// Subscribes to the requests of a topic.
     #[must_use]
     pub fn requests(&self, topic: impl Into<String>) -> Subscription<Question> {
-        self.subscribe(Kind::Request, topic.into(), |item| match item {
+        self.stream(Kind::Request, topic.into(), |item| match item {
             Incoming::Request(request) => Some(request),
             _ => None,
         })
@@ -65,13 +67,13 @@ impl Net {
     /// Subscribes to the broadcasts of a topic.
     #[must_use]
     pub fn broadcasts(&self, topic: impl Into<String>) -> Subscription<ReceivedBroadcast> {
-        self.subscribe(Kind::Broadcast, topic.into(), |item| match item {
+        self.stream(Kind::Broadcast, topic.into(), |item| match item {
             Incoming::Broadcast(broadcast) => Some(broadcast),
             _ => None,
         })
     }
 
-    fn subscribe<T>(
+    fn stream<T>(
         &self,
         kind: Kind,
         topic: String,

@@ -1,6 +1,6 @@
 //! Programs on a network of their own are killed at random moments: two peers on a LAN; and a
 //! sender, a gateway and two service providers. Nothing is lost, nothing comes twice, and what was
-//! called delivered is on the receiver's disk.
+//! called delivered is on the receiver's disk. Both runs include a durable subscription.
 //!
 //! A few kills by default; more by hand:
 //!
@@ -9,6 +9,7 @@
 //! ```
 #![cfg(target_os = "linux")]
 
+mod durable;
 mod gateway;
 
 use std::collections::BTreeSet;
@@ -83,9 +84,13 @@ fn play(part: &str) {
         match part {
             "alice" => {
                 let other = first_contact(&net).await;
-                write(net, other, Duration::from_millis(2), folder).await;
+                let writing = write(net.clone(), other, Duration::from_millis(2), folder);
+                tokio::join!(writing, durable::publish(&net, folder));
             }
-            _ => read(net, folder).await,
+            _ => drop(tokio::join!(
+                read(net.clone(), folder),
+                durable::consume(&net, folder)
+            )),
         }
     });
 }
@@ -158,6 +163,7 @@ fn judge(folder: &Path) {
     let mut dice = Rng::new(19);
     let mut both = ["alice", "bob"].map(|name| Program::start(name, folder));
     wait("they find each other", || !lines(&heard).is_empty());
+    durable::check(folder);
     for _ in 0..kills {
         std::thread::sleep(dice.duration(Duration::ZERO, Duration::from_millis(300)));
         let who = dice.index(2);
@@ -179,6 +185,7 @@ fn judge(folder: &Path) {
     let all = set(&said);
     let _alice = Program::start("alice", folder);
     wait("all that was said arrives", || all.is_subset(&set(&heard)));
+    durable::check(folder);
     let came = lines(&heard);
     let once: BTreeSet<&String> = came.iter().collect();
     assert_eq!(came.len(), once.len(), "something came twice: {came:?}");

@@ -16,6 +16,7 @@ mod mesh;
 mod mix;
 mod payloads;
 mod services;
+mod subscriptions;
 mod support;
 mod together;
 mod tor;

@@ -10,6 +10,7 @@ mod gateways;
 mod items;
 mod open;
 mod services;
+mod subscriptions;
 mod testing;
 
 use std::time::Duration;
@@ -34,6 +35,7 @@ pub(super) fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<covert::NetCovert>()?;
     items::register(module)?;
     services::register(module)?;
+    subscriptions::register(module)?;
     gateways::register(module)?;
     credits::register(module)?;
     testing::register(module)?;

@@ -10,6 +10,7 @@ from peerglass._native._gateways import *  # noqa: F403
 from peerglass._native._net import *  # noqa: F403
 from peerglass._native._open import *  # noqa: F403
 from peerglass._native._services import *  # noqa: F403
+from peerglass._native._subscriptions import *  # noqa: F403
 from peerglass._native._testing import *  # noqa: F403
 from peerglass._outcome import Setup
 

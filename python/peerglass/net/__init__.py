@@ -54,6 +54,7 @@ from peerglass.net._services import (
     Retry,
     Server,
 )
+from peerglass.net._subscriptions import Subscriber, TopicError
 from peerglass.net._transport import Capabilities, Transport
 
 __all__ = [
@@ -93,7 +94,9 @@ __all__ = [
     "State",
     "Status",
     "Stranger",
+    "Subscriber",
     "TicketRefused",
+    "TopicError",
     "Transport",
     "Unanswered",
     "blocking",

@@ -68,9 +68,9 @@ class _Handlers(_Base):
             raise TypeError('`on` takes a topic: write @peer.on("topic")')
         _check_policy("redelivery", redelivery, Redelivery)
         if topic.endswith("*"):
-            raise PeerglassError(f"{topic!r}: `on` takes no patterns; filter in `async for`")
+            raise PeerglassError(f"{topic!r}: `on` takes no patterns; see `subscribe`")
         if _WILDCARD.search(topic):
-            why = f"{topic!r}: `on` matches topics exactly, not as patterns; filter in `async for`"
+            why = f"{topic!r}: `on` matches topics exactly, not as patterns; see `subscribe`"
             warnings.warn(why, stacklevel=2)
 
         def register(handler: H) -> H:

@@ -149,7 +149,7 @@ def _item(fields: dict[str, Any], owner: _Owner) -> Any:
 class _Stream:
     """Iterates over items. Cancelling a wait loses none, and concurrent readers take turns."""
 
-    def __init__(self, stream: _native.NetStream, owner: _Owner) -> None:
+    def __init__(self, stream: _native.NetStream | _native.NetSubscriber, owner: _Owner) -> None:
         self._stream, self._owner = stream, owner
         self._turn = asyncio.Lock()
 

@@ -29,10 +29,11 @@ from peerglass.net._items import (
 from peerglass.net._log import _log
 from peerglass.net._payload import Answer, Format, encode
 from peerglass.net._services import _Services
+from peerglass.net._subscriptions import _Subscriptions
 from peerglass.net._time import Duration, _seconds, _timeout
 
 
-class Net(_Connect, _Services, _Gateways, _Credits):
+class Net(_Connect, _Services, _Subscriptions, _Gateways, _Credits):
     """A messaging peer: an identity, contacts and messages. It runs inside `async with`."""
 
     def __init__(self, peer: _native.NetPeer | Callable[[], _native.NetPeer]) -> None:

@@ -25,7 +25,7 @@ from peerglass.net._redelivery import Redelivery
 from peerglass.net._thread import _Closed, _in_thread, _LoopThread
 from peerglass.net._time import Duration, _seconds
 
-__all__ = ["Net", "Providers", "Sent", "Server", "open"]
+__all__ = ["Net", "Providers", "Sent", "Server", "Subscriber", "open"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -127,6 +127,10 @@ class Providers(_Source[_services.Change]):
     """An iterator over the arrivals and departures of providers."""
 
 
+class Subscriber(_Source[Message]):
+    """An iterator over the messages of a subscription."""
+
+
 class Net(_Source[Message | Question | Broadcast | Stranger]):
     """A running peer, as `open` returns it."""
 
@@ -182,6 +186,9 @@ class Net(_Source[Message | Question | Broadcast | Stranger]):
     send = _forward(_peer.Net.send, Sent)
     serve = _forward(_peer.Net.serve, Server)
     find = _forward(_peer.Net.find, Providers)
+    subscribe = _forward(_peer.Net.subscribe, Subscriber)
+    unsubscribe = _forward(_peer.Net.unsubscribe)
+    publish = _forward(_peer.Net.publish)
     verify = staticmethod(_peer.Net.verify)
     add = _forward(_peer.Net.add)
     replace = _forward(_peer.Net.replace)

@@ -26,5 +26,5 @@ pub use peerglass_net::{
     SendError, Sent, Settings, SettingsError, Signal, State, Stopped, Stranger, Strangers, Stuck,
     Tier, TimeoutError, Trouble, Unanswered, Undelivered, Unsent, World, bundles, carrier,
     carriers, connect, credits, detached, discovery, gateways, mesh, mix, payload, services,
-    testing, topics,
+    subscriptions, testing, topics,
 };

@@ -4,7 +4,9 @@ use peerglass_core::{Describe, Fields};
 
 use crate::headers::{Headers, Priority};
 use crate::talk::Tag;
-use crate::{bundles, credits, detached, dialling, flow, gateways, pacing, services};
+use crate::{
+    bundles, credits, detached, dialling, flow, gateways, pacing, services, subscriptions,
+};
 
 /// What the application or the driver asks for.
 #[derive(Clone, Debug)]
@@ -48,6 +50,8 @@ pub enum Request {
     Dialling(dialling::Request),
     /// For [`services`].
     Services(services::Request),
+    /// For [`subscriptions`].
+    Subscriptions(subscriptions::Request),
     /// For [`gateways`].
     Gateways(gateways::Request),
     /// For [`credits`].
@@ -60,6 +64,12 @@ pub enum Request {
     Answering,
 }
 
+impl From<subscriptions::Request> for Request {
+    fn from(request: subscriptions::Request) -> Self {
+        Self::Subscriptions(request)
+    }
+}
+
 /// A reply, by layer.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -68,6 +78,8 @@ pub enum Reply {
     Dialling(dialling::Reply),
     /// From [`services`].
     Services(services::Reply),
+    /// From [`subscriptions`].
+    Subscriptions(subscriptions::Reply),
     /// From [`gateways`].
     Gateways(gateways::Reply),
     /// From [`credits`].
@@ -94,6 +106,8 @@ pub enum Timer {
     Dialling(dialling::Timer),
     /// Of [`services`].
     Services(services::Timer),
+    /// Of [`subscriptions`]: the exchange with this contact is due for review.
+    Subscriptions(crate::Public),
     /// Of [`gateways`].
     Gateways(gateways::Timer),
     /// Of [`credits`].
@@ -163,6 +177,7 @@ impl Describe for Request {
             Self::Gateways(inner) => inner.name(),
             Self::Credits(inner) => inner.name(),
             Self::Bundles(inner) => inner.name(),
+            Self::Subscriptions(inner) => inner.name(),
             Self::Detached(inner) => inner.name(),
             Self::Answering => "answering",
         }
@@ -175,6 +190,7 @@ impl Describe for Request {
             Self::Gateways(inner) => inner.fields(fields),
             Self::Credits(inner) => inner.fields(fields),
             Self::Bundles(inner) => inner.fields(fields),
+            Self::Subscriptions(inner) => inner.fields(fields),
             Self::Detached(inner) => inner.fields(fields),
             Self::Answering => {}
         }
@@ -189,6 +205,7 @@ impl Describe for Reply {
             Self::Gateways(inner) => inner.name(),
             Self::Credits(inner) => inner.name(),
             Self::Bundles(inner) => inner.name(),
+            Self::Subscriptions(inner) => inner.name(),
             Self::Detached(inner) => inner.name(),
             Self::Answering(_) => "answering",
         }
@@ -201,6 +218,7 @@ impl Describe for Reply {
             Self::Gateways(inner) => inner.fields(fields),
             Self::Credits(inner) => inner.fields(fields),
             Self::Bundles(inner) => inner.fields(fields),
+            Self::Subscriptions(inner) => inner.fields(fields),
             Self::Detached(inner) => inner.fields(fields),
             Self::Answering(_) => {}
         }
@@ -213,6 +231,7 @@ impl Describe for Timer {
             Self::Mail(inner) => inner.name(),
             Self::Flow(inner) => inner.name(),
             Self::Pacing(_) => "pacing",
+            Self::Subscriptions(_) => "subscriptions",
             Self::Dialling(inner) => inner.name(),
             Self::Services(inner) => inner.name(),
             Self::Gateways(inner) => inner.name(),
@@ -223,7 +242,7 @@ impl Describe for Timer {
     fn fields(&self, fields: &mut Fields) {
         match self {
             Self::Mail(inner) => inner.fields(fields),
-            Self::Flow(_) | Self::Pacing(_) => {}
+            Self::Flow(_) | Self::Pacing(_) | Self::Subscriptions(_) => {}
             Self::Dialling(inner) => inner.fields(fields),
             Self::Services(inner) => inner.fields(fields),
             Self::Gateways(inner) => inner.fields(fields),

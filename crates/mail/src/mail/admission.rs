@@ -139,7 +139,10 @@ impl Mail {
 
 /// Returns why even an empty outbox would refuse a message that has found it `full`.
 fn lasting_refusal(draft: &Draft, full: &Unsent, config: &Config) -> Option<Unsent> {
-    if draft.is_private && !config.has_private() {
+    let (length, limit) = (draft.body.len() + draft.topic.len(), config.room);
+    if length > limit {
+        Some(Unsent::TooLong { length, limit })
+    } else if draft.is_private && !config.has_private() {
         Some(Unsent::NoPrivateCarrier)
     } else {
         (config.each.min(config.all) == 0).then(|| full.clone())

@@ -134,6 +134,18 @@ impl Inbox {
         (*stage == Stage::Waiting).then_some(came)
     }
 
+    /// Returns the messages that are handed over and not accepted.
+    pub(super) fn handed(&self) -> impl Iterator<Item = (u64, &Stored)> {
+        let handed = self.came.iter().filter(|(_, it)| it.1 == Stage::Handed);
+        handed.map(|(number, it)| (*number, &it.0))
+    }
+
+    /// Returns whether [`Self::admit`] takes `count` messages that have no predecessor.
+    pub(super) fn has_room_for(&self, count: usize, length: usize, room: usize) -> bool {
+        self.handed_bytes + count * length <= room
+            && self.came.len() + count <= MAX_MESSAGES + self.followers.len()
+    }
+
     /// Returns the number of the first waiting message of a line.
     pub(super) fn head(&self, line: Line) -> Option<u64> {
         Some(self.lines.get(&line)?.first()?.1)
@@ -275,7 +287,8 @@ impl Inbox {
             cx.save((Self::ROW, number), came.save());
         }
         came.emit(number, number < self.old, upcalls, cx);
-        if cx.config().accepts_at_once {
+        // A subscription may be closed, so its reader accepts.
+        if cx.config().accepts_at_once && came.headers.subscription.is_none() {
             self.accept(number, cx);
         }
         Some((from, id))
@@ -322,16 +335,20 @@ impl Stored {
         Some(((self.from, lane), self.place?))
     }
 
-    /// Passes it to the application.
-    fn emit(&self, number: u64, is_again: bool, upcalls: &mut Upcalls, cx: &mut Cx<'_, Mail>) {
-        let letter = Letter {
+    pub(super) fn letter(&self, number: u64, is_again: bool) -> Letter {
+        Letter {
             number,
             id: self.id,
             from: self.from,
             topic: self.topic.clone(),
             body: self.body.clone(),
             is_again,
-        };
+        }
+    }
+
+    /// Passes it to the application.
+    fn emit(&self, number: u64, is_again: bool, upcalls: &mut Upcalls, cx: &mut Cx<'_, Mail>) {
+        let letter = self.letter(number, is_again);
         upcalls.emit(Event::Letter(letter), self.id, self.headers.clone(), cx);
     }
 

@@ -13,7 +13,9 @@ use peerglass_net::carriers::WebSocket;
 use peerglass_net::services::{Query, Service};
 use peerglass_net::{Card, Net, Settings, Strangers};
 
-use super::{Program, append, enable_loopback, kills, lines, note, read, set, wait, write};
+use super::{
+    Program, append, durable, enable_loopback, kills, lines, note, read, set, wait, write,
+};
 
 pub(super) const JUDGE: &str = "judge of the gateway";
 pub(super) const PARTS: [&str; 4] = ["gateway", "receiver", "provider", "sender"];
@@ -41,6 +43,7 @@ pub(super) fn judge(folder: &Path) {
     let mut order: Vec<usize> = (0..kills).map(|kill| kill % PARTS.len()).collect();
     rng.shuffle(&mut order);
     progress("messages and calls cross the gateway");
+    durable::check(folder);
     for who in order {
         std::thread::sleep(rng.duration(Duration::ZERO, PAUSE * 5));
         programs[who].kill();
@@ -54,6 +57,7 @@ pub(super) fn judge(folder: &Path) {
     wait("every accepted message arrives", || {
         said.is_subset(&set(&folder.join("heard")))
     });
+    durable::check(folder);
     // The sender goes first, so that the others have noted all that it knows of.
     programs[3].kill();
     let delivered = set(&folder.join("delivered"));
@@ -102,10 +106,15 @@ pub(super) async fn play(part: &str, folder: &Path) {
             let receiver = net.add(card(&net, "receiver", folder).await);
             tokio::join!(
                 write(net.clone(), receiver, PAUSE, folder),
-                call(&net, folder)
+                call(&net, folder),
+                durable::publish(&net, folder)
             );
         }
-        "receiver" => drop(tokio::join!(read(net.clone(), folder), serve(&net, folder))),
+        "receiver" => drop(tokio::join!(
+            read(net.clone(), folder),
+            serve(&net, folder),
+            durable::consume(&net, folder)
+        )),
         _ => serve(&net, folder).await,
     }
 }

@@ -1,0 +1,157 @@
+//! Publish and subscribe without a broker.
+//!
+//! ```text
+//!   subscriber                                              publisher
+//!   subscribe ──▶ list of interests ─── control items ────▶ saved for each contact
+//!                                                                │ match, one member per group
+//!   reader ◀── inbox ◀──── one message per subscription ─── outbox ◀── publish
+//! ```
+//!
+//! A *copy* of a publication is an ordinary message whose headers name a subscription. Durability,
+//! order, deduplication, gateways and friends are therefore those of the delivery layer. A peer of
+//! an earlier version skips the control items, states no interest, and so gets no copy.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `pattern`, `wire` | topics and wildcards; lists of interests and their control items |
+//! | `exchange` | keeping the lists of contacts current, and noticing dead subscribers |
+//! | `subscribing`, `publishing` | the two ends |
+
+mod commands;
+mod error;
+mod exchange;
+mod pattern;
+mod publishing;
+mod subscribing;
+mod wire;
+
+use std::collections::{BTreeMap, VecDeque};
+
+use peerglass_core::{Cx, Operation, Saved, Time};
+
+pub use self::commands::{Publish, Reply, Request, Subscribe};
+pub use self::error::{TopicError, TopicErrorKind};
+pub use self::wire::check_decoder;
+use crate::endpoint::{self, Endpoint, Tag};
+use crate::sample::Sample;
+
+/// The state of this layer.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Subscriptions {
+    own: subscribing::Own,
+    links: exchange::Links,
+    /// The calls that wait for an exchange of lists, with the times at which they were made.
+    subscribing: Vec<(Tag, Time)>,
+    publishing: VecDeque<(Tag, Time, Publish)>,
+    turns: publishing::Turns,
+    /// How many copies did not reach a subscription, by reason.
+    missed: BTreeMap<&'static str, u64>,
+}
+
+impl Subscriptions {
+    pub(crate) fn restore(saved: &Saved) -> Self {
+        Self {
+            own: subscribing::Own::restore(saved),
+            links: exchange::Links::restore(saved),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn sample(&self, samples: &mut Vec<Sample>) {
+        self.own.sample(samples);
+        let help = "Publications that were refused, or did not reach a subscription";
+        for (reason, count) in &self.missed {
+            let sample = Sample::counter("publications_missed", help, *count as f64);
+            samples.push(sample.with("reason", *reason));
+        }
+    }
+
+    fn note_missed(&mut self, reason: &'static str, cx: &mut Cx<'_, Endpoint>) {
+        *self.missed.entry(reason).or_default() += 1;
+        let (protocol, number) = ("mail", 0);
+        cx.step(Operation { protocol, number }, |step| {
+            step.named("publication_missed").with("reason", reason)
+        });
+    }
+}
+
+impl Endpoint {
+    pub(crate) fn on_subscriptions_request(
+        &mut self,
+        tag: Tag,
+        request: Request,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        match request {
+            Request::Subscribe(options) => match self.subscribe(tag, options, cx) {
+                Ok(()) => self.subscriptions.subscribing.push((tag, cx.now())),
+                Err(why) => reply(tag, Reply::Subscribed(Err(why)), cx),
+            },
+            Request::Unsubscribe(name) => {
+                let existed = self.unsubscribe(&name, cx);
+                reply(tag, Reply::Unsubscribed(existed), cx);
+            }
+            Request::Publish(publish) => {
+                self.link_contacts(cx);
+                let call = (tag, cx.now(), publish);
+                self.subscriptions.publishing.push_back(call);
+            }
+        }
+        self.resume_waiting(cx);
+    }
+
+    /// Does the periodic work, at the start and at each announcement.
+    pub(crate) fn review_subscriptions(&mut self, cx: &mut Cx<'_, Self>) {
+        self.review_links(cx);
+        self.review_groups();
+        self.resume_waiting(cx);
+    }
+
+    pub(crate) fn abandon_for_subscriptions(&mut self, tag: Tag, cx: &mut Cx<'_, Self>) {
+        self.subscriptions.subscribing.retain(|it| it.0 != tag);
+        self.subscriptions.publishing.retain(|it| it.0 != tag);
+        self.close_subscriptions(|reader| reader == tag, cx);
+    }
+
+    /// Sees every event of the delivery layer, and returns those that are not copies.
+    pub(crate) fn intercept_for_subscriptions(
+        &mut self,
+        (event, headers): (crate::Event, endpoint::Headers),
+        cx: &mut Cx<'_, Self>,
+    ) -> Option<(crate::Event, endpoint::Headers)> {
+        match event {
+            crate::Event::Letter(letter) if headers.subscription.is_some() => {
+                self.take_copy(letter, headers, cx);
+                return None;
+            }
+            crate::Event::Progress {
+                to,
+                state: crate::State::Delivered,
+                ..
+            } => self.subscriptions.links.heard(to, cx.now()),
+            _ => {}
+        }
+        Some((event, headers))
+    }
+
+    /// Completes the calls for which all contacts have answered or timed out.
+    fn resume_waiting(&mut self, cx: &mut Cx<'_, Self>) {
+        let (now, layer) = (cx.now(), &mut self.subscriptions);
+        let is_due = |it: &mut (Tag, Time)| !layer.links.delay_subscribing(it.1, now);
+        for (tag, _) in Vec::from_iter(layer.subscribing.extract_if(.., is_due)) {
+            self.start_reading(tag, cx);
+        }
+        while let Some((_, since, _)) = self.subscriptions.publishing.front()
+            && !self.subscriptions.links.delay_publishing(*since, now)
+            && let Some((tag, _, publish)) = self.subscriptions.publishing.pop_front()
+        {
+            let result = self.publish_copies(&publish, cx);
+            reply(tag, Reply::Published(result), cx);
+        }
+    }
+}
+
+fn reply(tag: Tag, reply: Reply, cx: &mut Cx<'_, Endpoint>) {
+    let reply = endpoint::Reply::Subscriptions(reply);
+    cx.emit(endpoint::Event::Reply(tag, reply));
+}

@@ -1,0 +1,366 @@
+//! Keeps the lists of interests current between contacts.
+//!
+//! Each [`Notice`] states the version of its sender's list and acknowledges that of its receiver's.
+//! A peer *queries* a contact, with backoff, until both are current. Lists are whole and versioned,
+//! so lost, reordered and replayed notices do no harm. Two peers that have never published or
+//! subscribed exchange nothing.
+//!
+//! There is no heartbeat. A query also probes a subscriber that is offline or acknowledges no
+//! copies. If that stays unanswered, the subscriptions that are not durable *lapse* until the
+//! contact answers again.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
+use peerglass_core::{Cx, Saved, Time, backoff};
+
+use super::wire::{Interest, Notice, Version};
+use crate::endpoint::{Endpoint, Timer};
+use crate::keys::Public;
+use crate::mail::control::Control;
+use crate::parcel::Channel;
+use crate::talk::{State, Strangers};
+
+/// The lists of contacts.
+const ROW: &str = "interests";
+/// How long copies may stay unacknowledged before their subscriber is probed.
+const PROBE: Duration = Duration::from_secs(10);
+/// How long after its timeout an unanswered query lets subscriptions lapse.
+const LEASE: Duration = Duration::from_secs(120);
+/// The longest interval between the notices of a query, in timeouts.
+const LONGEST_BACKOFF: u32 = 15;
+
+/// The exchanges with all contacts.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Links {
+    all: BTreeMap<Public, Link>,
+    next_row: u64,
+}
+
+/// The exchange with one contact.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Link {
+    row: u64,
+    /// The contact's list.
+    list: Vec<Interest>,
+    version: Version,
+    has_lapsed: bool,
+    /// Whether the contact's last notice since this peer's start has stated that version.
+    is_current: bool,
+    /// The version of this peer's list that the contact has. `None`: it has not said.
+    acknowledged: Option<Version>,
+    /// When it last sent a notice or acknowledged a message.
+    heard: Time,
+    query: Option<Query>,
+    alarm: Option<Time>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Query {
+    since: Time,
+    /// When calls stop waiting for it.
+    deadline: Time,
+    /// Strangers must not be able to slow a publisher down.
+    is_to_visitor: bool,
+    /// The version that was last sent, how often, and when that is repeated.
+    sent: Version,
+    tries: u32,
+    next: Time,
+}
+
+impl Links {
+    pub(super) fn restore(saved: &Saved) -> Self {
+        let mut links = Self::default();
+        for (row, bytes) in saved.row(ROW) {
+            links.next_row = row + 1;
+            links.all.extend(Link::restore(row, bytes));
+        }
+        links
+    }
+
+    pub(super) fn get(&self, who: Public) -> Option<&Link> {
+        self.all.get(&who)
+    }
+
+    /// Returns the subscriptions of contacts, except those that have lapsed.
+    pub(super) fn interests(&self) -> impl Iterator<Item = (Public, &Interest)> {
+        self.all.iter().flat_map(|(who, link)| {
+            let live = link
+                .list
+                .iter()
+                .filter(|it| it.is_durable || !link.has_lapsed);
+            live.map(|it| (*who, it))
+        })
+    }
+
+    pub(super) fn heard(&mut self, who: Public, now: Time) {
+        self.all.entry(who).and_modify(|link| link.heard = now);
+    }
+
+    /// Returns whether a contact may yet acknowledge a subscription that was made at `called`.
+    pub(super) fn delay_subscribing(&self, called: Time, now: Time) -> bool {
+        self.all
+            .values()
+            .any(|it| it.awaited(called, now).is_some())
+    }
+
+    /// Returns whether a contact may yet send its list for a publication made at `called`.
+    pub(super) fn delay_publishing(&self, called: Time, now: Time) -> bool {
+        let unknown = self.all.values().filter(|it| !it.is_current);
+        let mut queries = unknown.filter_map(|it| it.awaited(called, now));
+        queries.any(|it| !it.is_to_visitor)
+    }
+
+    /// Has a contact probed unless it acknowledges its copies soon.
+    pub(super) fn watch(&mut self, who: Public, cx: &mut Cx<'_, Endpoint>) {
+        if let Some(link) = self.all.get_mut(&who) {
+            link.set_alarm(who, cx.now() + PROBE, cx);
+        }
+    }
+
+    fn entry(&mut self, who: Public) -> &mut Link {
+        self.all.entry(who).or_insert_with(|| {
+            self.next_row += 1;
+            Link {
+                row: self.next_row - 1,
+                ..Link::default()
+            }
+        })
+    }
+}
+
+impl Endpoint {
+    /// Queries the contacts that lack this peer's list, or that may be dead.
+    pub(super) fn review_links(&mut self, cx: &mut Cx<'_, Self>) {
+        for who in Vec::from_iter(self.subscriptions.links.all.keys().copied()) {
+            self.review_link(who, cx);
+        }
+        if self.subscriptions.own.has_subscribed {
+            self.link_contacts(cx);
+        }
+    }
+
+    /// Starts an exchange with each contact that has had none.
+    pub(super) fn link_contacts(&mut self, cx: &mut Cx<'_, Self>) {
+        for who in self.mail.people.select(|_| true) {
+            if self.subscriptions.links.get(who).is_none() && self.may_link(who, cx) {
+                self.subscriptions.links.entry(who);
+                self.review_link(who, cx);
+            }
+        }
+    }
+
+    pub(crate) fn on_reachable_for_subscriptions(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        let layer = &mut self.subscriptions;
+        if layer.own.has_subscribed || layer.links.get(who).is_some() {
+            if let Some(query) = &mut layer.links.entry(who).query {
+                (query.tries, query.next) = (0, cx.now());
+            }
+            self.review_link(who, cx);
+        }
+    }
+
+    pub(crate) fn on_subscriptions_timer(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        let link = self.subscriptions.links.get(who);
+        // Timers cannot be cancelled, so an earlier one may have replaced this.
+        if link.is_some_and(|it| it.alarm.is_some_and(|alarm| alarm <= cx.now())) {
+            self.review_link(who, cx);
+        }
+        self.resume_waiting(cx);
+    }
+
+    pub(crate) fn on_subscriptions_control(&mut self, control: Control, cx: &mut Cx<'_, Self>) {
+        let (who, own) = (control.from, self.list_version());
+        let notice = Notice::decode(&control.body).ok();
+        let Some(notice) = notice.filter(|_| self.may_link(who, cx)) else {
+            return;
+        };
+        let link = self.subscriptions.links.entry(who);
+        if notice.version < link.version {
+            return;
+        }
+        let asks = notice.asks;
+        link.learn(who, notice, cx);
+        let is_settled = link.is_settled(own);
+        if is_settled {
+            link.query = None;
+        }
+        if asks || !is_settled {
+            let is_private = control.path.is_some_and(|it| cx.config().is_private(it));
+            self.send_list(who, !is_settled, is_private, cx);
+        }
+        self.subscriptions.links.watch(who, cx);
+        self.resume_waiting(cx);
+    }
+
+    /// A provider that only a gateway has reported was never admitted by the application.
+    fn may_link(&self, who: Public, cx: &Cx<'_, Self>) -> bool {
+        let person = self.mail.people.get(who);
+        person.is_some_and(|it| !it.is_introduced || cx.config().strangers == Strangers::Welcome)
+    }
+
+    fn list_version(&self) -> Version {
+        let edition = self.mail.identity.card(false).number;
+        (edition, self.subscriptions.own.changes)
+    }
+
+    /// Removes the link of a former contact, or queries the contact if there is a reason.
+    fn review_link(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        let (now, own) = (cx.now(), self.list_version());
+        let Some(person) = self.mail.people.get(who).filter(|_| self.may_link(who, cx)) else {
+            if let Some(link) = self.subscriptions.links.all.remove(&who) {
+                cx.unsave((ROW, link.row));
+            }
+            return;
+        };
+        let link = self.subscriptions.links.entry(who);
+        link.alarm.take_if(|alarm| *alarm <= now);
+        let has_copies = self.mail.waiting_copies(who).next().is_some();
+        let is_near = person.is_near(now, cx.config().announce);
+        let is_missing = !is_near && link.list.iter().any(|it| !it.is_durable);
+        let is_suspect = (has_copies || is_missing) && link.heard + PROBE <= now;
+        if link.query.is_some() || is_suspect || link.has_lapsed || !link.is_settled(own) {
+            self.query(who, is_near || has_copies, person.is_welcomed, cx);
+        } else if has_copies {
+            link.set_alarm(who, link.heard + PROBE, cx);
+        }
+    }
+
+    /// Starts or continues a query. After its timeout, only a contact that `is_expected` is asked.
+    fn query(&mut self, who: Public, is_expected: bool, is_visitor: bool, cx: &mut Cx<'_, Self>) {
+        let (now, own) = (cx.now(), self.list_version());
+        let timeout = self.mail.exchange_timeout(who, cx.config());
+        let link = self.subscriptions.links.entry(who);
+        let has_left = is_visitor && !is_expected;
+        let query = link.query.get_or_insert(Query {
+            since: now,
+            deadline: if has_left { now } else { now + timeout },
+            is_to_visitor: is_visitor,
+            sent: own,
+            tries: 0,
+            next: now,
+        });
+        if query.sent != own {
+            (query.sent, query.tries, query.next) = (own, 0, now);
+        }
+        let is_awaited = now < query.deadline;
+        let is_due = (is_awaited || is_expected) && query.next <= now;
+        if is_due {
+            query.next = now + backoff::delay(timeout / 8, query.tries, timeout * LONGEST_BACKOFF);
+            query.tries = query.tries.saturating_add(1);
+        }
+        let lease_end = query.deadline.max(link.heard) + LEASE;
+        let times = [query.next, query.deadline, lease_end].into_iter();
+        if let Some(next) = times.filter(|it| *it > now).min() {
+            link.set_alarm(who, next, cx);
+        }
+        if is_due {
+            self.send_list(who, true, false, cx);
+        }
+        if is_due && is_awaited {
+            self.with_mail(cx, |mail, cx| mail.search_if_silent(who, cx));
+        }
+        if lease_end <= now {
+            self.lapse(who, cx);
+        }
+    }
+
+    fn send_list(&mut self, who: Public, asks: bool, is_private: bool, cx: &mut Cx<'_, Self>) {
+        let (version, layer) = (self.list_version(), &mut self.subscriptions);
+        let link = layer.links.entry(who);
+        let lacks_list = link.acknowledged.is_some_and(|it| it != version);
+        let notice = Notice {
+            version,
+            list: lacks_list.then(|| layer.own.interests().cloned().collect()),
+            known: link.version,
+            asks,
+        };
+        let body = notice.encode().into();
+        self.with_mail(cx, |mail, cx| {
+            mail.send_control(who, Channel::Subscriptions, body, is_private, cx)
+        });
+    }
+
+    /// Suspends the subscriptions of a contact that are not durable, and cancels their copies.
+    pub(super) fn lapse(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
+        let link = self.subscriptions.links.entry(who);
+        if !link.has_lapsed && link.list.iter().any(|it| !it.is_durable) {
+            link.has_lapsed = true;
+            link.save(who, cx);
+        }
+        let is_kept = |id| link.list.iter().any(|it| it.id == id && it.is_durable);
+        let copies = self.mail.waiting_copies(who).filter(|it| !is_kept(it.1));
+        for (number, _) in Vec::from_iter(copies) {
+            self.subscriptions.note_missed("lapsed", cx);
+            self.with_mail(cx, |mail, cx| mail.advance(number, State::Cancelled, cx));
+        }
+    }
+}
+
+impl Link {
+    /// Returns whether a query has timed out, with no other recent sign of life.
+    pub(super) fn is_unresponsive(&self, now: Time) -> bool {
+        self.query
+            .is_some_and(|it| it.deadline.max(self.heard + PROBE) <= now)
+    }
+
+    fn is_settled(&self, own: Version) -> bool {
+        self.is_current && self.acknowledged == Some(own)
+    }
+
+    /// Later queries do not count, so that a stream of new contacts cannot hold up a call.
+    fn awaited(&self, called: Time, now: Time) -> Option<Query> {
+        self.query
+            .filter(|it| it.since <= called && now < it.deadline)
+    }
+
+    fn learn(&mut self, who: Public, notice: Notice, cx: &mut Cx<'_, Endpoint>) {
+        let before = (self.version, self.has_lapsed);
+        if let Some(list) = notice.list {
+            (self.list, self.version) = (list, notice.version);
+        }
+        self.is_current = self.version == notice.version;
+        self.has_lapsed &= !self.is_current;
+        (self.acknowledged, self.heard) = (Some(notice.known), cx.now());
+        if before != (self.version, self.has_lapsed) {
+            self.save(who, cx);
+        }
+    }
+
+    fn set_alarm(&mut self, who: Public, at: Time, cx: &mut Cx<'_, Endpoint>) {
+        if self.alarm.is_none_or(|set| at < set) {
+            self.alarm = Some(at);
+            cx.wake_in(at.since(cx.now()), Timer::Subscriptions(who));
+        }
+    }
+
+    fn save(&self, who: Public, cx: &mut Cx<'_, Endpoint>) {
+        let notice = Notice {
+            version: self.version,
+            list: Some(self.list.clone()),
+            ..Notice::default()
+        };
+        let mut out = Vec::new();
+        put_bytes_field(&mut out, 1, &who.to_bytes());
+        put_bytes_field(&mut out, 2, &notice.encode());
+        put_varint_field(&mut out, 3, self.has_lapsed.into());
+        cx.save((ROW, self.row), out);
+    }
+
+    fn restore(row: u64, bytes: &[u8]) -> Option<(Public, Self)> {
+        let (mut who, mut link, mut fields) = (None, Self::default(), FieldReader::new(bytes));
+        while let Some((field, value)) = fields.next().ok()? {
+            match field {
+                1 => who = value.bytes().ok()?.try_into().ok().map(Public::from_bytes),
+                2 => {
+                    let notice = Notice::decode(value.bytes().ok()?).ok()?;
+                    (link.version, link.list) = (notice.version, notice.list?);
+                }
+                3 => link.has_lapsed = value.varint().ok()? != 0,
+                _ => {}
+            }
+        }
+        Some((who?, Self { row, ..link }))
+    }
+}

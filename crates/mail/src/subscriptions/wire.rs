@@ -1,0 +1,154 @@
+//! Lists of interests, and the control items that carry them.
+
+use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
+
+/// The maximum [`size`] of a list. It is sent whole, so it has to fit into a few frames.
+pub(super) const MAX_LIST: usize = 8 << 10;
+/// What an interest counts besides its pattern and group.
+pub(super) const OVERHEAD: usize = 16;
+
+/// Orders the lists of one peer: the edition of its card, which grows with each start and after a
+/// restored backup, and the number of changes since its start.
+pub(super) type Version = (u64, u64);
+
+/// What publishers know of a subscription.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Interest {
+    /// Random, so that no copy reaches a later subscription.
+    pub(super) id: u64,
+    pub(super) pattern: String,
+    pub(super) queue: Option<String>,
+    pub(super) is_durable: bool,
+    /// Whether the application reads it.
+    pub(super) is_open: bool,
+}
+
+pub(super) fn size<'a>(list: impl IntoIterator<Item = &'a Interest>) -> usize {
+    let size =
+        |it: &Interest| OVERHEAD + it.pattern.len() + it.queue.as_ref().map_or(0, String::len);
+    list.into_iter().map(size).sum()
+}
+
+impl Interest {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        put_varint_field(&mut out, 1, self.id);
+        put_bytes_field(&mut out, 2, self.pattern.as_bytes());
+        if let Some(queue) = &self.queue {
+            put_bytes_field(&mut out, 3, queue.as_bytes());
+        }
+        put_varint_field(&mut out, 4, self.is_durable.into());
+        put_varint_field(&mut out, 5, self.is_open.into());
+        out
+    }
+
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, WireError> {
+        let (mut interest, mut fields) = (Self::default(), FieldReader::new(bytes));
+        while let Some((field, value)) = fields.next()? {
+            match field {
+                1 => interest.id = value.varint()?,
+                2 => interest.pattern = text(value.bytes()?)?,
+                3 => interest.queue = Some(text(value.bytes()?)?),
+                4 => interest.is_durable = value.varint()? != 0,
+                5 => interest.is_open = value.varint()? != 0,
+                _ => {}
+            }
+        }
+        Ok(interest)
+    }
+}
+
+pub(super) fn text(bytes: &[u8]) -> Result<String, WireError> {
+    String::from_utf8(bytes.to_vec()).map_err(|_| WireError::Invalid("a name is not UTF-8"))
+}
+
+/// The only control item of this layer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Notice {
+    /// The version of the sender's list.
+    pub(super) version: Version,
+    /// That list, if the receiver is known to lack it.
+    pub(super) list: Option<Vec<Interest>>,
+    /// The version of the receiver's list that is on the sender's disk.
+    pub(super) known: Version,
+    /// Whether the sender waits for an answer.
+    pub(super) asks: bool,
+}
+
+impl Notice {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        put_varint_field(&mut out, 1, self.version.0);
+        put_varint_field(&mut out, 2, self.version.1);
+        put_varint_field(&mut out, 3, self.known.0);
+        put_varint_field(&mut out, 4, self.known.1);
+        put_varint_field(&mut out, 5, self.asks.into());
+        put_varint_field(&mut out, 6, self.list.is_some().into());
+        for interest in self.list.iter().flatten() {
+            put_bytes_field(&mut out, 7, &interest.encode());
+        }
+        out
+    }
+
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, WireError> {
+        let (mut notice, mut fields) = (Self::default(), FieldReader::new(bytes));
+        let (mut has_list, mut list, mut used) = (false, Vec::new(), 0);
+        while let Some((field, value)) = fields.next()? {
+            match field {
+                1 => notice.version.0 = value.varint()?,
+                2 => notice.version.1 = value.varint()?,
+                3 => notice.known.0 = value.varint()?,
+                4 => notice.known.1 = value.varint()?,
+                5 => notice.asks = value.varint()? != 0,
+                6 => has_list = value.varint()? != 0,
+                7 => {
+                    list.push(Interest::decode(value.bytes()?)?);
+                    used += size(list.last());
+                    if used > MAX_LIST {
+                        return Err(WireError::Invalid("a list of interests is too long"));
+                    }
+                }
+                _ => {}
+            }
+        }
+        notice.list = has_list.then_some(list);
+        Ok(notice)
+    }
+}
+
+/// Decodes a control item, for the fuzzer.
+///
+/// # Panics
+///
+/// If it does not survive a round trip.
+pub fn check_decoder(bytes: &[u8]) {
+    if let Ok(notice) = Notice::decode(bytes) {
+        assert_eq!(Notice::decode(&notice.encode()), Ok(notice));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_notice_round_trips_unless_its_list_is_too_long(
+            (version, known, id) in any::<(Version, Version, u64)>(),
+            [asks, is_durable, is_open] in any::<[bool; 3]>(),
+            pattern: String,
+            queue: Option<String>,
+        ) {
+            let interest = Interest { id, pattern, queue, is_durable, is_open };
+            let most = MAX_LIST / size([&interest]);
+            for length in [None, Some(0), Some(most), Some(most + 1)] {
+                let list = length.map(|length| vec![interest.clone(); length]);
+                let notice = Notice { version, list, known, asks };
+                let decoded = Notice::decode(&notice.encode()).ok();
+                prop_assert_eq!(decoded, (length <= Some(most)).then_some(notice));
+            }
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! Publish and subscribe, with wildcards, queue groups and durable subscriptions.
+//!
+//! ```
+//! use peerglass_net::World;
+//!
+//! let mut world = World::new(7);
+//! let (sensor, display) = (world.open("sensor"), world.open("display"));
+//! world.introduce("sensor", "display");
+//! let heat = world.run(display.subscribe("room.*.heat"))??;
+//! assert_eq!(world.run(sensor.publish("room.12.heat", "21.5"))??, 1);
+//! assert_eq!(world.run(heat.next())?.unwrap().text(), Some("21.5"));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! Publications reach only subscriptions: not [`Net::receive`], and not the streams of
+//! [`topics`](crate::topics).
+
+use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use peerglass_mail::endpoint::{self, Headers, Tag};
+use peerglass_mail::subscriptions::{Publish, Reply, Request};
+pub use peerglass_mail::subscriptions::{Subscribe, TopicError, TopicErrorKind};
+use peerglass_mail::{Command, Event, Letter};
+use tokio::sync::{Mutex, MutexGuard};
+
+use crate::log::trace;
+use crate::message::{Message, Received};
+use crate::net::{Net, Stopped};
+use crate::replies::Replies;
+
+impl Net {
+    /// Subscribes to what this peer and its contacts publish on the topics that match a pattern,
+    /// such as `room.*.heat`. Pass a [`Subscribe`] for a queue group or a durable subscription.
+    ///
+    /// Returns when each contact has saved the subscription or has not answered in time. Those
+    /// and later contacts learn of it when they are reached.
+    ///
+    /// # Errors
+    ///
+    /// If the pattern or a name is invalid, this peer has too many subscriptions, or the durable
+    /// one of that name is open or has other options.
+    pub async fn subscribe(&self, options: impl Into<Subscribe>) -> Result<Subscriber, TopicError> {
+        let mut replies = self.submit(Request::Subscribe(options.into()).into());
+        loop {
+            if let Reply::Subscribed(result) = next_reply(&mut replies).await? {
+                return Ok(Subscriber {
+                    net: self.clone(),
+                    tag: replies.tag(),
+                    accepts: result?,
+                    is_closed: AtomicBool::new(false),
+                    reader: Mutex::new(Reader {
+                        replies,
+                        next: None,
+                    }),
+                });
+            }
+        }
+    }
+
+    /// Ends the durable subscription of this name, and discards its messages that are not
+    /// accepted. Returns whether it existed.
+    ///
+    /// # Errors
+    ///
+    /// When the peer has stopped.
+    pub async fn unsubscribe(&self, durable: impl Into<String>) -> Result<bool, Stopped> {
+        let mut replies = self.submit(Request::Unsubscribe(durable.into()).into());
+        loop {
+            if let Reply::Unsubscribed(existed) = next_reply(&mut replies).await? {
+                return Ok(existed);
+            }
+        }
+    }
+
+    /// Stores a message on disk for each subscription and queue group that matches `topic`, and
+    /// returns their number. Visitors get only [public](Publication::public) messages.
+    ///
+    /// # Errors
+    ///
+    /// If the topic is invalid, the message is too long or private, or there is no room for one of
+    /// the subscribers. None of them gets the message then.
+    pub async fn publish(
+        &self,
+        topic: impl Into<String>,
+        message: impl Into<Message>,
+    ) -> Result<usize, TopicError> {
+        self.publish_with(Publication::new(topic, message)).await
+    }
+
+    /// Publishes with options.
+    ///
+    /// # Errors
+    ///
+    /// As [`Net::publish`].
+    pub async fn publish_with(&self, publication: Publication) -> Result<usize, TopicError> {
+        let mut replies = self.submit(Request::Publish(publication.0).into());
+        loop {
+            if let Reply::Published(result) = next_reply(&mut replies).await? {
+                return result;
+            }
+        }
+    }
+}
+
+/// A message with its topic and the options of [`Net::publish_with`].
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Publication(Publish);
+
+impl Publication {
+    /// Creates a publication with the payload, priority, expiry and idempotency key of `message`.
+    pub fn new(topic: impl Into<String>, message: impl Into<Message>) -> Self {
+        let (message, mut publish) = (message.into().topic(topic), Publish::default());
+        (publish.draft, publish.headers) = (message.draft, message.headers);
+        Self(publish)
+    }
+
+    /// Includes the subscribers that only [`Strangers::Welcome`](crate::Strangers) has admitted.
+    pub fn public(mut self) -> Self {
+        self.0.is_public = true;
+        self
+    }
+
+    /// Leaves out the subscribers for which there is no room, instead of failing.
+    pub fn skip_full(mut self) -> Self {
+        self.0.skips_full = true;
+        self
+    }
+}
+
+/// The messages of an open subscription. Like a clone of [`Net`], it keeps the peer running.
+#[must_use = "the subscription is closed when this is dropped"]
+pub struct Subscriber {
+    net: Net,
+    tag: Tag,
+    /// Whether reading a message accepts it.
+    accepts: bool,
+    is_closed: AtomicBool,
+    reader: Mutex<Reader>,
+}
+
+struct Reader {
+    replies: Replies,
+    next: Option<(Letter, Headers)>,
+}
+
+impl Subscriber {
+    /// Waits for the next message. `None`: the subscription is closed, or the peer has stopped.
+    /// Cancelling the call loses no message.
+    ///
+    /// A durable subscription keeps the message until it is [accepted](Received::accept). For any
+    /// other, this call accepts it.
+    pub async fn next(&self) -> Option<Received> {
+        let (letter, headers) = self.read_ahead().await?.next.take()?;
+        trace(self.net.key(), &Event::Letter(letter.clone()), &headers);
+        if self.accepts {
+            self.net.tell(Command::Accept(letter.number));
+        }
+        Some(Received::new(self.net.calls.clone(), letter, headers))
+    }
+
+    /// Waits until there is a message, without taking it. False: there will be none.
+    pub async fn readable(&self) -> bool {
+        self.read_ahead().await.is_some()
+    }
+
+    /// Closes the subscription, as dropping it does. A durable one goes on collecting messages
+    /// until [`Net::unsubscribe`]. Any other ends, and its unread messages are discarded.
+    pub fn close(&self) {
+        self.is_closed.store(true, Ordering::Relaxed);
+        self.net.tell(endpoint::Command::Abandon(self.tag));
+    }
+
+    async fn read_ahead(&self) -> Option<MutexGuard<'_, Reader>> {
+        let mut reader = self.reader.lock().await;
+        while !self.is_closed.load(Ordering::Relaxed) {
+            if reader.next.is_some() {
+                return Some(reader);
+            }
+            match next_reply(&mut reader.replies).await.ok()? {
+                Reply::Message(letter, headers) => reader.next = Some((letter, headers)),
+                Reply::Ended => self.close(),
+                _ => {}
+            }
+        }
+        None
+    }
+}
+
+impl fmt::Debug for Subscriber {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Subscriber").finish_non_exhaustive()
+    }
+}
+
+impl From<Stopped> for TopicError {
+    fn from(stopped: Stopped) -> Self {
+        Self::stopped(stopped.to_string())
+    }
+}
+
+async fn next_reply(replies: &mut Replies) -> Result<Reply, Stopped> {
+    loop {
+        if let endpoint::Reply::Subscriptions(reply) = replies.next().await? {
+            return Ok(reply);
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! The promises of docs/subscriptions.md, in a `World`.
+
+mod delivery;
+mod faults;
+mod limits;
+
+use std::time::Duration;
+
+use peerglass_net::subscriptions::{Subscribe, Subscriber};
+use peerglass_net::{Message, Net, World};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// A world with a peer called `publisher`.
+struct Scene {
+    world: World,
+    publisher: Net,
+}
+
+impl Scene {
+    fn new(seed: u64) -> Self {
+        let mut world = World::new(seed);
+        let publisher = world.open("publisher");
+        Self { world, publisher }
+    }
+
+    /// Starts or restarts a contact of the publisher.
+    fn contact(&mut self, name: &str) -> Net {
+        let net = self.world.open(name);
+        self.world.introduce(name, "publisher");
+        net
+    }
+
+    fn subscriber(&mut self, name: &str, options: impl Into<Subscribe>) -> (Net, Subscriber) {
+        let net = self.contact(name);
+        (net.clone(), self.subscribe(&net, options))
+    }
+
+    fn subscribe(&mut self, net: &Net, options: impl Into<Subscribe>) -> Subscriber {
+        self.run(net.subscribe(options)).unwrap()
+    }
+
+    fn publish(&mut self, topic: &str, message: impl Into<Message>) -> usize {
+        self.run(self.publisher.clone().publish(topic, message))
+            .unwrap()
+    }
+
+    /// Accepts messages until none has come for ten seconds, and joins their texts.
+    fn read(&mut self, subscriber: &Subscriber) -> String {
+        let mut texts = String::new();
+        while let Some(Some(message)) = self.world.run_within(SECOND * 10, subscriber.next()) {
+            texts += message.text().unwrap();
+            message.accept();
+        }
+        texts
+    }
+
+    /// Returns the number of messages in the publisher's outbox.
+    fn waiting(&mut self) -> usize {
+        let people = self.run(self.publisher.clone().people()).unwrap();
+        people.iter().map(|it| it.waiting).sum()
+    }
+
+    fn missed(&mut self, net: &Net, reason: &str) -> usize {
+        let prefix = format!("peerglass_net_publications_missed_total{{reason=\"{reason}\"}} ");
+        let text = self.run(net.metrics()).unwrap();
+        let value = text.lines().find_map(|line| line.strip_prefix(&prefix));
+        value.map_or(0, |it| it.parse::<f64>().unwrap() as usize)
+    }
+
+    fn run<T>(&mut self, call: impl Future<Output = T>) -> T {
+        self.world.run_within(SECOND * 3, call).unwrap()
+    }
+
+    fn wait(&mut self, seconds: u32) {
+        self.world.run_for(SECOND * seconds);
+    }
+}
+
+fn durable() -> Subscribe {
+    Subscribe::new(">").durable("all")
+}
+
+fn member() -> Subscribe {
+    Subscribe::new(">").queue("workers")
+}

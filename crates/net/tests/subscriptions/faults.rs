@@ -1,0 +1,171 @@
+//! Crashes, partitions and replays.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use peerglass_core::Rng;
+use peerglass_net::subscriptions::Subscribe;
+use peerglass_net::{Net, Trouble};
+
+use super::{SECOND, Scene, durable, member};
+
+#[test]
+fn a_subscription_survives_a_short_outage_and_lapses_during_a_long_one() {
+    let mut scene = Scene::new(1);
+    let (_, all) = scene.subscriber("bob", ">");
+    for (outage, copies, expected) in [(60, 1, "abc"), (140, 0, "c")] {
+        scene.world.cut("bob", "publisher");
+        scene.publish("t", "a");
+        scene.wait(outage);
+        assert_eq!(scene.publish("t", "b"), copies);
+        assert_eq!(scene.waiting(), 2 * copies);
+        scene.world.heal("bob", "publisher");
+        scene.wait(70);
+        scene.publish("t", "c");
+        assert_eq!(scene.read(&all), expected);
+    }
+    assert_eq!(scene.missed(&scene.publisher.clone(), "lapsed"), 1);
+}
+
+#[test]
+fn a_crashed_subscriber_is_forgotten_whether_it_returns_or_not() {
+    let mut scene = Scene::new(2);
+    let _both = ["bob", "carol"].map(|it| scene.subscriber(it, ">"));
+    scene.world.crash("carol");
+    let _bob = scene.world.open("bob");
+    scene.wait(400);
+    assert_eq!(scene.publish("t", "a"), 0);
+    scene.publisher = scene.world.open("publisher");
+    assert_eq!(scene.publish("t", "b"), 0);
+    let before = scene.world.now();
+    scene.publish("t", "c");
+    assert_eq!(
+        scene.world.now(),
+        before,
+        "an offline contact delays one call"
+    );
+}
+
+#[test]
+fn a_crashed_subscriber_soon_gets_no_work_and_blocks_no_other() {
+    for options in [member(), Subscribe::new(">")] {
+        let mut scene = Scene::new(3);
+        scene.world.configure("publisher", |it| it.each = 2);
+        let [_bob, carol] = ["bob", "carol"].map(|it| scene.subscriber(it, options.clone()));
+        scene.world.crash("bob");
+        scene.publish("job", "a");
+        scene.publish("job", "b");
+        scene.read(&carol.1);
+        scene.wait(3);
+        assert_eq!(["c", "d"].map(|it| scene.publish("job", it)), [1, 1]);
+        assert_eq!(scene.read(&carol.1), "cd");
+        scene.wait(120);
+        assert_eq!(scene.waiting(), 0);
+    }
+}
+
+#[test]
+fn a_slow_reader_does_not_lapse() {
+    let mut scene = Scene::new(4);
+    let (_, all) = scene.subscriber("bob", ">");
+    scene.world.configure("bob", |it| it.room = 3_000);
+    let texts = ["a", "b", "c"].map(|it| it.repeat(2_000));
+    for text in &texts {
+        scene.publish("t", &**text);
+    }
+    scene.wait(600);
+    assert_eq!(scene.waiting(), 2);
+    for text in &texts {
+        assert_eq!(
+            scene.world.run(all.next()).unwrap().unwrap().text(),
+            Some(&**text)
+        );
+    }
+}
+
+#[test]
+fn old_frames_restore_no_subscription() {
+    let mut scene = Scene::new(5);
+    let packets = scene.world.capture();
+    let _old = scene.subscriber("bob", "old");
+    let recorded = packets.take();
+    let _new = scene.subscriber("bob", "new");
+    scene.publisher = scene.world.open("publisher");
+    scene.world.drop_if(|it| it.from == "publisher");
+    recorded.iter().for_each(|it| scene.world.inject(it));
+    scene.wait(1);
+    assert_eq!(["old", "new"].map(|it| scene.publish(it, "a")), [0, 1]);
+}
+
+type Log = Rc<RefCell<Vec<usize>>>;
+
+async fn consume(net: Net, options: Subscribe, log: Log) {
+    let numbers = net.subscribe(options).await.unwrap();
+    while let Some(message) = numbers.next().await {
+        let number = message.text().unwrap().parse().unwrap();
+        if !(message.is_again() && log.borrow().contains(&number)) {
+            log.borrow_mut().push(number);
+        }
+        message.accept();
+    }
+}
+
+#[test]
+fn random_faults_lose_nothing_durable_and_repeat_or_reorder_nothing() {
+    const COUNT: usize = 100;
+    let worker = member().durable("worker");
+    let peers = [
+        ("all", durable()),
+        ("one", worker.clone()),
+        ("other", worker),
+        ("live", ">".into()),
+    ];
+    for seed in 0..12 {
+        let (mut scene, mut rng) = (Scene::new(seed), Rng::new(seed));
+        let logs = peers.clone().map(|(name, options)| {
+            let log = Log::default();
+            let own = Rc::clone(&log);
+            scene.world.start(name, move |net| {
+                consume(net, options.clone(), Rc::clone(&own))
+            });
+            scene.world.introduce(name, "publisher");
+            log
+        });
+        for number in 0..COUNT {
+            assert!(scene.publish("t", number.to_string()) >= 2, "seed {seed}");
+            let (name, lasting) = (peers[rng.index(4)].0, rng.duration(SECOND, SECOND * 200));
+            match rng.index(14) {
+                0 => scene.world.crash(name),
+                1 | 2 => scene.world.restart(name),
+                3 => scene.publisher = scene.world.open("publisher"),
+                4 => scene.world.partition(&[name], lasting),
+                5 => scene.world.trouble("lan", Trouble::Loss(0.3), lasting),
+                6 => scene.world.trouble("lan", Trouble::Doubles(0.3), lasting),
+                7 => scene.world.run_for(lasting),
+                _ => scene.world.run_for(lasting / 10_000),
+            }
+        }
+        peers.iter().for_each(|it| scene.world.restart(it.0));
+        scene.wait(600);
+        assert_eq!(scene.publish("t", COUNT.to_string()), 3, "seed {seed}");
+        scene.wait(60);
+        let logs = logs.map(|it| it.take());
+        assert!(
+            logs.iter().all(|it| it.is_sorted_by(|a, b| a < b)),
+            "seed {seed}: {logs:?}"
+        );
+        let mut shared = logs[1..3].concat();
+        shared.sort_unstable();
+        assert_eq!(
+            [&logs[0], &shared],
+            [&Vec::from_iter(0..=COUNT); 2],
+            "seed {seed}"
+        );
+        assert_eq!(
+            (logs[3].last(), scene.waiting()),
+            (Some(&COUNT), 0),
+            "seed {seed}"
+        );
+        scene.world.check().unwrap();
+    }
+}

@@ -1,0 +1,137 @@
+//! Publish and subscribe, for `peerglass.net`.
+
+use std::sync::Arc;
+
+use futures::FutureExt;
+use futures::future::{BoxFuture, Shared};
+use peerglass_net::subscriptions::{Publication, Subscribe, Subscriber, TopicError};
+use peerglass_net::{Message, Net};
+use pyo3::prelude::*;
+
+use super::{Encoded, NetPeer, Shown, failure, read_payload, read_priority, seconds};
+use crate::call::{Call, Done, Executor};
+use crate::error::raise;
+
+/// Adds this file's classes to the module.
+pub(super) fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
+    module.add_class::<NetTopics>()?;
+    module.add_class::<NetSubscriber>()
+}
+
+/// Returns the arguments of `peerglass.net.TopicError`.
+fn describe(why: TopicError) -> (String, &'static str, Option<String>) {
+    let subscriber = why.subscriber().map(|key| key.to_string());
+    (why.to_string(), why.kind().name(), subscriber)
+}
+
+/// The publish and subscribe calls of a running peer.
+#[pyclass(frozen, module = "peerglass._native")]
+struct NetTopics(Net, Executor);
+
+#[pymethods]
+impl NetTopics {
+    #[new]
+    fn new(peer: &NetPeer) -> Self {
+        Self(peer.0.clone(), peer.1.clone())
+    }
+
+    fn subscribe(
+        &self,
+        pattern: &str,
+        queue: Option<&str>,
+        durable: Option<&str>,
+    ) -> NetSubscriber {
+        let (net, mut options) = (self.0.clone(), Subscribe::new(pattern));
+        if let Some(group) = queue {
+            options = options.queue(group);
+        }
+        if let Some(name) = durable {
+            options = options.durable(name);
+        }
+        let opening = async move { net.subscribe(options).await.map(Arc::new) };
+        let opening = opening.boxed().shared();
+        // The first poll makes the request, so that it precedes the caller's next.
+        opening.clone().now_or_never();
+        NetSubscriber(opening, self.0.clone(), self.1.clone())
+    }
+
+    fn unsubscribe(&self, durable: String, done: Done) -> PyResult<Call> {
+        let net = self.0.clone();
+        self.1.spawn_in_order(done, async move {
+            let existed = net.unsubscribe(durable).await;
+            existed.map_err(|why| raise("unsubscribe", &why))
+        })
+    }
+
+    /// Gives the number of copies, and the failure if there is one.
+    fn publish(
+        &self,
+        topic: &str,
+        payload: Encoded,
+        options: (Option<f64>, Option<String>, String, bool, bool),
+        done: Done,
+    ) -> PyResult<Call> {
+        let (expires, key, priority, is_public, skips_full) = options;
+        let mut message = Message::new(read_payload(&payload.0, payload.1.as_deref())?)
+            .priority(read_priority(&priority)?);
+        if let Some(expires) = expires {
+            message = message.expires(seconds(expires, "set the expiry")?);
+        }
+        if let Some(key) = key {
+            message = message.key(key);
+        }
+        let (net, mut publication) = (self.0.clone(), Publication::new(topic, message));
+        if is_public {
+            publication = publication.public();
+        }
+        if skips_full {
+            publication = publication.skip_full();
+        }
+        self.1.spawn_in_order(done, async move {
+            Ok(match net.publish_with(publication).await {
+                Ok(copies) => (copies, None),
+                Err(why) => (0, Some(describe(why))),
+            })
+        })
+    }
+}
+
+type Opening = Shared<BoxFuture<'static, Result<Arc<Subscriber>, TopicError>>>;
+
+/// A subscription. `readable` and `take` are those of `NetStream`.
+#[pyclass(frozen, module = "peerglass._native")]
+struct NetSubscriber(Opening, Net, Executor);
+
+#[pymethods]
+impl NetSubscriber {
+    /// Waits until it is open, and gives the failure if there is one.
+    fn opened(&self, done: Done) -> PyResult<Call> {
+        let failure = self.0.clone().map(|it| Ok(it.err().map(describe)));
+        self.2.spawn(done, failure)
+    }
+
+    fn readable(&self, done: Done) -> PyResult<Call> {
+        let (opening, net, executor) = (self.0.clone(), self.1.clone(), self.2.clone());
+        self.2.spawn(done, async move {
+            match opening.await {
+                Ok(subscriber) if subscriber.readable().await => Ok(true),
+                _ => failure::check(&net, &executor).map(|()| false),
+            }
+        })
+    }
+
+    fn take(&self) -> Option<Shown> {
+        let subscriber = self.0.peek()?.as_ref().ok()?;
+        subscriber.next().now_or_never()?.map(Shown::from)
+    }
+
+    fn close(&self, done: Done) -> PyResult<Call> {
+        let opening = self.0.clone();
+        self.2.spawn_in_order(done, async move {
+            if let Ok(subscriber) = opening.await {
+                subscriber.close();
+            }
+            Ok(())
+        })
+    }
+}

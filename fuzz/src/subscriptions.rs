@@ -1,0 +1,5 @@
+//! The control items that carry subscriptions.
+
+pub(crate) fn notice(bytes: &[u8]) {
+    peerglass_mail::subscriptions::check_decoder(bytes);
+}
