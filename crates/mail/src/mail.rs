@@ -129,6 +129,22 @@ impl Mail {
         save.name.words == Ring::ROW && save.value.is_none()
     }
 
+    /// Returns whether losing `save`, and all later ones, can only lose or repeat messages. A
+    /// driver that flushes periodically must write every other save before its effects.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn concerns_only_messages(save: &Save) -> bool {
+        [Outbox::ROW, Inbox::ROW].contains(&&*save.name.words)
+    }
+
+    /// Returns whether `save` only removes a finished message from the outbox. No effect depends on
+    /// that: if it is lost, the receiver discards one more copy.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_cleanup(save: &Save) -> bool {
+        save.name.words == Outbox::ROW && save.value.is_none()
+    }
+
     /// Tells the peer that the clock was just set forward by `step`, although no time has passed.
     /// Waiting messages keep the rest of their lives. A driver that cannot tell such a correction
     /// from a suspended machine does not call this, and the step counts as elapsed time.

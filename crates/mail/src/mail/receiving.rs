@@ -39,6 +39,8 @@ const ACKS: usize = 20;
 const ACK_DELAY: Duration = Duration::from_millis(2);
 /// At most this many acknowledgements share the frame of a body of at most this many bytes.
 const SHARED: (usize, usize) = (4, 512);
+/// A row that never exists. Deleting it forces a flush: see [`Mail::concerns_only_messages`].
+const BARRIER: &str = "barrier";
 
 /// Where a parcel comes from.
 #[derive(Clone, Copy, Debug)]
@@ -368,6 +370,8 @@ impl Mail {
         if !self.inbox.has(from, id) {
             let until = self.date(cx) + left.min(cx.config().longest_life);
             self.inbox.note(from, id, until, cx);
+            // The id shares the rows of messages, but its loss could repeat a request or a charge.
+            cx.unsave(BARRIER);
         }
     }
 

@@ -144,7 +144,7 @@ fn a_repeatable_request_costs_two_frames_no_write_and_no_timer() {
     pair.wait(Duration::from_secs(10));
     assert_eq!((pair.frames, pair.saves), (201, 0));
     pair.ask(false, Headers::default());
-    assert_eq!(pair.saves, 1, "the id of a request that must not run twice");
+    assert_eq!(pair.saves, 2, "the request's id, and its flush barrier");
 }
 
 #[test]
