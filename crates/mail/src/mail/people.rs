@@ -10,6 +10,7 @@ use super::Mail;
 use super::holding::Backoff;
 use super::privacy::PrivateSearch;
 use super::receiving::PendingAcks;
+use super::sending::window::Window;
 use crate::card::Card;
 use crate::flight::Flight;
 use crate::keys::Public;
@@ -76,6 +77,7 @@ pub(crate) struct Person {
     pub(super) due: BTreeSet<Turn>,
     /// Forwarded letters that they cannot take yet, by id and number.
     pub(super) deferred: VecDeque<(Id, u64)>,
+    pub(super) window: Window,
     /// Requests and answers that are not on their way.
     pub(super) live: VecDeque<Id>,
     pub(super) flights: BTreeMap<Id, Flight>,
@@ -113,6 +115,7 @@ impl Person {
             open: BTreeSet::new(),
             due: BTreeSet::new(),
             deferred: VecDeque::new(),
+            window: Window::default(),
             live: VecDeque::new(),
             flights: BTreeMap::new(),
             pending: PendingAcks::default(),

@@ -13,9 +13,10 @@
 //! ```
 //!
 //! Each priority has these windows to itself, so an urgent message never waits for a slot that bulk
-//! traffic holds.
+//! traffic holds. On a fast path, `window` admits more short messages.
 
 mod retries;
+pub(super) mod window;
 
 use core::time::Duration;
 
@@ -339,9 +340,9 @@ impl Mail {
             let flight = person.flights.remove(&id)?;
             if let Some(path) = path.filter(|path| flight.paths.contains(path)) {
                 let rtt = flight.is_first && flight.paths.len() == 1;
-                person
-                    .paths
-                    .answered(path, rtt.then(|| now.since(flight.sent)));
+                let rtt = rtt.then(|| now.since(flight.sent));
+                person.paths.answered(path, rtt);
+                person.window.adapt(&flight, path, rtt);
             }
             Some(flight)
         });
@@ -481,8 +482,13 @@ impl Person {
                 1
             }
         };
-        let window = if is_large { LARGE_AT_ONCE } else { AT_ONCE };
-        (flights.map(slots).sum::<usize>() < window.min(self.at_once())).then_some(turn)
+        let (used, bytes) = flights.fold((0, 0), |sum, it| (sum.0 + slots(it), sum.1 + it.len()));
+        let window = match self.pace {
+            Pace::Live if is_large => LARGE_AT_ONCE,
+            Pace::Live => self.window.slots(bytes),
+            _ => self.at_once(),
+        };
+        (used < window).then_some(turn)
     }
 
     /// Whether something waits for them.

@@ -18,4 +18,5 @@ mod promises;
 mod requests;
 mod strangers;
 mod timeouts;
+mod window;
 mod world;

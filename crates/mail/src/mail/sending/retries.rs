@@ -6,6 +6,7 @@ use core::time::Duration;
 use peerglass_core::{Cx, Time};
 
 use super::operation;
+use super::window::Window;
 use crate::flight::{Flight, What};
 use crate::keys::Public;
 use crate::mail::Mail;
@@ -98,6 +99,7 @@ impl Mail {
             if flight.due <= now && !flight.is_queued() {
                 failed.append(&mut flight.paths);
                 flight.lose();
+                person.window = Window::default();
                 lost.push(*id);
             }
         }

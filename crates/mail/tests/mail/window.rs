@@ -1,0 +1,44 @@
+//! The number of unacknowledged messages follows the path.
+
+use core::time::Duration;
+
+use crate::pair::{ALICE, Pair};
+
+/// Queues 200 messages, and returns how many leave before any is acknowledged.
+fn burst(pair: &mut Pair, text: &'static str) -> usize {
+    pair.machines[ALICE].sent.clear();
+    (0..200).for_each(|_| pair.say(text));
+    pair.machines[ALICE].sent.len()
+}
+
+fn after_prompt_acknowledgements() -> Pair {
+    let mut pair = Pair::new();
+    assert!(burst(&mut pair, "short") <= 20);
+    pair.step(30, Duration::from_millis(1));
+    pair
+}
+
+#[test]
+fn the_window_is_wide_only_while_acknowledgements_are_prompt() {
+    let mut pair = after_prompt_acknowledgements();
+    assert_eq!(burst(&mut pair, "short"), 128);
+    pair.step(30, Duration::from_millis(200));
+    assert_eq!(burst(&mut pair, "short"), 20);
+}
+
+#[test]
+fn a_loss_narrows_the_window_at_once() {
+    let mut pair = after_prompt_acknowledgements();
+    pair.machines[ALICE].is_muted = true;
+    pair.say("lost");
+    pair.machines[ALICE].is_muted = false;
+    pair.run(3);
+    assert_eq!(burst(&mut pair, "short"), 20);
+}
+
+#[test]
+fn longer_messages_get_fewer_slots() {
+    let mut pair = after_prompt_acknowledgements();
+    let sent = burst(&mut pair, "x".repeat(750).leak());
+    assert!((45..55).contains(&sent), "{sent}");
+}
