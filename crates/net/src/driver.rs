@@ -8,7 +8,8 @@
 //!
 //! All ready inputs are handled before a single disk write (group commit), so a disk that needs two
 //! milliseconds per write still sustains thousands of messages a second. No effect is released
-//! before the state that it depends on is written; [`Disk`] defers the other saves.
+//! before the state that it depends on is written, unless a flush interval allows that; [`Disk`]
+//! defers the other saves.
 
 mod disk;
 mod gauge;
@@ -32,7 +33,6 @@ use peerglass_wired::runtime::Output;
 use tokio::sync::{mpsc, oneshot, watch};
 
 pub(crate) use self::disk::Disk;
-use self::disk::depends_on_saves;
 use self::gauge::Gauge;
 use crate::carrier::{Address, Carrier, Signal};
 use crate::connect::Problems;
@@ -179,7 +179,14 @@ impl Driver {
             if is_over {
                 self.call(Cause::NONE, Endpoint::leave);
             }
+            let handled = self.host.now();
             self.carry_out().await?;
+            if !is_over && self.waiting.is_empty() {
+                // Acknowledgements wait for a timer without delay. Among the next inputs, they
+                // would also wait for the write of those.
+                self.wake(handled);
+                self.carry_out().await?;
+            }
         }
         // A carrier with back-pressure gets the goodbyes one at a time.
         while let Some(input) = self.waiting.pop_front() {
@@ -242,7 +249,8 @@ impl Driver {
     }
 
     fn take(&mut self, input: Input) {
-        if let Some(step) = self.steps.detect(self.host.now()) {
+        let now = self.host.now();
+        if let Some(step) = self.steps.detect(now) {
             self.call(Cause::NONE, |peer, cx| {
                 peer.with_mail(cx, |mail, cx| mail.clock_stepped(step, cx))
             });
@@ -251,15 +259,14 @@ impl Driver {
             Input::Call(call) => match self.parts.desk.take(call) {
                 Wanted::Command(command) => self.command(command),
                 Wanted::Wake(after, reply) => {
-                    let at = self.host.now() + after;
+                    let at = now + after;
                     self.wakes.set(at, reply, Cause::NONE);
                 }
-                Wanted::Now(reply) => drop(reply.send(self.host.now().since(Time::ZERO))),
+                Wanted::Now(reply) => drop(reply.send(now.since(Time::ZERO))),
                 // It ends the loop, and does not come here.
                 Wanted::Stop => {}
                 Wanted::Metrics(reply) => {
                     let announce = self.host.config.announce;
-                    let now = self.host.now();
                     let people = self.mail().contacts(now, announce);
                     let mut samples = self.host.protocol().samples();
                     samples.extend(self.parts.carriers.iter().filter_map(|it| sample(&**it)));
@@ -273,7 +280,6 @@ impl Driver {
                 }
                 Wanted::Failures(who, reply) => {
                     let announce = self.host.config.announce;
-                    let now = self.host.now();
                     let people = self.mail().contacts(now, announce);
                     // The caller may have gone.
                     let _ = reply.send(self.failures.explain(who, &people));
@@ -292,7 +298,7 @@ impl Driver {
             Input::Refused(to, message) => {
                 self.call(Cause::NONE, |peer, cx| peer.requeue(to, message, cx));
             }
-            Input::Due => self.wake(),
+            Input::Due => self.wake(now),
             Input::Unreachable(peer) => {
                 let what = |_: &mut _| What::Unreachable { peer };
                 let cause = self.log.note(self.host.now(), ME, Cause::NONE, what);
@@ -423,9 +429,8 @@ impl Driver {
         }
     }
 
-    /// Does what is due.
-    fn wake(&mut self) {
-        let now = self.host.now();
+    /// Fires the timers that are due at `now`.
+    fn wake(&mut self, now: Time) {
         while let Some((reply, _)) = self.wakes.due(now) {
             // Whoever waited may have gone.
             let _ = reply.send(());
@@ -435,7 +440,7 @@ impl Driver {
                 return;
             };
             let what = |words: &mut peerglass_record::Words| What::Timer(words.describe(&timer));
-            let cause = self.log.note_traffic(now, ME, cause, what);
+            let cause = self.log.note_traffic(self.host.now(), ME, cause, what);
             self.call(cause, |mail, cx| mail.on_timer(timer, cx));
         }
     }
@@ -464,7 +469,7 @@ impl Driver {
             disk.flush().await?;
         }
         while let Some((output, cause)) = self.host.next_output() {
-            if depends_on_saves(&output) {
+            if self.parts.disk.holds(&output) {
                 self.parts.disk.flush().await?;
             }
             match output {

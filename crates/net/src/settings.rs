@@ -66,6 +66,7 @@ pub struct Settings {
     config: Config,
     recorder: BoxedRecorder,
     log: Option<PathBuf>,
+    flush_interval: Duration,
 }
 
 /// Why a peer cannot start.
@@ -172,6 +173,7 @@ impl Settings {
             config: Config::default(),
             recorder: Box::new(Off),
             log: None,
+            flush_interval: Duration::ZERO,
         }
     }
 
@@ -295,6 +297,18 @@ impl Settings {
         self
     }
 
+    /// Writes messages to disk up to `interval` later, instead of before they are sent,
+    /// acknowledged or handed over. The default, zero, flushes each. [`Net::close`] flushes.
+    ///
+    /// A crash of the process or a power loss can then lose the messages of the last interval, even
+    /// those reported as delivered, or deliver them again without marking them as redelivered.
+    /// Keys, contacts, credits and the ids of requests are still flushed before they are used.
+    #[must_use]
+    pub fn flush_interval(mut self, interval: Duration) -> Self {
+        self.flush_interval = interval;
+        self
+    }
+
     /// All parameters, to change those that have no method here. Its carriers and places are set when
     /// the peer starts.
     pub fn config(&mut self) -> &mut Config {
@@ -320,6 +334,7 @@ impl Settings {
             mut config,
             mut recorder,
             log,
+            flush_interval,
         } = self;
         if let Some(name) = name.as_deref().filter(|name| redact::has_secret(name)) {
             let expected = "free of secrets, because other peers see it";
@@ -371,7 +386,7 @@ impl Settings {
         let parts = Parts {
             table,
             carriers,
-            disk: Disk::new(disk),
+            disk: Disk::new(disk, flush_interval),
             desk,
             called,
             recorder,

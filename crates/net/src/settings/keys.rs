@@ -22,6 +22,7 @@ const ENVIRONMENT: &str = "PEERGLASS_NET_";
 struct Keys {
     file: Option<PathBuf>,
     log: Option<PathBuf>,
+    flush_interval_secs: Option<f64>,
     name: Option<String>,
     carriers: Option<Vec<String>>,
     mode: Option<String>,
@@ -222,6 +223,12 @@ impl Settings {
         tables.retry = keys.retry.or(tables.retry.take());
         self.name = keys.name.or(self.name);
         self.log = keys.log.or(self.log);
+        if let Some(secs) = keys.flush_interval_secs {
+            let expected = "a number of seconds, or 0 to flush every message";
+            let wrong =
+                |_| SettingsError::value("flush_interval_secs", &secs.to_string(), expected);
+            self.flush_interval = Duration::try_from_secs_f64(secs).map_err(wrong)?;
+        }
         Ok(self)
     }
 }

@@ -36,6 +36,20 @@ fn one_contact_may_use_all_of_waiting() {
 }
 
 #[test]
+fn the_flush_interval_is_zero_or_any_positive_number_of_seconds() {
+    assert_eq!(read("").unwrap().flush_interval, Duration::ZERO);
+    let read = |secs| read(&format!("flush_interval_secs = {secs}"));
+    for (secs, millis) in [("0", 0), ("0.25", 250), ("2", 2000)] {
+        let settings = read(secs).unwrap().arguments("{}").unwrap();
+        assert_eq!(settings.flush_interval, Duration::from_millis(millis));
+    }
+    for secs in ["-1", "nan", "inf"] {
+        let error = read(secs).err().unwrap().to_string();
+        assert!(error.contains("`flush_interval_secs`"), "{error}");
+    }
+}
+
+#[test]
 fn a_file_says_what_is_not_as_usual() {
     let settings = read("name = \"alice\"\nprefer = \"order\"\nlife_secs = 60\n").unwrap();
     assert_eq!(settings.name.as_deref(), Some("alice"));
