@@ -9,6 +9,7 @@ mod covert;
 mod credits;
 mod delivery;
 mod failures;
+mod flushing;
 mod gateways;
 mod killed;
 mod kit;

@@ -18,6 +18,7 @@ _ALIASES = {"bitchat": "ble", "betanet": "websocket"}
 class _Keys(TypedDict, total=False):
     """For type checkers only: the native module validates the keys (docs/transports.md)."""
 
+    flush_interval_secs: float | timedelta | None
     prefer: Literal["measured", "order"] | None
     life_secs: int | timedelta | None
     max_keys: int | None
