@@ -31,6 +31,8 @@ use crate::carriers::tcp::Tcp;
 pub(super) const SHORT_FRAME: usize = 3 << 10;
 /// The bytes that are collected for one write, if more frames are waiting.
 const WRITE: usize = 2 << 10;
+/// Maximum size of one read. tungstenite zeroes this many bytes at every poll, by default 128 KiB.
+const READ: usize = 16 << 10;
 /// Maximum number of frames that wait for one link, while another link has room.
 const QUEUE: usize = 32 << 10;
 /// The longest frame.
@@ -83,6 +85,7 @@ impl Shared {
 pub(super) fn limits() -> WebSocketConfig {
     let limits = WebSocketConfig::default();
     limits
+        .read_buffer_size(READ)
         .write_buffer_size(WRITE)
         .max_message_size(Some(LONGEST))
         .max_frame_size(Some(LONGEST))
