@@ -1,7 +1,10 @@
 //! Asynchronous calls from Python.
 //!
-//! A call returns at once and passes its result to a callback, on another thread.
+//! A call returns at once and passes its result to a callback, usually on another thread.
 //! `peerglass.net` and `peerglass.files` turn that into an awaitable.
+
+#[cfg(unix)]
+pub(crate) mod completions;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -15,8 +18,45 @@ use tokio::sync::mpsc::UnboundedSender;
 use crate::error::PeerglassError;
 use crate::runtime::runtime;
 
-/// Called with a result and `None`, or with `None` and an exception.
-pub(crate) type Done = Py<PyAny>;
+/// A callback, which gets a result and `None`, or `None` and an exception.
+#[derive(FromPyObject)]
+pub(crate) enum Done {
+    /// It runs on the caller's thread, whose event loop watches the queue.
+    #[cfg(unix)]
+    Queued(
+        Py<PyAny>,
+        #[pyo3(from_py_with = completions::Sender::of)] completions::Sender,
+    ),
+    /// It runs on any thread.
+    Direct(Py<PyAny>),
+}
+
+impl Done {
+    /// Passes on a result from any thread.
+    fn send<T: for<'py> IntoPyObject<'py> + Send + 'static>(self, result: PyResult<T>) {
+        match self {
+            #[cfg(unix)]
+            Self::Queued(callback, queue) => {
+                queue.send(Box::new(|py| Self::Direct(callback).call(py, result)));
+            }
+            // This fails only if the caller's event loop is closed.
+            Self::Direct(_) => call_back(|py| drop(self.call(py, result))),
+        }
+    }
+
+    /// Runs the callback on this thread.
+    fn call<'py>(self, py: Python<'py>, result: PyResult<impl IntoPyObject<'py>>) -> PyResult<()> {
+        let arguments = match result.and_then(|value| value.into_py_any(py)) {
+            Ok(value) => (value, py.None()),
+            Err(error) => (py.None(), error.into_value(py).into_any()),
+        };
+        match self {
+            #[cfg(unix)]
+            Self::Queued(callback, _) => callback.call1(py, arguments).map(drop),
+            Self::Direct(callback) => callback.call1(py, arguments).map(drop),
+        }
+    }
+}
 
 /// A call that may still be pending.
 #[pyclass(frozen, module = "peerglass._native")]
@@ -61,7 +101,8 @@ impl WorldCalls {
 
 impl Executor {
     /// Like [`Self::spawn`], but `work` begins in the order of the calls, which the runtime's
-    /// threads would not keep. Its first poll must need no runtime.
+    /// threads would not keep, and a result that is ready involves no other thread. Its first poll
+    /// must need no runtime.
     pub(crate) fn spawn_in_order<T, F>(&self, done: Done, work: F) -> PyResult<Call>
     where
         T: for<'py> IntoPyObject<'py> + Send + 'static,
@@ -71,7 +112,8 @@ impl Executor {
         if matches!(self, Self::Runtime)
             && let Some(result) = work.as_mut().now_or_never()
         {
-            return self.spawn(done, std::future::ready(result));
+            Python::attach(|py| done.call(py, result))?;
+            return Ok(Call(AbortHandle::new_pair().0));
         }
         self.spawn(done, work)
     }
@@ -82,17 +124,7 @@ impl Executor {
         T: for<'py> IntoPyObject<'py> + Send + 'static,
         F: Future<Output = PyResult<T>> + Send + 'static,
     {
-        let (call, handle) = abortable(async move {
-            let result = work.await;
-            call_back(move |py| {
-                let (value, error) = match result.and_then(|value| value.into_py_any(py)) {
-                    Ok(value) => (value, py.None()),
-                    Err(error) => (py.None(), error.into_value(py).into_any()),
-                };
-                // This fails only if the caller's event loop is closed.
-                let _ = done.call1(py, (value, error));
-            });
-        });
+        let (call, handle) = abortable(work.map(|result| done.send(result)));
         match self {
             Self::Runtime => drop(runtime()?.spawn(call)),
             Self::World(calls) => calls.push(call.map(drop).boxed())?,

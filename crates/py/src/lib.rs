@@ -64,6 +64,9 @@ mod _native {
     #[cfg(any(feature = "files", feature = "net"))]
     #[pymodule_export]
     use super::call::Call;
+    #[cfg(all(unix, any(feature = "files", feature = "net")))]
+    #[pymodule_export]
+    use super::call::completions::Completions;
     #[pymodule_export]
     use super::check::search;
     #[pymodule_export]
