@@ -10,6 +10,7 @@ from typing import Any
 
 from peerglass import _native
 from peerglass._native import PeerglassError
+from peerglass.net._bridge import _done
 
 
 @dataclass(frozen=True)
@@ -48,19 +49,12 @@ class _Base:
 
 async def _result(call: Callable[..., _native.Call], *arguments: Any) -> Any:
     """Awaits a native call, which passes its result to a callback from another thread."""
-    loop = asyncio.get_running_loop()
-    future: asyncio.Future[Any] = loop.create_future()
-
-    def settle(value: Any, error: BaseException | None) -> None:
-        if future.done():
-            return
-        if error is None:
-            future.set_result(value)
-        else:
-            future.set_exception(error)
-
-    started = call(*arguments, lambda *result: loop.call_soon_threadsafe(settle, *result))
+    future: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
+    started = call(*arguments, _done(future))
     try:
+        if future.done():
+            # A task whose results are always ready must not starve the others.
+            await asyncio.sleep(0)
         return await future
     finally:
         started.cancel()

@@ -111,7 +111,7 @@ impl NetStream {
     /// Waits until there is an item. False: the peer was closed. Raises its failure.
     fn readable(&self, done: Done) -> PyResult<Call> {
         let (source, executor, net) = (Arc::clone(&self.0), self.1.clone(), self.2.clone());
-        self.1.spawn(done, async move {
+        self.1.spawn_in_order(done, async move {
             if source.readable().await {
                 return Ok(true);
             }
