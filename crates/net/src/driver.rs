@@ -20,6 +20,7 @@ use std::panic::AssertUnwindSafe;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 use futures::FutureExt;
 use peerglass_core::{Cx, Peer, Protocol, Saved, Time};
@@ -47,6 +48,10 @@ use crate::steps::Steps;
 
 /// What is handled before the disk is asked, at most, of each source.
 const AT_ONCE: usize = 64;
+/// How often a carrier without room is polled: a stalled link gives way without a wake-up.
+const RECHECK: Duration = Duration::from_secs(1);
+/// The longest wait for room for the last frames.
+const GOODBYE: Duration = Duration::from_millis(250);
 
 /// Where records go, from the driver's task.
 pub type BoxedRecorder = Box<dyn Recorder + Send>;
@@ -188,14 +193,49 @@ impl Driver {
                 self.carry_out().await?;
             }
         }
-        // A carrier with back-pressure gets the goodbyes one at a time.
-        while let Some(input) = self.waiting.pop_front() {
-            if matches!(input, Input::Link(_)) {
-                self.take(input);
-                self.carry_out().await?;
+        self.send_goodbyes().await?;
+        self.parts.disk.flush().await
+    }
+
+    /// A carrier with back-pressure takes the last frames one at a time.
+    async fn send_goodbyes(&mut self) -> Result<(), SavedError> {
+        let end = tokio::time::Instant::now() + GOODBYE;
+        loop {
+            while let Some(input) = self.waiting.pop_front() {
+                if matches!(input, Input::Link(_)) {
+                    self.take(input);
+                    self.carry_out().await?;
+                }
+            }
+
+            if !self.awaits_room()
+                || tokio::time::timeout_at(end, self.next_report())
+                    .await
+                    .is_err()
+            {
+                return Ok(());
             }
         }
-        self.parts.disk.flush().await
+    }
+
+    fn awaits_room(&self) -> bool {
+        self.gauges.iter().any(Gauge::awaits_room)
+    }
+
+    /// Waits until a gauge has added a report to `waiting`.
+    async fn next_report(&mut self) {
+        poll_fn(|cx| {
+            for ((number, carrier), gauge) in
+                (0..).zip(&mut self.parts.carriers).zip(&mut self.gauges)
+            {
+                let report = |report| self.waiting.push_back(Input::Link(report));
+                gauge.poll((number, carrier.as_mut()), cx, report);
+            }
+            self.waiting
+                .front()
+                .map_or(Poll::Pending, |_| Poll::Ready(()))
+        })
+        .await;
     }
 
     fn follow_frame_sizes(&mut self) {
@@ -210,7 +250,8 @@ impl Driver {
         if !self.waiting.is_empty() {
             return self.waiting.drain(..).collect();
         }
-        let deadlines = [self.wakes.next(), self.parts.disk.deadline()];
+        let recheck = self.awaits_room().then(|| self.host.now() + RECHECK);
+        let deadlines = [self.wakes.next(), self.parts.disk.deadline(), recheck];
         let mut due = pin!(self.host.due(deadlines.into_iter().flatten().min()));
         let Parts {
             called, carriers, ..

@@ -17,6 +17,10 @@ pub(super) struct Gauge {
 }
 
 impl Gauge {
+    pub(super) fn awaits_room(&self) -> bool {
+        self.awaits_room
+    }
+
     /// Reports what has changed at the carrier with this number.
     pub(super) fn poll(
         &mut self,
