@@ -28,8 +28,8 @@ use crate::keys::Public;
 use crate::parcel::Id;
 use crate::talk::{Event, Letter, Timer};
 
-/// Broadcasts that are remembered.
-const CASTS: usize = 1_024;
+/// The number of broadcasts, and of relayed parcels, that are remembered.
+const RECENT: usize = 1_024;
 /// The maximum number of unaccepted messages: short ones take far more memory than their bodies.
 const MAX_MESSAGES: usize = 1 << 18;
 
@@ -87,6 +87,8 @@ pub(super) struct Inbox {
     handed_bytes: usize,
     /// Broadcasts that came.
     casts: VecDeque<Id>,
+    /// The latest held and forwarded parcels, which version 0.1.0 may name as predecessors.
+    relayed: VecDeque<(Public, Id)>,
     /// The number of rejections since the start, by outcome.
     rejections: BTreeMap<&'static str, u64>,
 }
@@ -177,7 +179,7 @@ impl Inbox {
     fn before(&self, came: &Stored) -> Option<Id> {
         came.after.filter(|id| match self.find(came.from, *id) {
             Some(number) => self.waiting(number).is_some(),
-            None => !self.has(came.from, *id),
+            None => !self.has(came.from, *id) && !self.relayed.contains(&(came.from, *id)),
         })
     }
 
@@ -216,11 +218,18 @@ impl Inbox {
         }
     }
 
+    pub(super) fn note_relayed(&mut self, from: Public, id: Id) {
+        self.relayed.push_back((from, id));
+        if self.relayed.len() > RECENT {
+            self.relayed.pop_front();
+        }
+    }
+
     /// Notes a broadcast, and returns whether it is new.
     pub(super) fn note_cast(&mut self, id: Id) -> bool {
         let is_new = !self.casts.contains(&id);
         self.casts.extend(is_new.then_some(id));
-        if self.casts.len() > CASTS {
+        if self.casts.len() > RECENT {
             self.casts.pop_front();
         }
         is_new
@@ -444,5 +453,13 @@ mod tests {
         assert_eq!(inbox.seen.forget(Time::from_secs(60)), []);
         assert_eq!(inbox.seen.forget(Time::from_secs(61)), [0]);
         assert!(!inbox.has(Public::from_bytes([1; 32]), Id([2; 16])));
+
+        let next = Stored {
+            after: Some(whole.id),
+            ..whole.clone()
+        };
+        assert_eq!(inbox.before(&next), next.after);
+        inbox.note_relayed(whole.from, whole.id);
+        assert_eq!(inbox.before(&next), None, "a relayed parcel is no gap");
     }
 }

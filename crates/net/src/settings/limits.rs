@@ -20,11 +20,7 @@ pub(super) fn check(config: &Config) -> Result<(), SettingsError> {
     if config.longest > config.room.max(Config::default().longest) {
         return longest("at most `room`, because a longer message never fits into the outbox");
     }
-    let times = [
-        ("life_secs", config.life),
-        ("announce", config.announce),
-        ("rotation", config.rotation),
-    ];
+    let times = [("announce", config.announce), ("rotation", config.rotation)];
     match times.into_iter().find(|(_, time)| time.is_zero()) {
         Some((name, _)) => Err(SettingsError::value(name, "0", "greater than zero")),
         None => Ok(()),
@@ -41,14 +37,13 @@ mod tests {
         let verdict = |json| check(&Settings::new("unused").arguments(json).unwrap().config);
         for json in [
             r#"{"longest": 2095104}"#,
-            r#"{"room": 9, "held": 0, "max_keys": 9}"#,
+            r#"{"room": 9, "held": 0, "life_secs": 0, "max_keys": 9}"#,
         ] {
             verdict(json).unwrap();
         }
         for (json, part) in [
             (r#"{"longest": 2095105}"#, &*Payload::MAX_LEN.to_string()),
             (r#"{"longest": 900000, "room": 800000}"#, "`room`"),
-            (r#"{"life_secs": 0}"#, "`life_secs`"),
         ] {
             let why = verdict(json).unwrap_err().to_string();
             assert!(why.contains(part), "{why}");
