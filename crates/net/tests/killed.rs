@@ -20,7 +20,9 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use peerglass_core::Rng;
+use peerglass_core::wire::FieldReader;
 use peerglass_net::{Item, Message, Net, Public, SendError, Settings, Strangers, Unsent};
+use peerglass_store::SavedFile;
 
 /// Which part this program plays, in a run that a test has started.
 const PART: &str = "PEERGLASS_TEST_PART";
@@ -176,12 +178,11 @@ fn judge(folder: &Path) {
     });
     drop(both);
 
+    // A message behind a gap stays in the inbox until its sender returns.
+    let present = &set(&heard) | &inbox_of(&folder.join("bob"));
+    let missing = &set(&delivered) - &present;
+    assert!(missing.is_empty(), "delivered, but not there: {missing:?}");
     let _bob = Program::start("bob", folder);
-    let told = set(&delivered);
-    wait(
-        "what is called delivered is there, without its sender",
-        || told.is_subset(&set(&heard)),
-    );
     let all = set(&said);
     let _alice = Program::start("alice", folder);
     wait("all that was said arrives", || all.is_subset(&set(&heard)));
@@ -193,6 +194,23 @@ fn judge(folder: &Path) {
         "{} messages arrived once each, over {kills} kills",
         came.len()
     );
+}
+
+/// Returns the bodies of the unaccepted messages without a topic in a peer's database.
+fn inbox_of(database: &Path) -> BTreeSet<String> {
+    let (_, saved) = SavedFile::open(database).unwrap();
+    let mut bodies = BTreeSet::new();
+    for (_, row) in saved.row("came") {
+        let mut fields = FieldReader::new(row);
+        while let Some((field, value)) = fields.next().unwrap() {
+            match field {
+                5 if !value.bytes().unwrap().is_empty() => break,
+                6 => bodies.extend(String::from_utf8(value.bytes().unwrap().to_vec())),
+                _ => {}
+            }
+        }
+    }
+    bodies
 }
 
 async fn first_contact(net: &Net) -> Public {

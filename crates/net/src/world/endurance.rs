@@ -292,6 +292,7 @@ impl Run {
                 Outcome::Answered => seen.runs.contains(&number),
                 Outcome::Refused => !seen.runs.contains(&number),
                 Outcome::Unknown => had_outage,
+                Outcome::Pending(ref caller) => had_outage && caller.strong_count() == 0,
             };
             assert!(is_true, "request {number} is {outcome:?}");
         }

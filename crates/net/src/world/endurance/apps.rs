@@ -26,6 +26,8 @@ pub(super) enum Outcome {
     Answered,
     Refused,
     Unknown,
+    /// The caller still waits, unless a crash has dropped it and thus this reference.
+    Pending(std::rc::Weak<()>),
 }
 
 /// Answers requests at once, but accepts messages only in a pause, so that the inbox fills.
@@ -72,7 +74,9 @@ fn answer(request: Question, seen: &Shared) {
 
 /// Makes a request or a call, and notes its outcome.
 pub(super) async fn ask(net: Net, to: Public, number: usize, seen: Shared) {
-    seen.borrow_mut().outcomes.insert(number, Outcome::Unknown);
+    let caller = Rc::new(());
+    let pending = Outcome::Pending(Rc::downgrade(&caller));
+    seen.borrow_mut().outcomes.insert(number, pending);
     let body = number.to_string();
     let outcome = if number.is_multiple_of(2) {
         match net.ask(to, "work", body, DAY * 365, false).await {
