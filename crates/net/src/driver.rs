@@ -57,6 +57,7 @@ const GOODBYE: Duration = Duration::from_millis(250);
 pub type BoxedRecorder = Box<dyn Recorder + Send>;
 
 /// Something that happens.
+#[allow(clippy::large_enum_variant, reason = "boxing would slow every call")]
 enum Input {
     Call(Call),
     Signal(u8, Signal),
