@@ -66,7 +66,7 @@ impl Mail {
             return Err(Refusal::Full);
         }
         self.charge_holding(from, (id, to), body.len(), cx)?;
-        self.inbox.note_relayed(from, id);
+        self.inbox.note_relayed(from, id, cx.now());
         let draft = Draft {
             id: forward,
             to,
@@ -145,7 +145,7 @@ impl Mail {
         let Some(acks) = self.take_parcel(origin, parcel, cx) else {
             return Ok(false);
         };
-        self.inbox.note_relayed(friend, id);
+        self.inbox.note_relayed(friend, id, cx.now());
         // Saved together with the message, so that no crash loses the acknowledgement.
         if !acks.is_empty() {
             let items = acks.into_iter().map(Item::ack);

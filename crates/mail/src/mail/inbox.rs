@@ -30,6 +30,8 @@ use crate::talk::{Event, Letter, Timer};
 
 /// The number of broadcasts, and of relayed parcels, that are remembered.
 const RECENT: usize = 1_024;
+/// How long a relayed parcel is remembered. Its sender repeats it until it stops naming it.
+const RELAYED: Duration = Duration::from_secs(600);
 /// The maximum number of unaccepted messages: short ones take far more memory than their bodies.
 const MAX_MESSAGES: usize = 1 << 18;
 
@@ -88,7 +90,7 @@ pub(super) struct Inbox {
     /// Broadcasts that came.
     casts: VecDeque<Id>,
     /// The latest held and forwarded parcels, which version 0.1.0 may name as predecessors.
-    relayed: VecDeque<(Public, Id)>,
+    relayed: VecDeque<((Public, Id), Time)>,
     /// The number of rejections since the start, by outcome.
     rejections: BTreeMap<&'static str, u64>,
 }
@@ -179,7 +181,9 @@ impl Inbox {
     fn before(&self, came: &Stored) -> Option<Id> {
         came.after.filter(|id| match self.find(came.from, *id) {
             Some(number) => self.waiting(number).is_some(),
-            None => !self.has(came.from, *id) && !self.relayed.contains(&(came.from, *id)),
+            None => {
+                !self.has(came.from, *id) && self.relayed.iter().all(|it| it.0 != (came.from, *id))
+            }
         })
     }
 
@@ -218,8 +222,9 @@ impl Inbox {
         }
     }
 
-    pub(super) fn note_relayed(&mut self, from: Public, id: Id) {
-        self.relayed.push_back((from, id));
+    pub(super) fn note_relayed(&mut self, from: Public, id: Id, now: Time) {
+        self.relayed.retain(|(_, came)| now < *came + RELAYED);
+        self.relayed.push_back(((from, id), now));
         if self.relayed.len() > RECENT {
             self.relayed.pop_front();
         }
@@ -459,7 +464,7 @@ mod tests {
             ..whole.clone()
         };
         assert_eq!(inbox.before(&next), next.after);
-        inbox.note_relayed(whole.from, whole.id);
+        inbox.note_relayed(whole.from, whole.id, Time::ZERO);
         assert_eq!(inbox.before(&next), None, "a relayed parcel is no gap");
     }
 }
