@@ -202,12 +202,7 @@ impl Desk {
                 reply,
             } => {
                 self.sends.insert(tag, reply);
-                let message = Box::new(Outgoing {
-                    tag,
-                    to,
-                    draft,
-                    headers,
-                });
+                let message = Box::new(Outgoing::new(tag, to, draft, headers));
                 let send = flow::Command::Send {
                     ticket,
                     message,

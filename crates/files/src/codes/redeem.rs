@@ -23,6 +23,7 @@ type Confirm = for<'a> fn(&'a ShortCode, &'a [Offer]) -> Pending<'a, Result<bool
 
 /// What the caller of a fetch accepts.
 #[derive(Clone, Copy)]
+#[non_exhaustive]
 pub enum Accept {
     /// All offers, unseen.
     Anything,

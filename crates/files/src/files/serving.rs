@@ -20,6 +20,7 @@ const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
 /// What a node is started for.
 #[derive(Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Purpose {
     /// All operations of a handle.
     Handle,

@@ -19,14 +19,23 @@ use crate::talk::{Config, Draft, Tag, Unsent};
 /// A message that is not in the outbox yet.
 #[derive(Clone, Debug)]
 pub struct Outgoing {
-    /// The tag of the event, `Queued` or `Refused`, that ends the send.
-    pub tag: Tag,
-    /// The receiver.
-    pub to: Public,
-    /// The content and options.
-    pub draft: Draft,
-    /// The headers.
-    pub headers: Headers,
+    tag: Tag,
+    pub(crate) to: Public,
+    pub(crate) draft: Draft,
+    headers: Headers,
+}
+
+impl Outgoing {
+    /// `tag` is that of the event, `Queued` or `Refused`, that ends the send.
+    #[must_use]
+    pub const fn new(tag: Tag, to: Public, draft: Draft, headers: Headers) -> Self {
+        Self {
+            tag,
+            to,
+            draft,
+            headers,
+        }
+    }
 }
 
 /// The waiting sends by receiver and ticket, each with the refusal that it gets if it gives up.
