@@ -8,10 +8,10 @@
 //!
 //! All ready inputs are handled before a single disk write (group commit), so a disk that needs two
 //! milliseconds per write still sustains thousands of messages a second. No effect is released
-//! before the state that it depends on is written, unless a flush interval allows that; [`Disk`]
-//! defers the other saves.
+//! before the state that it depends on is written, unless a flush interval allows that;
+//! [`deferral`] selects the saves that can wait.
 
-mod disk;
+pub(crate) mod deferral;
 mod gauge;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -33,7 +33,6 @@ use peerglass_wired::Timers;
 use peerglass_wired::runtime::Output;
 use tokio::sync::{mpsc, oneshot, watch};
 
-pub(crate) use self::disk::Disk;
 use self::gauge::Gauge;
 use crate::carrier::{Address, Carrier, Signal};
 use crate::connect::Problems;
@@ -77,7 +76,6 @@ enum Input {
 pub(crate) struct Parts {
     pub(crate) table: Table,
     pub(crate) carriers: Vec<Box<dyn Carrier>>,
-    pub(crate) disk: Disk,
     pub(crate) desk: Desk,
     pub(crate) called: mpsc::UnboundedReceiver<Call>,
     pub(crate) recorder: BoxedRecorder,
@@ -138,7 +136,7 @@ impl Driver {
         }
         self.take_first_signals();
         self.carry_out().await?;
-        self.parts.disk.flush().await?;
+        self.host.flush().await?;
         Ok(true)
     }
 
@@ -199,7 +197,7 @@ impl Driver {
             }
         }
         self.send_goodbyes().await?;
-        self.parts.disk.flush().await
+        self.host.flush().await
     }
 
     /// A carrier with back-pressure takes the last frames one at a time.
@@ -252,8 +250,8 @@ impl Driver {
             return self.waiting.drain(..).collect();
         }
         let recheck = self.awaits_room().then(|| self.host.now() + RECHECK);
-        let deadlines = [self.wakes.next(), self.parts.disk.deadline(), recheck];
-        let mut due = pin!(self.host.due(deadlines.into_iter().flatten().min()));
+        let deadline = self.wakes.next().into_iter().chain(recheck).min();
+        let mut due = pin!(self.host.due(deadline));
         let Parts {
             called, carriers, ..
         } = &mut self.parts;
@@ -475,7 +473,7 @@ impl Driver {
             let _ = reply.send(());
         }
         for _ in 0..AT_ONCE {
-            let Some((timer, cause)) = self.host.runtime.due_timer(now) else {
+            let Some((timer, cause)) = self.host.due_timer(now) else {
                 return;
             };
             let what = |words: &mut peerglass_record::Words| What::Timer(words.describe(&timer));
@@ -500,17 +498,8 @@ impl Driver {
 
     /// Carries out the effects of the batch, each after the saves that it depends on are written.
     async fn carry_out(&mut self) -> Result<(), SavedError> {
-        let (disk, now) = (&mut self.parts.disk, self.host.now());
-        if let Some(saves) = self.host.batch.take_saves() {
-            disk.queue(saves, now);
-        }
-        if disk.deadline().is_some_and(|deadline| deadline <= now) {
-            disk.flush().await?;
-        }
-        while let Some((output, cause)) = self.host.next_output() {
-            if self.parts.disk.holds(&output) {
-                self.parts.disk.flush().await?;
-            }
+        self.host.commit();
+        while let Some((output, cause)) = poll_fn(|cx| self.host.poll_output(cx)).await? {
             match output {
                 Output::Send(to, message) if self.has_room(message.carrier) => {
                     self.send(to, &message, cause);

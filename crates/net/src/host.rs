@@ -1,31 +1,44 @@
-//! [`Host`]: a protocol on the system's clock, with what each call of a handler needs.
+//! [`Host`]: a protocol with the system's clock, its timers and its file.
 //!
-//! Every event loop of this crate starts its protocol, calls it and waits for its timers through a
-//! host. The loops differ in what runs them, and therefore in how they write saves:
+//! ```text
+//!   call, due_timer ──▶ commit ──▶ poll_output ──▶ due
+//!   any number          one write  after its saves  sleep
+//! ```
 //!
-//! | loop | runs in | writes |
-//! |---|---|---|
-//! | messaging | a task | once for all ready inputs, and later if no output depends on it |
-//! | mesh | its owner's `poll` | in the background, after the owner has seen the events |
-//! | chat | its caller | blocking, because its synchronous methods return the error |
-//! | mixnet | a task | nothing |
+//! Messaging, chat, the mesh and the mixnet all run in this cycle. Their drivers supply the inputs
+//! and carry out the outputs; only the host decides when an output may take effect.
 
-use std::future::pending;
+mod disk;
+// Windows refuses to copy or remove the open file.
+#[cfg(all(test, unix))]
+mod tests;
+
+use std::future::{pending, poll_fn};
+use std::task::{Context, Poll, ready};
 
 use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Saved, Time};
 use peerglass_record::Cause;
+use peerglass_store::{SavedError, SavedFile};
 use peerglass_wired::runtime::{Batch, Environment, Output, Runtime};
 
+use self::disk::Disk;
+pub(crate) use self::disk::Policy;
 use crate::clock::Clock;
 
+/// An output, and the record that caused it.
+type Caused<P> = (Output<P>, Cause);
+
 pub(crate) struct Host<P: Protocol> {
-    pub(crate) runtime: Runtime<P>,
     pub(crate) config: P::Config,
     pub(crate) rng: Rng,
-    /// The saves and effects that the loop has not taken yet.
-    pub(crate) batch: Batch<P>,
     /// Whether the outputs include the steps of algorithms.
     pub(crate) watches_steps: bool,
+    runtime: Runtime<P>,
+    batch: Batch<P>,
+    /// The next output, while it waits for the disk.
+    held: Option<Caused<P>>,
+    /// `None`: saves are discarded.
+    disk: Option<Disk<P>>,
     me: Peer,
     clock: Clock,
 }
@@ -37,10 +50,18 @@ impl<P: Protocol> Host<P> {
             config,
             rng: Rng::new(seed),
             batch: Batch::default(),
+            held: None,
+            disk: None,
             watches_steps: false,
             me,
             clock: Clock::new(),
         }
+    }
+
+    /// Writes the protocol's saves to `file`, if there is one.
+    pub(crate) fn saving(mut self, file: Option<SavedFile>, policy: Policy<P>) -> Self {
+        self.disk = file.map(|file| Disk::new(file, policy));
+        self
     }
 
     pub(crate) fn now(&mut self) -> Time {
@@ -51,9 +72,11 @@ impl<P: Protocol> Host<P> {
         self.runtime.protocol()
     }
 
-    /// Waits until the protocol's next timer is due, or the loop's own `deadline` if it is earlier.
+    /// Waits until a timer, a deferred write or the driver's own `deadline` is due.
     pub(crate) fn due(&mut self, deadline: Option<Time>) -> impl Future<Output = ()> + use<P> {
-        let due = self.runtime.next_timer().into_iter().chain(deadline).min();
+        let write = self.disk.as_ref().and_then(Disk::deadline);
+        let times = [self.runtime.next_timer(), write, deadline];
+        let due = times.into_iter().flatten().min();
         let now = self.now();
         async move {
             match due {
@@ -64,7 +87,12 @@ impl<P: Protocol> Host<P> {
         }
     }
 
-    /// Calls a handler, and appends its saves and effects to the batch.
+    /// Removes and returns the earliest timer that is due at `now`, with its cause.
+    pub(crate) fn due_timer(&mut self, now: Time) -> Option<(P::Timer, Cause)> {
+        self.runtime.due_timer(now)
+    }
+
+    /// Calls a handler. If it saves anything, no output is released before the next commit.
     pub(crate) fn call<R>(
         &mut self,
         cause: Cause,
@@ -82,9 +110,63 @@ impl<P: Protocol> Host<P> {
         self.runtime.call(&mut self.batch, env, handler)
     }
 
-    /// Returns the next output of the batch. There is none until its saves have been taken.
-    pub(crate) fn next_output(&mut self) -> Option<(Output<P>, Cause)> {
-        self.runtime.next_output(&mut self.batch)
+    /// Queues the saves of all calls so far for one write.
+    pub(crate) fn commit(&mut self) {
+        let saves = self.batch.take_saves();
+        if let Some(disk) = &mut self.disk {
+            disk.queue(saves, self.clock.now());
+        }
+    }
+
+    /// Commits, and writes on this thread.
+    pub(crate) fn commit_blocking(&mut self) -> Result<(), SavedError> {
+        self.commit();
+        let written = self.disk.as_mut().map_or(Ok(()), Disk::write_blocking);
+        written.inspect_err(|_| self.discard_outputs())
+    }
+
+    /// Returns the next output, after any write that is due or that the output depends on.
+    pub(crate) fn poll_output(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<Option<Caused<P>>, SavedError>> {
+        loop {
+            ready!(self.poll_write(cx))?;
+            let next = self.ready_output();
+            if self.held.is_none() {
+                return Poll::Ready(Ok(next));
+            }
+        }
+    }
+
+    /// Returns the next output, unless it has to wait for a write.
+    pub(crate) fn ready_output(&mut self) -> Option<Caused<P>> {
+        if self.held.is_none() {
+            self.held = self.runtime.next_output(&mut self.batch);
+        }
+        let disk = self.disk.as_mut();
+        self.held
+            .take_if(|(output, _)| disk.is_none_or(|disk| disk.releases(output)))
+    }
+
+    /// Writes the deferred saves.
+    pub(crate) async fn flush(&mut self) -> Result<(), SavedError> {
+        if let Some(disk) = &mut self.disk {
+            disk.expedite();
+        }
+        poll_fn(|cx| self.poll_write(cx)).await
+    }
+
+    fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), SavedError>> {
+        if let Some(disk) = &mut self.disk {
+            ready!(disk.poll_write(cx)).inspect_err(|_| self.discard_outputs())?;
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    /// After a failed write, they would announce a state that a restart forgets.
+    fn discard_outputs(&mut self) {
+        (self.batch, self.held) = (Batch::default(), None);
     }
 }
 

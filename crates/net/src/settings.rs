@@ -32,7 +32,7 @@ use crate::carriers::covert::Covert;
 use crate::carriers::{Anywhere, TorOptions};
 use crate::connect::Problems;
 use crate::desk::Desk;
-use crate::driver::{BoxedRecorder, Disk, Driver, Parts};
+use crate::driver::{BoxedRecorder, Driver, Parts, deferral};
 use crate::host::Host;
 use crate::log::Log;
 use crate::net::Net;
@@ -385,11 +385,11 @@ impl Settings {
             mail = mail.anonymous();
         }
         let (desk, called, ends) = Desk::new(mail.card().clone(), config.longest);
-        let host = Host::new(Endpoint::new(mail), ME, config, getrandom::u64()?);
+        let host = Host::new(Endpoint::new(mail), ME, config, getrandom::u64()?)
+            .saving(Some(disk), deferral::policy(flush_interval));
         let parts = Parts {
             table,
             carriers,
-            disk: Disk::new(disk, flush_interval),
             desk,
             called,
             recorder,

@@ -29,7 +29,7 @@ use super::received;
 use super::transfers::{self, Transfers};
 use crate::carriers::Libp2pError;
 use crate::handles::held_by;
-use crate::host::{Host, start_or_restore};
+use crate::host::{Host, Policy, start_or_restore};
 use crate::log::TARGET;
 use crate::udp::{Interface, Sockets, interfaces};
 
@@ -122,7 +122,6 @@ pub struct Lan {
     outside: Option<Outside>,
     /// `None`: the peer keeps nothing, or sends only inline files.
     transfers: Option<Transfers>,
-    file: Option<SavedFile>,
     look: Time,
     notices: VecDeque<Notice>,
     /// Whether datagrams are told too.
@@ -159,7 +158,8 @@ impl Lan {
         config.hosts = Arc::new(addresses.clone());
         let user = options.user;
         let chat = Chat::new(&secret, user.as_deref().unwrap_or("somebody"));
-        let mut host = Host::new(chat, ME, config, getrandom::u64()?);
+        let mut host =
+            Host::new(chat, ME, config, getrandom::u64()?).saving(file, Policy::default());
         host.watches_steps = true;
         let look = host.now() + LOOK;
         let mut lan = Self {
@@ -177,7 +177,6 @@ impl Lan {
             exposure,
             sockets,
             outside: None,
-            file,
             look,
             notices: VecDeque::new(),
             is_verbose: false,
@@ -395,7 +394,7 @@ impl Lan {
             self.look = now + LOOK;
             self.look_for_networks()?;
         }
-        while let Some((timer, _)) = self.host.runtime.due_timer(now) {
+        while let Some((timer, _)) = self.host.due_timer(now) {
             self.call(|chat, cx| chat.on_timer(timer, cx))?;
         }
         Ok(())
@@ -426,17 +425,14 @@ impl Lan {
             run(chat, cx);
             chat.take_requests()
         });
-        // An event can cause a nested call, whose effects precede the rest of this batch.
-        let mut batch = std::mem::take(&mut self.host.batch);
-        // Without a file, the saves are discarded.
-        if let (Some(saves), Some(file)) = (batch.take_saves(), &self.file) {
-            file.write(saves)
-                .inspect_err(|why| tracing::error!(target: TARGET, %why, "chat stopped"))?;
-        }
+        self.host
+            .commit_blocking()
+            .inspect_err(|why| tracing::error!(target: TARGET, %why, "chat stopped"))?;
         for request in requests {
             self.send_mail(request);
         }
-        while let Some((output, _)) = self.host.runtime.next_output(&mut batch) {
+        // An event can cause a nested call, whose outputs precede the rest of these.
+        for (output, _) in Vec::from_iter(std::iter::from_fn(|| self.host.ready_output())) {
             match output {
                 Output::Send(to, message) => self.send(to, message),
                 Output::Event(_, event) => self.on_event(*event)?,

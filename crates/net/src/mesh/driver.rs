@@ -12,7 +12,6 @@
 
 use std::collections::VecDeque;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
@@ -25,13 +24,13 @@ use peerglass_mesh::{Command, Config, Event, Mesh};
 use peerglass_node::blocking;
 use peerglass_record::Cause;
 use peerglass_store::{SavedError, SavedFile};
-use peerglass_wired::runtime::{Batch, Output};
+use peerglass_wired::runtime::Output;
 
 use super::MeshError;
 use super::links::Links;
 use crate::carriers::overflows::Overflows;
 use crate::clock::Clock;
-use crate::host::{Host, start_or_restore};
+use crate::host::{Host, Policy, start_or_restore};
 use crate::log::TARGET;
 
 /// Maximum number of radio events, and of timers, that are handled before one disk write.
@@ -52,9 +51,6 @@ pub(crate) enum Report {
 
 pub(crate) struct Driver {
     host: Host<Mesh>,
-    /// `None`: nothing is kept.
-    file: Option<Arc<File>>,
-    write: Option<BoxFuture<'static, Result<(), SavedError>>>,
     links: Links,
     /// Why the radio cannot be used. `None`: it can.
     outage: Option<String>,
@@ -64,9 +60,6 @@ pub(crate) struct Driver {
     alarm: BoxFuture<'static, ()>,
     reports: VecDeque<Report>,
 }
-
-/// The peer's file, which a write in progress shares. `None`: the driver has closed it.
-struct File(Mutex<Option<SavedFile>>);
 
 impl Driver {
     /// Starts the peer in `path`, or a new one with this nickname. Also returns all that is saved
@@ -79,15 +72,14 @@ impl Driver {
         let (file, saved) = match path.map(Path::to_owned) {
             Some(path) => {
                 let (file, saved) = blocking(move || SavedFile::open(&path)).await?;
-                (Some(Arc::new(File(Mutex::new(Some(file))))), saved)
+                (Some(file), saved)
             }
             None => (None, Saved::new()),
         };
         let (mesh, config) = (Mesh::new(&random()?, nickname), Config::new(random()?));
+        let seed = u64::from_le_bytes(random()?);
         let mut driver = Self {
-            host: Host::new(mesh, Peer(0), config, u64::from_le_bytes(random()?)),
-            file,
-            write: None,
+            host: Host::new(mesh, Peer(0), config, seed).saving(file, Policy::default()),
             links: Links::new(radio),
             outage: None,
             lead: Duration::ZERO,
@@ -149,22 +141,12 @@ impl Driver {
     /// Writes all saves to disk, and then all packets to the radio. After an error, the driver
     /// must be dropped.
     pub(crate) fn poll_commit(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), SavedError>> {
-        loop {
-            if let Some(write) = &mut self.write {
-                let written = ready!(write.poll_unpin(cx));
-                self.write = None;
-                written.inspect_err(|why| {
-                    tracing::error!(target: TARGET, %why, "mesh peer stopped");
-                    self.host.batch = Batch::default();
-                })?;
-            }
-            let (Some(saves), Some(file)) = (self.host.batch.take_saves(), self.file.clone())
-            else {
-                self.transmit(cx);
-                return Poll::Ready(Ok(()));
-            };
-            self.write = Some(blocking(move || file.write(saves)).boxed());
+        let log = |why: &SavedError| tracing::error!(target: TARGET, %why, "mesh peer stopped");
+        self.host.commit();
+        while let Some((output, _)) = ready!(self.host.poll_output(cx)).inspect_err(log)? {
+            self.transmit(output, cx);
         }
+        Poll::Ready(Ok(()))
     }
 
     /// Handles the inputs that are ready. `Pending`: there were none.
@@ -182,7 +164,7 @@ impl Driver {
         }
         let now = self.host.now();
         for _ in 0..AT_ONCE {
-            let Some((timer, _)) = self.host.runtime.due_timer(now) else {
+            let Some((timer, _)) = self.host.due_timer(now) else {
                 break;
             };
             self.call(|mesh, cx| mesh.on_timer(timer, cx));
@@ -198,17 +180,14 @@ impl Driver {
     /// Says goodbye without waiting, unless that would need the disk.
     pub(crate) fn leave_at_once(&mut self) {
         self.command(Command::Leave);
-        if self.write.is_none() {
-            // The runtime releases nothing if saves are left.
-            self.transmit(&mut Context::from_waker(Waker::noop()));
+        while let Some((output, _)) = self.host.ready_output() {
+            self.transmit(output, &mut Context::from_waker(Waker::noop()));
         }
     }
 
-    fn transmit(&mut self, cx: &mut Context<'_>) {
-        while let Some((output, _)) = self.host.next_output() {
-            if let Output::Send(to, message) = output {
-                self.links.write(to, message.into_bytes(), cx);
-            }
+    fn transmit(&mut self, output: Output<Mesh>, cx: &mut Context<'_>) {
+        if let Output::Send(to, message) = output {
+            self.links.write(to, message.into_bytes(), cx);
         }
     }
 
@@ -274,27 +253,6 @@ impl Driver {
             }
             result
         })
-    }
-}
-
-/// Closes the file, after a write in progress, so that the peer can be started again at once.
-impl Drop for Driver {
-    fn drop(&mut self) {
-        if let Some(file) = &self.file {
-            file.lock().take();
-        }
-    }
-}
-
-impl File {
-    fn write(&self, saves: Vec<Save>) -> Result<(), SavedError> {
-        self.lock()
-            .as_ref()
-            .map_or(Ok(()), |file| file.write(saves))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<SavedFile>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

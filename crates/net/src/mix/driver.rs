@@ -47,7 +47,7 @@ impl Driver {
     /// Waits for a message or a timer, and handles it. It is cancel safe.
     pub(crate) async fn step(&mut self) {
         let now = self.host.now();
-        if let Some((timer, _)) = self.host.runtime.due_timer(now) {
+        if let Some((timer, _)) = self.host.due_timer(now) {
             return self.call(|peer, cx| peer.on_timer(timer, cx));
         }
         tokio::select! {
@@ -95,7 +95,7 @@ impl Driver {
 
     fn call(&mut self, handler: impl FnOnce(&mut Loopix, &mut Cx<'_, Loopix>)) {
         self.host.call(Cause::NONE, handler);
-        while let Some((output, _)) = self.host.next_output() {
+        while let Some((output, _)) = self.host.ready_output() {
             match output {
                 Output::Send(to, message) => self.links.send(to, message),
                 Output::Event(_, event) => self.events.push(*event),

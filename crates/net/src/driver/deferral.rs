@@ -1,0 +1,58 @@
+//! Which saves of the messaging protocol wait to share a write with later ones.
+//!
+//! A delivery needs two flushed writes: the sender's outbox and the receiver's inbox. Two more
+//! follow, for the acknowledgement and for `accept`, and the next message would wait behind them.
+//! Losing either only repeats something: a retransmission that the receiver recognises, or a
+//! redelivery that is marked as one. So they are deferred, which cuts the latency by a quarter
+//! (`examples/pace.rs`).
+//!
+//! With a flush interval, no output waits for the saves of messages.
+
+use std::time::Duration;
+
+use peerglass_mail::endpoint::{self, Endpoint};
+use peerglass_mail::{Event, Mail, State};
+use peerglass_wired::runtime::Output;
+
+use crate::host::Policy;
+
+/// How long a save that nothing depends on may wait.
+const MAX_DELAY: Duration = Duration::from_millis(2);
+
+/// `interval` is how long the saves of messages may lag behind their outputs. Zero: not at all.
+pub(crate) fn policy(interval: Duration) -> Policy<Endpoint> {
+    let strict = Policy {
+        may_lag: Mail::is_cleanup,
+        lag: MAX_DELAY,
+        depends_on_saves,
+        delay: MAX_DELAY,
+        erases: Mail::deletes_key,
+    };
+    match interval {
+        Duration::ZERO => strict,
+        lag => Policy {
+            may_lag: Mail::concerns_only_messages,
+            lag,
+            ..strict
+        },
+    }
+}
+
+/// Returns whether all earlier saves must be on disk before `output` takes effect. That a message
+/// is delivered is a fact about the receiver's disk, whatever happens to this one.
+fn depends_on_saves(output: &Output<Endpoint>) -> bool {
+    match output {
+        Output::Send(..) => true,
+        Output::Event(_, event) => !matches!(
+            **event,
+            endpoint::Event::Mail(
+                Event::Progress {
+                    state: State::Delivered,
+                    ..
+                },
+                _
+            )
+        ),
+        Output::Step(..) => false,
+    }
+}

@@ -1,0 +1,125 @@
+//! The oracle is a copy of the file, which is what a crash at that moment would leave.
+
+use std::fs;
+use std::task::Waker;
+use std::time::Duration;
+
+use peerglass_core::Save;
+use tempfile::TempDir;
+
+use super::*;
+
+const FILE: &str = "peer.db";
+
+/// The tests pass their own handlers to [`Host::call`].
+struct Idle;
+
+impl Protocol for Idle {
+    type Config = ();
+    type Message = ();
+    type Timer = ();
+    type Command = ();
+    type Event = ();
+
+    fn start(&mut self, _: &mut Cx<'_, Self>) {}
+    fn on_message(&mut self, _: Peer, (): (), _: &mut Cx<'_, Self>) {}
+    fn on_timer(&mut self, (): (), _: &mut Cx<'_, Self>) {}
+    fn on_command(&mut self, (): (), _: &mut Cx<'_, Self>) {}
+    fn on_unreachable(&mut self, _: Peer, _: &mut Cx<'_, Self>) {}
+    fn peers(&self, _: &mut dyn FnMut(Peer)) {}
+}
+
+fn start(policy: Policy<Idle>) -> (Host<Idle>, TempDir) {
+    let folder = TempDir::new().unwrap();
+    let (file, _) = SavedFile::open(&folder.path().join(FILE)).unwrap();
+    let host = Host::new(Idle, Peer(0), (), 0).saving(Some(file), policy);
+    (host, folder)
+}
+
+/// Sends to peer `n`, and only then saves row `n`.
+fn promise(host: &mut Host<Idle>, n: u32) {
+    host.call(Cause::NONE, |_, cx| {
+        cx.send(Peer(n), ());
+        cx.save(("row", u64::from(n)), [1]);
+    });
+}
+
+fn rows(folder: &TempDir) -> usize {
+    let copy = folder.path().join("copy.db");
+    fs::copy(folder.path().join(FILE), &copy).unwrap();
+    SavedFile::open(&copy).unwrap().1.iter().count()
+}
+
+async fn next(host: &mut Host<Idle>) -> Result<Option<Caused<Idle>>, SavedError> {
+    host.commit();
+    poll_fn(|cx| host.poll_output(cx)).await
+}
+
+fn deferring(may_lag: fn(&Save) -> bool) -> Policy<Idle> {
+    let day = Duration::from_hours(24);
+    Policy {
+        may_lag,
+        lag: day,
+        delay: day,
+        ..Policy::default()
+    }
+}
+
+#[tokio::test]
+async fn outputs_keep_their_order_and_follow_their_saves_also_with_calls_during_a_write() {
+    for policy in [Policy::default(), deferring(|_| false)] {
+        let (mut host, folder) = start(policy);
+        let mut sent = 0;
+        let mut check = |(output, _): Caused<Idle>| {
+            assert!(matches!(output, Output::Send(to, ()) if to.index() == sent));
+            sent += 1;
+            assert!(rows(&folder) >= sent);
+        };
+        for n in 0..4 {
+            promise(&mut host, n);
+            host.ready_output().map(&mut check);
+            host.commit();
+            if let Poll::Ready(output) = host.poll_output(&mut Context::from_waker(Waker::noop())) {
+                output.unwrap().map(&mut check);
+            }
+        }
+        while let Some(output) = next(&mut host).await.unwrap() {
+            check(output);
+        }
+        assert_eq!(sent, 4);
+    }
+}
+
+#[tokio::test]
+async fn lagging_saves_are_written_at_the_row_limit_on_a_flush_and_on_drop() {
+    let (mut host, folder) = start(deferring(|_| true));
+    for (promises, written) in [(0..4095, 0), (4095..4096, 4096), (4096..4097, 4096)] {
+        for n in promises {
+            promise(&mut host, n);
+            assert!(next(&mut host).await.unwrap().is_some());
+        }
+        assert_eq!(rows(&folder), written);
+    }
+    host.flush().await.unwrap();
+    assert_eq!(rows(&folder), 4097);
+    promise(&mut host, 4097);
+    host.commit();
+    drop(host);
+    assert_eq!(rows(&folder), 4098);
+}
+
+#[tokio::test]
+async fn a_failed_write_discards_its_outputs() {
+    let (mut host, folder) = start(Policy {
+        erases: |_| true,
+        ..deferring(|_| false)
+    });
+    // Erasing replaces the file, which fails if it is gone.
+    fs::remove_file(folder.path().join(FILE)).unwrap();
+    (0..2).for_each(|n| promise(&mut host, n));
+    assert!(next(&mut host).await.is_err());
+    assert!(host.ready_output().is_none());
+    promise(&mut host, 2);
+    assert!(host.commit_blocking().is_err());
+    assert!(host.ready_output().is_none());
+}
