@@ -1,39 +1,16 @@
 //! Without concurrency, the steps and the allocations of a check are linear in the history.
 
-use std::alloc::{GlobalAlloc, Layout, System};
-use std::cell::Cell;
-
 use peerglass_history::Datatype::{
     self, Bank, Counter, Kv, ListAppend, Lock, Queue, Register, RwRegister, Set,
 };
 use peerglass_history::{Checker, Consistency};
 use serde_json::{Value, json};
+use test_support::allocations::Counting;
 
 use crate::serial;
 
-thread_local! {
-    /// The bytes that this thread has allocated, whether or not it has freed them.
-    static ALLOCATED: Cell<usize> = const { Cell::new(0) };
-}
-
-struct Counting;
-
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
-
-// SAFETY: every call is passed to the system's allocator unchanged.
-unsafe impl GlobalAlloc for Counting {
-    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        ALLOCATED.set(ALLOCATED.get().wrapping_add(layout.size()));
-        // SAFETY: the caller's guarantees are those that `System` needs.
-        unsafe { System.alloc(layout) }
-    }
-
-    unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        // SAFETY: `pointer` is from `System.alloc`, with this layout.
-        unsafe { System.dealloc(pointer, layout) }
-    }
-}
 
 /// Returns valid histories of about `2 * n` operations in which the state grows, if it can.
 fn examples(n: usize) -> Vec<(Datatype, Vec<Value>)> {
@@ -122,10 +99,10 @@ fn four_times_the_operations_take_about_four_times_the_steps_and_the_memory() {
             let [short, long] = histories.each_ref().map(|history| {
                 let steps = 16 * history.operations().len() as u64;
                 let checker = Checker::new(datatype).consistency(level).steps(steps);
-                let before = ALLOCATED.get();
-                let verdict = checker.check(history).unwrap();
-                assert!(verdict.is_valid(), "{datatype} {level}: {verdict}");
-                ALLOCATED.get() - before
+                ALLOCATOR.measure(|| {
+                    let verdict = checker.check(history).unwrap();
+                    assert!(verdict.is_valid(), "{datatype} {level}: {verdict}");
+                })
             });
             assert!(long < 5 * short, "{datatype} {level}: {short}, then {long}");
         }

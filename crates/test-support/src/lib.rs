@@ -1,6 +1,7 @@
 //! Scaffolding that the tests of several crates share: skips, test beds and third-party programs.
 #![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
+pub mod allocations;
 pub mod outside;
 
 use std::fs::File;
