@@ -175,6 +175,8 @@ class Run:
 
     def topology(self, at: str | float | None = None) -> Topology:
         """Returns the overlay graph at a time (`"30 s"`, or seconds), by default at the end."""
+        if at is not None and not 0 <= seconds(at) < 2**64 / 1e9:
+            raise PeerglassError(f"cannot show the topology at {at}: choose a time within the run")
         return Topology(self._native.topology(None if at is None else nanoseconds(at)))
 
     def operation(self, name: str) -> Operation:

@@ -253,3 +253,9 @@ def test_a_partial_run_names_its_window(tmp_path: Path, monkeypatch: pytest.Monk
     with pytest.raises(pg.PeerglassError, match="only from 5 s to 6 s"):
         run.topology(4)
     assert repr(SMALL.simulate()).endswith("records>")
+
+
+@pytest.mark.parametrize("at", [-1, 1e11, float("inf"), float("nan")])
+def test_a_topology_at_an_impossible_time_is_refused(at):
+    with pytest.raises(pg.PeerglassError, match="choose a time within the run"):
+        SMALL.simulate().topology(at)

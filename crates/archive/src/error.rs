@@ -25,7 +25,10 @@ pub enum OpenError {
     )]
     Occupied(PathBuf),
     /// It is no run.
-    #[error("{0} is not a run: give a directory that a run was recorded into, with its run.json")]
+    #[error(
+        "{0} is not a run, because its run.json is missing or damaged: give a directory that a run \
+         was recorded into"
+    )]
     NotARun(PathBuf),
     /// It is of another schema.
     #[error(
