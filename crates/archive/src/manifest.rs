@@ -153,10 +153,8 @@ pub fn mark_partial(dir: &Path, selection: &str) -> io::Result<()> {
     )
 }
 
-/// Returns the filter that selected the records of the run in `dir`, unless it has all of them.
-#[doc(hidden)]
-#[must_use]
-pub fn partial(dir: &Path) -> Option<String> {
+/// Returns what [`mark_partial`] has added to the manifest in `dir`.
+pub(crate) fn partial(dir: &Path) -> Option<String> {
     Extras::read(dir)?.partial
 }
 

@@ -34,6 +34,7 @@ use peerglass_trace::follow::{self, Chain, Until};
 use peerglass_trace::{Filter, Kind, Outline, Reader, Row, RunHeader, Walk, read};
 use thiserror::Error;
 
+use crate::manifest::{self, State};
 use crate::{OpenError, OperationAt, ReadError, Run};
 
 /// Operations whose records are looked up at a time: a filter has a longest text.
@@ -123,6 +124,23 @@ impl Recorded {
         match self {
             Recorded::Run(run) => &run.manifest().header,
             Recorded::Lines(lines) => &lines.header,
+        }
+    }
+
+    /// Returns the filter that selected the records, unless the run has all of them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn partial(&self) -> Option<String> {
+        match self {
+            Recorded::Run(run) if run.is_computed() => None,
+            Recorded::Run(run) if run.manifest().rest.state == State::Finished => {
+                manifest::partial(run.dir())
+            }
+            // An export or a killed run says so only in its first record.
+            _ => {
+                let first = self.rows(None).ok()?.next()?.ok()?;
+                peerglass_trace::partial::selection(&first).map(|it| it.to_string())
+            }
         }
     }
 

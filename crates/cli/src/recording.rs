@@ -160,7 +160,7 @@ pub(crate) fn open(path: &Path) -> Result<peerglass_archive::Recorded, Failure> 
             one_line(missing)
         ));
     }
-    if let Some(selection) = peerglass_archive::manifest::partial(path) {
+    if let Some(selection) = kept.partial() {
         output::warn(format_args!(
             "the run {} is partial: its views are valid only for `{}`",
             name(path),

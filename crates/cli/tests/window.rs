@@ -69,6 +69,20 @@ fn readers_say_that_a_run_is_partial_until_it_is_replaced() {
 }
 
 #[test]
+fn an_exported_or_killed_window_is_still_partial() {
+    let home = home();
+    run(&home, "sim s.toml --out run --start 20s --end 22s").fine();
+    run(&home, "inspect run --as jsonl --out run.jsonl").fine();
+    let finished = String::from_utf8(home.read("run/run.json")).unwrap();
+    let (start, _) = finished.split_once(r#""finished""#).unwrap();
+    home.write("run/run.json", format!(r#"{start}"running"}}"#));
+    for path in ["run", "run.jsonl"] {
+        run(&home, &format!("topology {path} --at 30s")).fails(2, &["from 20 s to 22 s"]);
+        run(&home, &format!("history {path} --model register")).fails(2, &["is partial"]);
+    }
+}
+
+#[test]
 fn a_window_that_makes_no_sense_is_refused() {
     let home = home();
     for (flags, why) in [

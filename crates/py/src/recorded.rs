@@ -10,7 +10,7 @@ use arrow_array::{
     ArrayRef, BooleanArray, Int64Array, StringArray, UInt32Array, UInt64Array,
     builder::StringBuilder,
 };
-use peerglass_archive::{Batch, Run, manifest};
+use peerglass_archive::{Batch, Run};
 use peerglass_core::{Peer, Time};
 use peerglass_trace::export::{self, Format, Options};
 use peerglass_trace::filter::Look;
@@ -66,8 +66,7 @@ impl Recorded {
 
     /// The filter that selected its records, unless it has all of them.
     fn partial(&self) -> Option<String> {
-        let is_stored = self.source.is_none();
-        is_stored.then(|| manifest::partial(self.run.dir()))?
+        peerglass_archive::Recorded::Run(self.run.clone()).partial()
     }
 
     /// The records that pass a filter, or all.

@@ -14,7 +14,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use peerglass_archive::{Recorded, manifest};
+use peerglass_archive::Recorded;
 use peerglass_core::Time;
 use peerglass_lab::runner::Runner;
 use peerglass_lab::stepping::Controls;
@@ -131,12 +131,11 @@ impl Window {
     }
 }
 
-/// Returns the start and end of the window, if `recorded` is the directory of a partial run.
+/// Returns the start and end of the window, if `recorded` is a partial run.
 #[doc(hidden)]
 #[must_use]
 pub fn recorded_times(recorded: &Recorded) -> Option<[Time; 2]> {
-    let is_stored = matches!(recorded, Recorded::Run(run) if !run.is_computed());
-    let selection = is_stored.then(|| manifest::partial(recorded.path()))??;
+    let selection = recorded.partial()?;
     let (start, end) = selection.parse::<Filter>().ok()?.bounds().time.extremes()?;
     Some([start, end].map(Time::from_nanos))
 }

@@ -10,7 +10,8 @@ use crate::{Filter, Kind};
 pub const PARTIAL: &str = "partial";
 
 /// Returns what was recorded, if `record` marks a partial run.
-pub(crate) fn selection(record: &dyn Look) -> Option<Filter> {
+#[must_use]
+pub fn selection(record: &dyn Look) -> Option<Filter> {
     let is_mark = record.which()? == Kind::Fault && record.name()? == PARTIAL;
     is_mark.then(|| record.why()?.parse().ok())?
 }

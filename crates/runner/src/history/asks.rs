@@ -31,7 +31,7 @@ pub struct Ask {
 ///
 /// If the records cannot be read, have no ask, or hold only a part of a command.
 pub fn recorded_asks(run: &Recorded) -> Result<Vec<Ask>, Cause> {
-    if crate::recorded_times(run).is_some() {
+    if run.partial().is_some() {
         return Err(PARTIAL.into());
     }
     let filter = "kind == command || (kind == event && type == done)".parse()?;

@@ -63,9 +63,9 @@ pub(super) fn export(
             "the last record is at {end} s, before --at {at} s"
         ));
     }
-    // Opening a directory has already warned that it is partial.
-    let is_dir = matches!(recorded, Recorded::Kept(kept) if kept.path().is_dir());
-    let is_new = |warning: &&String| !(is_dir && warning.starts_with("The run is partial"));
+    // Opening the run has already warned that it is partial.
+    let has_warned = matches!(recorded, Recorded::Kept(kept) if kept.partial().is_some());
+    let is_new = |warning: &&String| !(has_warned && warning.starts_with("The run is partial"));
     replay
         .warnings()
         .iter()
