@@ -10,7 +10,8 @@
 
 mod disk;
 // Windows refuses to copy or remove the open file.
-#[cfg(all(test, unix))]
+#[cfg(unix)]
+#[cfg(test)]
 mod tests;
 
 use std::future::{pending, poll_fn};
@@ -92,7 +93,7 @@ impl<P: Protocol> Host<P> {
         self.runtime.due_timer(now)
     }
 
-    /// Calls a handler. If it saves anything, no output is released before the next commit.
+    /// Calls a handler. If it saves anything, its outputs wait for the next commit.
     pub(crate) fn call<R>(
         &mut self,
         cause: Cause,

@@ -9,6 +9,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use peerglass_core::{Name, Protocol, Save, Time};
+use peerglass_node::blocking;
 use peerglass_store::{SavedError, SavedFile};
 use peerglass_wired::runtime::Output;
 
@@ -32,11 +33,18 @@ pub(crate) struct Policy<P: Protocol> {
 }
 
 pub(super) struct Disk<P: Protocol> {
-    /// A write in progress shares the file. It is `None` once this is dropped.
-    file: Arc<Mutex<Option<SavedFile>>>,
+    shared: Arc<Mutex<Shared>>,
     policy: Policy<P>,
     queue: Queue,
     write: Option<Write>,
+}
+
+/// What a write in progress works on.
+struct Shared {
+    /// `None`: the disk was dropped.
+    file: Option<SavedFile>,
+    /// They wait here, because a runtime that shuts down discards work that has not begun.
+    saves: Vec<Save>,
 }
 
 /// The saves of the next write.
@@ -52,8 +60,9 @@ struct Queue {
 
 impl<P: Protocol> Disk<P> {
     pub(super) fn new(file: SavedFile, policy: Policy<P>) -> Self {
+        let (file, saves) = (Some(file), Vec::new());
         Self {
-            file: Arc::new(Some(file).into()),
+            shared: Arc::new(Shared { file, saves }.into()),
             policy,
             queue: Queue::default(),
             write: None,
@@ -102,30 +111,35 @@ impl<P: Protocol> Disk<P> {
             if !self.queue.is_due {
                 return Poll::Ready(Ok(()));
             }
-            self.write = Some(Box::pin(peerglass_node::blocking(self.take_write())));
+            self.hand_over();
+            let (shared, erases) = (Arc::clone(&self.shared), self.policy.erases);
+            self.write = Some(Box::pin(blocking(move || lock(&shared).write(erases))));
         }
     }
 
-    /// Writes the queued saves on this thread, unless they could overtake a write in progress.
+    /// Writes on this thread. A write in progress is only completed: it may have failed unseen.
     pub(super) fn write_blocking(&mut self) -> Result<(), SavedError> {
-        if self.queue.rows.is_empty() || self.write.is_some() {
-            return Ok(());
+        if self.write.is_none() {
+            self.hand_over();
         }
-        self.take_write()()
+        lock(&self.shared).write(self.policy.erases)
     }
 
-    /// Empties the queue, and returns the work that writes it in one transaction.
-    fn take_write(&mut self) -> Box<dyn FnOnce() -> Result<(), SavedError> + Send + Sync> {
+    fn hand_over(&mut self) {
         let rows = std::mem::take(&mut self.queue).rows.into_iter();
-        let (file, erases) = (Arc::clone(&self.file), self.policy.erases);
-        Box::new(move || {
-            let saves = Vec::from_iter(rows.map(|(name, value)| Save { name, value }));
-            match &mut *lock(&file) {
-                Some(file) if saves.iter().any(erases) => file.write_and_erase(saves),
-                Some(file) => file.write(saves),
-                None => Ok(()),
-            }
-        })
+        lock(&self.shared).saves = rows.map(|(name, value)| Save { name, value }).collect();
+    }
+}
+
+impl Shared {
+    /// Writes the saves in one transaction.
+    fn write(&mut self, erases: fn(&Save) -> bool) -> Result<(), SavedError> {
+        let saves = std::mem::take(&mut self.saves);
+        match &mut self.file {
+            Some(file) if saves.iter().any(erases) => file.write_and_erase(saves),
+            Some(file) if !saves.is_empty() => file.write(saves),
+            _ => Ok(()),
+        }
     }
 }
 
@@ -133,8 +147,8 @@ impl<P: Protocol> Drop for Disk<P> {
     fn drop(&mut self) {
         // A program may return from `main` without `close`. No caller is left to hear of a failure.
         let _ = self.write_blocking();
-        // This waits for a write in progress, so that the peer can be started again at once.
-        lock(&self.file).take();
+        // The peer can then be started again at once.
+        lock(&self.shared).file = None;
     }
 }
 
@@ -150,6 +164,6 @@ impl<P: Protocol> Default for Policy<P> {
     }
 }
 
-fn lock(file: &Mutex<Option<SavedFile>>) -> MutexGuard<'_, Option<SavedFile>> {
-    file.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,11 +1,13 @@
 //! The oracle is a copy of the file, which is what a crash at that moment would leave.
 
 use std::fs;
-use std::task::Waker;
+use std::sync::mpsc;
 use std::time::Duration;
 
+use futures::FutureExt;
 use peerglass_core::Save;
 use tempfile::TempDir;
+use tokio::runtime::{Builder, Runtime as Tokio};
 
 use super::*;
 
@@ -65,29 +67,44 @@ fn deferring(may_lag: fn(&Save) -> bool) -> Policy<Idle> {
     }
 }
 
-#[tokio::test]
-async fn outputs_keep_their_order_and_follow_their_saves_also_with_calls_during_a_write() {
+/// Starts the write of row 0, and promises row 1 meanwhile. The write does not begin before the
+/// returned sender is dropped.
+fn stall(host: &mut Host<Idle>) -> (Tokio, mpsc::Sender<()>) {
+    let tokio = Builder::new_current_thread()
+        .max_blocking_threads(1)
+        .build()
+        .unwrap();
+    let (gate, opened) = mpsc::channel();
+    tokio.spawn_blocking(move || opened.recv());
+    for n in 0..2 {
+        let _within = tokio.enter();
+        promise(host, n);
+        assert!(host.ready_output().is_none());
+        assert!(next(host).now_or_never().is_none());
+    }
+    (tokio, gate)
+}
+
+#[test]
+fn outputs_keep_their_order_and_follow_their_saves_also_with_calls_during_a_write() {
     for policy in [Policy::default(), deferring(|_| false)] {
         let (mut host, folder) = start(policy);
-        let mut sent = 0;
-        let mut check = |(output, _): Caused<Idle>| {
-            assert!(matches!(output, Output::Send(to, ()) if to.index() == sent));
-            sent += 1;
-            assert!(rows(&folder) >= sent);
-        };
-        for n in 0..4 {
-            promise(&mut host, n);
-            host.ready_output().map(&mut check);
-            host.commit();
-            if let Poll::Ready(output) = host.poll_output(&mut Context::from_waker(Waker::noop())) {
-                output.unwrap().map(&mut check);
-            }
+        let (tokio, _) = stall(&mut host);
+        for n in 0..2 {
+            let output = tokio.block_on(next(&mut host)).unwrap();
+            assert!(matches!(output, Some((Output::Send(to, ()), _)) if to.index() == n));
+            assert!(rows(&folder) > n);
         }
-        while let Some(output) = next(&mut host).await.unwrap() {
-            check(output);
-        }
-        assert_eq!(sent, 4);
     }
+}
+
+#[test]
+fn a_drop_completes_a_write_that_has_not_begun_and_frees_the_file() {
+    let (mut host, folder) = start(Policy::default());
+    let (_tokio, _gate) = stall(&mut host);
+    drop(host);
+    let (_, saved) = SavedFile::open(&folder.path().join(FILE)).unwrap();
+    assert!(saved.get(("row", 0)).is_some());
 }
 
 #[tokio::test]
@@ -108,17 +125,18 @@ async fn lagging_saves_are_written_at_the_row_limit_on_a_flush_and_on_drop() {
     assert_eq!(rows(&folder), 4098);
 }
 
-#[tokio::test]
-async fn a_failed_write_discards_its_outputs() {
+#[test]
+fn a_failed_write_discards_its_outputs_and_later_saves() {
     let (mut host, folder) = start(Policy {
         erases: |_| true,
         ..deferring(|_| false)
     });
     // Erasing replaces the file, which fails if it is gone.
     fs::remove_file(folder.path().join(FILE)).unwrap();
-    (0..2).for_each(|n| promise(&mut host, n));
-    assert!(next(&mut host).await.is_err());
+    let (tokio, _) = stall(&mut host);
+    assert!(tokio.block_on(next(&mut host)).is_err());
     assert!(host.ready_output().is_none());
+    assert!(host.commit_blocking().is_ok(), "row 1 was still queued");
     promise(&mut host, 2);
     assert!(host.commit_blocking().is_err());
     assert!(host.ready_output().is_none());
