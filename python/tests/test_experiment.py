@@ -66,7 +66,8 @@ def test_who_makes_the_runs_does_not_matter(lookups: pg.Experiment) -> None:
 
 
 def test_dask_makes_the_same_runs(lookups: pg.Experiment) -> None:
-    distributed = pytest.importorskip("distributed")
+    import distributed
+
     with distributed.Client(processes=False, dashboard_address=None, n_workers=1) as client:
         assert str(lookups.run(workers=client)) == str(lookups.run())
 

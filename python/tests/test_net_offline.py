@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from peerglass import PeerglassError, net
 from peerglass.world import World
+from prerequisites import require
 
 
 def test_real_peers_that_never_meet_reach_delivered_by_files(tmp_path: Path) -> None:
@@ -90,8 +91,8 @@ def unpadded(text: str) -> bytes:
     return base64.urlsafe_b64decode(text + "==")
 
 
-@pytest.mark.skipif(shutil.which("node") is None, reason="Node is not installed")
 def test_an_independent_implementation_agrees_in_both_directions() -> None:
+    require(shutil.which("node"), "Node")
     data = bytes(range(256)) * 300
     with World() as world:
         alice = world.open("alice")

@@ -110,8 +110,8 @@ fn narrate<P: Protocol>(cx: &mut Cx<'_, P>, name: &'static str, says: impl Displ
 }
 
 fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
-    let (sum, count) = values.fold((0.0, 0.0), |(sum, count), it| (sum + it, count + 1.0));
-    (count > 0.0).then(|| sum / count)
+    let values = Vec::from_iter(values);
+    (!values.is_empty()).then(|| peerglass_sim::statistics::mean(&values))
 }
 
 #[cfg(test)]

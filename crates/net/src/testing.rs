@@ -32,6 +32,8 @@ use std::ops::Range;
 use std::panic::{AssertUnwindSafe, Location, catch_unwind, resume_unwind};
 use std::time::Duration;
 
+use peerglass_core::backoff;
+
 pub use peerglass_trace::replay::{Replay, Selection};
 
 pub use self::conformance::{Conformance, Rule, Violation};
@@ -94,7 +96,7 @@ pub fn assert_eventually(
         while !condition().await {
             assert!(net.now().await.is_ok(), "{caller}: {}", net.stopped());
             net.sleep(interval).await;
-            interval = (interval * 2).min(timeout / 100).max(FIRST_INTERVAL);
+            interval = backoff::delay(interval, 1, timeout / 100).max(FIRST_INTERVAL);
         }
     };
     async move {

@@ -7,6 +7,7 @@ use crate::common::{heard_by, ms, send_many, world};
 use peerglass_core::{Peer, Time};
 use peerglass_record::DropCause;
 use peerglass_sim::network::latency::of_pair;
+use peerglass_sim::statistics::{deviation, mean};
 use peerglass_sim::{Access, Latency, Link, Loss, Network};
 use proptest::prelude::*;
 
@@ -26,15 +27,6 @@ fn delays(seed: u64, latency: Latency) -> Vec<f64> {
         .unwrap();
     sim.run_until_idle(2 * N);
     heard_by(&sim, 1, |heard| heard.0.as_secs_f64())
-}
-
-fn mean(values: &[f64]) -> f64 {
-    values.iter().sum::<f64>() / values.len() as f64
-}
-
-fn deviation(values: &[f64]) -> f64 {
-    let mean = mean(values);
-    (values.iter().map(|v| (v - mean).powi(2)).sum::<f64>() / (values.len() - 1) as f64).sqrt()
 }
 
 /// Within four standard errors: a seed in sixteen thousand would fail, and the seeds are fixed.

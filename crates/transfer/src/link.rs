@@ -30,7 +30,7 @@
 use core::time::Duration;
 use std::collections::VecDeque;
 
-use peerglass_core::{Peer, Time};
+use peerglass_core::{Peer, Time, backoff};
 use peerglass_store::Cid;
 use smallvec::SmallVec;
 
@@ -453,7 +453,8 @@ impl Link {
         let usual = self.latency.map_or(config.answer_default, |latency| {
             2 * latency + config.answer_slack
         });
-        usual.clamp(config.answer_min, config.answer_max) * (1 << self.silences.min(3))
+        let first = usual.clamp(config.answer_min, config.answer_max);
+        backoff::delay(first, self.silences.min(3), Duration::MAX)
     }
 
     /// The size of leaves, as soon as one came.

@@ -24,7 +24,7 @@
 
 use core::time::Duration;
 
-use peerglass_core::{Operation, Peer, Time};
+use peerglass_core::{Operation, Peer, Time, backoff};
 use peerglass_store::Cid;
 
 use crate::walk::Walk;
@@ -316,7 +316,7 @@ impl Session {
         }
         let idle = now.since(self.progress) >= config.retry;
         self.gap = if stuck || idle {
-            (self.gap * 2).min(config.retry_max)
+            backoff::delay(self.gap, 1, config.retry_max)
         } else {
             config.retry
         };

@@ -127,6 +127,7 @@ pub(crate) fn peer(of: &Described) -> Peer {
     }
 }
 
+/// Not the simulator's, because these tests check the measures independently.
 pub(crate) fn mean(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / values.len() as f64
 }
