@@ -4,7 +4,7 @@ use peerglass_core::Protocol;
 use peerglass_sim::{Simulation, Stats};
 use peerglass_trace::{Off, Totals};
 
-use crate::subject::Heard;
+use crate::heard::Heard;
 
 /// A simulation between two events. It has no recorder, so it can move between threads.
 pub(crate) type Paused<P, H> = Simulation<P, H, Off>;

@@ -40,6 +40,7 @@ pub mod experiment;
 pub mod files;
 mod forgery;
 pub mod formula;
+mod heard;
 pub mod hunt;
 pub mod laws;
 pub mod live;

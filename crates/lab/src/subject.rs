@@ -28,11 +28,12 @@ use std::time::Duration;
 
 use peerglass_core::{Peer, Protocol, Rng, Time};
 use peerglass_overlay::Discovery;
-use peerglass_sim::{Frames, Host, HostCx, Law};
+use peerglass_sim::{Frames, Law};
 use serde::de::DeserializeOwned;
 
 pub use crate::checkpoints::Checkpoints;
 pub use crate::forgery::Forgery;
+pub use crate::heard::Heard;
 use crate::plain::Plain;
 use crate::plan::Join;
 use crate::runner::{AnyProtocol, Row};
@@ -246,43 +247,6 @@ pub struct Ended {
     pub number: u64,
     /// Whether the operation succeeded.
     pub well: bool,
-}
-
-/// The local application of a subject's peer, which collects the protocol's events.
-#[derive(Clone, Debug)]
-pub struct Heard<P: Protocol>(Vec<(Time, P::Event)>);
-
-impl<P: Protocol> Heard<P> {
-    /// An application that has heard this.
-    pub(crate) fn of(events: impl Iterator<Item = (Time, P::Event)>) -> Self {
-        Self(events.collect())
-    }
-
-    pub(crate) fn hear(&mut self, at: Time, event: P::Event) {
-        self.0.push((at, event));
-    }
-
-    /// Returns all events, each with its time.
-    #[must_use]
-    pub fn events(&self) -> &[(Time, P::Event)] {
-        &self.0
-    }
-}
-
-impl<P: Protocol> Default for Heard<P> {
-    fn default() -> Self {
-        Self(Vec::new())
-    }
-}
-
-impl<P: Protocol> Host<P> for Heard<P> {
-    fn hand_over(&mut self, fresh: &mut Self) {
-        fresh.0 = std::mem::take(&mut self.0);
-    }
-
-    fn on_event(&mut self, event: P::Event, world: &mut HostCx<'_, P>) {
-        self.hear(world.now(), event);
-    }
 }
 
 /// A finished run, from which metrics are computed.
