@@ -75,7 +75,7 @@ pub struct Mail {
     pub(crate) admission: Admission,
     calendar: Calendar,
     outbox: Outbox,
-    inbox: Inbox,
+    pub(crate) inbox: Inbox,
     arriving: Arriving,
     requests: Requests,
     /// How many items found no room, by their kind.
@@ -495,7 +495,7 @@ impl Mail {
             }
         }
         for who in self.people.select(|_| true) {
-            self.look_up(who, cx);
+            self.people.look_up(who, cx);
             let next = cx.now() + cx.rng().duration(Duration::ZERO, SPREAD);
             if let Some(person) = self.people.get_mut(who) {
                 let delay = Duration::ZERO;

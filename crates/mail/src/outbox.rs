@@ -294,6 +294,12 @@ impl Outbox {
         }
         Some(draft)
     }
+
+    /// Returns the number of the letter that asked `friend` to hold `draft`.
+    pub(crate) fn hold_request(&self, friend: Public, draft: &Draft) -> Option<u64> {
+        let mut requests = self.hold_requests(draft.to, draft.id);
+        requests.find_map(|(holder, number)| (holder == friend).then_some(number))
+    }
 }
 
 impl Draft {

@@ -72,7 +72,7 @@ impl Mail {
     /// hold.
     pub(super) fn entrust(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         for friend in self.friends_for(who) {
-            let is_new = |draft: &Draft| self.hold_request(friend, draft).is_none();
+            let is_new = |draft: &Draft| self.outbox.hold_request(friend, draft).is_none();
             let new = self.holdable(who).filter(|(_, draft)| is_new(draft));
             let new = new.map(|(turn, _)| turn).take(self.room_at(friend));
             for turn in new.collect::<Vec<_>>() {
@@ -95,7 +95,7 @@ impl Mail {
     fn entrust_again(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
         for friend in self.friends_for(who) {
             let had_no_room = |(_, draft): &(Turn, &Draft)| {
-                let request = self.hold_request(friend, draft);
+                let request = self.outbox.hold_request(friend, draft);
                 let request = request.and_then(|number| self.outbox.get(number));
                 request.is_some_and(|it| it.state == State::Refused(Refusal::Full))
             };
@@ -147,12 +147,6 @@ impl Mail {
         AT_ONCE.saturating_sub(pending.count())
     }
 
-    /// Returns the number of the letter that asked `friend` to hold `draft`.
-    fn hold_request(&self, friend: Public, draft: &Draft) -> Option<u64> {
-        let mut requests = self.outbox.hold_requests(draft.to, draft.id);
-        requests.find_map(|(holder, number)| (holder == friend).then_some(number))
-    }
-
     fn ask_to_hold(&mut self, friend: Public, who: Public, turn: Turn, cx: &mut Cx<'_, Self>) {
         if let Some(letter @ Item::Letter { id, left, .. }) = self.letter(turn, cx)
             && let Some(draft) = self.outbox.get(turn.1)
@@ -167,6 +161,7 @@ impl Mail {
     fn hold_request_id(&self, friend: Public, draft: &Draft) -> Id {
         // Versions up to 0.1.1 derived another id, and a repetition must keep it.
         if let Some(earlier) = self
+            .outbox
             .hold_request(friend, draft)
             .and_then(|it| self.outbox.get(it))
         {

@@ -25,7 +25,7 @@ pub(crate) use self::queue::Sender;
 use self::queue::{Class, Line, Queued};
 use super::Mail;
 use super::sending::send;
-use crate::flight::{Flight, LARGE, Limits, What};
+use crate::flight::{LARGE, Limits, What};
 use crate::frame::{Frame, Message, UNIT, units};
 use crate::headers::Priority;
 use crate::keys::Public;
@@ -206,7 +206,7 @@ impl Mail {
                 if let Some(share) = self.pacer.labels.get(&parcel) {
                     queued.sender = share.sender;
                     (Class::Data(share.priority), line, true)
-                } else if let Some((who, id, flight)) = self.flight_numbered(parcel) {
+                } else if let Some((who, id, flight)) = self.people.flight_numbered(parcel) {
                     flight.pause();
                     queued.flight = Some((who, id, parcel));
                     let is_repeat = line == Line::Short && !flight.is_first;
@@ -227,11 +227,6 @@ impl Mail {
             self.note_overflow("frame", cx);
         }
         None
-    }
-
-    fn flight_numbered(&mut self, parcel: u64) -> Option<(Public, Id, &mut Flight)> {
-        let (who, id) = self.people.find_flight(parcel)?;
-        Some((who, id, self.people.get_mut(who)?.flights.get_mut(&id)?))
     }
 
     /// Sends the frames whose turn has come, and returns the timers for the others.

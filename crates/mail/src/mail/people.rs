@@ -308,6 +308,31 @@ impl People {
         }
         before.is_none_or(|before| now.has_written && !before.has_written)
     }
+
+    /// Learns the paths that stand on somebody's card.
+    pub(super) fn look_up(&mut self, who: Public, cx: &mut Cx<'_, Mail>) {
+        if let Some(person) = self.known.get_mut(&who) {
+            let found = person.listed_paths(cx.config());
+            found.into_iter().for_each(|path| person.paths.learn(path));
+        }
+    }
+
+    /// Notes that a contact has authenticated itself on `path`. On a plain one, it knows this
+    /// peer's plain address already.
+    pub(super) fn met_on(&mut self, who: Public, path: Path, cx: &mut Cx<'_, Mail>) {
+        if let Some(person) = self.get_mut(who)
+            && (person.is_private && !cx.config().is_private(path) && !is_route(path.carrier))
+        {
+            person.is_private = false;
+            cx.save((Self::ROW, person.row), person.save());
+            self.look_up(who, cx);
+        }
+    }
+
+    pub(super) fn flight_numbered(&mut self, parcel: u64) -> Option<(Public, Id, &mut Flight)> {
+        let (who, id) = self.find_flight(parcel)?;
+        Some((who, id, self.get_mut(who)?.flights.get_mut(&id)?))
+    }
 }
 
 impl Mail {
@@ -375,7 +400,7 @@ impl Mail {
             // Their retransmissions have backed off, and resume when they hear this.
             self.announce_on(stranger.is_private, false, cx);
         }
-        self.look_up(who, cx);
+        self.people.look_up(who, cx);
         self.call_on(who, true, cx);
     }
 
@@ -410,7 +435,7 @@ impl Mail {
         person.is_friend = is_friend;
         cx.save((People::ROW, person.row), person.save());
         let has_new_key = person.card.sealing != sealing;
-        self.look_up(who, cx);
+        self.people.look_up(who, cx);
         if is_first_private && !path.is_some_and(|path| cx.config().is_private(path)) {
             self.call_on_by(who, true, true, cx);
         }
@@ -425,18 +450,6 @@ impl Mail {
         true
     }
 
-    /// Notes that a contact has authenticated itself on `path`. On a plain one, it knows this
-    /// peer's plain address already.
-    pub(super) fn met_on(&mut self, who: Public, path: Path, cx: &mut Cx<'_, Self>) {
-        if let Some(person) = self.people.get_mut(who)
-            && (person.is_private && !cx.config().is_private(path) && !is_route(path.carrier))
-        {
-            person.is_private = false;
-            cx.save((People::ROW, person.row), person.save());
-            self.look_up(who, cx);
-        }
-    }
-
     /// Adds a peer that only a gateway vouches for, so that it can be called. A contact stays as it
     /// is.
     pub(crate) fn introduce(&mut self, card: Card, cx: &mut Cx<'_, Self>) {
@@ -448,14 +461,6 @@ impl Mail {
         if let Some(person) = self.people.get_mut(who) {
             person.is_introduced = true;
             cx.save((People::ROW, person.row), person.save());
-        }
-    }
-
-    /// Learns the paths that stand on somebody's card.
-    pub(super) fn look_up(&mut self, who: Public, cx: &mut Cx<'_, Self>) {
-        if let Some(person) = self.people.known.get_mut(&who) {
-            let found = person.listed_paths(cx.config());
-            found.into_iter().for_each(|path| person.paths.learn(path));
         }
     }
 

@@ -299,7 +299,7 @@ impl Mail {
             if was_silent && person.is_friend {
                 self.entrust_all(cx);
             }
-            self.met_on(who, path, cx);
+            self.people.met_on(who, path, cx);
         }
     }
 
