@@ -6,22 +6,26 @@
 //! no currency, and no balance that others have to agree on.
 //!
 //! The buckets are in `ledger`, below delivery, which charges for store and forward. This layer
-//! configures them, and adds access tickets: `ticket`, `issuer` and `redemption`.
+//! configures them, and adds access tickets: `ticket`, `issuer` and `redemption`. The issuer's
+//! state is in `spent`, the holder's in `attempt`, and their control items are in `wire`.
 
+mod attempt;
 mod issuer;
 mod redemption;
+mod spent;
 #[cfg(test)]
 pub(crate) mod tests;
 mod ticket;
+mod wire;
 
 use core::time::Duration;
 
 use peerglass_core::{Cx, Describe, Saved};
 
-use self::issuer::Spent;
-use self::redemption::Attempts;
-pub use self::redemption::Redemption;
+use self::attempt::Attempts;
+use self::spent::Spent;
 pub use self::ticket::{AccessTicket, InvalidTicket};
+pub use self::wire::Redemption;
 use crate::endpoint::{self, Endpoint, Event, Tag};
 use crate::keys::Public;
 use crate::ledger::Ledger;
@@ -152,7 +156,7 @@ impl Endpoint {
 
     pub(crate) fn sample_credits(&self, samples: &mut Vec<Sample>) {
         self.mail.ledger.sample(samples);
-        let (help, accepted) = ("Access tickets accepted", self.credits.spent.accepted);
+        let (help, accepted) = ("Access tickets accepted", self.credits.spent.accepted());
         samples.push(Sample::counter("tickets_accepted", help, accepted as f64));
     }
 }

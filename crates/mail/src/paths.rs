@@ -16,7 +16,7 @@
 
 use core::time::Duration;
 
-use peerglass_core::{Peer, Time};
+use peerglass_core::{Peer, Time, backoff};
 
 use crate::talk::Config;
 
@@ -204,7 +204,7 @@ impl Paths {
         known.failures += 1;
         if known.failures >= FAILURES {
             known.rests_until = now + known.rest;
-            known.rest = (known.rest * 2).min(LONGEST_REST);
+            known.rest = backoff::delay(known.rest, 1, LONGEST_REST);
             known.failures = 0;
         }
     }

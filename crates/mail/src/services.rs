@@ -17,7 +17,7 @@
 //! | `record`, `wire` | signed records; control items and the framing of calls |
 //! | `serving` | the provider: publishing records and admitting calls |
 //! | `directory`, `discovery`, `query` | known records; searches; matching and trust |
-//! | `calls`, `balance` | the caller: fail-over; load balancing and health probes |
+//! | `calls`, `balance`, `instance` | the caller: fail-over; load balancing and health probes |
 //! | `introduction` | calling providers that are not contacts |
 //! | `retry`, `breaker`, `requests` | backoff; circuit breakers; both applied to plain requests |
 
@@ -28,6 +28,7 @@ mod commands;
 mod directory;
 mod discovery;
 mod error;
+mod instance;
 mod introduction;
 mod metrics;
 mod query;

@@ -14,6 +14,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `pattern`, `wire` | topics and wildcards; lists of interests and their control items |
+//! | `own` | the table of this peer's subscriptions |
 //! | `exchange` | keeping the lists of contacts current, and noticing dead subscribers |
 //! | `subscribing`, `publishing` | the two ends |
 //! | `waiting` | publications that wait for room |
@@ -21,6 +22,7 @@
 mod commands;
 mod error;
 mod exchange;
+mod own;
 mod pattern;
 mod publishing;
 mod subscribing;
@@ -44,7 +46,7 @@ use crate::{Id, Public, Refusal, State};
 /// The state of this layer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Subscriptions {
-    own: subscribing::Own,
+    own: own::Own,
     links: exchange::Links,
     /// The calls that wait for an exchange of lists, with the times at which they were made.
     subscribing: Vec<(Tag, Time)>,
@@ -60,7 +62,7 @@ pub(crate) struct Subscriptions {
 impl Subscriptions {
     pub(crate) fn restore(saved: &Saved) -> Self {
         Self {
-            own: subscribing::Own::restore(saved),
+            own: own::Own::restore(saved),
             links: exchange::Links::restore(saved),
             ..Self::default()
         }

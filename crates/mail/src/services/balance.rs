@@ -13,9 +13,9 @@ use core::time::Duration;
 
 use peerglass_core::{Cx, Time};
 
-use super::breaker::Target;
 use super::calls::Call;
-use super::directory::{Directory, Entry};
+use super::directory::Entry;
+use super::instance::{Choice, Instance};
 use super::record::Status;
 use super::{Query, ServiceError, ServiceErrorKind as Kind, Timer};
 use crate::endpoint::{self, Endpoint};
@@ -31,35 +31,6 @@ const MIN_LATENCY: Duration = Duration::from_micros(100);
 /// How long a probe waits for a provider without a known path.
 const DEFAULT_PATIENCE: Duration = Duration::from_secs(2);
 const MIN_PATIENCE: Duration = Duration::from_secs(1);
-
-/// One run of a service at one provider.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Instance {
-    pub(super) target: Target,
-    pub(super) number: u64,
-}
-
-impl Instance {
-    fn of(entry: &Entry) -> Self {
-        Self {
-            target: (entry.record.provider, entry.record.service.name.clone()),
-            number: entry.record.instance,
-        }
-    }
-
-    pub(super) fn entry_mut<'a>(&self, directory: &'a mut Directory) -> Option<&'a mut Entry> {
-        directory.instance_mut(self.target.0, &self.target.1, self.number)
-    }
-}
-
-/// What a call does that needs a provider.
-pub(super) enum Choice {
-    Send(Instance),
-    /// A provider may still appear or recover.
-    Wait,
-    /// The providers reject the call for a known time.
-    Fail(ServiceError),
-}
 
 impl Endpoint {
     /// Chooses a provider for a call, and adds those that have to pass a probe first to `probes`.

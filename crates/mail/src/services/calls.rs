@@ -17,7 +17,7 @@ use bytes::Bytes;
 use peerglass_core::plain::one_line;
 use peerglass_core::{Cx, Time};
 
-use super::balance::{Choice, Instance};
+use super::instance::{Choice, Instance};
 use super::query::Search;
 use super::record::millis;
 use super::wire::{Decline, Prefix};

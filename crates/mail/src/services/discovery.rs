@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use peerglass_core::{Cx, Time};
+use peerglass_core::{Cx, Time, backoff};
 
 use super::query::Search;
 use super::record::Rejection;
@@ -225,13 +225,13 @@ impl Endpoint {
             if due > cx.now() {
                 discovery.alarm.set(due, Timer::Search, cx);
             } else if self.services.calls.lacks_provider(&search) {
-                self.send_search(&search, (interval * 2).min(URGENT_INTERVAL), cx);
+                self.send_search(&search, backoff::delay(interval, 1, URGENT_INTERVAL), cx);
             } else if discovery
                 .watches
                 .values()
                 .any(|it| it.query.search() == search)
             {
-                self.send_search(&search, (interval * 2).min(LONGEST_INTERVAL), cx);
+                self.send_search(&search, backoff::delay(interval, 1, LONGEST_INTERVAL), cx);
             } else {
                 discovery.searches.remove(&search);
             }

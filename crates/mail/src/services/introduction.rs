@@ -4,7 +4,7 @@
 use peerglass_core::{Cx, Time};
 
 use super::Query;
-use super::balance::Instance;
+use super::instance::Instance;
 use crate::endpoint::Endpoint;
 use crate::keys::Public;
 

@@ -1,0 +1,181 @@
+//! [`Own`]: the table of this peer's subscriptions. Durable ones are stored, to survive a restart.
+
+use std::collections::BTreeMap;
+
+use peerglass_core::wire::{FieldReader, WireError, put_bytes_field};
+use peerglass_core::{Cx, Protocol, Saved};
+
+use super::wire::{self, Interest, MAX_LIST, OVERHEAD};
+use super::{Subscribe, TopicError, pattern};
+use crate::sample::Sample;
+use crate::talk::Tag;
+
+/// The durable subscriptions, by id.
+const ROW: &str = "subscription";
+/// Marks a peer that has ever subscribed, whose contacts may therefore hold an outdated list.
+const HAS_SUBSCRIBED: &str = "has-subscribed";
+
+/// The subscriptions of this peer.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Own {
+    entries: BTreeMap<u64, Entry>,
+    pub(super) changes: u64,
+    pub(super) has_subscribed: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Entry {
+    pub(super) interest: Interest,
+    name: Option<String>,
+    /// The request that has opened it, and whether that has had its first reply.
+    pub(super) reader: Option<(Tag, bool)>,
+}
+
+impl Own {
+    pub(super) fn restore(saved: &Saved) -> Self {
+        let entry = |(id, row)| Some((id, Entry::restore(row).ok()?));
+        Self {
+            entries: saved.row(ROW).filter_map(entry).collect(),
+            changes: 0,
+            has_subscribed: saved.get(HAS_SUBSCRIBED).is_some(),
+        }
+    }
+
+    pub(super) fn interests(&self) -> impl Iterator<Item = &Interest> {
+        self.entries.values().map(|it| &it.interest)
+    }
+
+    pub(super) fn sample(&self, samples: &mut Vec<Sample>) {
+        let help = "Whether a durable subscription is open";
+        for entry in self.entries.values() {
+            let sample = Sample::gauge("subscription_open", help, entry.interest.is_open.into());
+            samples.extend(entry.name.as_ref().map(|it| sample.with("durable", it)));
+        }
+    }
+
+    /// Opens a subscription for the reader `tag`.
+    pub(super) fn open<P: Protocol>(
+        &mut self,
+        tag: Tag,
+        options: Subscribe,
+        cx: &mut Cx<'_, P>,
+    ) -> Result<(), TopicError> {
+        let mut entry = self.entry_for(options, cx.rng().bits())?;
+        entry.save(cx);
+        (entry.reader, entry.interest.is_open) = (Some((tag, false)), true);
+        self.entries.insert(entry.interest.id, entry);
+        if !core::mem::replace(&mut self.has_subscribed, true) {
+            cx.save(HAS_SUBSCRIBED, [1]);
+        }
+        Ok(())
+    }
+
+    /// Notes a reader's first reply. `None`: its subscription has ended.
+    pub(super) fn confirm(&mut self, tag: Tag) -> Option<&Interest> {
+        let mut entries = self.entries.values_mut();
+        let entry = entries.find(|it| it.reader == Some((tag, false)))?;
+        entry.reader = Some((tag, true));
+        Some(&entry.interest)
+    }
+
+    /// Closes the subscriptions of some readers, and returns the ids of those that are not durable.
+    /// `None`: nothing was closed.
+    pub(super) fn close(&mut self, is_closing: impl Fn(Tag) -> bool) -> Option<Vec<u64>> {
+        let (mut ended, mut has_changed) = (Vec::new(), false);
+        for (id, entry) in &mut self.entries {
+            if entry.reader.take_if(|it| is_closing(it.0)).is_some() {
+                (entry.interest.is_open, has_changed) = (false, true);
+                ended.extend(entry.name.is_none().then_some(*id));
+            }
+        }
+        has_changed.then_some(ended)
+    }
+
+    pub(super) fn remove(&mut self, id: u64) {
+        self.entries.remove(&id);
+    }
+
+    pub(super) fn get(&self, id: u64) -> Option<&Entry> {
+        self.entries.get(&id)
+    }
+
+    pub(super) fn named(&self, name: &str) -> Option<&Entry> {
+        let mut entries = self.entries.values();
+        entries.find(|it| it.name.as_deref() == Some(name))
+    }
+
+    /// Returns the durable subscription that `options` resume, or a new one with `id`.
+    fn entry_for(&self, options: Subscribe, id: u64) -> Result<Entry, TopicError> {
+        pattern::check_pattern(&options.pattern)?;
+        if let Some(queue) = &options.queue {
+            pattern::check_length("name of the queue group", queue)?;
+        }
+        if let Some(name) = &options.durable {
+            pattern::check_length("name of the durable subscription", name)?;
+            if let Some(entry) = self.named(name) {
+                return entry.check_resume(name, &options).map(|()| entry.clone());
+            }
+        }
+        let interest = Interest {
+            id,
+            pattern: options.pattern,
+            queue: options.queue,
+            is_durable: options.durable.is_some(),
+            is_open: false,
+        };
+        if wire::size(self.interests().chain([&interest])) > MAX_LIST {
+            let why = format!(
+                "this peer's subscriptions would exceed {MAX_LIST} bytes, counting the pattern, \
+                 the group and {OVERHEAD} for each: end some, or combine them with wildcards"
+            );
+            return Err(TopicError::full(why, None));
+        }
+        Ok(Entry {
+            interest,
+            name: options.durable,
+            reader: None,
+        })
+    }
+}
+
+impl Entry {
+    fn check_resume(&self, name: &str, options: &Subscribe) -> Result<(), TopicError> {
+        let Interest { pattern, queue, .. } = &self.interest;
+        let why = if self.reader.is_some() {
+            "is already open: close it first, or choose another name".to_owned()
+        } else if (pattern, queue) != (&options.pattern, &options.queue) {
+            let group = queue.as_ref().map(|it| format!("the queue group {it:?}"));
+            let group = group.as_deref().unwrap_or("no queue group");
+            format!("has the pattern {pattern:?} and {group}: use these, or `unsubscribe` first")
+        } else {
+            return Ok(());
+        };
+        let why = format!("the durable subscription {name:?} {why}");
+        Err(TopicError::invalid(why))
+    }
+
+    fn save<P: Protocol>(&self, cx: &mut Cx<'_, P>) {
+        if let Some(name) = &self.name {
+            let mut out = Vec::new();
+            put_bytes_field(&mut out, 1, &self.interest.encode());
+            put_bytes_field(&mut out, 2, name.as_bytes());
+            cx.save((ROW, self.interest.id), out);
+        }
+    }
+
+    pub(super) fn unsave<P: Protocol>(&self, cx: &mut Cx<'_, P>) {
+        cx.unsave((ROW, self.interest.id));
+    }
+
+    fn restore(row: &[u8]) -> Result<Self, WireError> {
+        let (mut entry, mut fields) = (Self::default(), FieldReader::new(row));
+        while let Some((field, value)) = fields.next()? {
+            match field {
+                1 => entry.interest = Interest::decode(value.bytes()?)?,
+                2 => entry.name = Some(wire::text(value.bytes()?)?),
+                _ => {}
+            }
+        }
+        Ok(entry)
+    }
+}
