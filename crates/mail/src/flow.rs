@@ -70,7 +70,7 @@ impl Endpoint {
                 delay,
                 dead_letter,
             } => {
-                self.with_mail(cx, |mail, cx| mail.inbox.reject(number, dead_letter, cx));
+                self.with_mail(cx, |mail, cx| mail.reject(number, dead_letter, cx));
                 cx.wake_in(delay, endpoint::Timer::Flow(Timer::Redeliver(number)));
             }
         }
@@ -82,9 +82,7 @@ impl Endpoint {
                 self.with_mail(cx, |mail, cx| mail.time_out_sends(at, cx));
                 self.watch_waiting_sends(cx);
             }
-            Timer::Redeliver(number) => self.with_mail(cx, |mail, cx| {
-                mail.inbox.redeliver(number, &mut mail.upcalls, cx);
-            }),
+            Timer::Redeliver(number) => self.with_mail(cx, |mail, cx| mail.redeliver(number, cx)),
         }
     }
 

@@ -75,7 +75,7 @@ pub struct Mail {
     pub(crate) admission: Admission,
     calendar: Calendar,
     outbox: Outbox,
-    pub(crate) inbox: Inbox,
+    inbox: Inbox,
     arriving: Arriving,
     requests: Requests,
     /// How many items found no room, by their kind.

@@ -73,7 +73,7 @@ type Line = (Public, Lane);
 
 /// The messages that are not accepted, by their numbers, and the ids of all others.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Inbox {
+pub(super) struct Inbox {
     came: BTreeMap<u64, (Stored, Stage)>,
     ids: BTreeMap<(Public, Id), u64>,
     seen: Seen,

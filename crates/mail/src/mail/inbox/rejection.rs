@@ -10,18 +10,17 @@ use super::{Inbox, Stage};
 use crate::headers::Headers;
 use crate::mail::Mail;
 use crate::mail::sending::operation;
-use crate::mail::upcalls::Upcalls;
 use crate::sample::Sample;
 
-impl Inbox {
+impl Mail {
     /// Counts a rejection on disk, and moves the message to `dead_letter` if that is given.
     pub(crate) fn reject(
         &mut self,
         number: u64,
         dead_letter: Option<String>,
-        cx: &mut Cx<'_, Mail>,
+        cx: &mut Cx<'_, Self>,
     ) {
-        let Some((came, stage @ Stage::Handed)) = self.came.get_mut(&number) else {
+        let Some((came, stage @ Stage::Handed)) = self.inbox.came.get_mut(&number) else {
             return;
         };
         *stage = Stage::Rejected;
@@ -35,21 +34,23 @@ impl Inbox {
             "redelivery"
         };
         came.headers.rejections = rejections;
-        cx.save((Self::ROW, number), came.save());
-        *self.rejections.entry(outcome).or_default() += 1;
+        cx.save((Inbox::ROW, number), came.save());
+        *self.inbox.rejections.entry(outcome).or_default() += 1;
         cx.step(operation(), |step| {
             let step = step.named("rejected").with("id", came.id.to_string());
             step.with("outcome", outcome)
         });
     }
 
-    pub(crate) fn redeliver(&mut self, number: u64, upcalls: &mut Upcalls, cx: &mut Cx<'_, Mail>) {
-        if let Some((came, stage @ Stage::Rejected)) = self.came.get_mut(&number) {
+    pub(crate) fn redeliver(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
+        if let Some((came, stage @ Stage::Rejected)) = self.inbox.came.get_mut(&number) {
             *stage = Stage::Handed;
-            came.emit(number, true, upcalls, cx);
+            came.emit(number, true, &mut self.upcalls, cx);
         }
     }
+}
 
+impl Inbox {
     pub(in crate::mail) fn sample(&self, samples: &mut Vec<Sample>) {
         let help = "Ranges of ids that are remembered to reject duplicates";
         samples.push(Sample::gauge("id_ranges", help, self.seen.len() as f64));
