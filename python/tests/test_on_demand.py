@@ -256,6 +256,6 @@ def test_a_partial_run_names_its_window(tmp_path: Path, monkeypatch: pytest.Monk
 
 
 @pytest.mark.parametrize("at", [-1, 1e11, float("inf"), float("nan")])
-def test_a_topology_at_an_impossible_time_is_refused(at):
+def test_a_topology_at_an_impossible_time_is_refused(at: float) -> None:
     with pytest.raises(pg.PeerglassError, match="choose a time within the run"):
         SMALL.simulate().topology(at)
