@@ -8,13 +8,14 @@ use std::process::{Command, Stdio};
 use crate::tools::{self, Failure};
 
 /// A program, how it is asked for its version, and the package of Debian that holds it.
-const PROGRAMS: [(&str, &str, &str); 13] = [
+const PROGRAMS: [(&str, &str, &str); 14] = [
     ("tshark", "--version", "tshark"),
     ("dot", "-V", "graphviz"),
     ("node", "--version", "nodejs"),
     ("npm", "--version", "npm"),
     ("ip", "-Version", "iproute2"),
     ("nft", "--version", "nftables"),
+    ("ethtool", "--version", "ethtool"),
     ("faketime", "--version", "faketime"),
     ("chromium", "--version", "chromium"),
     ("java", "-version", "default-jre-headless"),
