@@ -309,7 +309,7 @@ impl People {
         before.is_none_or(|before| now.has_written && !before.has_written)
     }
 
-    /// Learns the paths that stand on somebody's card.
+    /// Learns the paths on a contact's card.
     pub(super) fn look_up(&mut self, who: Public, cx: &mut Cx<'_, Mail>) {
         if let Some(person) = self.known.get_mut(&who) {
             let found = person.listed_paths(cx.config());
