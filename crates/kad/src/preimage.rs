@@ -10,20 +10,20 @@
 //! ```
 //!
 //! The names have the form of a SHA2-256 multihash, which every implementation accepts as a peer
-//! id. Filling 2^14 slots at random takes about 2^14 · ln 2^14 ≈ 160,000 hashes, or about ten
-//! milliseconds. The table is built once, at the first bucket refresh, and shared by all peers of a
-//! configuration. Deeper buckets are in the owner's neighbourhood, which the lookup of its own key
-//! covers.
-
-use std::sync::{Arc, OnceLock};
+//! id. Filling 2^14 slots at random takes about 2^14 · ln 2^14 ≈ 160,000 hashes, more than
+//! all the rest of a small simulation, so the table is precomputed. Deeper buckets are in the
+//! owner's neighbourhood, which the lookup of its own key covers.
 
 use peerglass_core::{Key, Rng};
 
 use crate::Name;
 
-/// A table of pre-images, built on first use and shared by all its clones.
+/// The smallest counter for each prefix, big-endian. A test below computes the file again.
+const COUNTERS: &[[u8; 4]] = include_bytes!("preimages.bin").as_chunks().0;
+
+/// The table of pre-images.
 #[derive(Clone, Debug, Default)]
-pub struct Preimages(Arc<OnceLock<Box<[u32]>>>);
+pub struct Preimages(());
 
 impl Preimages {
     /// The number of leading key bits that can be chosen.
@@ -36,36 +36,18 @@ impl Preimages {
         if prefix >= Self::BITS {
             return None;
         }
-        // Own bits, the bit after them flipped, dice for the rest.
+        // Own bits, the bit after them flipped, random bits for the rest.
         let rest = Self::BITS - prefix - 1;
         let wanted = (own.high() >> (64 - Self::BITS) ^ (1 << rest)) & !((1 << rest) - 1)
             | rng.below(1 << rest);
-        Name::new(&preimage(self.table()[wanted as usize]))
-    }
-
-    fn table(&self) -> &[u32] {
-        self.0.get_or_init(|| {
-            let mut table = vec![u32::MAX; 1 << Self::BITS];
-            let mut missing = table.len();
-            let mut counter = 0;
-            while missing > 0 {
-                let place =
-                    &mut table[(Key::of(&preimage(counter)).high() >> (64 - Self::BITS)) as usize];
-                if *place == u32::MAX {
-                    *place = counter;
-                    missing -= 1;
-                }
-                counter += 1;
-            }
-            table.into()
-        })
+        Name::new(&preimage(COUNTERS[wanted as usize]))
     }
 }
 
-fn preimage(counter: u32) -> [u8; 34] {
+fn preimage(counter: [u8; 4]) -> [u8; 34] {
     let mut name = [0; 34];
     (name[0], name[1]) = (0x12, 0x20);
-    name[2..6].copy_from_slice(&counter.to_be_bytes());
+    name[2..6].copy_from_slice(&counter);
     name
 }
 
@@ -98,14 +80,13 @@ mod tests {
     }
 
     #[test]
-    fn clones_share_one_table() {
-        let preimages = Preimages::default();
-        let clone = preimages.clone();
-        assert!(
-            preimages
-                .in_bucket(Key::default(), 3, &mut Rng::new(1))
-                .is_some()
-        );
-        assert!(clone.0.get().is_some());
+    fn the_table_is_what_brute_force_finds() {
+        let mut found = std::collections::BTreeMap::new();
+        for counter in (0..200_000).map(u32::to_be_bytes) {
+            let prefix = Key::of(&preimage(counter)).high() >> (64 - Preimages::BITS);
+            found.entry(prefix).or_insert(counter);
+        }
+        assert_eq!(found.len(), 1 << Preimages::BITS);
+        assert!(found.values().eq(COUNTERS));
     }
 }
