@@ -113,24 +113,3 @@ fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
     let values = Vec::from_iter(values);
     (!values.is_empty()).then(|| peerglass_sim::statistics::mean(&values))
 }
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-
-    #[test]
-    fn file_sharing_is_first_and_no_row_shadows_another() {
-        assert!(protocols()[0].shares_files());
-        let names: BTreeSet<_> = protocols().iter().map(|row| row.name()).collect();
-        assert_eq!(names.len(), protocols().len());
-    }
-
-    #[test]
-    fn every_law_can_be_selected_by_name() {
-        for name in protocols().iter().flat_map(|row| row.laws()) {
-            assert_eq!(laws(name).unwrap().to_string(), *name);
-        }
-    }
-}

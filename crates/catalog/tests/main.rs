@@ -10,4 +10,5 @@ mod mesh;
 mod mix;
 mod pow;
 mod radio;
+mod rows;
 mod support;

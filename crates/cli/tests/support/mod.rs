@@ -395,13 +395,13 @@ pub(crate) fn noise(bytes: usize, seed: &str) -> Vec<u8> {
     let mut state = seed.bytes().fold(bytes as u64, |state, byte| {
         state.wrapping_mul(31).wrapping_add(u64::from(byte))
     });
-    let mut next = || {
+    let mut content = Vec::new();
+    while content.len() < bytes {
         state = state
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1_442_695_040_888_963_407);
-        state.to_le_bytes()
-    };
-    let mut content: Vec<u8> = (0..bytes.div_ceil(8)).flat_map(|_| next()).collect();
+        content.extend_from_slice(&state.to_le_bytes());
+    }
     content.truncate(bytes);
     content
 }

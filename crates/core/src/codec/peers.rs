@@ -107,13 +107,11 @@ impl Directory for SimulatedPeers {
 fn id_of(peer: Peer) -> [u8; ID] {
     let mut id = [0; ID];
     let filling = Key::derived(SALT, peer).to_bytes();
-    let parts = ID_HEAD
-        .into_iter()
-        .chain(peer.0.to_be_bytes())
-        .chain(filling);
-    id.iter_mut()
-        .zip(parts)
-        .for_each(|(byte, part)| *byte = part);
+    let (head, rest) = id.split_at_mut(ID_HEAD.len());
+    let (number, rest) = rest.split_at_mut(4);
+    head.copy_from_slice(&ID_HEAD);
+    number.copy_from_slice(&peer.0.to_be_bytes());
+    rest.copy_from_slice(&filling[..rest.len()]);
     id
 }
 
