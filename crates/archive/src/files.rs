@@ -163,7 +163,7 @@ impl Files {
             // What a node saw cannot be seen again: after a crash of the machine it is still there.
             file.sync_data()?;
             self.manifest
-                .write(&self.dir, Some(names.free(self.kept)))?;
+                .write(&self.dir, Some(names.free(self.kept)), None)?;
         }
         // The index comes first: a record file without one would not be found in it.
         for folder in [OPERATIONS, RECORDS] {

@@ -115,17 +115,16 @@ impl Manifest {
     }
 
     /// Writes it into `dir`, in the place of an earlier one.
-    pub(crate) fn write(&self, dir: &Path, free_names: Option<Free>) -> io::Result<()> {
-        self.write_with(
-            dir,
-            Extras {
-                free_names,
-                partial: None,
-            },
-        )
-    }
-
-    fn write_with(&self, dir: &Path, extras: Extras) -> io::Result<()> {
+    pub(crate) fn write(
+        &self,
+        dir: &Path,
+        free_names: Option<Free>,
+        partial: Option<String>,
+    ) -> io::Result<()> {
+        let extras = Extras {
+            free_names,
+            partial,
+        };
         let part = dir.join("run.json.part");
         let mut text = self.header.to_json();
         text.pop();
@@ -139,21 +138,7 @@ impl Manifest {
     }
 }
 
-/// Adds the key `partial` to the manifest of a finished run: the filter that selected its records.
-#[doc(hidden)]
-pub fn mark_partial(dir: &Path, selection: &str) -> io::Result<()> {
-    let manifest = Manifest::read(dir)?.ok_or(io::ErrorKind::NotFound)?;
-    let partial = Some(selection.to_owned());
-    manifest.write_with(
-        dir,
-        Extras {
-            free_names: None,
-            partial,
-        },
-    )
-}
-
-/// Returns what [`mark_partial`] has added to the manifest in `dir`.
+/// Returns the filter that selected the records of the finished run in `dir`.
 pub(crate) fn partial(dir: &Path) -> Option<String> {
     Extras::read(dir)?.partial
 }

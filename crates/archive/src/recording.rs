@@ -28,6 +28,7 @@ pub struct Recording {
     begun: Begun,
     /// The names of records where others may follow in a later start.
     names: Option<Names>,
+    partial: Option<String>,
     /// None once it is over.
     writer: Option<Writer>,
     /// Chunks that come back from it.
@@ -67,7 +68,9 @@ impl Recording {
         let manifest = Manifest::begin(header, capture);
         let files = Files::create(dir, &manifest, 0, 0)?;
         if begun != Begun::OverEarlier {
-            manifest.write(dir, None).map_err(OpenError::io(dir))?;
+            manifest
+                .write(dir, None, None)
+                .map_err(OpenError::io(dir))?;
         }
         let mut recording = Self::start(files, manifest, capture)?;
         recording.begun = begun;
@@ -86,7 +89,7 @@ impl Recording {
         let files = Files::create(dir, &manifest, earlier.files, earlier.records)?;
         let names = Names::after(earlier.names);
         manifest
-            .write(dir, Some(names.free(earlier.records)))
+            .write(dir, Some(names.free(earlier.records)), None)
             .map_err(blame)?;
         let mut recording = Self::start(files, manifest, capture)?;
         recording.names = Some(names);
@@ -118,11 +121,19 @@ impl Recording {
             records: 0,
             begun: Begun::Yes,
             names: None,
+            partial: None,
             writer: Some(writer),
             written,
             spare: Vec::new(),
             error,
         })
+    }
+
+    /// Names the filter that selects the records. It is written together with the state `finished`,
+    /// so that an interrupted run cannot look complete.
+    #[doc(hidden)]
+    pub fn mark_partial(&mut self, selection: String) {
+        self.partial = Some(selection);
     }
 
     /// Has what was recorded so far be readable soon, whatever happens to this process. Each call
@@ -154,7 +165,7 @@ impl Recording {
     fn make_room(&mut self) {
         if std::mem::replace(&mut self.begun, Begun::Yes) == Begun::OverEarlier {
             let made =
-                remove_records(&self.dir).and_then(|()| self.manifest.write(&self.dir, None));
+                remove_records(&self.dir).and_then(|()| self.manifest.write(&self.dir, None, None));
             if let Err(error) = made {
                 let _ = self.error.set(error);
             }
@@ -185,7 +196,7 @@ impl Recording {
         self.manifest.rest.state = State::Finished;
         self.manifest.rest.records = Some(self.records);
         let names = self.names.map(|names| names.free(self.records));
-        if let Err(error) = self.manifest.write(&self.dir, names) {
+        if let Err(error) = self.manifest.write(&self.dir, names, self.partial.take()) {
             let _ = self.error.set(error);
         }
     }

@@ -200,7 +200,10 @@ fn execute(
             None => job.run(scenario, Box::new(Off), None),
         };
     };
-    let (recording, beside) = recording(&scenario, seed, dir, capture)?;
+    let (mut recording, beside) = recording(&scenario, seed, dir, capture)?;
+    if let Some(phases) = &phases {
+        recording.mark_partial(phases.selection.to_string());
+    }
     let job = Job {
         beside: Some(beside),
         ..job
@@ -209,10 +212,8 @@ fn execute(
         scenario.expect.clear();
     }
     let outcome = job.run(scenario, Box::new(recording), laws)?;
-    match phases {
-        Some(phases) => manifest::mark_partial(dir, &phases.selection.to_string())
-            .doing(|| format!("write {} into {}", manifest::NAME, one_line(dir.display())))?,
-        None => outcome.write(dir)?,
+    if phases.is_none() {
+        outcome.write(dir)?;
     }
     Ok(outcome)
 }

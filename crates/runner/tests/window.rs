@@ -143,6 +143,18 @@ fn a_quiet_window_has_a_replay_and_no_other_time_does() {
 }
 
 #[test]
+fn a_window_that_ends_in_a_panic_is_still_partial() {
+    let folder = tempfile::tempdir().unwrap();
+    let stopped = std::panic::catch_unwind(|| {
+        let window = Window::new(Some(Duration::from_secs(1)), None);
+        let stop = |now| assert!(now < Time::from_millis(10_000));
+        run_window(small("raft", 5, ""), &into(folder.path()), &window, stop)
+    });
+    assert!(stopped.is_err());
+    assert!(Recorded::open(folder.path()).unwrap().partial().is_some());
+}
+
+#[test]
 fn the_moments_before_a_violation_are_those_of_a_full_recording() {
     let folder = tempfile::tempdir().unwrap();
     let text = "title = 't'\nprotocol = 'raft'\npeers = 5\nduration = '20 s'\njoin.within = '1 s'
