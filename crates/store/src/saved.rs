@@ -37,9 +37,9 @@ const CACHE: usize = 1 << 20;
 /// Why what a peer had saved cannot be read, or no more can be saved.
 #[derive(Debug, Error)]
 pub enum SavedError {
-    /// Another process has it.
-    #[error("{path} is in use by another process: stop that one, or give this peer a path of \
-             its own", path = .0.display())]
+    /// Another peer has it open.
+    #[error("{path} is in use by another peer, in this process or another: stop that one, or \
+             give this peer a path of its own", path = .0.display())]
     InUse(PathBuf),
     /// The system refused.
     #[error(transparent)]
