@@ -377,11 +377,13 @@ fn state(rng: &mut Rng, peer: Peer) -> Step {
     let text = pick(rng, &["x", "y {n}"]);
     let position = Value::List(vec![Value::Real(f64::from(peer.0) / 10.0); 6]);
     let of = |kind, field| Step::new(kind).with("field", field).with("part", part);
+    let bucket = of("buckets", field).with("peers", &[peer][..]);
     let steps = [
         of("value", field).with("value", text),
         of("value", field).with("value", &position),
         of("role", field).with("value", text),
-        of("buckets", field).with("peers", &[peer][..]),
+        bucket.clone().with("capacity", 2u64),
+        bucket,
         of("gone", field),
         of("gone", drawn),
         of(DRAWING, drawn).with("text", text),

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use peerglass_core::describe::Step;
+use peerglass_core::show::STATE;
 use peerglass_core::{Operation, Peer, Time};
 use peerglass_trace::replay::{Builder, Cursor, LiveRows, Replay, ReplayError, Selection};
 use peerglass_trace::{Described, DropCause, Kind, Reader, Record, Row, RunHeader, Source, What};
@@ -302,6 +303,22 @@ fn transfers_carry_the_bytes_of_the_blocks_that_arrived() {
         Some(row["rate"].as_f64()? * (row["end"].as_f64()? - row["start"].as_f64()?))
     });
     assert!((carried.sum::<f64>() / bytes - 1.0).abs() < 0.01);
+}
+
+#[test]
+fn only_a_bucket_with_a_capacity_replaces_the_contacts() {
+    let plain = Step::new("buckets")
+        .with("field", "a")
+        .with("peers", &[Peer(1)][..]);
+    for (bucket, contacts) in [(plain.clone().with("capacity", 3u64), 0), (plain, 2)] {
+        let admit = |peer| step("swim", 0, Step::new("admit").with("peer", Peer(peer)));
+        let replay = whole(&made_up(vec![
+            (0, 0, None, admit(1)),
+            (0, 0, None, step(STATE.protocol, STATE.number, bucket)),
+            (1000, 0, None, admit(2)),
+        ]));
+        assert_eq!(list(&frame(&replay, 1.0)["links"]).len(), contacts);
+    }
 }
 
 #[test]

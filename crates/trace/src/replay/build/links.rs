@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use peerglass_core::Peer;
 
+use super::fields;
 use super::store::Store;
 use crate::Kind;
 use crate::filter::Look;
@@ -73,10 +74,10 @@ impl Links {
         }
     }
 
-    /// Takes a bucket of `peer`. If it holds the contact just added, contacts are not repeated.
-    pub(super) fn shown(&mut self, peer: Peer, bucket: &[u32], now: Cursor, store: &mut Store) {
+    /// Takes a bucket. If it holds the contact just added, contacts are not repeated.
+    pub(super) fn shown(&mut self, bucket: &dyn Look, now: Cursor, store: &mut Store) {
         let is_in_bucket = |(by, contact, time): &mut (Peer, Peer, f64)| {
-            *by == peer && *time == now.time && bucket.contains(&contact.0)
+            *time == now.time && holds_contact(bucket, *by, *contact)
         };
         if self.admitted.take_if(is_in_bucket).is_some() {
             self.are_in_states = true;
@@ -172,4 +173,12 @@ impl Links {
             ended.for_each(|(_, row)| store.put(row.closed(up)));
         }
     }
+}
+
+/// Returns whether `bucket` shows `contact` in the routing table of `peer`. A bucket without a
+/// capacity is some other list, such as the members that SWIM suspects.
+pub(super) fn holds_contact(bucket: &dyn Look, peer: Peer, contact: Peer) -> bool {
+    bucket.peer() == peer
+        && fields::number(bucket, "capacity").is_some()
+        && fields::peers(bucket, "peers").contains(&contact.0)
 }

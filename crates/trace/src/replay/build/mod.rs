@@ -308,9 +308,8 @@ impl Builder {
             return;
         }
         let value = self.states.add(record, self.now, &mut self.store);
-        if let Some(StateValue::Buckets { peers, .. }) = value {
-            let store = &mut self.store;
-            self.links.shown(record.peer(), peers, self.now, store);
+        if let Some(StateValue::Buckets { .. }) = value {
+            self.links.shown(record, self.now, &mut self.store);
         }
     }
 

@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 use super::super::attribution::Attribution;
 use super::super::name::{Name, Names};
 use super::super::notes::Narration;
-use super::super::{fields, operations, peers, timers};
+use super::super::{links, operations, peers, timers};
 use super::codec::Codec;
 use super::entry::{Copied, Form};
 use super::lives::Lives;
@@ -208,8 +208,7 @@ impl Indexer {
             (Some("role"), _) => Keep::All,
             // `Links::shown` may learn from it that the contacts are in the table of states.
             (Some("buckets"), Some((by, contact, _))) if known.admits && !known.shows_contacts => {
-                known.shows_contacts =
-                    by == record.peer() && fields::peers(record, "peers").contains(&contact.0);
+                known.shows_contacts = links::holds_contact(record, by, contact);
                 Keep::All
             }
             _ => Keep::Nothing,

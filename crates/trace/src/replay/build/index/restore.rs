@@ -232,8 +232,7 @@ impl Builder {
                 self.state(record);
             }
             Some("buckets") if self.selection.details(peer, self.peers.len()) => {
-                let bucket = fields::peers(record, "peers");
-                self.links.shown(peer, &bucket, self.now, &mut self.store);
+                self.links.shown(record, self.now, &mut self.store);
             }
             _ => {}
         }
