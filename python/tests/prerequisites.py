@@ -10,4 +10,4 @@ import pytest
 def require(is_there: object, what: str) -> None:
     """Skips the test if `what` is missing. In CI, where nothing may be skipped, fails it."""
     if not is_there:
-        (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)(f"needs {what}")
+        (pytest.fail if os.environ.get("CI") in ("true", "1") else pytest.skip)(f"needs {what}")

@@ -15,7 +15,7 @@ use peerglass_trace::replay::{Selection, index};
 use peerglass_trace::topology::Topology;
 use peerglass_trace::{Capture, Described, Record, Recorder, RunHeader, What};
 
-use crate::scenarios::{cases, small};
+use crate::scenarios::{cases, is_long, small};
 
 const FILTERS: [&str; 6] = [
     "peer == 2",
@@ -25,10 +25,6 @@ const FILTERS: [&str; 6] = [
     "type == nothing",
     "size > 40 || kind == timer",
 ];
-
-fn is_long() -> bool {
-    std::env::var_os("PEERGLASS_LONG").is_some()
-}
 
 #[test]
 fn every_protocol_reads_the_same_under_faults_and_at_every_capture() {

@@ -21,14 +21,17 @@ const VARIANTS: [(&str, Capture); 4] = [
     ),
 ];
 
+pub(crate) fn is_long() -> bool {
+    std::env::var_os("PEERGLASS_LONG").is_some()
+}
+
 /// Generates `rounds` scenarios with random faults for each protocol, the first at full capture.
 /// Each is printed, so the output of a failed test ends with its scenario.
 pub(crate) fn cases(rounds: usize) -> impl Iterator<Item = (Scenario, Capture)> {
-    let is_long = std::env::var_os("PEERGLASS_LONG").is_some();
     let variants = VARIANTS
         .iter()
         .cycle()
-        .take(if is_long { 40 } else { rounds });
+        .take(if is_long() { 40 } else { rounds });
     let pairs = variants.flat_map(|variant| protocols().iter().map(move |it| (it.name(), variant)));
     pairs
         .zip(0..)

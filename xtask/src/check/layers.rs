@@ -12,7 +12,7 @@
 //!    ble -> mesh
 //! 3  sim -> core, record                 stack -> every protocol crate
 //! 2  transfer -> core, store             chat -> core      trace, wired -> core, record
-//! 1  kad overlay gossip agree mesh mix mail offers -> core        store, record, history -> core
+//! 1  kad overlay agree mesh mix mail offers -> core               store, record, history -> core
 //! 0  core                             -> derive, which only runs at compile time (rank -1)
 //! ```
 //!
@@ -41,12 +41,11 @@ const fn place(name: &'static str, rank: i8, below: &'static [&'static str]) -> 
     Place { name, rank, below }
 }
 
-const TABLE: [Place; 35] = [
+const TABLE: [Place; 34] = [
     place("derive", -1, &[]),
     place("core", 0, &["derive"]),
     place("kad", 1, &["core"]),
     place("overlay", 1, &["core"]),
-    place("gossip", 1, &["core"]),
     place("agree", 1, &["core"]),
     place("mesh", 1, &["core"]),
     place("mix", 1, &["core"]),
@@ -64,7 +63,7 @@ const TABLE: [Place; 35] = [
         "stack",
         3,
         &[
-            "kad", "overlay", "gossip", "agree", "mesh", "mix", "mail", "transfer", "chat",
+            "kad", "overlay", "agree", "mesh", "mix", "mail", "transfer", "chat",
         ],
     ),
     place("lab", 4, &["sim", "stack", "trace", "wired", "check"]),

@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 use peerglass_core::Time;
 use peerglass_core::plain::one_line;
 use peerglass_record::What;
+use peerglass_trace::Quantiles;
 
 use super::{Engine, Event, Phase, Stop};
 use crate::Error;
@@ -39,32 +40,22 @@ const EXTENSION: Duration = Duration::from_secs(1);
 /// A backlog is mentioned if input has waited this long.
 const BACKLOG: Duration = Duration::from_secs(1);
 
-/// How late events were handled in real time, as a histogram by milliseconds.
+/// How late events were handled in real time.
 #[derive(Debug, Default)]
-pub(crate) struct Lateness {
-    counts: Vec<u64>,
-}
+pub(crate) struct Lateness(Quantiles);
 
 impl Lateness {
-    const MAX_MS: u128 = 60_000;
-
     pub(crate) fn add(&mut self, lateness: Duration) {
-        let ms = lateness.as_millis().min(Self::MAX_MS) as usize;
-        if self.counts.len() <= ms {
-            self.counts.resize(ms + 1, 0);
-        }
-        self.counts[ms] += 1;
+        self.0.add(lateness);
     }
 
     /// Returns the lateness in milliseconds that `percent` of the events did not exceed.
     pub(crate) fn percentile(&self, percent: u64) -> usize {
-        let rank = (self.counts.iter().sum::<u64>() * percent).div_ceil(100);
-        let mut seen = 0;
-        let found = self.counts.iter().position(|count| {
-            seen += count;
-            seen >= rank
-        });
-        found.unwrap_or_default()
+        let lateness = match percent {
+            100 => self.0.max(),
+            _ => self.0.quantile(10 * percent),
+        };
+        lateness.unwrap_or_default().as_millis() as usize
     }
 
     /// Whether delays were large enough to spoil a measurement of latency. The nodes run on the

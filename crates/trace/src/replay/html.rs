@@ -116,7 +116,7 @@ pub fn player_source() -> String {
 }
 
 /// Escapes the characters with which a string in `json` could end a script element or a line.
-fn inert(json: &str) -> String {
+pub(super) fn inert(json: &str) -> String {
     json.replace('<', "\\u003c")
         .replace('\u{2028}', "\\u2028")
         .replace('\u{2029}', "\\u2029")

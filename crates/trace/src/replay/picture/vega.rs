@@ -6,8 +6,8 @@
 use serde_json::{Value, json};
 
 use super::Palette;
-use crate::replay::Replay;
 use crate::replay::tables::{Row, StateValue};
+use crate::replay::{Replay, html};
 use crate::sentence::clipped;
 
 const TEMPLATE: &str = include_str!("vega.json");
@@ -53,7 +53,7 @@ pub(super) fn specification(replay: &Replay) -> String {
     spec["signals"][4]["bind"]["min"] = replay.start.into();
     spec["signals"][4]["bind"]["max"] = end.into();
     // The specification is often pasted into a `<script>`.
-    spec.to_string().replace('<', "\\u003c") + "\n"
+    html::inert(&spec.to_string()) + "\n"
 }
 
 /// Collects one row more than fits, each with its interval.
