@@ -57,7 +57,7 @@ fn the_same_records_have_the_same_index_until_its_version_changes() {
     write(dir.path(), &arbitrary(4, 2_000), 2);
     let bytes = fs::read(dir.path().join("index/000001.index")).unwrap();
     let found = (index::VERSION, Key::of(&bytes).high());
-    assert_eq!(found, (2, 18_387_160_395_385_968_497), "raise the version");
+    assert_eq!(found, (3, 11_359_464_183_703_834_190), "raise the version");
 }
 
 #[test]
