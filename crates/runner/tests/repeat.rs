@@ -9,7 +9,7 @@ use peerglass_lab::repeat::{Repeatable, Repetition};
 use peerglass_lab::{Findings, Scenario};
 use peerglass_trace::{Capture, Off, Record, Recorder};
 
-use crate::scenarios::{cases, small};
+use crate::scenarios::{assert_same_findings, cases, small};
 
 /// Their peers hold Noise sessions and generators of secrets, which are not `Clone`.
 const WITHOUT_CHECKPOINTS: [&str; 2] = ["mesh", "mix"];
@@ -67,7 +67,7 @@ fn assert_repeats(repeatable: &Repeatable, (expected, findings): &(Vec<Record>, 
     let mut unrecorded = repeatable.unrecorded().unwrap();
     unrecorded.run(1, &mut |now| now.as_secs() < 2);
     unrecorded.run(1, &mut |_| true);
-    assert_eq!(unrecorded.findings(), *findings);
+    assert_same_findings(&unrecorded.findings(), findings);
 
     let rng = &mut Rng::for_step(expected.len() as u64, Peer(0), 0);
     let mut run = repeatable.start().unwrap();

@@ -2,9 +2,9 @@
 
 use peerglass_catalog::protocols;
 use peerglass_core::Time;
-use peerglass_lab::Scenario;
 use peerglass_lab::hunt::Drawing;
 use peerglass_lab::repeat::Repeatable;
+use peerglass_lab::{Findings, Scenario};
 use peerglass_trace::{Capture, Off};
 
 /// Features of the engine that have state of their own, each with a level of capture.
@@ -46,6 +46,12 @@ pub(crate) fn cases(rounds: usize) -> impl Iterator<Item = (Scenario, Capture)> 
             (scenario, *capture)
         })
         .filter(|(scenario, _)| is_bounded(scenario))
+}
+
+/// Compares the printed forms: the statistics of no samples are NaN, which `==` never matches.
+#[track_caller]
+pub(crate) fn assert_same_findings(found: &Findings, expected: &Findings) {
+    assert_eq!(format!("{found:?}"), format!("{expected:?}"));
 }
 
 /// Some faults multiply the traffic without bound: a duplicated random walk doubles at every hop.

@@ -13,7 +13,7 @@ use peerglass_trace::replay::Selection;
 use peerglass_trace::topology::Topology;
 use peerglass_trace::{Capture, Filter, Row};
 
-use crate::scenarios::{cases, small};
+use crate::scenarios::{assert_same_findings, cases, small};
 
 #[test]
 fn views_are_equal_for_every_protocol_under_faults() {
@@ -43,7 +43,7 @@ fn compare(scenario: &Scenario, capture: Capture, thirds: usize) -> usize {
     std::fs::remove_dir_all(plain.join("index")).unwrap();
     let simulated = OnDemand::simulate(scenario, scenario.seed, capture, &mut |_| true);
     let (on_demand, findings) = simulated.unwrap().unwrap();
-    assert_eq!(findings, outcome.summary);
+    assert_same_findings(&findings, &outcome.summary);
     on_demand.record(&indexed, || false).unwrap();
 
     let open = |dir: &Path| Recorded::open(dir).unwrap();
