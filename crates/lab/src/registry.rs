@@ -17,7 +17,7 @@ use crate::subjects::discovery::Way;
 use crate::subjects::kademlia::Kademlia;
 use crate::subjects::{mail, raft, swim};
 
-/// All of them. The first is what scenarios are about that name none.
+/// This crate's protocols: `lab::protocols()` has more. The first is a scenario's default.
 ///
 /// Each brings an engine of its own, which takes a while to build: this crate's unit tests have the
 /// first few.

@@ -13,7 +13,8 @@ use crate::scenario::{Scenario, ScenarioError, Wrong, position, take, take_model
 use peerglass_core::text;
 
 impl Scenario {
-    /// Reads and checks a scenario file.
+    /// Reads and checks a scenario file that names one of [`registry::PROTOCOLS`]. For all built-in
+    /// protocols, pass `lab::protocols()` to [`Scenario::load_about`].
     pub fn load(file: &Path) -> Result<Self, ScenarioError> {
         Self::load_about(file, registry::PROTOCOLS)
     }
@@ -37,7 +38,7 @@ impl Scenario {
     }
 
     /// Parses and validates a scenario. Errors name `file`, and paths are relative to its
-    /// directory.
+    /// directory. It accepts the same protocols as [`Scenario::load`].
     pub fn parse(text: &str, file: &Path) -> Result<Self, ScenarioError> {
         let scenario = Self::parse_elsewhere(text, file)?;
         super::check_paths(&scenario)?;
