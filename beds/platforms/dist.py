@@ -6,6 +6,7 @@ import shutil
 import sys
 import tempfile
 from pathlib import Path
+from zipfile import ZipFile
 
 import browser_wheel
 from targets import AVAILABLE, HOST, TARGETS, mingw, rust, validate
@@ -45,15 +46,29 @@ def build(name: str, profile: str) -> Path:
     flags = ["--locked", "--profile", profile, "--target", triple, "--target-dir", DIR / "build"]
     # maturin then refuses a module that needs a newer glibc or any other library.
     audit = ["--compatibility", MANYLINUX, "--auditwheel=check"] if "linux" in name else []
-    run(maturin(), "build", *flags, *audit, "--compression-level=9", "--out", RELEASE, env=env)
-    for wheel in RELEASE.glob(f"*-{tag}.whl"):
-        if profile == "dist" and (size := wheel.stat().st_size) > MAX_WHEEL_BYTES:
-            sys.exit(f"error: {wheel} has {size:,} bytes: reduce it to {MAX_WHEEL_BYTES:,}")
+    run(maturin(), "build", *flags, *audit, "--out", RELEASE, env=env)
+    if profile == "dist":
+        for wheel in RELEASE.glob(f"*-{tag}.whl"):
+            recompress(wheel)
+            if (size := wheel.stat().st_size) > MAX_WHEEL_BYTES:
+                sys.exit(f"error: {wheel} has {size:,} bytes: reduce it to {MAX_WHEEL_BYTES:,}")
     # With both packages, Cargo chooses the wheel's features and compiles no library again.
     packages = ["--package=peerglass", "--package=peerglass-py"]
     run(env["CARGO"], "build", *flags, *packages, "--bin=peerglass", env=env)
     folder = DIR / "build" / triple / ("debug" if profile == "dev" else profile)
     return folder / ("peerglass.exe" if "windows" in name else "peerglass")
+
+
+def recompress(wheel: Path) -> None:
+    """Zopfli writes standard Deflate, 2.5 % smaller than maturin's highest level."""
+    sys.path.append(str(pypi("zopfli", "zopflipy==1.14")))
+    import zopfli
+
+    with ZipFile(wheel) as original:
+        files = [(entry, original.read(entry)) for entry in original.infolist()]
+    with zopfli.ZipFile(wheel, "w", iterations=1) as smaller:
+        for entry, data in files:
+            smaller.writestr(entry, data)
 
 
 def environment(name: str) -> dict[str, str]:
