@@ -61,14 +61,14 @@ def build(name: str, profile: str) -> Path:
 
 def recompress(wheel: Path) -> None:
     """Zopfli writes standard Deflate, 2.5 % smaller than maturin's highest level."""
-    sys.path.append(str(pypi("zopfli", "zopflipy==1.14")))
+    sys.path.append(str(pypi(f"zopfli-{sys.implementation.cache_tag}", "zopflipy==1.14")))
     import zopfli
 
-    with ZipFile(wheel) as original:
-        files = [(entry, original.read(entry)) for entry in original.infolist()]
-    with zopfli.ZipFile(wheel, "w", iterations=1) as smaller:
-        for entry, data in files:
-            smaller.writestr(entry, data)
+    partial = DIR / "recompressed.zip"
+    with ZipFile(wheel) as original, zopfli.ZipFile(partial, "w", iterations=1) as smaller:
+        for entry in original.infolist():
+            smaller.writestr(entry, original.read(entry))
+    partial.replace(wheel)
 
 
 def environment(name: str) -> dict[str, str]:
