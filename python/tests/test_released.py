@@ -33,7 +33,9 @@ def each_sample(pattern: str) -> pytest.MarkDecorator:
 
 def unpack(samples: Path, name: str, folder: Path) -> Path:
     with tarfile.open(samples / f"{name}.tar.gz") as archive:
-        archive.extractall(folder, filter="tar")
+        # Python has extraction filters since 3.11.4, and Debian 12 has 3.11.2.
+        archive.extraction_filter = getattr(tarfile, "tar_filter", None)
+        archive.extractall(folder)
     return folder / name
 
 
