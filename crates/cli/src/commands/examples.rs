@@ -64,7 +64,7 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
 /// Pairs each path in the repository with the file's text.
 macro_rules! embed {
     ($($path:literal,)*) => {
-        &[$(($path, include_str!(concat!("../../../../", $path)))),*]
+        &[$(($path, include_str!(concat!("../..", env!("EMBEDDED"), $path)))),*]
     };
 }
 

@@ -10,57 +10,61 @@ use peerglass_core::escape;
 
 use super::Replay;
 
+/// The text of a file in `viewer/`.
+macro_rules! viewer {
+    ($name:literal) => {
+        include_str!(concat!("../..", env!("EMBEDDED"), "viewer/", $name))
+    };
+}
+
 /// The player's modules. A class or constant comes before the top-level code that uses it.
 const MODULES: &[&str] = &[
-    include_str!("../../../../viewer/format.js"),
-    include_str!("../../../../viewer/dom.js"),
-    include_str!("../../../../viewer/palette.js"),
-    include_str!("../../../../viewer/geometry.js"),
-    include_str!("../../../../viewer/labels.js"),
-    include_str!("../../../../viewer/surface.js"),
-    include_str!("../../../../viewer/table.js"),
-    include_str!("../../../../viewer/drawings.js"),
-    include_str!("../../../../viewer/model.js"),
-    include_str!("../../../../viewer/stops.js"),
-    include_str!("../../../../viewer/view.js"),
-    include_str!("../../../../viewer/playback.js"),
-    include_str!("../../../../viewer/ring.js"),
-    include_str!("../../../../viewer/placement.js"),
-    include_str!("../../../../viewer/traffic.js"),
-    include_str!("../../../../viewer/cells.js"),
-    include_str!("../../../../viewer/peers.js"),
-    include_str!("../../../../viewer/plane.js"),
-    include_str!("../../../../viewer/overlay.js"),
-    include_str!("../../../../viewer/network.js"),
-    include_str!("../../../../viewer/axis.js"),
-    include_str!("../../../../viewer/spacetime.js"),
-    include_str!("../../../../viewer/layers.js"),
-    include_str!("../../../../viewer/graph.js"),
-    include_str!("../../../../viewer/plot.js"),
-    include_str!("../../../../viewer/lanes.js"),
-    include_str!("../../../../viewer/stage.js"),
-    include_str!("../../../../viewer/runbar.js"),
-    include_str!("../../../../viewer/state.js"),
-    include_str!("../../../../viewer/operation.js"),
-    include_str!("../../../../viewer/details.js"),
-    include_str!("../../../../viewer/lists.js"),
-    include_str!("../../../../viewer/side.js"),
-    include_str!("../../../../viewer/story.js"),
-    include_str!("../../../../viewer/legend.js"),
-    include_str!("../../../../viewer/records.js"),
-    include_str!("../../../../viewer/filter.js"),
-    include_str!("../../../../viewer/search.js"),
-    include_str!("../../../../viewer/controls.js"),
-    include_str!("../../../../viewer/fragment.js"),
-    include_str!("../../../../viewer/live-actions.js"),
-    include_str!("../../../../viewer/live.js"),
-    include_str!("../../../../viewer/player.js"),
+    viewer!("format.js"),
+    viewer!("dom.js"),
+    viewer!("palette.js"),
+    viewer!("geometry.js"),
+    viewer!("labels.js"),
+    viewer!("surface.js"),
+    viewer!("table.js"),
+    viewer!("drawings.js"),
+    viewer!("model.js"),
+    viewer!("stops.js"),
+    viewer!("view.js"),
+    viewer!("playback.js"),
+    viewer!("ring.js"),
+    viewer!("placement.js"),
+    viewer!("traffic.js"),
+    viewer!("cells.js"),
+    viewer!("peers.js"),
+    viewer!("plane.js"),
+    viewer!("overlay.js"),
+    viewer!("network.js"),
+    viewer!("axis.js"),
+    viewer!("spacetime.js"),
+    viewer!("layers.js"),
+    viewer!("graph.js"),
+    viewer!("plot.js"),
+    viewer!("lanes.js"),
+    viewer!("stage.js"),
+    viewer!("runbar.js"),
+    viewer!("state.js"),
+    viewer!("operation.js"),
+    viewer!("details.js"),
+    viewer!("lists.js"),
+    viewer!("side.js"),
+    viewer!("story.js"),
+    viewer!("legend.js"),
+    viewer!("records.js"),
+    viewer!("filter.js"),
+    viewer!("search.js"),
+    viewer!("controls.js"),
+    viewer!("fragment.js"),
+    viewer!("live-actions.js"),
+    viewer!("live.js"),
+    viewer!("player.js"),
 ];
 
-const STYLE: &str = concat!(
-    include_str!("../../../../viewer/style.css"),
-    include_str!("../../../../viewer/live.css"),
-);
+const STYLE: &str = concat!(viewer!("style.css"), viewer!("live.css"),);
 
 /// Allows the page's own script and style, and no load of any kind.
 const POLICY: &str = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; \
