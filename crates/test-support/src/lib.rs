@@ -1,4 +1,5 @@
-//! Scaffolding that the tests of several crates share: skips, test beds and third-party programs.
+//! Scaffolding that the tests of several crates share: sizes, skips, test beds and third-party
+//! programs.
 #![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
 pub mod allocations;
@@ -12,6 +13,16 @@ use std::{env, io, thread};
 
 /// The exit code of a script that cannot run on this machine.
 const CANNOT_RUN: i32 = 77;
+
+/// Returns whether tests run at their full size, as in `cargo xtask test --long`.
+pub fn is_long() -> bool {
+    env::var_os("PEERGLASS_LONG").is_some()
+}
+
+/// Returns `full` in the long tier, and otherwise `small`.
+pub fn sized<T>(small: T, full: T) -> T {
+    if is_long() { full } else { small }
+}
 
 /// Reports that the calling test cannot run on this machine. The test should then return.
 ///
