@@ -5,6 +5,7 @@
 
 mod commands;
 mod dependencies;
+mod features;
 pub(crate) mod layers;
 mod lengths;
 mod links;
@@ -20,6 +21,7 @@ mod viewer;
 mod words;
 
 use std::process::Command;
+use std::time::Instant;
 
 use cargo_metadata::{Metadata, MetadataCommand};
 
@@ -54,12 +56,13 @@ impl Verdict {
 
 type Check = fn(&Metadata) -> Result<Verdict, Failure>;
 
-const CHECKS: [(&str, Check); 19] = [
+const CHECKS: &[(&str, Check)] = &[
     ("layers", layers::check),
     ("rooms", rooms::check),
     ("licences", |_| licences()),
     ("packages", packages::check),
     ("products", |_| products::check()),
+    ("features", |_| features::check()),
     ("tests", test_files::check),
     ("lengths", |_| lengths::check()),
     ("words", |_| words::check()),
@@ -96,7 +99,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
         .iter()
         .filter(|(name, _)| arguments.is_empty() || arguments.iter().any(|wanted| wanted == name));
     let failed: Vec<&str> = chosen
-        .filter(|(name, check)| !report(name, check(&metadata)))
+        .filter(|(name, check)| !report(name, || check(&metadata)))
         .map(|(name, _)| *name)
         .collect();
     if failed.is_empty() {
@@ -106,14 +109,16 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     }
 }
 
-/// Prints what a check found; whether all was fine.
-fn report(name: &str, verdict: Result<Verdict, Failure>) -> bool {
+/// Runs a check, and prints its time and what it found. Returns whether all was fine.
+fn report(name: &str, check: impl FnOnce() -> Result<Verdict, Failure>) -> bool {
+    let start = Instant::now();
     let verdict =
-        verdict.unwrap_or_else(|why| Verdict::new("did not finish".to_owned(), vec![why]));
+        check().unwrap_or_else(|why| Verdict::new("did not finish".to_owned(), vec![why]));
     let fine = verdict.problems.is_empty();
     println!(
-        "{} {name:<9} {}",
+        "{} {name:<9} {:>4} s  {}",
         if fine { "ok  " } else { "FAIL" },
+        start.elapsed().as_secs(),
         verdict.summary
     );
     for line in verdict

@@ -3,7 +3,7 @@
 //! | step | checks |
 //! |---|---|
 //! | stored data | the samples in `released/` open (`crates/cli/tests/released`) |
-//! | programs | the Rust programs in `released/` compile unchanged |
+//! | [`programs`] | the Rust programs in `released/` compile unchanged |
 //! | [`breaks`] | no library breaks its API of the last release (cargo-semver-checks) |
 //! | [`closed`] | no new public type is frozen by accident |
 //!
@@ -12,20 +12,19 @@
 mod breaks;
 mod closed;
 mod moved;
-mod rustdoc;
+mod programs;
+pub(crate) mod rustdoc;
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use serde::Deserialize;
 
-use crate::test::programs;
 use crate::tools::{self, Failure};
 
 /// The commit of the last release.
-const RELEASED: &str = "4be2d850";
-/// The releases whose samples include a Rust program.
-const WITH_PROGRAMS: [&str; 2] = ["5675c0d", RELEASED];
+const RELEASED: &str = "9b733a4d";
 /// The file of exceptions.
 const EXCEPTIONS: &str = "xtask/compat.toml";
 
@@ -50,7 +49,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
         .map_err(|why| format!("{EXCEPTIONS}: {why}"))?;
     let mut problems = Vec::new();
 
-    programs::set_up();
+    crate::test::programs::set_up();
     println!("== stored data");
     problems.extend(open_stored_data().err());
     println!("== the public API since {RELEASED}");
@@ -58,10 +57,11 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     let moves = moved::find(&libraries)?;
     problems.extend(breaks::check(&libraries, &moves, &exceptions.false_alarm)?);
     problems.extend(closed::check(&libraries, &moves, &exceptions.closed)?);
-    for release in WITH_PROGRAMS {
-        println!("== a program written against {release}");
-        problems.extend(compile_program(release).err());
-    }
+    println!(
+        "== programs written against {}",
+        programs::RELEASES.join(", ")
+    );
+    problems.extend(programs::check().err());
 
     if problems.is_empty() {
         let (new, released): (Vec<_>, Vec<_>) =
@@ -79,9 +79,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
 /// Runs the `released` module of each test program that has one.
 fn open_stored_data() -> Result<(), Failure> {
     const PROGRAMS: [&str; 3] = ["cli", "store", "trace"];
-    // With xtask and the mobile bindings selected, cargo builds the dependencies as for
-    // `cargo xtask test`, and only once.
-    let mut tests = tools::cargo(&["test", "--workspace", "--bin=xtask", "--test=bindings"]);
+    let mut tests = tools::cargo(&["test", "--workspace"]);
     for program in PROGRAMS {
         tests.args(["--test", program]);
     }
@@ -101,19 +99,27 @@ fn open_stored_data() -> Result<(), Failure> {
     Ok(())
 }
 
-/// Compiles the sample program of a `release` against this checkout.
-fn compile_program(release: &str) -> Result<(), Failure> {
-    let root = tools::root();
-    let sample = root.join("released").join(release).join("programs/rust");
-    let user = folder().join("user");
-    let manifest = read(&sample.join("Cargo.toml.in"))?
-        .replace("@PROJECT@", &root.display().to_string().replace('\\', "/"));
-    tools::copy_folder(&sample.join("src"), &user.join("src"))
-        .and_then(|()| fs::write(user.join("Cargo.toml"), manifest))
-        .and_then(|()| fs::copy(root.join("Cargo.lock"), user.join("Cargo.lock")))
-        .map_err(|why| format!("cannot write {}: {why}", user.display()))?;
-    let mut check = tools::cargo(&["check", "--quiet", "--target-dir"]);
-    tools::quiet(check.arg(user.join("target")).current_dir(&user)).map(|_| ())
+/// Writes the root manifest of another workspace, with the profiles of this one.
+fn write_root_manifest(workspace: &Path, text: &str) -> Result<(), Failure> {
+    let file = workspace.join("Cargo.toml");
+    let parse = |text: &str| {
+        toml::from_str::<toml::Table>(text).map_err(|why| format!("{}: {why}", file.display()))
+    };
+    let mut manifest = parse(text)?;
+    let ours = parse(&read(&tools::root().join("Cargo.toml"))?)?;
+    manifest.extend(ours.into_iter().filter(|(key, _)| key == "profile"));
+    fs::write(&file, manifest.to_string())
+        .map_err(|why| format!("cannot write {}: {why}", file.display()))
+}
+
+/// Returns cargo in a `workspace`. With our profiles, it reuses the dependencies in our target
+/// folder.
+fn cargo_in(workspace: &Path, arguments: &[&str]) -> Command {
+    let mut command = tools::cargo(arguments);
+    command
+        .current_dir(workspace)
+        .env("CARGO_TARGET_DIR", tools::target_dir());
+    command
 }
 
 /// The folder of this task, below the target folder.

@@ -26,10 +26,11 @@ The project's own tasks. Run them from anywhere inside the repository.
       links and commands in Markdown, formats, ESLint, actionlint, clippy, rustdoc, and types on
       Windows and macOS. All checks run, then the exit code says whether all were fine.
       Names choose: `cargo xtask check layers words`.
-  cargo xtask test [--beds | --long] [--changed | NAME…]
+  cargo xtask test [--beds | --long] [--no-run] [--changed | NAME…]
       The tests that need only Rust, Python and Node. Ends with `N passed, N failed`.
       --beds     Instead, the tests with BlueZ, Tor, nginx, Kotlin, Kubo, Helia and the browser.
-      --long     Instead, the labs and the comparisons with theory at full size.
+      --long     The same tests, the slow ones at their full size.
+      --no-run   Only installs and builds what the tests need.
       --changed  Only the crates with uncommitted changes, and their direct dependants.
       NAME       Only a crate (`kad`), `python`, or a Python test file or notebook.
   cargo xtask dist [--profile NAME] [TARGET…]
@@ -62,6 +63,7 @@ fn main() -> ExitCode {
     let task = arguments.next();
     let rest: Vec<String> = arguments.collect();
     let done = match task.as_deref() {
+        _ if std::env::var_os(compat::rustdoc::AS_WRAPPER).is_some() => compat::rustdoc::wrap(),
         Some("check") => check::run(&rest),
         Some("test") => test::run(&rest),
         Some("dist") => platforms::dist(&rest),

@@ -48,7 +48,7 @@ pub(crate) fn check_links(site: &Path, absent: &[&str]) -> Result<(), Failure> {
 fn build_rustdoc(folder: &Path) -> Result<(), Failure> {
     // `cargo xtask check docs` leaves the pages of private items there.
     tools::quiet(&mut tools::cargo(&["clean", "--doc"]))?;
-    let mut doc = tools::cargo(&["doc", "--workspace", "--lib", "--no-deps"]);
+    let mut doc = tools::cargo(&["doc", "--workspace", "--no-deps"]);
     doc.args(INTERNAL.iter().flat_map(|name| ["--exclude", name]));
     tools::quiet(&mut doc)?;
     tools::copy_folder(&tools::target_dir().join("doc"), folder)

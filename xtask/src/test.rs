@@ -30,11 +30,15 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
         tier,
         crates,
         python,
+        only_builds,
     } = Selection::parse(arguments)?;
     let mut report = Report::default();
-    report.phase("install and build", || prepare(tier, &crates));
+    report.phase("install and build", || prepare(tier, &crates, &python));
     if report.total.failed > 0 {
         return report.finish();
+    }
+    if only_builds {
+        return Ok(());
     }
     if !crates.is_empty() {
         report.phase("Rust tests", || workspace::tests(tier, &crates));
@@ -48,7 +52,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
         });
         report.phase("WebAssembly", || wasm::check().map(Tally::single));
     }
-    if tier != Tier::Long && !python.is_empty() {
+    if !python.is_empty() {
         report.phase("Python tests", || python::check(tier, &python));
     }
     report.finish()
@@ -64,7 +68,7 @@ fn journeys(arguments: &[String]) -> Result<(), Failure> {
 }
 
 /// Installers mostly wait for the network, so the compiler works meanwhile.
-fn prepare(tier: Tier, crates: &Scope) -> Result<Tally, Failure> {
+fn prepare(tier: Tier, crates: &Scope, python: &Scope) -> Result<Tally, Failure> {
     std::thread::scope(|scope| {
         scope.spawn(|| {
             programs::set_up();
@@ -73,10 +77,7 @@ fn prepare(tier: Tier, crates: &Scope) -> Result<Tally, Failure> {
                 readers::set_up_beds();
             }
         });
-        match crates.is_empty() {
-            true => Ok(Tally::default()),
-            false => workspace::build(crates),
-        }
+        workspace::build(crates, python)
     })
 }
 

@@ -73,24 +73,9 @@ pub(crate) fn micromamba(folder: &Path) -> Command {
     command
 }
 
-/// Cargo's arguments that build all libraries and programs.
-///
-/// With the examples, as the tests have them: without anything that needs what only tests need,
-/// cargo would choose other features of other crates, and build most of them again. So it
-/// would if the macro crate were a target of its own.
-pub(crate) const BUILD: [&str; 6] = [
-    "build",
-    "--workspace",
-    "--exclude=peerglass-derive",
-    "--lib",
-    "--bins",
-    "--examples",
-];
-
-/// Builds all libraries and programs, and returns their folder.
-pub(crate) fn built() -> Result<PathBuf, Failure> {
-    quiet(cargo(&BUILD).arg("--quiet"))?;
-    Ok(target_dir().join("debug"))
+/// The folder of the programs and libraries that `cargo xtask test` builds.
+pub(crate) fn debug_dir() -> PathBuf {
+    target_dir().join("debug")
 }
 
 /// Copies a folder with all that is in it, but for what Python has compiled.

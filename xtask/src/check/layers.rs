@@ -90,6 +90,8 @@ const TABLE: [Place; 34] = [
 
 /// The crate that every test may use. It has no rank, so no library may.
 const TEST_SUPPORT: &str = "test-support";
+/// The members of the workspace that have no rank.
+const TOOLING: [&str; 3] = ["xtask", "workspace-hack", TEST_SUPPORT];
 
 /// The first rank that may know the real world.
 pub(crate) const WORLDLY: i8 = 4;
@@ -146,7 +148,7 @@ fn judge(graph: &Graph) -> Vec<String> {
     let mut problems = Vec::new();
     for (key, package) in graph
         .iter()
-        .filter(|(_, package)| package.ours && !["xtask", TEST_SUPPORT].contains(&&*package.name))
+        .filter(|(_, package)| package.ours && !TOOLING.contains(&&*package.name))
     {
         match find(&package.name) {
             None => problems.push(format!(

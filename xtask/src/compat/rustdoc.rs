@@ -1,13 +1,13 @@
 //! The API of every library as rustdoc's JSON, for the last release and for this checkout.
 //!
 //! cargo-semver-checks could make these files itself, but it compiles the dependencies again for
-//! every crate. Here they are compiled once.
+//! every crate. Here they are shared with clippy and the other checks.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::{RELEASED, folder};
+use super::{RELEASED, cargo_in, folder, read, write_root_manifest};
 use crate::tools::{self, Failure};
 
 /// What cargo-semver-checks needs to see.
@@ -15,6 +15,9 @@ pub(super) const FLAGS: &str = "-Z unstable-options --output-format json --docum
                      --document-hidden-items --cap-lints allow";
 /// The crates that users do not link. Cargo itself skips a package that has no library.
 const NO_LIBRARIES: [&str; 4] = ["peerglass-py", "peerglass-fuzz", "test-support", "xtask"];
+
+/// Set when cargo starts this program in place of rustdoc.
+pub(crate) const AS_WRAPPER: &str = "XTASK_WRAPS_RUSTDOC";
 
 /// A library and the files that describe its API.
 pub(super) struct Library {
@@ -56,21 +59,10 @@ fn pair(released: &Path, current: &Path) -> Result<Vec<Library>, Failure> {
 
 /// Writes a JSON file for each library of `workspace` into the folder `to`.
 fn document(workspace: &Path, to: &Path) -> Result<(), Failure> {
-    // A folder of its own: build scripts run again when RUSTC_BOOTSTRAP changes.
-    let build = folder().join("build");
-    let cargo = |arguments: &[&str]| {
-        let mut command = tools::cargo(arguments);
-        command
-            .current_dir(workspace)
-            .env("CARGO_TARGET_DIR", &build)
-            .env("RUSTC_BOOTSTRAP", "1")
-            .env("RUSTDOCFLAGS", FLAGS);
-        command
-    };
-    // Cargo tells checkouts apart by modification times alone, and could reuse the other's crates.
-    tools::quiet(&mut cargo(&["clean", "--workspace"]))?;
-    tools::quiet(&mut cargo(&["clean", "--doc"]))?;
-    let mut doc = cargo(&["doc", "--quiet", "--workspace", "--lib", "--no-deps"]);
+    let wrapper = std::env::current_exe().map_err(|why| format!("cannot find xtask: {why}"))?;
+    tools::quiet(&mut cargo_in(workspace, &["clean", "--doc"]))?;
+    let mut doc = cargo_in(workspace, &["doc", "--quiet", "--workspace", "--no-deps"]);
+    doc.env("RUSTDOC", wrapper).env(AS_WRAPPER, "1");
     for name in NO_LIBRARIES {
         doc.args(["--exclude", name]);
     }
@@ -79,7 +71,16 @@ fn document(workspace: &Path, to: &Path) -> Result<(), Failure> {
     if to.exists() {
         fs::remove_dir_all(to).map_err(blame)?;
     }
-    fs::rename(build.join("doc"), to).map_err(blame)
+    fs::rename(tools::target_dir().join("doc"), to).map_err(blame)
+}
+
+/// Runs rustdoc for cargo, with [`FLAGS`]. They need `RUSTC_BOOTSTRAP`, and if cargo saw that
+/// variable, it would run build scripts again and then compile nearly everything.
+pub(crate) fn wrap() -> Result<(), Failure> {
+    let mut rustdoc = Command::new("rustdoc");
+    rustdoc.args(std::env::args_os().skip(1));
+    rustdoc.args(FLAGS.split(' ')).env("RUSTC_BOOTSTRAP", "1");
+    tools::quiet(&mut rustdoc).map(drop)
 }
 
 /// The crates that have a JSON file in `folder`, sorted.
@@ -116,6 +117,14 @@ fn check_out() -> Result<PathBuf, Failure> {
         // A separate index leaves the developer's staged changes alone.
         tools::quiet(git(arguments).env("GIT_INDEX_FILE", folder().join("index")))?;
     }
+    let manifest = read(&sources.join("Cargo.toml"))?;
+    // Only their versions keep the crates of two checkouts apart in one target folder.
+    if manifest.contains(concat!("\nversion = \"", env!("CARGO_PKG_VERSION"), "\"")) {
+        return Err(format!(
+            "this checkout has the version of the release {RELEASED}: raise it in Cargo.toml"
+        ));
+    }
+    write_root_manifest(&sources, &manifest)?;
     Ok(sources)
 }
 

@@ -22,7 +22,7 @@ struct Records {
 
 /// Runs the scenario three times and compares.
 pub(crate) fn check() -> Result<(), Failure> {
-    let program = tools::built()?.join("peerglass");
+    let program = tools::debug_dir().join("peerglass");
     let first = records(&program, "first", "7")?;
     let second = records(&program, "second", "7")?;
     let other = records(&program, "other", "8")?;

@@ -1,4 +1,4 @@
-//! Builds the Python package, lays it out as a wheel would, and runs its tests, doctests and
+//! Lays the Python package out as a wheel would, and runs its tests, doctests and
 //! notebooks. The report is `pytest_results.json` in the repository's root.
 
 use std::path::{Path, PathBuf};
@@ -21,9 +21,9 @@ pub(super) fn check(tier: Tier, files: &Scope) -> Result<Tally, Failure> {
     Tally::of(&mut pytest(tier, files, &lay_out()?), Tally::hear_pytest)
 }
 
-/// Builds the glue and puts it beside the package's own files, as a wheel would.
+/// Puts the extension beside the package's own files, as a wheel would.
 fn lay_out() -> Result<PathBuf, Failure> {
-    let built = tools::built()?;
+    let built = tools::debug_dir();
     let folder = tools::target_dir().join("python-package");
     let package = folder.join("peerglass");
     let blame = |why: std::io::Error| format!("cannot lay out {}: {why}", package.display());
@@ -54,12 +54,18 @@ fn pytest(tier: Tier, files: &Scope, package: &Path) -> Command {
         .args(["--nbmake", "--nbmake-timeout=120"])
         .env("PYTHONPATH", package)
         .current_dir(tools::root());
+    if tier == Tier::Long {
+        command.env("PEERGLASS_LONG", "1");
+    }
+    // Traced tests take almost twice as long.
+    if tools::in_ci() && (files, tier) == (&Scope::All, Tier::Default) {
+        command.args(["--cov", "--cov-report=term", "--cov-fail-under=95"]);
+    }
     match (files, tier) {
         (Scope::Only(files), _) => command.args(files),
         (Scope::All, Tier::Beds) => command.args(["-m", "bed"]),
         (Scope::All, _) => command
             .args(["-m", "not bed"])
-            .args(["--cov", "--cov-report=term", "--cov-fail-under=95"])
             .args(["--json-report", "--json-report-file=pytest_results.json"])
             .args(["--doctest-modules", "--ignore-glob=*_native*"])
             // The tests of assignments are for students' solutions.

@@ -132,7 +132,7 @@ impl Packages {
 
 fn with_pip(folder: &Path, list: &Path) -> Result<(), Failure> {
     tools::quiet(
-        Command::new("python3")
+        Command::new(fastest_python())
             .args(["-m", "venv", "--clear"])
             .arg(folder),
     )?;
@@ -145,6 +145,15 @@ fn with_pip(folder: &Path, list: &Path) -> Result<(), Failure> {
         "--requirement",
     ];
     tools::quiet(Command::new(tools::python_in(folder)).args(pip).arg(list)).map(|_| ())
+}
+
+/// Distributions build Python with PGO. A version manager's build needs a quarter more CPU time.
+fn fastest_python() -> &'static str {
+    const SYSTEM: &str = "/usr/bin/python3";
+    match tools::quiet(Command::new(SYSTEM).args(["-c", "import ensurepip, tomllib"])) {
+        Ok(_) => SYSTEM,
+        Err(_) => "python3",
+    }
 }
 
 fn with_npm(folder: &Path, list: &Path) -> Result<(), Failure> {

@@ -30,6 +30,7 @@ pub(super) struct Selection {
     pub(super) tier: Tier,
     pub(super) crates: Scope,
     pub(super) python: Scope,
+    pub(super) only_builds: bool,
 }
 
 /// A package of the workspace.
@@ -45,6 +46,7 @@ impl Selection {
         tier: Tier::Default,
         crates: Scope::Only(BTreeSet::new()),
         python: Scope::Only(BTreeSet::new()),
+        only_builds: false,
     };
 
     pub(super) fn parse(arguments: &[String]) -> Result<Self, Failure> {
@@ -56,6 +58,7 @@ impl Selection {
                 }
                 "--beds" => selection.tier = Tier::Beds,
                 "--long" => selection.tier = Tier::Long,
+                "--no-run" => selection.only_builds = true,
                 "--changed" => {
                     for file in changed_files()? {
                         selection.add_change(&file, &members);

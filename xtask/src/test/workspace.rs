@@ -1,21 +1,32 @@
 //! The Rust tests. cargo-nextest schedules them, and `.config/nextest.toml` assigns them to tiers.
 
-use std::{fs, thread};
+use std::ffi::OsString;
+use std::{env, fs, iter, thread};
 
 use super::selection::{Scope, Tier};
 use super::tally::Tally;
 use crate::subcommands;
 use crate::tools::{self, Failure};
 
-/// Builds the test programs.
-pub(super) fn build(crates: &Scope) -> Result<Tally, Failure> {
-    let mut command = tools::cargo(&[]);
-    match crates {
-        // With the Python extension, which would later compile alone on one core.
-        Scope::All => command.args(tools::BUILD).arg("--tests"),
-        Scope::Only(_) => command.args(["test", "--no-run"]).args(packages(crates)),
+/// Builds the selected test programs, and the extension if there are Python tests. Clippy checks
+/// the examples, so they are not linked.
+pub(super) fn build(crates: &Scope, python: &Scope) -> Result<Tally, Failure> {
+    let cargo = |targets: &[&str], crates| {
+        let mut command = tools::cargo(&["build"]);
+        Tally::of(command.args(targets).args(packages(crates)), Tally::hear)
     };
-    Tally::of(&mut command, Tally::hear)
+    if *crates == Scope::All {
+        // In one call, or the extension would compile alone on one core.
+        return cargo(&["--lib", "--bins", "--tests"], crates);
+    }
+    let mut tally = Tally::default();
+    if !python.is_empty() {
+        tally.add(cargo(&["--lib", "--bins"], &Scope::All)?);
+    }
+    if !crates.is_empty() {
+        tally.add(cargo(&["--tests"], crates)?);
+    }
+    Ok(tally)
 }
 
 /// Runs the tier's tests, and prints the time of each.
@@ -27,8 +38,10 @@ pub(super) fn tests(tier: Tier, crates: &Scope) -> Result<Tally, Failure> {
     let threads = 2 * thread::available_parallelism().map_or(1, usize::from);
     let mut command = subcommands::NEXTEST.command()?;
     command
-        .args(["run", "--color=never", &format!("--test-threads={threads}")])
+        .args(["run", "--tests", "--color=never"])
+        .arg(format!("--test-threads={threads}"))
         .args(packages(crates))
+        .env("PATH", path_with_our_python()?)
         .env("PEERGLASS_SKIPS", &skips);
     match tier {
         Tier::Default => command.arg("--profile=default"),
@@ -37,12 +50,19 @@ pub(super) fn tests(tier: Tier, crates: &Scope) -> Result<Tally, Failure> {
             "--ignore-default-filter",
             "--filterset=not default()",
         ]),
-        Tier::Long => command.arg("--profile=long").env("PEERGLASS_LONG", "1"),
+        // The pairs of networks are the only bed with two sizes.
+        Tier::Long => command
+            .args([
+                "--profile=long",
+                "--ignore-default-filter",
+                "--filterset=default() | test(/^nat::pairs/)",
+            ])
+            .env("PEERGLASS_LONG", "1"),
     };
     if *crates != Scope::All {
         command.arg("--no-tests=warn");
     }
-    if tools::in_ci() && std::env::var_os("PROPTEST_RNG_SEED").is_none() {
+    if tools::in_ci() && env::var_os("PROPTEST_RNG_SEED").is_none() {
         // Locally, property tests explore. In CI they try the same cases every time.
         command.env("PROPTEST_RNG_SEED", "1");
     }
@@ -53,11 +73,19 @@ pub(super) fn tests(tier: Tier, crates: &Scope) -> Result<Tally, Failure> {
 
 /// Runs the examples in the documentation, which nextest cannot.
 pub(super) fn examples(crates: &Scope) -> Result<Tally, Failure> {
-    // Only examples have a file name in their name. With `--doc`, cargo would share other crates
-    // between macros and programs than it did for the tests, and build nearly everything again.
-    let mut command = tools::cargo(&["test", "--quiet", "--no-fail-fast"]);
-    command.args(packages(crates)).args(["--", ".rs"]);
-    Tally::of(&mut command, Tally::hear)
+    // Cargo refuses `--doc` for a selection without a library.
+    if packages(crates) == ["--package=xtask"] {
+        return Ok(Tally::default());
+    }
+    let mut command = tools::cargo(&["test", "--doc", "--quiet", "--no-fail-fast"]);
+    Tally::of(command.args(packages(crates)), Tally::hear)
+}
+
+/// Tests start `python3` hundreds of times, which takes far longer through a version manager.
+fn path_with_our_python() -> Result<OsString, Failure> {
+    let (ours, path) = (tools::python().with_file_name(""), env::var_os("PATH"));
+    let folders = iter::once(ours).chain(path.iter().flat_map(env::split_paths));
+    env::join_paths(folders).map_err(|why| format!("cannot add the target folder to PATH: {why}"))
 }
 
 fn packages(crates: &Scope) -> Vec<String> {

@@ -1,0 +1,60 @@
+//! `cargo run` and the tests compile every package that they share with the same features.
+//!
+//! Otherwise the tests would compile that package again, and all above it. `crates/workspace-hack`
+//! enables the features that `cargo run` would lack.
+
+use std::collections::BTreeSet;
+
+use super::Verdict;
+use crate::tools::{self, Failure};
+
+pub(super) fn check() -> Result<Verdict, Failure> {
+    let tree = |selection: &[&str]| {
+        let mut tree = tools::cargo(&["tree", "--prefix=none", "--format={p} [{f}]"]);
+        tools::quiet(
+            tree.arg("--target=x86_64-unknown-linux-gnu")
+                .args(selection),
+        )
+    };
+    Ok(Verdict::new(
+        "the tests reuse the build of `cargo run`".to_owned(),
+        judge(&tree(&["--edges=no-dev"])?, &tree(&["--workspace"])?),
+    ))
+}
+
+fn judge(program: &str, tests: &str) -> Vec<String> {
+    let (program, tests) = (builds(program), builds(tests));
+    let problem = |(package, features): &(&str, &str)| {
+        let others = tests.iter().filter(|(other, _)| other == package);
+        let others: Vec<&str> = others.map(|(_, features)| *features).collect();
+        format!(
+            "{package} has the features [{features}] in `cargo run`, but [{}] in the tests: \
+             enable the others in crates/workspace-hack/Cargo.toml",
+            others.join("] or [")
+        )
+    };
+    program.difference(&tests).map(problem).collect()
+}
+
+/// Returns each package with its features. One that macros use too may have two sets of them.
+fn builds(tree: &str) -> BTreeSet<(&str, &str)> {
+    let lines = tree.lines();
+    lines
+        .filter_map(|line| line.rsplit_once(']')?.0.rsplit_once(" ["))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_shared_package_with_other_features_is_refused() {
+        let program = "tokio v1.0.0 [rt]\nsyn v2.0.0 []\n\ntokio v1.0.0 [rt] (*)";
+        let same = "tokio v1.0.0 [rt]\nsyn v2.0.0 []\nsyn v2.0.0 [full]\ninsta v1.0.0 []";
+        assert_eq!(judge(program, same), [""; 0]);
+        let problems = judge(program, &same.replace("[rt]", "[rt,test-util]"));
+        assert_eq!(problems.len(), 1);
+        assert!(problems[0].contains("[rt] in `cargo run`, but [rt,test-util] in the tests"));
+    }
+}
