@@ -296,6 +296,8 @@ fn the_demo_ends_and_leaves_what_it_says() {
         text.contains("real") && text.contains("simulated") && text.contains("identical"),
         "a second time, for people: {text}"
     );
+    let has_caveat = text.contains("speeds of a debug build are not representative");
+    assert_eq!(has_caveat, cfg!(debug_assertions), "{text}");
     assert!(text.contains("Open peerglass-demo/replay.html"), "{text}");
     let page = home.text("peerglass-demo/replay.html");
     assert!(page.contains("\"transfer\",") && page.contains("crashes"));

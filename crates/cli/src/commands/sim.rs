@@ -191,8 +191,14 @@ pub(crate) fn in_words(violation: &Violation) -> String {
 /// How fast the computer was. Not part of the summary, which is the same on every computer.
 pub(crate) fn speed(outcome: &Outcome) -> String {
     let seconds = outcome.wall.as_secs_f64();
+    let caveat = match cfg!(debug_assertions) {
+        true => {
+            "\n  note       speeds of a debug build are not representative: use `cargo run --release`"
+        }
+        false => "",
+    };
     format!(
-        "  computer   {} events in {seconds:.2} s, {:.0} a second",
+        "  computer   {} events in {seconds:.2} s, {:.0} a second{caveat}",
         outcome.events,
         outcome.events as f64 / seconds.max(1e-9)
     )

@@ -23,9 +23,12 @@ use crate::hint::Hint;
 use crate::output::{Output, name};
 use crate::signals::{self, Interruption};
 
-/// The scenario that is run: a copy of `labs/first-look.toml`, which a published package of this
-/// crate alone has too.
-const SCENARIO: &str = include_str!("first-look.toml");
+/// The scenario that is simulated.
+const SCENARIO: &str = include_str!(concat!(
+    "../../..",
+    env!("EMBEDDED"),
+    "labs/first-look.toml"
+));
 
 /// The archive that is shared when no file is given.
 const ARCHIVE: &str = "peerglass.tar";
@@ -103,11 +106,7 @@ pub(crate) async fn run(args: &DemoArgs, output: Output) -> Result<(), Failure> 
         .while_doing(|| format!("write the summary into {}", name(out)))?;
     output.result(
         &shown,
-        format_args!(
-            "\n{text}\n{}\n\n{}",
-            sim::speed(&simulated).trim(),
-            left(out)
-        ),
+        format_args!("\n{text}\n{}\n\n{}", sim::speed(&simulated), left(out)),
     )
 }
 
@@ -194,12 +193,6 @@ fn left(out: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_scenario_of_the_demo_is_the_lab_of_that_name() {
-        let lab = concat!(env!("CARGO_MANIFEST_DIR"), "/../../labs/first-look.toml");
-        assert_eq!(fs::read_to_string(lab).unwrap(), SCENARIO);
-    }
 
     #[test]
     fn a_directory_with_other_files_is_left_alone() {
