@@ -84,7 +84,9 @@ impl<P: Protocol> Life<P> {
         place: &Place<'_, P>,
         handler: impl FnOnce(&mut P, &Saved, &mut Cx<'_, P>),
     ) -> Vec<Effect<P>> {
-        self.observe(place, &mut Gaps::new(), handler)
+        // Replays are not hot, so their handlers share one copy of `observe`.
+        type Call<'a, P> = Box<dyn FnOnce(&mut P, &Saved, &mut Cx<'_, P>) + 'a>;
+        self.observe(place, &mut Gaps::new(), Box::new(handler) as Call<'_, P>)
     }
 
     /// Runs a handler, and adds to `gaps` the inputs that it used besides its state and event.

@@ -27,7 +27,7 @@ use crate::content::ContentError;
 use crate::plain::{Over, Plain};
 use crate::plan::{Course, PeerStrike, PlanError, Strike};
 use crate::scenario::Scenario;
-use crate::study::Study;
+use crate::study::{Study, course};
 use crate::subject::{Asked, Command, Config, Event, SeenPeer, Subject};
 use crate::summary::{Findings, Traffic};
 
@@ -121,12 +121,7 @@ impl<S: Subject> Carried<S> {
         if scenario.watch.is_some() {
             return Err(LiveError::Simulated("[watch]"));
         }
-        let (plan, asked) = Course::new(
-            &scenario,
-            seed,
-            |planner, commands| study.plan(planner, commands),
-            |_| None,
-        )?;
+        let (plan, asked) = course(&study, &scenario, seed)?;
         if !plan.nats.is_empty() {
             return Err(LiveError::Simulated("[[nat]]"));
         }
@@ -227,7 +222,7 @@ impl<S: Subject> Live for Carried<S> {
         let wired = Wired::new(protocol, Arc::clone(&self.config), codec, heard);
         let received = Arc::clone(&self.received[me.index()]);
         Box::new(Disturbed::new(
-            wired,
+            Box::new(wired),
             Arc::clone(&self.disturbances),
             received,
         ))

@@ -1,7 +1,9 @@
 //! [`Plain`]: a subject as the lab runs it. Its peers have no local application but one that
 //! listens; its workloads and its report are the same for all subjects.
 
-use std::collections::{BTreeMap, HashMap};
+mod untyped;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +11,7 @@ use peerglass_core::layout::Format;
 use peerglass_core::{Peer, Time};
 use peerglass_sim::{Adversary, Frames, Law};
 use peerglass_trace::{Recorder, Totals};
+use toml::de::ValueDeserializer;
 
 use crate::content::ContentError;
 use crate::forgery::Forger;
@@ -24,7 +27,8 @@ use crate::subject::{
     Ask, Asked, Checkpoints, Command, Config, Ended, Feature, Heard, Message, Seen, SeenPeer,
     Subject,
 };
-use crate::summary::{Findings, OperationReport, Quantiles, Report, Traffic, dropped, messages};
+use crate::summary::{Findings, Report, Traffic, dropped, messages};
+use untyped::{check_tables, check_workloads, fullest, operations, parameters_text};
 
 /// A subject with its parameters.
 pub(crate) struct Plain<S>(pub(crate) S);
@@ -32,8 +36,12 @@ pub(crate) struct Plain<S>(pub(crate) S);
 impl<S: Subject> Plain<S> {
     /// The subject with the parameters of `scenario`, which were checked when it was read.
     pub(crate) fn of(scenario: &Scenario) -> Self {
-        let table = scenario.protocol.as_ref().map(|about| about.parameters());
-        let read = table.and_then(|table| S::deserialize(table.clone()).ok());
+        // Through text, so that only the deserializer of `Study::read` is compiled for a subject.
+        let text = parameters_text(scenario);
+        let table = text
+            .as_deref()
+            .and_then(|text| ValueDeserializer::parse(text).ok());
+        let read = table.and_then(|table| S::deserialize(table).ok());
         Self(read.unwrap_or_default())
     }
 }
@@ -47,44 +55,15 @@ impl<S: Subject> Study for Plain<S> {
     const SEARCH: Option<Searcher> = S::SEARCH;
 
     fn read(table: Located<'_>) -> Result<(), toml::de::Error> {
-        S::deserialize(toml::de::ValueDeserializer::from(table)).map(drop)
+        S::deserialize(ValueDeserializer::from(table)).map(drop)
     }
 
     fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
-        let refuse = |table, key, message| Err(scenario.origin.error(table, key, message));
-        for (name, is_there) in [
-            ("kademlia", !scenario.kademlia.is_default()),
-            ("content", !scenario.content.is_empty()),
-            ("lookup", !scenario.lookup.is_empty()),
-        ] {
-            if is_there {
-                let message = format!(
-                    "[{name}] is for scenarios that share files, and this one is about `{}`",
-                    S::NAME
-                );
-                return refuse(Table::only(name), "", message);
-            }
-        }
+        check_tables(scenario, S::NAME)?;
         if let Some((key, message)) = Self::of(scenario).0.mistake(scenario) {
-            return refuse(Table::only(S::NAME), key, message);
+            return Err(scenario.origin.error(Table::only(S::NAME), key, message));
         }
-        for (i, workload) in scenario.workload.iter().enumerate() {
-            let known = || S::OPERATIONS.iter().map(|operation| operation.kind);
-            if let Operation::Other(kind) = &workload.what
-                && !known().any(|known| known == kind)
-            {
-                let message = match known().collect::<Vec<_>>()[..] {
-                    [] => format!("peers of `{}` cannot be asked for anything", S::NAME),
-                    ref known => format!(
-                        "peers of `{}` cannot be asked for `{kind}`: there are {}",
-                        S::NAME,
-                        known.join(", ")
-                    ),
-                };
-                return refuse(Table::nth("workload", i), "kind", message);
-            }
-        }
-        Ok(())
+        check_workloads(scenario, S::NAME, &kinds(S::OPERATIONS))
     }
 
     fn ignores(scenario: &Scenario, feature: Feature) -> bool {
@@ -206,7 +185,7 @@ impl<S: Subject> Study for Plain<S> {
     /// What is measured of a run without peers, as if there had been something of everything.
     fn to_come(scenario: &Scenario) -> Findings {
         let messages = BTreeMap::new();
-        let mut measures = Self::of(scenario).0.measure(&Seen {
+        let measures = Self::of(scenario).0.measure(&Seen {
             from: Time::ZERO,
             end: Time::ZERO,
             peers: Vec::new(),
@@ -217,29 +196,16 @@ impl<S: Subject> Study for Plain<S> {
             is_there: &|_, _| false,
             distance: None,
         });
-        for measure in &mut measures {
-            measure.amount = measure.amount.at_its_fullest();
-        }
-        let mut operations = BTreeMap::new();
-        for operation in S::OPERATIONS {
-            let seconds = Some(Quantiles::default());
-            let report = OperationReport {
-                seconds,
-                ..OperationReport::default()
-            };
-            operations.insert(operation.kind, report);
-        }
-        Findings::Other(Box::new(Report {
-            protocol: S::NAME,
-            operations,
-            measures,
-            ..Report::default()
-        }))
+        fullest(S::NAME, &kinds(S::OPERATIONS), measures)
     }
 
     fn findings<R: Recorder>(run: &Run<R, Self>) -> Findings {
         Findings::Other(Box::new(report(run)))
     }
+}
+
+fn kinds<C>(operations: &[crate::subject::Operation<C>]) -> Vec<&'static str> {
+    operations.iter().map(|operation| operation.kind).collect()
 }
 
 /// Plans the workloads from the one with the number `first` on, and appends their operations to
@@ -381,7 +347,13 @@ impl<S: Subject> Over<'_, S> {
             peers: plan.joins.len(),
             down_at_end: seen.peers.iter().filter(|peer| !peer.is_up).count(),
             crashes: self.crashes,
-            operations: operations(plan, &seen),
+            operations: operations(
+                seen.asked,
+                seen.from..=end,
+                &ends(&seen),
+                seen.is_there,
+                &|peer, at| plan.stays(peer, at, end),
+            ),
             measures: subject.measure(&seen),
             dropped: dropped(totals),
             messages: messages(totals),
@@ -390,47 +362,13 @@ impl<S: Subject> Over<'_, S> {
     }
 }
 
-/// What came of the operations of each kind.
-fn operations<S: Subject>(
-    plan: &Course<Command<S>>,
-    seen: &Seen<'_, S>,
-) -> BTreeMap<&'static str, OperationReport> {
-    // Several peers may tell the end of one operation: the first good one counts, or the first.
-    let mut ends: HashMap<u64, (bool, Time)> = HashMap::new();
-    for (at, event) in seen.peers.iter().flat_map(|peer| peer.events) {
-        if let Some(Ended { number, well }) = S::ended(event) {
-            let end = (!well, *at);
-            let known = ends.entry(number).or_insert(end);
-            *known = end.min(*known);
+/// Returns the events that end an operation, with their times.
+fn ends<S: Subject>(seen: &Seen<'_, S>) -> Vec<(Time, Ended)> {
+    let mut ends = Vec::new();
+    for peer in &seen.peers {
+        for (at, event) in peer.events {
+            ends.extend(S::ended(event).map(|ended| (*at, ended)));
         }
     }
-    let mut reports: BTreeMap<&'static str, (OperationReport, Vec<f64>)> = BTreeMap::new();
-    for asked in seen.asked {
-        if asked.at < seen.from || asked.at > seen.end {
-            continue;
-        }
-        let (report, seconds) = reports.entry(asked.kind).or_default();
-        report.asked += 1;
-        match ends.get(&asked.number) {
-            Some((false, end)) => {
-                report.succeeded += 1;
-                seconds.push(end.since(asked.at).as_secs_f64());
-            }
-            Some((true, _)) => report.failed += 1,
-            None if !plan.is_there(asked.peer, asked.at) => report.absent += 1,
-            None if plan.stays(asked.peer, asked.at, seen.end) => report.under_way += 1,
-            None => report.failed += 1,
-        }
-    }
-    with_quantiles(reports)
-}
-
-fn with_quantiles(
-    reports: BTreeMap<&'static str, (OperationReport, Vec<f64>)>,
-) -> BTreeMap<&'static str, OperationReport> {
-    let finish = |(kind, (report, seconds))| {
-        let seconds = Quantiles::of(seconds);
-        (kind, OperationReport { seconds, ..report })
-    };
-    reports.into_iter().map(finish).collect()
+    ends
 }

@@ -14,7 +14,7 @@ use crate::network::{self, LatencyTableError, NetworkError};
 use crate::plan::{Commands, Course, PlanError, Planner};
 use crate::scenario::Scenario;
 use crate::strike::Striker;
-use crate::study::{CommandOf, Study};
+use crate::study::{CommandOf, Study, course};
 use crate::summary::Traffic;
 use crate::units::Span;
 
@@ -73,9 +73,6 @@ impl From<NetworkError> for RunError {
 /// The simulation of a study.
 pub type SimulationOf<S, R> = Simulation<<S as Study>::Protocol, <S as Study>::Host, R>;
 
-/// A plan, and what its study remembers of it.
-type Planned<S> = (Course<CommandOf<S>>, <S as Study>::Orders);
-
 /// A scenario about to be run, running, or done.
 pub struct Run<R: Recorder, S: Study = Files> {
     scenario: Scenario,
@@ -101,7 +98,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
     /// Prepares a run of a protocol that is ready for this scenario.
     pub fn of(study: Arc<S>, scenario: Scenario, seed: u64, recorder: R) -> Result<Self, RunError> {
         let network = network::of(&scenario)?;
-        let (plan, orders) = Self::course(&study, &scenario, seed)?;
+        let (plan, orders) = course(&*study, &scenario, seed)?;
         let mut simulation = Simulation::start(Start {
             seed,
             config: study.config(&scenario),
@@ -123,19 +120,6 @@ impl<R: Recorder, S: Study> Run<R, S> {
         };
         run.populate(0)?;
         Ok(run)
-    }
-
-    pub(crate) fn course(
-        study: &S,
-        scenario: &Scenario,
-        seed: u64,
-    ) -> Result<Planned<S>, PlanError> {
-        Course::new(
-            scenario,
-            seed,
-            |planner, commands| study.plan(planner, commands),
-            |name| study.place(scenario, name),
-        )
     }
 
     /// Goes on with an amended scenario. `plan` has all its joins, and of the rest only what the

@@ -22,7 +22,7 @@ use crate::checkpoints::Checkpoints;
 use crate::content::ContentError;
 use crate::laws::Laws;
 use crate::live::{Live, LiveError};
-use crate::plan::{Commands, Join, PlanError, Planner};
+use crate::plan::{Commands, Course, Join, PlanError, Planner};
 use crate::run::{Run, RunError};
 use crate::runner::Runner;
 use crate::scenario::{Behaviour, Located, Scenario, ScenarioError};
@@ -212,4 +212,21 @@ pub trait Study: Sized + Send + Sync + 'static {
 
     /// What came of a run.
     fn findings<R: Recorder>(run: &Run<R, Self>) -> Findings;
+}
+
+/// A plan, and what its study remembers of it.
+type Planned<S> = (Course<CommandOf<S>>, <S as Study>::Orders);
+
+/// Plans a run of `scenario`, for any driver.
+pub(crate) fn course<S: Study>(
+    study: &S,
+    scenario: &Scenario,
+    seed: u64,
+) -> Result<Planned<S>, PlanError> {
+    Course::new(
+        scenario,
+        seed,
+        |planner, commands| study.plan(planner, commands),
+        |name| study.place(scenario, name),
+    )
 }

@@ -182,6 +182,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
         if self.is_off() {
             return Cause::NONE;
         }
+        let what = what(&mut self.words);
         self.write(time, peer, cause, what)
     }
 
@@ -198,6 +199,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
         if !self.words.capture.messages() {
             return cause;
         }
+        let what = what(&mut self.words);
         self.write(time, peer, cause, what)
     }
 
@@ -267,19 +269,14 @@ impl<R: Recorder + ?Sized> Journal<R> {
         told.step.fields.clear();
     }
 
-    fn write(
-        &mut self,
-        time: Time,
-        peer: Peer,
-        cause: Cause,
-        what: impl FnOnce(&mut Words) -> What,
-    ) -> Cause {
+    /// Takes no closure, so that it is compiled once and not for each caller.
+    fn write(&mut self, time: Time, peer: Peer, cause: Cause, what: What) -> Cause {
         let mut record = Record {
             seq: self.next,
             time,
             peer,
             cause: cause.0.checked_sub(1),
-            what: what(&mut self.words),
+            what,
         };
         self.recorder.record(&record);
         if let Some(fields) = record.what.fields_mut() {

@@ -21,6 +21,7 @@ use peerglass_record::{Cause, DropCause};
 use crate::network::flow::{Flow, Flows};
 use crate::queue::Stamp;
 use crate::shard::{Parcel, Stage, source};
+use crate::slab::Slab;
 use crate::window::Flight;
 use crate::{Access, Host, InFlight};
 
@@ -29,33 +30,23 @@ pub(crate) struct Bulk<P: Protocol> {
     /// Messages of so many bytes or more are flows.
     least: u64,
     flows: Flows,
-    carried: BTreeMap<u64, Carried<P>>,
+    carried: BTreeMap<u64, Carried>,
+    parcels: Slab<Parcel<P>>,
     /// How many flows there have been.
     started: u64,
 }
 
-struct Carried<P: Protocol> {
+#[derive(Clone)]
+struct Carried {
     from: Peer,
     to: Peer,
     /// The sender's counter.
     order: u64,
     /// What the network takes once the last byte has left.
     after: Duration,
-    parcel: Parcel<P>,
+    /// The message's key in [`Bulk::parcels`].
+    key: usize,
     cause: Cause,
-}
-
-impl<P: Protocol> Clone for Carried<P> {
-    fn clone(&self) -> Self {
-        Self {
-            from: self.from,
-            to: self.to,
-            order: self.order,
-            after: self.after,
-            parcel: self.parcel.clone(),
-            cause: self.cause,
-        }
-    }
 }
 
 impl<P: Protocol> Clone for Bulk<P> {
@@ -64,6 +55,7 @@ impl<P: Protocol> Clone for Bulk<P> {
             least: self.least,
             flows: self.flows.clone(),
             carried: self.carried.clone(),
+            parcels: self.parcels.clone(),
             started: self.started,
         }
     }
@@ -75,6 +67,7 @@ impl<P: Protocol> Bulk<P> {
             least,
             flows: Flows::new(),
             carried: BTreeMap::new(),
+            parcels: Slab::new(),
             started: 0,
         }
     }
@@ -88,7 +81,7 @@ impl<P: Protocol> Bulk<P> {
             visit(InFlight::of(
                 flow.from,
                 flow.to,
-                &flow.parcel,
+                &self.parcels[flow.key],
                 flow.cause,
                 None,
             ));
@@ -97,7 +90,27 @@ impl<P: Protocol> Bulk<P> {
 
     pub(crate) fn flights(&mut self) -> impl Iterator<Item = Flight<'_, P>> {
         let flows = self.carried.values_mut();
-        flows.map(|it| (it.from, it.order, it.to, &it.parcel, &mut it.cause))
+        flows.map(|it| {
+            (
+                it.from,
+                it.order,
+                it.to,
+                &self.parcels[it.key],
+                &mut it.cause,
+            )
+        })
+    }
+
+    /// Removes and returns what these flows carried.
+    fn unload(&mut self, ids: Vec<u64>) -> Vec<(Carried, Parcel<P>)> {
+        let mut unloaded = Vec::new();
+        for id in ids {
+            if let Some(flow) = self.carried.remove(&id) {
+                let parcel = self.parcels.remove(flow.key);
+                unloaded.push((flow, parcel));
+            }
+        }
+        unloaded
     }
 
     /// When the next flow completes.
@@ -160,7 +173,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 to,
                 order: stamp.order,
                 after,
-                parcel,
+                key: bulk.parcels.insert(parcel),
                 cause,
             },
         );
@@ -173,33 +186,20 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let Some(bulk) = &mut self.shard.bulk else {
             return;
         };
-        let done: Vec<Carried<P>> = bulk
-            .flows
-            .complete(now)
-            .into_iter()
-            .filter_map(|id| bulk.carried.remove(&id))
-            .collect();
-        for Carried {
-            from,
-            to,
-            order,
-            after,
-            parcel,
-            cause,
-        } in done
-        {
+        let done = bulk.flows.complete(now);
+        for (flow, parcel) in bulk.unload(done) {
             let stamp = Stamp {
-                time: now + after,
-                dest: to.0,
-                source: source(from),
-                order,
+                time: now + flow.after,
+                dest: flow.to.0,
+                source: source(flow.from),
+                order: flow.order,
             };
             // It has passed both access links.
             let parcel = Parcel {
                 queued: true,
                 ..parcel
             };
-            self.launch(stamp, parcel, cause);
+            self.launch(stamp, parcel, flow.cause);
         }
     }
 
@@ -209,21 +209,10 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let Some(bulk) = &mut self.shard.bulk else {
             return;
         };
-        let broken: Vec<Carried<P>> = bulk
-            .flows
-            .of(peer)
-            .into_iter()
-            .filter_map(|id| bulk.flows.cancel(now, id).and(bulk.carried.remove(&id)))
-            .collect();
-        for Carried {
-            from,
-            to,
-            order,
-            parcel,
-            cause,
-            ..
-        } in broken
-        {
+        let mut broken = bulk.flows.of(peer);
+        broken.retain(|id| bulk.flows.cancel(now, *id).is_some());
+        for (flow, parcel) in bulk.unload(broken) {
+            let (from, to, order, cause) = (flow.from, flow.to, flow.order, flow.cause);
             self.vacate(from, to, order);
             if from == peer {
                 self.lose(

@@ -21,6 +21,7 @@ use peerglass_record::{Cause, Recorder};
 
 use crate::queue::Stamp;
 use crate::shard::{Input, Parcel, Pending, Shard, Stage};
+use crate::slab::Slab;
 use crate::stepping::InFlight;
 use crate::window::Flight;
 use crate::{Host, Simulation};
@@ -28,25 +29,30 @@ use crate::{Host, Simulation};
 /// A shard keeps at least this many link ends before it looks for idle ones.
 const FEW: usize = 1024;
 
-/// The ends of the links that are in use, by their own peer and the other one.
+/// Ends of links, by their own peer and the other one.
+type Ends<End> = BTreeMap<(Peer, Peer), End>;
+
+/// The links that are in use.
 pub(crate) struct Fifo<P: Protocol> {
-    outbound: BTreeMap<(Peer, Peer), Outbound<P>>,
-    inbound: BTreeMap<(Peer, Peer), Inbound>,
+    outbound: Ends<Outbound>,
+    inbound: Ends<Inbound>,
+    parcels: Slab<Parcel<P>>,
     /// How many ends were left when the idle ones were last removed.
     kept: usize,
 }
 
 /// The sender's end of a link.
-struct Outbound<P: Protocol> {
+#[derive(Clone)]
+struct Outbound {
     /// When the last packet that has left arrives.
     last: Time,
     /// The packets that have not left, in the order of the sender's counter. `None` stands for one whose arrival
     /// time is not known yet, which holds up those behind it.
-    held: VecDeque<(u64, Option<Departure<P>>)>,
+    held: VecDeque<(u64, Option<Departure>)>,
 }
 
-/// A packet with its arrival.
-type Departure<P> = (Stamp, Parcel<P>, Cause);
+/// The arrival of a packet, its key in [`Fifo::parcels`], and its `sent` record.
+type Departure = (Stamp, usize, Cause);
 
 /// The receiver's end of a link: the last packet that had to wait there.
 #[derive(Clone, Copy)]
@@ -64,9 +70,13 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     }
 
     /// Moves the link ends of a shard that is dissolved to the shards of their peers.
-    pub(crate) fn deal_links(&mut self, fifo: Fifo<P>) {
-        for (link, end) in fifo.outbound {
-            self.shard_of(link.0).fifo.outbound.insert(link, end);
+    pub(crate) fn deal_links(&mut self, mut fifo: Fifo<P>) {
+        for (link, mut end) in fifo.outbound {
+            let new = &mut self.shard_of(link.0).fifo;
+            for (_, key, _) in end.departures() {
+                *key = new.parcels.insert(fifo.parcels.remove(*key));
+            }
+            new.outbound.insert(link, end);
         }
         for (link, end) in fifo.inbound {
             self.shard_of(link.0).fifo.inbound.insert(link, end);
@@ -92,19 +102,16 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             return self.shard.push(stamp, Pending { cause, input });
         }
         let (from, to) = link(stamp);
+        let key = self.shard.fifo.parcels.insert(parcel);
         let end = self.shard.fifo.end(from, to);
-        end.hold(stamp.order, Some((stamp, parcel, cause)));
+        end.hold(stamp.order, Some((stamp, key, cause)));
         self.release(from, to);
     }
 
     /// Gives up the place of a packet that is lost.
     pub(crate) fn vacate(&mut self, from: Peer, to: Peer, order: u64) {
         if self.world.fifo {
-            self.shard
-                .fifo
-                .end(from, to)
-                .held
-                .retain(|(other, _)| *other != order);
+            self.shard.fifo.end(from, to).vacate(order);
             self.release(from, to);
         }
     }
@@ -112,8 +119,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// Schedules the packets of a link that nothing holds up.
     fn release(&mut self, from: Peer, to: Peer) {
         let now = self.shard.now;
-        while let Some((stamp, parcel, cause)) = self.shard.fifo.end(from, to).next(now) {
-            let input = Input::Packet(parcel);
+        while let Some((stamp, key, cause)) = self.shard.fifo.end(from, to).next(now) {
+            let input = Input::Packet(self.shard.fifo.parcels.remove(key));
             self.shard.push(stamp, Pending { cause, input });
         }
     }
@@ -159,12 +166,19 @@ impl<P: Protocol, H> Shard<P, H> {
             return;
         }
         let may_be_busy = |peer: Peer| slots[peer.index() >> *bits].condition.is_some();
-        fifo.outbound
-            .retain(|_, end| end.last >= *now || !end.held.is_empty());
-        fifo.inbound
-            .retain(|(peer, _), end| end.until >= *now || may_be_busy(*peer));
+        remove_idle(&mut fifo.outbound, &mut fifo.inbound, *now, &may_be_busy);
         fifo.kept = fifo.len();
     }
+}
+
+fn remove_idle(
+    outbound: &mut Ends<Outbound>,
+    inbound: &mut Ends<Inbound>,
+    now: Time,
+    may_be_busy: &dyn Fn(Peer) -> bool,
+) {
+    outbound.retain(|_, end| end.last >= now || !end.held.is_empty());
+    inbound.retain(|(peer, _), end| end.until >= now || may_be_busy(*peer));
 }
 
 impl<P: Protocol> Fifo<P> {
@@ -172,6 +186,7 @@ impl<P: Protocol> Fifo<P> {
         Self {
             outbound: BTreeMap::new(),
             inbound: BTreeMap::new(),
+            parcels: Slab::new(),
             kept: 0,
         }
     }
@@ -179,18 +194,17 @@ impl<P: Protocol> Fifo<P> {
     /// Visits the packets that wait behind a flow.
     pub(crate) fn visit(&self, visit: &mut dyn FnMut(InFlight<'_, P::Message>)) {
         for ((from, to), end) in &self.outbound {
-            for (_, parcel, sent) in end.held.iter().flat_map(|(_, packet)| packet) {
-                visit(InFlight::of(*from, *to, parcel, *sent, None));
+            for (_, key, sent) in end.held.iter().flat_map(|(_, packet)| packet) {
+                visit(InFlight::of(*from, *to, &self.parcels[*key], *sent, None));
             }
         }
     }
 
     pub(crate) fn flights(&mut self) -> impl Iterator<Item = Flight<'_, P>> {
-        let held = self.outbound.values_mut().flat_map(|end| &mut end.held);
-        let packets = held.flat_map(|(_, packet)| packet);
-        packets.map(|(stamp, parcel, sent)| {
+        let packets = self.outbound.values_mut().flat_map(Outbound::departures);
+        packets.map(|(stamp, key, sent)| {
             let (from, to) = link(*stamp);
-            (from, stamp.order, to, &*parcel, sent)
+            (from, stamp.order, to, &self.parcels[*key], sent)
         })
     }
 
@@ -204,7 +218,7 @@ impl<P: Protocol> Fifo<P> {
         self.outbound.len() + self.inbound.len()
     }
 
-    fn end(&mut self, from: Peer, to: Peer) -> &mut Outbound<P> {
+    fn end(&mut self, from: Peer, to: Peer) -> &mut Outbound {
         self.outbound.entry((from, to)).or_insert_with(|| Outbound {
             last: Time::ZERO,
             held: VecDeque::new(),
@@ -212,41 +226,42 @@ impl<P: Protocol> Fifo<P> {
     }
 }
 
-impl<P: Protocol> Outbound<P> {
+impl Outbound {
     /// Sets the place with this counter.
-    fn hold(&mut self, order: u64, packet: Option<Departure<P>>) {
+    fn hold(&mut self, order: u64, packet: Option<Departure>) {
         match self.held.binary_search_by_key(&order, |(other, _)| *other) {
             Ok(place) => self.held[place].1 = packet,
             Err(place) => self.held.insert(place, (order, packet)),
         }
     }
 
+    /// Removes the place with this counter, which holds no packet yet.
+    fn vacate(&mut self, order: u64) {
+        self.held.retain(|(other, _)| *other != order);
+    }
+
+    fn departures(&mut self) -> impl Iterator<Item = &mut Departure> {
+        self.held.iter_mut().flat_map(|(_, packet)| packet)
+    }
+
     /// Takes the first packet if its arrival time is known, and postpones that as far as needed.
-    fn next(&mut self, now: Time) -> Option<Departure<P>> {
-        let (mut stamp, parcel, cause) = self.held.front_mut()?.1.take()?;
+    fn next(&mut self, now: Time) -> Option<Departure> {
+        let (mut stamp, key, cause) = self.held.front_mut()?.1.take()?;
         self.held.pop_front();
         self.last = self.last.max(stamp.time).max(now);
         stamp.time = self.last;
-        Some((stamp, parcel, cause))
+        Some((stamp, key, cause))
     }
 }
 
-// By hand, because derived implementations would require `P: Clone`.
+// By hand, because a derived implementation would require `P: Clone`.
 impl<P: Protocol> Clone for Fifo<P> {
     fn clone(&self) -> Self {
         Self {
             outbound: self.outbound.clone(),
             inbound: self.inbound.clone(),
+            parcels: self.parcels.clone(),
             kept: self.kept,
-        }
-    }
-}
-
-impl<P: Protocol> Clone for Outbound<P> {
-    fn clone(&self) -> Self {
-        Self {
-            last: self.last,
-            held: self.held.clone(),
         }
     }
 }

@@ -109,6 +109,7 @@ pub mod queue;
 mod released;
 mod shard;
 mod show;
+mod slab;
 mod slot;
 pub mod statistics;
 mod stepping;

@@ -69,11 +69,11 @@ where
         let (world, shards) = (&self.world, &mut self.shards);
         let share = shards.len().div_ceil(threads);
         let meeting = Meeting::new(shards.len(), shards.len().div_ceil(share), bound, lookahead);
-        std::thread::scope(|scope| {
-            for lane in shards.chunks_mut(share) {
-                scope.spawn(|| meeting.work(world, lane));
-            }
-        });
+        let mut jobs: Vec<Job<'_>> = Vec::new();
+        for lane in shards.chunks_mut(share) {
+            jobs.push(Box::new(|| meeting.work(world, lane)));
+        }
+        run_on_threads(jobs);
         if let Some(panic) = lock(&meeting.panic).take() {
             resume_unwind(panic);
         }
@@ -131,6 +131,17 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             .for_each(|new| new.now = new.now.max(shard.now));
         shard.slots.into_iter()
     }
+}
+
+/// The work of one thread. Its type is erased, so that spawning is compiled once.
+type Job<'a> = Box<dyn FnOnce() + Send + 'a>;
+
+fn run_on_threads(jobs: Vec<Job<'_>>) {
+    std::thread::scope(|scope| {
+        for job in jobs {
+            scope.spawn(job);
+        }
+    });
 }
 
 /// How long nothing that a peer does can reach another.

@@ -8,6 +8,9 @@ use crate::queue::{Queue, Stamp};
 use crate::shard::{Input, Mail, Parcel, Pending, RUN, Stage};
 use crate::{Host, Simulation};
 
+/// Selects pending events.
+type Filter<'a, P, H> = dyn FnMut(&Stamp, &Pending<P, H>) -> bool + 'a;
+
 /// A message that was sent, and neither delivered nor dropped.
 #[doc(hidden)]
 #[derive(Debug)]
@@ -122,10 +125,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     }
 
     /// Removes the pending events that are wanted, and returns them.
-    pub(crate) fn take_pending(
-        &mut self,
-        is_wanted: &mut impl FnMut(&Stamp, &Pending<P, H>) -> bool,
-    ) -> Mail<P, H> {
+    pub(crate) fn take_pending(&mut self, is_wanted: &mut Filter<'_, P, H>) -> Mail<P, H> {
         let mut taken = Vec::new();
         let window = self.world.network.window();
         for shard in &mut self.shards {

@@ -61,8 +61,9 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
                 flights.push((from, stamp.order, to, parcel, &mut pending.cause));
             }
         }
-        // In the order of sending, so that no message seems to overtake another.
-        flights.sort_by_key(|(from, order, ..)| (*from, *order));
+        // In the order of sending, so that no message seems to overtake another. A sort of cached
+        // keys is compiled once for all protocols.
+        flights.sort_by_cached_key(|(from, order, ..)| (*from, *order));
         for (from, _, to, parcel, cause) in flights {
             let packet = PacketView {
                 time: start,

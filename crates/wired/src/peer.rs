@@ -72,6 +72,9 @@ impl fmt::Debug for dyn AnyPeer {
 /// Hears what a peer tells its local application.
 pub type Listener<E> = Box<dyn FnMut(Time, E) + Send>;
 
+/// A call of any handler, so that the code around it is compiled once and not for each handler.
+type Call<'a, P> = Box<dyn FnOnce(&mut P, &mut Cx<'_, P>) + 'a>;
+
 /// A peer of the protocol `P`.
 pub struct Wired<P: Protocol> {
     runtime: Runtime<P>,
@@ -106,6 +109,10 @@ impl<P: Protocol> Wired<P> {
         cause: Cause,
         run: impl FnOnce(&mut P, &mut Cx<'_, P>),
     ) -> Turn {
+        self.call_erased(world, cause, Box::new(run))
+    }
+
+    fn call_erased(&mut self, world: &mut dyn World, cause: Cause, run: Call<'_, P>) -> Turn {
         let (now, mut rng) = (world.now(), world.dice());
         let env = Environment {
             now,

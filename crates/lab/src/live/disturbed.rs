@@ -77,15 +77,19 @@ pub(super) fn check(fault: &LinkFault) -> Result<(), LiveError> {
 }
 
 /// A peer some of whose messages are lost.
-pub(super) struct Disturbed<A> {
-    peer: A,
+pub(super) struct Disturbed {
+    peer: Box<dyn AnyPeer>,
     disturbances: Arc<Disturbances>,
     /// How many messages reached it.
     received: Arc<AtomicU32>,
 }
 
-impl<A> Disturbed<A> {
-    pub(super) fn new(peer: A, disturbances: Arc<Disturbances>, received: Arc<AtomicU32>) -> Self {
+impl Disturbed {
+    pub(super) fn new(
+        peer: Box<dyn AnyPeer>,
+        disturbances: Arc<Disturbances>,
+        received: Arc<AtomicU32>,
+    ) -> Self {
         Self {
             peer,
             disturbances,
@@ -94,7 +98,7 @@ impl<A> Disturbed<A> {
     }
 }
 
-impl<A: AnyPeer> AnyPeer for Disturbed<A> {
+impl AnyPeer for Disturbed {
     fn name(&self) -> &'static str {
         self.peer.name()
     }
@@ -137,7 +141,7 @@ impl<A: AnyPeer> AnyPeer for Disturbed<A> {
     }
 
     fn into_state(self: Box<Self>) -> Box<dyn Any + Send> {
-        Box::new(self.peer).into_state()
+        self.peer.into_state()
     }
 }
 

@@ -33,9 +33,9 @@ use thiserror::Error;
 
 use crate::laws::Laws;
 use crate::plain::Plain;
-use crate::plan::{Course, PlanError};
+use crate::plan::PlanError;
 use crate::scenario::Scenario;
-use crate::study::Study;
+use crate::study::{Study, course};
 use crate::subject::{Command, Heard, Subject};
 
 use counterexample::{CUT_OFF, in_words, written_down};
@@ -209,13 +209,7 @@ where
         });
     }
     let study = Arc::new(Plain::<S>::of(scenario));
-    let planned = Course::new(
-        scenario,
-        scenario.seed,
-        |planner, commands| study.plan(planner, commands),
-        |_| None,
-    );
-    let (mut plan, _) = planned?;
+    let (mut plan, _) = course(&*study, scenario, scenario.seed)?;
     let asks: Vec<Vec<Command<S>>> = asks_of(&study, &mut plan)
         .into_iter()
         .map(|own| own.into_iter().map(|(_, command)| command).collect())

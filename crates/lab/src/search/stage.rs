@@ -15,7 +15,7 @@ use super::order::{Happens, Turn};
 use crate::plain::{Over, Plain};
 use crate::plan::{Course, PlanError};
 use crate::scenario::Scenario;
-use crate::study::Study;
+use crate::study::{Study, course};
 use crate::subject::{Asked, Command, Config, Heard, Message, SeenPeer, Subject};
 use crate::summary::Report;
 
@@ -102,13 +102,7 @@ impl<S: Subject> Stage<S> {
         seed: u64,
         recorder: Box<dyn Recorder>,
     ) -> Result<Self, PlanError> {
-        let plan = Course::new(
-            &scenario,
-            seed,
-            |planner, commands| study.plan(planner, commands),
-            |_| None,
-        );
-        let (mut plan, asked) = plan?;
+        let (mut plan, asked) = course(&*study, &scenario, seed)?;
         let config = study.config(&scenario);
         let asks = asks_of(&study, &mut plan);
         let actors = asks.into_iter().zip(0..).map(|(asks, me)| Actor {
@@ -383,7 +377,11 @@ impl<S: Subject> Stage<S> {
             dice,
         };
         let effects = handler(&mut actor.life, &place);
-        if let Some(why) = actor.life.panic.clone() {
+        self.apply(me, effects, cause);
+    }
+
+    fn apply(&mut self, me: u32, effects: Effects<S>, cause: Cause) {
+        if let Some(why) = self.actors[me as usize].life.panic.clone() {
             return self.fall(me, &why, cause);
         }
         for effect in effects {

@@ -13,7 +13,7 @@ use super::{AnyCodec, Arrival, Controls, InjectError, Interceptor, Packet, Verdi
 use crate::plan::Planner;
 use crate::run::Run;
 use crate::runner::WatchOf;
-use crate::study::{MessageOf, Study};
+use crate::study::{MessageOf, Study, course};
 
 impl<S: Study> Controls for Run<WatchOf<S>, S> {
     fn step(&mut self, limit: Time) -> bool {
@@ -90,8 +90,8 @@ impl<S: Study> Controls for Run<WatchOf<S>, S> {
     fn inject(&mut self, fault: toml::Table) -> Result<(), InjectError> {
         let (now, seed) = (self.simulation().now(), self.simulation().seed());
         let amended = amendment::with_fault(self.scenario(), fault, now)?;
-        let (old, _) = Self::course(self.study(), self.scenario(), seed)?;
-        let (mut new, _) = Self::course(self.study(), &amended, seed)?;
+        let (old, _) = course(self.study(), self.scenario(), seed)?;
+        let (mut new, _) = course(self.study(), &amended, seed)?;
         let difference = Difference::between(&old.strikes, &new.strikes, now)?;
         if difference.is_empty() && new.joins.len() == old.joins.len() {
             return Err(InjectError::NoEffect);

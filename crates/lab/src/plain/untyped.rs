@@ -1,0 +1,117 @@
+//! Validation and reports that need no type of a subject, and so are compiled once for all.
+
+use std::collections::{BTreeMap, HashMap};
+use std::ops::RangeInclusive;
+
+use peerglass_core::{Peer, Time};
+
+use crate::scenario::{Operation, Scenario, ScenarioError, Table};
+use crate::subject::{Asked, Ended};
+use crate::summary::{Findings, Measure, OperationReport, Quantiles, Report};
+
+/// Returns the protocol's parameters as an inline TOML table.
+pub(super) fn parameters_text(scenario: &Scenario) -> Option<String> {
+    let table = scenario.protocol.as_ref()?.parameters();
+    Some(toml::Value::Table(table.clone()).to_string())
+}
+
+/// Refuses the tables that only file sharing has.
+pub(super) fn check_tables(scenario: &Scenario, protocol: &str) -> Result<(), ScenarioError> {
+    for (name, is_there) in [
+        ("kademlia", !scenario.kademlia.is_default()),
+        ("content", !scenario.content.is_empty()),
+        ("lookup", !scenario.lookup.is_empty()),
+    ] {
+        if is_there {
+            let message = format!(
+                "[{name}] is for scenarios that share files, and this one is about `{protocol}`"
+            );
+            return Err(scenario.origin.error(Table::only(name), "", message));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a workload whose kind is not among `kinds`.
+pub(super) fn check_workloads(
+    scenario: &Scenario,
+    protocol: &str,
+    kinds: &[&str],
+) -> Result<(), ScenarioError> {
+    for (i, workload) in scenario.workload.iter().enumerate() {
+        if let Operation::Other(kind) = &workload.what
+            && !kinds.contains(&kind.as_str())
+        {
+            let message = match kinds {
+                [] => format!("peers of `{protocol}` cannot be asked for anything"),
+                _ => format!(
+                    "peers of `{protocol}` cannot be asked for `{kind}`: there are {}",
+                    kinds.join(", ")
+                ),
+            };
+            return Err(scenario
+                .origin
+                .error(Table::nth("workload", i), "kind", message));
+        }
+    }
+    Ok(())
+}
+
+/// Returns a placeholder report in which every metric is present.
+pub(super) fn fullest(
+    protocol: &'static str,
+    kinds: &[&'static str],
+    mut measures: Vec<Measure>,
+) -> Findings {
+    for measure in &mut measures {
+        measure.amount = measure.amount.at_its_fullest();
+    }
+    let mut operations = BTreeMap::<_, OperationReport>::new();
+    for kind in kinds {
+        operations.entry(*kind).or_default().seconds = Some(Quantiles::default());
+    }
+    Findings::Other(Box::new(Report {
+        protocol,
+        operations,
+        measures,
+        ..Report::default()
+    }))
+}
+
+/// Returns the outcomes of the operations that began in the `measured` interval, by kind. `stays`
+/// says whether a peer is online from a time until the end.
+pub(super) fn operations(
+    asked: &[Asked],
+    measured: RangeInclusive<Time>,
+    ended: &[(Time, Ended)],
+    is_there: &dyn Fn(Peer, Time) -> bool,
+    stays: &dyn Fn(Peer, Time) -> bool,
+) -> BTreeMap<&'static str, OperationReport> {
+    // Several peers may report the end of one operation: the first success counts, or the first.
+    let mut ends: HashMap<u64, (bool, Time)> = HashMap::new();
+    for &(at, Ended { number, well }) in ended {
+        let end = (!well, at);
+        let known = ends.entry(number).or_insert(end);
+        *known = end.min(*known);
+    }
+    let mut reports: BTreeMap<&'static str, (OperationReport, Vec<f64>)> = BTreeMap::new();
+    for asked in asked.iter().filter(|asked| measured.contains(&asked.at)) {
+        let (report, seconds) = reports.entry(asked.kind).or_default();
+        report.asked += 1;
+        match ends.get(&asked.number) {
+            Some((false, end)) => {
+                report.succeeded += 1;
+                seconds.push(end.since(asked.at).as_secs_f64());
+            }
+            Some((true, _)) => report.failed += 1,
+            None if !is_there(asked.peer, asked.at) => report.absent += 1,
+            None if stays(asked.peer, asked.at) => report.under_way += 1,
+            None => report.failed += 1,
+        }
+    }
+    let finish = |(kind, (report, seconds))| {
+        let seconds = Quantiles::of(seconds);
+        (kind, OperationReport { seconds, ..report })
+    };
+    reports.into_iter().map(finish).collect()
+}
