@@ -44,7 +44,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
         report.phase("Rust tests", || workspace::tests(tier, &crates));
     }
     if tier == Tier::Default && !crates.is_empty() {
-        report.phase("Rust examples", || workspace::examples(&crates));
+        report.phase("Rust examples", || workspace::examples(tier, &crates));
     }
     if tier == Tier::Default && crates == Scope::All {
         report.phase("the same seed in two processes", || {
@@ -77,7 +77,7 @@ fn prepare(tier: Tier, crates: &Scope, python: &Scope) -> Result<Tally, Failure>
                 readers::set_up_beds();
             }
         });
-        workspace::build(crates, python)
+        workspace::build(tier, crates, python)
     })
 }
 

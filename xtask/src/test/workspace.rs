@@ -10,10 +10,13 @@ use crate::tools::{self, Failure};
 
 /// Builds the selected test programs, and the extension if there are Python tests. Clippy checks
 /// the examples, so they are not linked.
-pub(super) fn build(crates: &Scope, python: &Scope) -> Result<Tally, Failure> {
+pub(super) fn build(tier: Tier, crates: &Scope, python: &Scope) -> Result<Tally, Failure> {
     let cargo = |targets: &[&str], crates| {
         let mut command = tools::cargo(&["build"]);
-        Tally::of(command.args(targets).args(packages(crates)), Tally::hear)
+        Tally::of(
+            command.args(targets).args(packages(tier, crates)),
+            Tally::hear,
+        )
     };
     if *crates == Scope::All {
         // In one call, or the extension would compile alone on one core.
@@ -40,7 +43,7 @@ pub(super) fn tests(tier: Tier, crates: &Scope) -> Result<Tally, Failure> {
     command
         .args(["run", "--tests", "--color=never"])
         .arg(format!("--test-threads={threads}"))
-        .args(packages(crates))
+        .args(packages(tier, crates))
         .env("PATH", path_with_our_python()?)
         .env("PEERGLASS_SKIPS", &skips);
     match tier {
@@ -48,7 +51,7 @@ pub(super) fn tests(tier: Tier, crates: &Scope) -> Result<Tally, Failure> {
         Tier::Beds => command.args([
             "--profile=default",
             "--ignore-default-filter",
-            "--filterset=not default()",
+            "--filterset=not default() | package(peerglass-mobile)",
         ]),
         // The pairs of networks are the only bed with two sizes.
         Tier::Long => command
@@ -72,13 +75,13 @@ pub(super) fn tests(tier: Tier, crates: &Scope) -> Result<Tally, Failure> {
 }
 
 /// Runs the examples in the documentation, which nextest cannot.
-pub(super) fn examples(crates: &Scope) -> Result<Tally, Failure> {
+pub(super) fn examples(tier: Tier, crates: &Scope) -> Result<Tally, Failure> {
     // Cargo refuses `--doc` for a selection without a library.
-    if packages(crates) == ["--package=xtask"] {
+    if packages(tier, crates) == ["--package=xtask"] {
         return Ok(Tally::default());
     }
     let mut command = tools::cargo(&["test", "--doc", "--quiet", "--no-fail-fast"]);
-    Tally::of(command.args(packages(crates)), Tally::hear)
+    Tally::of(command.args(packages(tier, crates)), Tally::hear)
 }
 
 /// Tests start `python3` hundreds of times, which takes far longer through a version manager.
@@ -88,9 +91,11 @@ fn path_with_our_python() -> Result<OsString, Failure> {
     env::join_paths(folders).map_err(|why| format!("cannot add the target folder to PATH: {why}"))
 }
 
-fn packages(crates: &Scope) -> Vec<String> {
+fn packages(tier: Tier, crates: &Scope) -> Vec<String> {
     match crates {
-        Scope::All => vec!["--workspace".to_owned()],
+        Scope::All if tier == Tier::Beds => vec!["--workspace".into()],
+        // Its few tests need UniFFI's generator, which is slow to build, so they run with Kotlin's.
+        Scope::All => vec!["--workspace".into(), "--exclude=peerglass-mobile".into()],
         Scope::Only(names) => names.iter().map(|it| format!("--package={it}")).collect(),
     }
 }
