@@ -12,6 +12,7 @@ mod links;
 mod manual;
 mod markdown;
 mod packages;
+mod paths;
 mod platforms;
 mod products;
 mod python;
@@ -66,6 +67,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("tests", test_files::check),
     ("lengths", |_| lengths::check()),
     ("words", |_| words::check()),
+    ("paths", |_| paths::check()),
     ("links", |_| links::check()),
     ("commands", |_| commands::check()),
     ("python", |_| python::check()),

@@ -95,12 +95,12 @@ program=$1 stored=$2 scratch=$3 home=/tmp/peerglass-3337040
 ip link set lo up
 mkdir -p $home
 mount --bind "$scratch" $home
-cp -r "$stored/data/." $home
+tar -xzf "$stored/data.tar.gz" --no-same-owner -C $home
 cd $home
 chmod 700 sender receiver
 chmod 600 sender/identity.key receiver/identity.key
 note="files/album/the note" # a link, which the sample keeps as a file
-[ -L "$note" ] || ln -sfn "$(cat "$note")" "$note"
+ln -sfn "$(cat "$note")" "$note"
 find files -exec touch -h -d 2026-12-01T12:00:00Z {} +
 touch -d 2026-12-18T05:07:42.947992883Z fetched/letter.txt
 export HOME=$home/nobody
