@@ -15,6 +15,11 @@ fn two_people_find_each_other_and_talk() {
 }
 
 #[test]
+fn a_chat_warns_of_a_message_size_that_it_cannot_send() {
+    case("raised_limit");
+}
+
+#[test]
 fn what_is_said_survives_programs_that_are_killed() {
     case("crash");
 }

@@ -15,7 +15,7 @@ use crate::paths::Path;
 /// What all parcels that are not whole may hold together.
 const ROOM: usize = 16 << 20;
 /// What those of one sender may hold.
-const EACH: usize = 2 << 20;
+pub(crate) const EACH: usize = 2 << 20;
 /// The maximum number of incomplete parcels, however short their parts are.
 const PARCELS: usize = ROOM / UNIT;
 /// A parcel that has not grown for this long is abandoned.

@@ -28,7 +28,7 @@ pub struct Config {
     /// How long an encrypted copy is kept at most. A message that lives longer is encrypted again
     /// by its sender. A value below the default of 28 days also limits the lives of messages.
     pub longest_life: Duration,
-    /// The maximum size of a message in bytes.
+    /// The maximum size of a message in bytes. A peer with a transport sends at most 2,046 KiB.
     pub longest: usize,
     /// The maximum number of queued messages per contact.
     pub each: usize,
@@ -55,6 +55,9 @@ pub struct Config {
 /// The default of [`Config::longest_life`].
 const LONGEST_LIFE: Duration = Duration::from_secs(28 * 24 * 3600);
 
+/// The default of [`Config::longest`].
+const LONGEST: usize = 256 << 10;
+
 impl Default for Config {
     fn default() -> Self {
         const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -65,7 +68,7 @@ impl Default for Config {
             places: Arc::new(Nowhere),
             life: DAY * 7,
             longest_life: LONGEST_LIFE,
-            longest: 256 << 10,
+            longest: LONGEST,
             each: 1_000,
             all: 10_000,
             room: 64 << 20,
@@ -100,6 +103,26 @@ impl Config {
         });
         let routes = is_route(number).then(|| &*ROUTES);
         routes.or_else(|| self.carriers.get(usize::from(number)))
+    }
+
+    /// Returns `longest`, or what a receiver reassembles (less headers and encryption) if that is
+    /// smaller. Without transports, messages travel whole, in bundles.
+    pub(crate) fn max_payload(&self) -> usize {
+        match self.carriers.is_empty() {
+            true => self.longest,
+            false => self.longest.min(crate::arriving::EACH - 2048),
+        }
+    }
+
+    /// Returns the size above which a message is refused as too long.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn max_message(&self) -> usize {
+        // A small `room` by itself is reported as a full outbox.
+        match self.longest > LONGEST {
+            true => self.max_payload().min(self.room),
+            false => self.longest,
+        }
     }
 
     /// Returns the life of a message whose sender has asked for `life`.

@@ -160,7 +160,7 @@ impl Desk {
         let ends = Ends {
             calls,
             queues,
-            max_request,
+            max_request: max_request.min(Payload::MAX_LEN),
             card: seen,
         };
         (desk, called, ends)

@@ -325,6 +325,9 @@ impl Settings {
     /// Fails if the settings are invalid, the file cannot be used, or a transport cannot start.
     pub async fn start(self) -> Result<Net, OpenError> {
         limits::check(&self.config)?;
+        if let Some(warning) = self.warning() {
+            tracing::warn!(target: crate::log::TARGET, "{warning}");
+        }
         let is_anonymous = self.is_anonymous();
         let Self {
             file,

@@ -118,6 +118,15 @@ def talk(home: Path) -> None:
     alice.quit()
 
 
+def raised_limit(home: Path) -> None:
+    """A `longest` that no transport can carry is only warned of."""
+    (home / "net.toml").write_text('carriers = ["websocket"]\nlongest = 10_000_000')
+    alice = Person("alice", home, None, "--settings", "net.toml")
+    while "`longest` is 10000000" not in str(alice.wait("warning")):
+        pass
+    alice.quit()
+
+
 def crash(home: Path) -> None:
     """Somebody's program is killed: nothing is lost, and nothing comes twice."""
     alice, bob = Person("alice", home), Person("bob", home)
@@ -411,6 +420,7 @@ CASES: dict[str, Callable[[Path], None]] = {
     case.__name__: case
     for case in (
         talk,
+        raised_limit,
         crash,
         folders,
         together,

@@ -189,6 +189,7 @@ fn what_the_receiver_cannot_take_is_refused_or_left_for_later() {
 fn what_does_not_fit_waits_for_the_next_bundle() {
     let (mut alice, bob) = Machine::pair();
     alice.config.longest = MAX_BUNDLE;
+    alice.config.carriers.clear();
     alice.send(bob.key(), &"x".repeat(1 << 20));
     alice.send(bob.key(), &"x".repeat(MAX_CONTENT - (1 << 20)));
     let exported = alice.export(bob.key());

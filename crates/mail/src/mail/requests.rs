@@ -275,7 +275,7 @@ impl Mail {
         else {
             return;
         };
-        let is_short = body.len() <= cx.config().longest && headers.oversize().is_none();
+        let is_short = body.len() <= cx.config().max_payload() && headers.oversize().is_none();
         let is_private = headers.is_private;
         let can_leave = is_short && (!is_private || cx.config().has_private());
         let Some(person) = self.people.get_mut(to).filter(|_| can_leave) else {

@@ -122,7 +122,10 @@ impl Endpoint {
         content_type: Option<String>,
         cx: &mut Cx<'_, Self>,
     ) {
-        let (length, limit) = (body.len(), cx.config().longest.saturating_sub(Prefix::LEN));
+        let (length, limit) = (
+            body.len(),
+            cx.config().max_payload().saturating_sub(Prefix::LEN),
+        );
         if length > limit {
             let error = ServiceError::invalid(format!(
                 "the call to {:?} has {length} bytes, and may have {limit}: split the data into \

@@ -46,7 +46,7 @@ impl Endpoint {
             return Some((command, headers));
         };
         let has_policy = services.retry.is_some() || services.circuits.is_enabled();
-        let is_valid = self.mail.people.has(to) && body.len() <= cx.config().longest;
+        let is_valid = self.mail.people.has(to) && body.len() <= cx.config().max_payload();
         // The empty topic tests the connection, and has to reach the network.
         if !has_policy || !is_valid || topic.is_empty() {
             return Some((command, headers));

@@ -264,6 +264,9 @@ pub(super) fn check(draft: &Draft, config: &Config) -> Result<(), TopicError> {
         "is private, but this peer has no private transport: add `tor` or `mix`".to_owned()
     } else if length > limit {
         format!("has {length} bytes, and the setting `longest` allows {limit}: split it")
+    } else if length > config.max_payload() {
+        let limit = config.max_payload();
+        format!("has {length} bytes, and a receiver can reassemble {limit}: split it")
     } else if config.room > 0 && length > config.room {
         let room = config.room;
         format!("has {length} bytes, and the setting `room` allows {room}: split it")

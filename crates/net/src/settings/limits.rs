@@ -1,25 +1,29 @@
-//! Limits that a peer could not honour, and therefore refuses at its start.
+//! Limits that a peer cannot honour: it refuses them at its start, or warns of them.
 
 use peerglass_mail::Config;
 
-use super::SettingsError;
-use crate::payload::Payload;
+use super::{Settings, SettingsError};
+
+impl Settings {
+    /// Returns what [`Self::start`] warns of, for programs without a `tracing` subscriber.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn warning(&self) -> Option<String> {
+        let (longest, limit) = (self.config.longest, self.config.max_message());
+        let why = match limit == self.config.room {
+            true => "the outbox (`room`) holds",
+            false => "a transport carries",
+        };
+        (longest > limit).then(|| {
+            format!(
+                "the setting `longest` is {longest}, but {why} at most {limit} bytes, so sending \
+                 a longer message fails: lower `longest`, and split such messages"
+            )
+        })
+    }
+}
 
 pub(super) fn check(config: &Config) -> Result<(), SettingsError> {
-    let longest = |expected| {
-        Err(SettingsError::value(
-            "longest",
-            &config.longest.to_string(),
-            expected,
-        ))
-    };
-    if config.longest > Payload::MAX_LEN {
-        return longest("at most 2095104, the size that a receiver can reassemble");
-    }
-    // A small `room` by itself promises nothing about the size of a message.
-    if config.longest > config.room.max(Config::default().longest) {
-        return longest("at most `room`, because a longer message never fits into the outbox");
-    }
     let times = [("announce", config.announce), ("rotation", config.rotation)];
     match times.into_iter().find(|(_, time)| time.is_zero()) {
         Some((name, _)) => Err(SettingsError::value(name, "0", "greater than zero")),
@@ -30,22 +34,26 @@ pub(super) fn check(config: &Config) -> Result<(), SettingsError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Settings;
+    use crate::payload::Payload;
 
     #[test]
-    fn limits_that_cannot_be_honoured_are_refused_by_name() {
-        let verdict = |json| check(&Settings::new("unused").arguments(json).unwrap().config);
+    fn a_size_that_cannot_be_honoured_is_accepted_with_a_warning() {
+        let verdict = |json| {
+            let settings = Settings::new("unused").arguments(json).unwrap();
+            check(&settings.config).unwrap();
+            settings.warning()
+        };
         for json in [
             r#"{"longest": 2095104}"#,
             r#"{"room": 9, "held": 0, "life_secs": 0, "max_keys": 9}"#,
         ] {
-            verdict(json).unwrap();
+            assert_eq!(verdict(json), None);
         }
         for (json, part) in [
             (r#"{"longest": 2095105}"#, &*Payload::MAX_LEN.to_string()),
             (r#"{"longest": 900000, "room": 800000}"#, "`room`"),
         ] {
-            let why = verdict(json).unwrap_err().to_string();
+            let why = verdict(json).unwrap();
             assert!(why.contains(part), "{why}");
         }
     }

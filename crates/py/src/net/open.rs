@@ -91,6 +91,11 @@ fn open_net(
     if let Some(log) = log {
         wanted = wanted.log(log);
     }
+    if let Some(warning) = wanted.warning() {
+        let logging = links.py().import("logging")?;
+        let logger = logging.call_method1("getLogger", ("peerglass.net",))?;
+        logger.call_method1("warning", ("%s", warning))?;
+    }
     fork::report(&wanted, &track)?;
     links.py().detach(|| {
         let started = runtime()?.block_on(wanted.start());

@@ -23,6 +23,8 @@ pub(super) struct Transports {
     pub(super) names: Vec<String>,
     /// Whether the user has asked for them, so that the chat must not run without them.
     pub(super) are_required: bool,
+    /// What the settings ask for in vain.
+    pub(super) warning: Option<String>,
     /// The relays and UPnP.
     peers: Connectivity,
     /// The data directory, which holds the pinned keys of relays.
@@ -53,6 +55,7 @@ impl Transports {
             carriers: args.carriers.clone(),
             names,
             are_required: are_selected || has_friends || is_concealed || args.no_lan,
+            warning: settings.warning(),
             peers: config
                 .options(relays, args.upnp)?
                 .anywhere(false)

@@ -113,7 +113,8 @@ impl Conversation {
             let output = self.screen.output;
             tokio::spawn(async move { routers::report(&node, output).await });
         }
-        if let Some(warning) = transports.note_settings() {
+        let warnings = [transports.warning.clone(), transports.note_settings()];
+        for warning in warnings.into_iter().flatten() {
             self.warn(warning)?;
         }
         self.show_status()
