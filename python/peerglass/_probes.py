@@ -175,24 +175,33 @@ def _numpy_state(owners: list[Any]) -> dict[str, str]:
 
 
 def outside_inputs(snapshot: Mapping[str, str], protocols: Sequence[type[Protocol]]) -> list[str]:
-    """Returns a gap for each input that is no part of a state.
-
-    These are the variables that differ from an earlier `shared_state`, and the system's clocks and
-    RNGs.
-    """
+    """Returns a gap for each variable that differs from an earlier `shared_state`."""
     current = shared_state(protocols)
     if _NUMPY_RNG not in snapshot:
         # A law may have loaded NumPy.
         current.pop(_NUMPY_RNG, None)
-    gaps = [
+    return [
         f"`{name}` changed during the search, and is not part of a peer's state: keep state in "
         "`self`, and draw random numbers from `cx`"
         for name, value in current.items()
         if snapshot.get(name) != value
     ]
-    for owner in _used_by(_own_classes(protocols)):
-        gaps += _system_inputs.gaps(owner, _variables(owner))
-    return gaps
+
+
+@contextlib.contextmanager
+def system_inputs(protocols: Sequence[type[Protocol]]) -> Iterator[set[str]]:
+    """Yields a set that gets a gap for each clock and RNG of the system that the block reads."""
+    gaps: set[str] = set()
+    own = _own_classes(protocols)
+    with contextlib.ExitStack() as stack:
+        # The grader has only stand-ins: the code is in the solution's process.
+        if remote := [of for of in own if "__peerglass_channel__" in vars(of)]:
+            request = vars(remote[0])["__peerglass_channel__"].request
+            request("watch", remote)
+            stack.callback(lambda: gaps.update(map(str, request("unwatch"))))
+        owners = {owner: _variables(owner) for owner in _used_by(own)}
+        stack.enter_context(_system_inputs.watching(owners, gaps))
+        yield gaps
 
 
 def _variables(owner: type | FunctionType) -> dict[str, Any]:

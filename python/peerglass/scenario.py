@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Self
 
-from peerglass import _arguments, _classes, _native, _platform, discovery, show, slips
+from peerglass import _arguments, _classes, _native, _platform, _probes, discovery, show, slips
 from peerglass._native import PeerglassError
 from peerglass._on_demand import OnDemandRun
 from peerglass._outcome import Outcome, Setup
@@ -372,16 +372,20 @@ class Scenario:
         model = {"fifo": False, "permanent_crashes": False} | own | given
         order = sorted(enumerate(self._asks), key=lambda ask: nanoseconds(ask[1].at))
         holder = _platform.temporary_folder()
-        answer = _native.search(
-            protocol,
-            self["peers"],
-            [(ask.peer, index) for index, ask in order],
-            surprises,
-            list(kinds),
-            states,
-            Path(holder.name),
-            **model,
-        )
+        classes = [made for made, _ in (protocol.main, *protocol.others.values())]
+        with _probes.system_inputs(classes) as inputs:
+            answer = _native.search(
+                protocol,
+                self["peers"],
+                [(ask.peer, index) for index, ask in order],
+                surprises,
+                list(kinds),
+                states,
+                Path(holder.name),
+                **model,
+            )
+        if inputs and "gaps" in answer:
+            answer |= {"gaps": [*answer["gaps"], *sorted(inputs)], "sampled": True}
         if "says" in answer:
             answer["run"] = Run(Path(holder.name), _holder=holder)
             more = "".join(f", {name}={value}" for name, value in given.items())

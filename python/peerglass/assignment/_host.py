@@ -13,12 +13,13 @@ import json
 import os
 import sys
 from collections.abc import Callable, Collection, Iterable
+from contextlib import ExitStack
 from enum import Enum
 from pathlib import Path
 from types import FrameType, ModuleType
 from typing import IO, Any, NoReturn
 
-from peerglass import slips
+from peerglass import _probes, slips
 from peerglass._native import Peer, PeerglassError, as_field
 from peerglass.assignment import _failure, _limits, _proxies, _sandbox
 from peerglass.assignment._channel import Channel
@@ -38,6 +39,7 @@ class Host(Channel):
         super().__init__(reader, writer, shared)
         self._file = file
         self._check = functools.cache(slips.refuse)
+        self._watches: list[tuple[ExitStack, set[str]]] = []
         self.module = ModuleType("solution")
 
     def perform(self, operation: str, arguments: tuple[Any, ...]) -> Any:
@@ -92,6 +94,15 @@ class Host(Channel):
         return getattr(owner, name)(target, *values, **keywords)
 
     _do_next = _do_method
+
+    def _do_watch(self, protocols: list[type[Protocol]]) -> None:
+        watch = ExitStack()
+        self._watches.append((watch, watch.enter_context(_probes.system_inputs(protocols))))
+
+    def _do_unwatch(self) -> list[str]:
+        watch, gaps = self._watches.pop()
+        watch.close()
+        return list(gaps)
 
     def _do_subclass(
         self, name: str, bases: list[type], members: dict[str, Any], methods: list[str]

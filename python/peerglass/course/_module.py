@@ -106,13 +106,14 @@ class Module:
         protocols = roles(build(first.scenario, with_options(first, own)[1]))
         shared = _probes.shared_state(protocols)
         reports: list[Report] = []
-        for search, own in steps:
-            reports.append(search._search(own))
-            if reports[-1].violation is not None:
-                break
+        with _probes.system_inputs(protocols) as read:
+            for search, own in steps:
+                reports.append(search._search(own))
+                if reports[-1].violation is not None:
+                    break
         report = combined(reports) if reports[-1].violation is None else reports[-1]
         # Simulations do not notice such inputs, and they may be the cause of a violation.
-        inputs = _probes.outside_inputs(shared, protocols) if protocols else []
+        inputs = _probes.outside_inputs(shared, protocols) + sorted(read) if protocols else []
         new = [gap for gap in inputs if not any(gap in known for known in report.gaps)]
         return replace(report, gaps=(*report.gaps, *new))
 

@@ -59,8 +59,7 @@ impl Students {
         Ok(())
     }
 
-    /// Notes a gap if variables outside the peers differ from the `snapshot` of `shared_state`, or
-    /// if the code uses a clock or an RNG of the system.
+    /// Notes a gap if variables outside the peers differ from the `snapshot` of `shared_state`.
     pub(super) fn check_shared(&self, snapshot: &Bound<'_, PyAny>) -> PyResult<()> {
         let arguments = (snapshot, self.class.classes(snapshot.py()));
         let gaps = module(snapshot.py())?.call_method1("outside_inputs", arguments)?;
