@@ -115,6 +115,62 @@ async def private_transports() -> None:
             pass
 
 
+async def subscriptions() -> None:
+    """Release 9b733a4d: a publisher's patterns, keys and waiting copies."""
+    async with net.open(settings="bakery.toml") as bakery:
+        assert bakery.key == KEYS["bakery"]
+        for key in ("order-1", "order-4"):
+            await bakery.publish("order.rolls", "repeated", key=key)
+        assert await bakery.publish("order.rolls", "new") == 1
+        assert await bakery.publish("news.today", "for contacts") == 0
+        assert await bakery.publish("news.today", "new", public=True) == 1
+        async with net.open("oven.db", carriers=["websocket"]) as oven:
+            orders = await oven.subscribe("order.>", queue="bakers", durable="orders")
+            got = [await anext(orders) for _ in range(4)]
+            assert [it.value for it in got] == [2, 3, 4, "new"] and got[0].again, got
+        async with net.open("guest.db", carriers=["websocket"]) as guest:
+            news = await guest.subscribe("news.*", durable="news")
+            assert [(await anext(news)).value for _ in "12"] == ["fresh rolls", "new"]
+
+
+async def ledger() -> None:
+    """Release 9b733a4d: rejected messages, ranges of ids, keys by topic and a flush interval."""
+    ids = {name: number for kind, name, number, _ in WORDS if kind == "message"}
+    async with net.open(settings="ledger.toml") as ledger:
+        kept = {it.id: it for it in [await receive(ledger) for _ in "12"]}
+        dead, rejected = kept[ids["dead letter"]], kept[ids["rejected"]]
+        assert (dead.value, dead.topic, dead.original_topic) == ("poison", "failed", "job")
+        assert (dead.priority, dead.rejections) == ("urgent", 3)
+        assert (rejected.value, rejected.topic, rejected.rejections) == ("stubborn", "job", 2)
+        for file in ("till-backup.db", "till.db"):
+            async with net.open(file, carriers=["websocket"]) as till:
+                assert till.key == KEYS["till"]
+                # Messages arrive in order, so a repeated one would come before the last.
+                for topic in ("order", "invoice", file):
+                    sent = await till.send(ledger.key, "again", topic=topic, key="17")
+                assert (await receive(ledger)).topic == file
+                await sent.delivered()
+        async with net.open("killed.db", carriers=["websocket"]):
+            got = [await receive(ledger) for _ in range(5)]
+            assert [(it.topic, it.value) for it in got] == [("flushed", n) for n in range(5)]
+
+
+async def anywhere() -> None:
+    """Release 9b733a4d: contacts on the transport `anywhere`. Finding them needs the IPFS bed."""
+    async with net.open("cleo.db", carriers=["anywhere"]) as cleo:
+        assert (cleo.key, cleo.addresses) == (KEYS["cleo"], [token("address", "cleo")])
+
+
+async def found_anywhere() -> None:
+    """Release 9b733a4d, in the IPFS bed: a contact and a newcomer find a stored peer."""
+    async with net.open("cleo.db", carriers=["anywhere"], strangers="welcome") as cleo:
+        async with net.open("dan.db", carriers=["anywhere"]):
+            assert (await receive(cleo)).text == "queued for cleo"
+        async with net.open("newcomer.db", carriers=["anywhere"]) as newcomer:
+            await newcomer.send(newcomer.add(token("card", "cleo")), "hello")
+            assert (await receive(cleo)).text == "hello"
+
+
 if __name__ == "__main__":
     WORDS += [line.split("\t") for line in Path(sys.argv[2]).read_text().splitlines()]
     KEYS |= {name: key for kind, name, key, _ in WORDS if kind in ("card", "address")}

@@ -2,6 +2,8 @@
 
 import json
 import re
+import shutil
+import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import closing
@@ -17,11 +19,14 @@ from peerglass.found import in_lines
 from peerglass.playground import _pages, _site
 from peerglass.playground.__main__ import main
 from peerglass.playground._worker import Worker
+from prerequisites import require
 
 Pages = dict[str, _pages.Page]
 
 PRIORITY = "return ours < theirs"
-MANUAL = Path(__file__).parents[2] / "docs/playground.md"
+ROOT = Path(__file__).parents[2]
+MANUAL = ROOT / "docs/playground.md"
+RELEASED = ROOT / "released/9b733a4d"
 
 
 @pytest.fixture(scope="module")
@@ -131,6 +136,31 @@ def test_a_teacher_adds_the_module_of_the_manual(site: Path, worker: Worker) -> 
     assert index.count("relay.html") == 1 and "<b>" not in index + page
     data = json.loads(re.findall(r'json">(.*)</script>', page)[0])
     assert json.loads(worker.answer(json.dumps(data | {"do": "check"})))["verdict"] == "held"
+
+
+def test_a_released_module_and_assignment_become_pages(site: Path, worker: Worker) -> None:
+    shutil.copy(RELEASED / "playground/relay.py", ".")
+    shutil.copytree(RELEASED / "assignments/own", "own")
+    assert main(["site", "relay.py"]) == main(["site", "own"]) == 0
+    for name, do, verdict in [("relay", "check", "held"), ("assignment-own", "test", "failed")]:
+        page = (site / f"play/{name}.html").read_text("utf-8")
+        data = json.loads(re.findall(r'json">(.*)</script>', page)[0])
+        assert json.loads(worker.answer(json.dumps(data | {"do": do})))["verdict"] == verdict
+
+
+def test_a_released_link_opens_its_code_seed_and_demo(worker: Worker, pages: Pages) -> None:
+    require(shutil.which("node"), "Node")
+    page, url = pages["mutex"], (RELEASED / "playground/link.txt").read_text().strip()
+    script = f"""{(ROOT / "playground/link.js").read_text("utf-8")}
+        const location = new URL({url!r});
+        console.log(JSON.stringify(await readLink({[file.name for file in page.files]})));"""
+    node = ["node", "--input-type=module"]
+    link = json.loads(subprocess.check_output(node, input=script.encode()))
+    assert (link["scenario"], link["seed"]) == ("demo:ricart-agrawala", "7")
+    assert link["moment"] == {"time": 0.002, "record": 5}
+    assert "ricart-agrawala" in [demo.name for demo in course.load("mutex").demos]
+    reply = ask(worker, page, link["action"], link["edits"]["mutex.py"], demo="ricart-agrawala")
+    assert reply["verdict"] == "violated"
 
 
 def test_the_name_of_a_lesson_file_may_have_dots(site: Path) -> None:

@@ -3,25 +3,32 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import importlib
 import inspect
 import json
+import os
 import re
 import runpy
 import shutil
 import subprocess
 import sys
 import tarfile
+import tomllib
 from pathlib import Path
 from typing import Any
 
 import peerglass as pg
 import pytest
+from assignments import warm
+from peerglass.assignment import _mutants
 from prerequisites import require
 from programs import python, run_offline
+from sizes import LONG, sized
 
-SECOND, THIRD = RELEASES = [
-    Path(__file__).resolve().parents[2] / "released" / commit for commit in ("5675c0d", "4be2d850")
+ROOT = Path(__file__).resolve().parents[2]
+SECOND, THIRD, FOURTH = RELEASES = [
+    ROOT / "released" / commit for commit in ("5675c0d", "4be2d850", "9b733a4d")
 ]
 each_release = pytest.mark.parametrize("samples", RELEASES, ids=lambda samples: samples.name)
 
@@ -85,15 +92,21 @@ def assert_accepts(function: Any, released: str, name: str) -> None:
     )
 
 
+@functools.cache
+def output_of(command: str) -> str:
+    return python("-m", *command.split()).stdout
+
+
 @pytest.mark.untraced
-def test_the_commands_in_python_have_their_flags_and_defaults() -> None:
-    text = (THIRD / "cli.txt").read_text().replace("= peerglass ", "= python -m peerglass ")
+@pytest.mark.parametrize(("samples", "commands"), [(THIRD, 7), (FOURTH, 8)])
+def test_the_commands_in_python_have_their_flags_and_defaults(samples: Path, commands: int) -> None:
+    text = (samples / "cli.txt").read_text().replace("= peerglass ", "= python -m peerglass ")
     sections = text.split("\n======== python -m ")
-    sections = [one for one in sections if re.match(r"peerglass( assignment \w|\.course)", one)]
-    assert len(sections) == 7
+    sections = [one for one in sections if re.match(r"peerglass( assignment \w|\.)", one)]
+    assert len(sections) == commands
     for section in sections:
         command, released = section.split("\n", 1)
-        now = python("-m", *command.split()).stdout
+        now = output_of(command)
         assert all(flag in now for flag in re.findall(r"(?<=\s)--?[a-z]+", released)), command
         assert all(default in now for default in re.findall(r"default: .*", released)), command
 
@@ -103,9 +116,30 @@ def test_programs_run_unchanged(sample: Path, tmp_path: Path) -> None:
     run_offline([sys.executable, sample], tmp_path)
 
 
+def test_what_the_player_copied_as_python_runs() -> None:
+    assert runpy.run_path(str(FOURTH / "python/copied.py"))["sim"].now == pytest.approx(2.500004)
+
+
+@pytest.mark.parametrize("is_stored", [True, False])
+def test_drawings_and_captions_come_out_as_they_did(
+    is_stored: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.syspath_prepend(FOURTH / "python")
+    lab = importlib.import_module("drawn").LAB
+    run = pg.open(FOURTH / "runs/drawn") if is_stored else lab.simulate(seed=1)
+    replay = run.replay().with_drawing(lambda show: show.group("visited", [1, 2]), 1.2)
+    replay = replay.presented({0: "p0 has the token.", 1.2: "The token goes round."}, 1.2, "graph")
+    new, old = replay._document, json.loads((FOURTH / "runs/told.json").read_text())
+    assert (new["opening"], new["picture"]) == (old["opening"], old["picture"])
+    for name in ("drawings", "captions", "messages", "operations"):
+        table = old["tables"][name]
+        rows = [row[: len(table["columns"])] for row in new["tables"][name]["rows"]]
+        assert rows == table["rows"], name
+
+
 def test_stored_runs_have_all_their_records() -> None:
     runs = [run for samples in RELEASES for run in (samples / "runs").iterdir() if run.is_dir()]
-    assert len(runs) == 17 + 9
+    assert len(runs) == 17 + 9 + 3
     for run in runs:
         lines = run.with_suffix(".jsonl").read_text().splitlines()
         assert len(pg.open(run).records) == sum('"seq"' in line for line in lines), run.name
@@ -159,6 +193,7 @@ def test_a_stored_node_keeps_the_types_of_its_state(
         (SECOND, "messages", "2026-12-26"),
         (SECOND, "messages", "2036-12-26"),
         *((THIRD, case, "2026-12-27") for case in ("shop", "bundles", "private_transports")),
+        *((FOURTH, case, "2026-12-29") for case in ("subscriptions", "ledger", "anywhere")),
     ],
     ids=lambda value: getattr(value, "name", value),
 )
@@ -167,32 +202,82 @@ def test_stored_messages_arrive(samples: Path, case: str, day: str, tmp_path: Pa
     clock = ["env", "TZ=UTC", "NO_FAKE_STAT=1", "faketime", "-m", "--exclude-monotonic"]
     script = [sys.executable, Path(__file__).with_name("released_mail.py"), case]
     command = [*clock, f"{day} 06:00:00", *script, samples / "words.txt"]
-    run_offline(command, unpack(samples, "mail", tmp_path))
+    folder = unpack(samples, "anywhere" if case == "anywhere" else "mail", tmp_path)
+    run_offline(["env", "PEERGLASS_IPFS_BOOTSTRAP=", *command], folder)
 
 
-def graded(task: Path, solution: str, scratch: Path) -> list[dict[str, Any]]:
+@pytest.mark.bed
+def test_stored_contacts_find_each_other_through_kubo(tmp_path: Path) -> None:
+    target = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+    require((target / "ipfs/bin/ipfs").exists() or shutil.which("ipfs"), "Kubo")
+    require(shutil.which("faketime") and shutil.which("nft"), "faketime and nft")
+    run_offline(["bash", ROOT / "beds/ipfs/released.sh", sys.executable, target], tmp_path)
+
+
+def graded(task: Path, solution: str, scratch: Path) -> dict[str, Any]:
+    """Returns the report of the command `assignment grade`."""
     folder = shutil.copytree(task, scratch / task.name)
     grade = ["-m", "peerglass", "assignment", "grade", solution, "--format", "json-report"]
     subprocess.run([sys.executable, *grade, "-o", "report.json"], cwd=folder)
-    tests = json.loads((folder / "report.json").read_text())["tests"]
-    if (report := task.with_suffix(".json")).exists():
-        released = json.loads(report.read_text())["tests"]
-        assert [test["nodeid"] for test in tests] == [test["nodeid"] for test in released]
-    return tests
+    report = json.loads((folder / "report.json").read_text())
+    if (stored := task.with_suffix(".json")).exists():
+        released = json.loads(stored.read_text())["tests"]
+        assert [it["nodeid"] for it in report["tests"]] == [it["nodeid"] for it in released]
+    return report
+
+
+def outcomes(sample: Path, solution: str, scratch: Path) -> set[str]:
+    """Grades all tests in the long tier. Otherwise it collects all, and grades the first."""
+    if LONG:
+        return {test["outcome"] for test in graded(sample, solution, scratch)["tests"]}
+    task = warm(shutil.copytree(sample, scratch / sample.name))
+    return {it.status for it in task.grade(task.folder / solution, task.tests()[:1])}
 
 
 @each_sample("assignments/*/")
 @pytest.mark.untraced
 def test_stored_assignments_pass_their_references(sample: Path, tmp_path: Path) -> None:
-    assert {test["outcome"] for test in graded(sample, "hidden/reference.py", tmp_path)} == {
-        "passed"
-    }
+    assert outcomes(sample, "hidden/reference.py", tmp_path) == {"passed"}
 
 
 @pytest.mark.untraced
 def test_a_stored_assignment_fails_its_starter(tmp_path: Path) -> None:
-    tests = graded(SECOND / "assignments/ping", "solution.py", tmp_path)
-    assert any(test["outcome"] != "passed" for test in tests)
+    assert outcomes(SECOND / "assignments/ping", "solution.py", tmp_path) - {"passed"}
+
+
+@pytest.mark.untraced
+def test_a_stored_assignment_caps_an_unsafe_solution(tmp_path: Path) -> None:
+    new = graded(FOURTH / "assignments/own", "hidden/wrong/stutters.py", tmp_path)
+    old = json.loads((FOURTH / "said/capped.json").read_text())
+    for now, then in zip(new.pop("tests"), old.pop("tests"), strict=True):
+        assert then.pop("call").keys() <= now["call"].keys() and then.items() <= now.items()
+    assert old.items() <= new.items()
+
+
+@pytest.mark.untraced
+@pytest.mark.timeout(1800)
+def test_a_stored_assignment_is_verified_with_its_mutants(tmp_path: Path) -> None:
+    folder = shutil.copytree(FOURTH / "assignments/ping", tmp_path / "ping")
+    equivalent = tomllib.loads((folder / "hidden/equivalent.toml").read_text())
+    assert equivalent
+    for name, reasons in equivalent.items():
+        mutants = dict(_mutants.generate((folder / "hidden" / name).read_text()))
+        assert reasons.keys() <= mutants.keys(), name
+    if LONG:
+        python("-m", "peerglass", "assignment", "verify", "--mutants", folder)
+
+
+@pytest.mark.untraced
+@pytest.mark.timeout(3600)
+def test_the_notebooks_of_the_last_release_run(tmp_path: Path) -> None:
+    commit = RELEASES[-1].name
+    export = ["git", "archive", "-o", tmp_path / "notebooks.tar.gz", commit, "notebooks"]
+    is_there = shutil.which("git") and subprocess.run(export, cwd=ROOT).returncode == 0
+    require(is_there, f"the commit {commit} in git's history: run `git fetch --unshallow`")
+    # The solutions run the notebooks of the course.
+    chosen = sized(["solutions/test_week01.py"], ["--nbmake", "--ignore=course", "."])
+    command = [sys.executable, "-m", "pytest", "--quiet", *chosen]
+    run_offline(command, unpack(tmp_path, "notebooks", tmp_path))
 
 
 def test_told_gives_the_class_with_its_commands_survivors_and_laws() -> None:

@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from samples import HOME, PROGRAM, WORDS, agrees, home_of, main, run, said, same, set_chat_clock, start
+from samples import HOME, PROGRAM, WORDS, agrees, are_of_released_kinds, home_of, main, rest, run, said, same, set_chat_clock, start
 
 # isort: split
 import people
@@ -34,14 +34,6 @@ def start_relay(folder: str) -> subprocess.Popen[str]:
     return start("relay", "node", "--data-dir", folder, *alone)[0]
 
 
-def rest(process: subprocess.Popen[str]) -> list[Any]:
-    """Waits for the end of `process`, and returns the lines that have not been read."""
-    assert process.stdout
-    lines = [json.loads(line) for line in process.stdout]
-    process.wait()
-    return lines
-
-
 def stop(process: subprocess.Popen[str]) -> list[Any]:
     process.send_signal(signal.SIGINT)
     return rest(process)
@@ -65,15 +57,6 @@ def served() -> None:
     again = [PROGRAM, "get", ticket, "-o", "again", "--patience", "2"]
     refused = subprocess.run(again, env=home_of("ben"), capture_output=True, text=True)
     assert refused.returncode and "config forget" in refused.stderr, refused
-
-
-def are_of_released_kinds(lines: list[Any], *samples: str) -> None:
-    """A script tells lines apart by their fields: each has all those of a released line."""
-    kinds = {frozenset(line) for sample in samples for line in said(sample)}
-    for line in lines:
-        assert any(kind <= set(line) for kind in kinds), f"a new kind of line: {line}"
-    for kind in kinds:
-        assert any(kind <= set(line) for line in lines), f"no line has {set(kind)}"
 
 
 def streams() -> None:

@@ -2,6 +2,7 @@
 //! root holds samples, and its README says what must come out of them.
 
 mod first;
+mod fourth;
 mod second;
 mod third;
 
@@ -71,6 +72,26 @@ impl Release {
         }
     }
 
+    /// Checks a new replay of `run` against the release's.
+    fn has_the_replay(&self, run: &str, replay: Value) {
+        let released = self.json(&format!("runs/{run}.replay.json"));
+        says_all(&by_column(replay), &by_column(released), run);
+    }
+
+    /// Checks the exit code and the verdict of `history` against the release's.
+    fn judges_its_history(&self, name: &str, model: &str, code: i32) {
+        let file = self.file(&format!("histories/{name}"));
+        let ran = Home::new().run(&["history", &file, "--model", model, "--json"]);
+        assert_eq!(ran.code, Some(code), "{ran:?}");
+        let (stem, _) = name.split_once('.').unwrap();
+        let mut released = self.json(&format!("histories/{stem}.json"));
+        for anomaly in released["anomalies"].as_array_mut().unwrap() {
+            // The wording may change.
+            anomaly.as_object_mut().unwrap().remove("explanation");
+        }
+        says_all(&ran.json(), &released, name);
+    }
+
     /// Checks that every scenario meets its expectations and keeps the fields of its summary.
     fn runs_its_scenarios(&self, home: &Home) {
         for (name, file) in self.ending("scenarios", ".toml") {
@@ -79,6 +100,20 @@ impl Release {
             has_fields(&ran.json(), &released, &name);
         }
     }
+}
+
+/// Keys each table's cells by their position: the format allows new columns after the old ones.
+fn by_column(mut replay: Value) -> Value {
+    let keyed = |row: &mut Value| {
+        let cells = row.as_array().unwrap().iter().cloned().enumerate();
+        *row = cells.map(|(at, cell)| (at.to_string(), cell)).collect();
+    };
+    for table in replay["tables"].as_object_mut().unwrap().values_mut() {
+        keyed(&mut table["columns"]);
+        let rows = table["rows"].as_array_mut().unwrap();
+        rows.iter_mut().for_each(keyed);
+    }
+    replay
 }
 
 /// Checks that `new` has every field of `old`, whatever its value. Counts of messages, drops and

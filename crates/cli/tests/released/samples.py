@@ -70,6 +70,23 @@ def agrees(new: Any, old: Any, at: str) -> None:
         assert old is None or new == old, (at, new, old)
 
 
+def rest(process: subprocess.Popen[str]) -> list[Any]:
+    """Waits for the end of `process`, and returns the lines that have not been read."""
+    assert process.stdout
+    lines = [json.loads(line) for line in process.stdout]
+    process.wait()
+    return lines
+
+
+def are_of_released_kinds(lines: list[Any], *samples: str) -> None:
+    """A script tells lines apart by their fields: each has all those of a released line."""
+    kinds = {frozenset(line) for sample in samples for line in said(sample)}
+    for line in lines:
+        assert any(kind <= set(line) for kind in kinds), f"a new kind of line: {line}"
+    for kind in kinds:
+        assert any(kind <= set(line) for line in lines), f"no line has {set(kind)}"
+
+
 def same(one: str, other: str) -> None:
     subprocess.run(["diff", "-r", "--no-dereference", one, other], check=True)
 

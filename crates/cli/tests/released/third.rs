@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use super::{Release, has_fields, lines_say_all, says_all};
+use super::{Release, has_fields, lines_say_all};
 use crate::support::{Home, in_a_namespace};
 
 const RELEASE: Release = Release("4be2d850");
@@ -15,23 +15,8 @@ fn stored_runs_give_the_same_numbers_records_and_replays() {
     RELEASE.has_its_records(&home);
     for (run, _) in RELEASE.ending("runs", ".replay.json") {
         let shown = RELEASE.of_runs(&home, "inspect", &[&run], &["--as", "replay"]);
-        let released = RELEASE.json(&format!("runs/{run}.replay.json"));
-        says_all(&by_column(shown.json()), &by_column(released), &run);
+        RELEASE.has_the_replay(&run, shown.json());
     }
-}
-
-/// Keys each table's cells by their position: the format allows new columns after the old ones.
-fn by_column(mut replay: Value) -> Value {
-    let keyed = |row: &mut Value| {
-        let cells = row.as_array().unwrap().iter().cloned().enumerate();
-        *row = cells.map(|(at, cell)| (at.to_string(), cell)).collect();
-    };
-    for table in replay["tables"].as_object_mut().unwrap().values_mut() {
-        keyed(&mut table["columns"]);
-        let rows = table["rows"].as_array_mut().unwrap();
-        rows.iter_mut().for_each(keyed);
-    }
-    replay
 }
 
 #[test]
@@ -41,27 +26,9 @@ fn stored_scenarios_meet_their_expectations_and_keep_their_summary_fields() {
 
 #[test]
 fn stored_histories_get_the_same_verdicts() {
-    let home = Home::new();
-    for (history, model, code, verdict) in [
-        ("histories/stale.edn", "register", 4, "histories/stale"),
-        ("histories/store.jsonl", "kv", 0, "histories/store"),
-        ("histories/skew.edn", "list-append", 4, "histories/skew"),
-    ] {
-        let ran = home.run(&[
-            "history",
-            &RELEASE.file(history),
-            "--model",
-            model,
-            "--json",
-        ]);
-        assert_eq!(ran.code, Some(code), "{ran:?}");
-        let mut released = RELEASE.json(&format!("{verdict}.json"));
-        for anomaly in released["anomalies"].as_array_mut().unwrap() {
-            // The wording may change.
-            anomaly.as_object_mut().unwrap().remove("explanation");
-        }
-        says_all(&ran.json(), &released, history);
-    }
+    RELEASE.judges_its_history("stale.edn", "register", 4);
+    RELEASE.judges_its_history("store.jsonl", "kv", 0);
+    RELEASE.judges_its_history("skew.edn", "list-append", 4);
 }
 
 #[test]
