@@ -27,7 +27,7 @@ cmp holiday.mp4 copy.mp4 && wait "$started"
 @pytest.mark.bed
 def test_the_examples_of_the_manual_cross_two_nats(tmp_path: Path) -> None:
     require((TARGET / "ipfs/bin/ipfs").exists() and shutil.which("nft"), "Kubo and nft")
-    bed = ROOT / "crates/cli/tests/ipfs/bed.sh"
+    bed = ROOT / "beds/ipfs/bed.sh"
     arguments = [sys.executable, TARGET, bed, *examples("anywhere.md")]
     run_offline(["bash", "-c", HOMES, "-", *arguments], tmp_path)
 

@@ -5,7 +5,7 @@
 if [ "${1-}" != --isolated ]; then exec unshare --map-root-user --net bash "$0" --isolated "$@"; fi
 root=$(realpath "$(dirname "$0")/../..")
 program=$(realpath "$2") runs=${3-5} target=${CARGO_TARGET_DIR:-$root/target} DELAY_MS=${DELAY_MS-50}
-. "$root/crates/cli/tests/ipfs/bed.sh"
+. "$root/beds/ipfs/bed.sh"
 
 # measure LABEL: prints the milliseconds of each run, in ascending order.
 measure() {

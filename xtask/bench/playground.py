@@ -10,6 +10,7 @@ import zlib
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parents[2] / "beds/platforms"))
+sys.path.insert(0, str(Path(__file__).parents[1] / "release"))
 from tab import tab_on
 from tools import run
 from website import SITE

@@ -1,10 +1,12 @@
-//! Starts the scripts in `beds/platforms`, which build and test for other systems.
+//! Starts the scripts that build releases and the site, and those that test them on other systems.
 
 use std::path::Path;
 use std::process::Command;
 
 use crate::manual;
 use crate::tools::{self, Failure};
+
+const SCRIPTS: &str = "xtask/release";
 
 /// Runs `cargo xtask dist`.
 pub(crate) fn dist(arguments: &[String]) -> Result<(), Failure> {
@@ -27,11 +29,21 @@ pub(crate) fn site(arguments: &[String]) -> Result<(), Failure> {
     }
 }
 
-/// Returns the command that runs one of the scripts.
+/// Returns the command that runs one of the [`SCRIPTS`].
 pub(crate) fn script(name: &str) -> Command {
+    python(&format!("{SCRIPTS}/{name}"))
+}
+
+/// Returns the command that tests the release files.
+pub(crate) fn journeys() -> Command {
+    let mut command = python("beds/platforms/journeys.py");
+    command.env("PYTHONPATH", tools::root().join(SCRIPTS));
+    command
+}
+
+fn python(script: &str) -> Command {
     let python = if cfg!(windows) { "python" } else { "python3" };
-    let script = format!("beds/platforms/{name}");
-    let mut command = tools::at_root(Path::new(python), &[&script]);
+    let mut command = tools::at_root(Path::new(python), &[script]);
     command.env("PYTHONUNBUFFERED", "1").env("PYTHONUTF8", "1");
     command
 }

@@ -60,7 +60,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
 
 /// Tests the release files instead of the working tree.
 fn journeys(arguments: &[String]) -> Result<(), Failure> {
-    let mut command = platforms::script("journeys.py");
+    let mut command = platforms::journeys();
     command.args(arguments.iter().filter(|it| *it != "--platforms"));
     let mut report = Report::default();
     report.phase("journeys", || Tally::of(&mut command, Tally::hear_pytest));

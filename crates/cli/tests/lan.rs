@@ -27,7 +27,7 @@ fn a_bystander_on_the_lan_learns_a_cid_only_from_a_get_by_bare_cid() {
     in_a_namespace("lan/bystander.sh", &[]);
 }
 
-/// See `lan/routers.sh`.
+/// See `beds/lan/routers.sh`.
 const ROUTERS: [&str; 6] = ["home", "moved", "address", "open", "forwarded", "symmetric"];
 
 /// The ports of a symmetric router are guessed by a side that knows its own port to be stable. With
@@ -132,7 +132,7 @@ fn two_chats_behind_nats_meet_through_kubo_after_both_have_moved() {
     in_a_namespace("ipfs/contacts.sh", &[target, "random"]);
 }
 
-/// Runs a case of `ipfs/anywhere.sh`.
+/// Runs a case of `beds/ipfs/anywhere.sh`.
 fn among_kubo_nodes(case: &str) {
     let target = concat!(env!("CARGO_TARGET_TMPDIR"), "/..");
     in_a_namespace("ipfs/anywhere.sh", &[target, case]);

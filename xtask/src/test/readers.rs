@@ -20,7 +20,7 @@ struct Packages {
 const PYTHON: Packages = Packages {
     what: "packages for Python",
     folder: "python",
-    list: "crates/trace/tests/readers/requirements.txt",
+    list: "xtask/requirements.txt",
     install: with_pip,
 };
 
@@ -42,13 +42,13 @@ const BEDS: [Packages; 6] = [
     Packages {
         what: "Kubo, and the Node that Helia needs",
         folder: "ipfs",
-        list: "crates/cli/tests/ipfs/conda.txt",
+        list: "beds/ipfs/conda.txt",
         install: with_micromamba,
     },
     Packages {
         what: "Helia",
         folder: "helia",
-        list: "crates/cli/tests/ipfs/package-lock.json",
+        list: "beds/ipfs/package-lock.json",
         install: with_npm,
     },
     Packages {

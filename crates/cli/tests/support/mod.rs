@@ -406,18 +406,17 @@ pub(crate) fn noise(bytes: usize, seed: &str) -> Vec<u8> {
     content
 }
 
-/// Runs a script of `tests/` with the program, in a network namespace without a way out. One that
-/// exits with 77 cannot be tried on this machine.
+/// Runs a Python script of `tests/` or a shell script of `beds/` in a network namespace with no
+/// way out. Its first argument is the program.
 #[track_caller]
 pub(crate) fn in_a_namespace(script: &str, arguments: &[&str]) {
-    let language = if script.ends_with(".py") {
-        "python3"
-    } else {
-        "bash"
-    };
     let mut alone = test_support::namespace();
-    alone.arg(language);
-    alone.arg(format!("{}/tests/{script}", env!("CARGO_MANIFEST_DIR")));
+    if script.ends_with(".py") {
+        let path = format!("{}/tests/{script}", env!("CARGO_MANIFEST_DIR"));
+        alone.arg("python3").arg(path);
+    } else {
+        alone.arg("bash").arg(test_support::bed_script(script));
+    }
     alone.arg(env!("CARGO_BIN_EXE_peerglass")).args(arguments);
     alone.env("XDG_CONFIG_HOME", NO_SETTINGS);
     test_support::run(alone.env("PYTHONDONTWRITEBYTECODE", "1"));

@@ -7,7 +7,7 @@
 # Source it with `program` and `target` set, in a network namespace with no way out. It changes to a
 # temporary folder, ends the processes in `running` on exit, and exits 77 where it cannot be built.
 set -u
-tests=$(realpath "$(dirname "${BASH_SOURCE[0]}")/..") folder=$(mktemp -d) running=
+beds=$(realpath "$(dirname "${BASH_SOURCE[0]}")/..") folder=$(mktemp -d) running=
 trap '{ kill -KILL $running; wait; } 2>/dev/null; rm -rf "$folder"' EXIT
 untried() { echo "$*"; exit 77; }
 wrong() { tail -n 30 ./*.log; echo "$*"; exit 1; }
@@ -41,7 +41,7 @@ online() {
     ethtool -K "$1-b" tx off tso off gso off >/dev/null || untried "needs ethtool"
     on "$1" ethtool -K wan tx off tso off gso off >/dev/null
     ip link set "$1" arp off up; ip link set "$1-a" arp off up; ip link set "$1-b" master internet up
-    python3 "$tests/lan/relay.py" "$1" "$1-a" "$DELAY_MS" & running="$running $!"
+    python3 "$beds/lan/relay.py" "$1" "$1-a" "$DELAY_MS" & running="$running $!"
   else
     ip link set "$1" master internet up
   fi
@@ -73,7 +73,7 @@ dht() {
   for n in $(seq "$1"); do
     ip addr add "11.$n.0.1/32" dev internet; ip addr add "2a00:$n::1/16" dev internet nodad
     kubo "$n" init --empty-repo --profile test >/dev/null
-    kubo_address[n]=/ip4/11.$n.0.1/udp/4001/quic-v1/p2p/$(python3 "$tests/ipfs/configure.py" "kubo$n/config" "$n")
+    kubo_address[n]=/ip4/11.$n.0.1/udp/4001/quic-v1/p2p/$(python3 "$beds/ipfs/configure.py" "kubo$n/config" "$n")
     IPFS_PATH=$folder/kubo$n ipfs daemon >"kubo$n.out" 2>&1 & running="$running $!"; kubo_process[n]=$!
   done
   for n in $(seq "$1"); do

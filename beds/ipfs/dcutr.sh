@@ -6,7 +6,7 @@ dht 2
 home anna 1; home ben 2; home carol 3
 ben() { IPFS_PATH=$folder/kubo9 on ben timeout 60 ipfs "$@"; }
 ben init --empty-repo --profile test >/dev/null
-id=$(python3 "$tests/ipfs/configure.py" kubo9/config 9)
+id=$(python3 "$beds/ipfs/configure.py" kubo9/config 9)
 ben config --json Addresses.Swarm '["/ip4/0.0.0.0/udp/4001/quic-v1"]'
 ben config --json Addresses.AppendAnnounce '["/ip4/21.2.0.1/udp/4001/quic-v1"]'
 ben config --json Swarm.RelayClient.StaticRelays "[\"${kubo_address[1]}\"]"

@@ -42,6 +42,6 @@ for n in "${!kinds[@]}"; do
   row="| ${kinds[n]} |"
   for to in "${!kinds[@]}"; do row+=" $(cat "result$n$to" 2>/dev/null || echo '[a-z]*') |"; done
   echo "$row"
-  grep -qx "$row" "$tests/../../../docs/nat.md" || { echo "docs/nat.md lacks this row"; status=1; }
+  grep -qx "$row" "$beds/../docs/nat.md" || { echo "docs/nat.md lacks this row"; status=1; }
 done
 exit $status
