@@ -1,6 +1,10 @@
 //! What `cargo package` asks of a crate that may be published: a registry knows no folders beside
 //! the crate, and shows who it is.
 
+mod embedded;
+
+use std::path::Path;
+
 use cargo_metadata::{DependencyKind, Metadata, Package};
 
 use super::Verdict;
@@ -13,10 +17,14 @@ pub(crate) fn check(metadata: &Metadata) -> Result<Verdict, Failure> {
         .into_iter()
         .filter(published)
         .collect();
-    let problems = packages.iter().flat_map(|package| judge(package)).collect();
+    let problems = packages
+        .iter()
+        .flat_map(|package| [judge(package), judge_files(package)])
+        .flatten()
+        .collect();
     Ok(Verdict::new(
         format!(
-            "{} crates say what a registry wants to know",
+            "{} crates have their metadata, licence texts and embedded files",
             packages.len()
         ),
         problems,
@@ -49,6 +57,30 @@ fn judge(package: &Package) -> Vec<String> {
         .collect()
 }
 
+fn judge_files(package: &Package) -> Vec<String> {
+    let folder = package.manifest_path.as_std_path().with_file_name("");
+    let read = |file: &Path| std::fs::read_to_string(folder.join(file)).ok();
+    let mut problems = Vec::new();
+    for licence in ["LICENSE-APACHE", "LICENSE-MIT"] {
+        if !folder.join(licence).is_file() {
+            problems.push(format!(
+                "{licence} is missing: run `ln -s ../../{licence}` in the crate"
+            ));
+        }
+    }
+    for target in &package.targets {
+        if !(target.is_test() || target.is_bench()) {
+            let root = target.src_path.as_std_path();
+            problems.extend(embedded::judge(
+                root.strip_prefix(&folder).unwrap_or(root),
+                &read,
+            ));
+        }
+    }
+    let name = &package.name;
+    problems.iter().map(|it| format!("{name}: {it}")).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -70,6 +102,13 @@ mod tests {
                 "workspace_default_members": []}}"#
         ));
         metadata.unwrap().packages.remove(0)
+    }
+
+    #[test]
+    fn a_crate_without_the_licence_texts_is_named() {
+        let problems = judge_files(&package("null", "*"));
+        assert!(problems[0].starts_with("a: LICENSE-APACHE is missing"));
+        assert!(problems[1].starts_with("a: LICENSE-MIT is missing"));
     }
 
     #[test]

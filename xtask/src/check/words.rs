@@ -58,9 +58,13 @@ pub(crate) fn files() -> Result<Vec<PathBuf>, Failure> {
     Ok(files)
 }
 
-/// The text of a file; `None` when it is not text, or listed but deleted.
+/// The text of a file; `None` when it is not text, a symbolic link, or listed but deleted.
 pub(crate) fn read(file: &Path) -> Result<Option<String>, Failure> {
-    match std::fs::read(tools::root().join(file)) {
+    let path = tools::root().join(file);
+    if path.is_symlink() {
+        return Ok(None);
+    }
+    match std::fs::read(path) {
         Ok(bytes) => Ok(String::from_utf8(bytes).ok()),
         Err(why) if why.kind() == std::io::ErrorKind::NotFound => Ok(None),
         Err(why) => Err(format!("cannot read {}: {why}", file.display())),
