@@ -11,6 +11,7 @@ mod lengths;
 mod links;
 mod manual;
 mod markdown;
+mod notices;
 mod packages;
 mod paths;
 mod platforms;
@@ -61,6 +62,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("layers", layers::check),
     ("rooms", rooms::check),
     ("licences", |_| licences()),
+    ("notices", notices::check),
     ("packages", packages::check),
     ("products", |_| products::check()),
     ("features", |_| features::check()),

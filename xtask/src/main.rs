@@ -11,6 +11,7 @@ mod compat;
 mod coverage;
 mod fuzz;
 mod manual;
+mod notices;
 mod platforms;
 mod subcommands;
 mod test;
@@ -38,6 +39,8 @@ The project's own tasks. Run them from anywhere inside the repository.
   cargo xtask test --platforms [TARGET…] [-k WORDS]
       Installs those files in fresh environments and runs user journeys, also under Wine and qemu,
       and in Pyodide.
+  cargo xtask notices
+      Updates THIRD-PARTY-NOTICES.txt after a change of dependencies.
   cargo xtask site
       Builds the manual and the playground into target/site, for any static host.
   cargo xtask manual
@@ -67,6 +70,7 @@ fn main() -> ExitCode {
         Some("check") => check::run(&rest),
         Some("test") => test::run(&rest),
         Some("dist") => platforms::dist(&rest),
+        Some("notices") => notices::run(&rest),
         Some("site") => platforms::site(&rest),
         Some("manual") => manual::run(&rest),
         Some("coverage") => coverage::run(&rest),

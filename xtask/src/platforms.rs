@@ -3,13 +3,14 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::manual;
 use crate::tools::{self, Failure};
+use crate::{check, manual};
 
 const SCRIPTS: &str = "xtask/release";
 
 /// Runs `cargo xtask dist`.
 pub(crate) fn dist(arguments: &[String]) -> Result<(), Failure> {
+    check::run(&["notices".to_owned()])?;
     match tools::aloud(script("dist.py").args(arguments), |_| ())? {
         true => Ok(()),
         false => Err("cannot build the release files: see above".to_owned()),
