@@ -1,20 +1,45 @@
 //! Every relative link in a Markdown page leads to a file or directory of the repository, and its
 //! anchor to a heading. Links to other sites are not followed.
+//!
+//! A package index shows its page without the neighbouring files. That page and the project's URLs
+//! therefore name files by their address in the repository, and those are followed too.
 
+use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
+
+use serde::Deserialize;
 
 use super::markdown::{self, Page};
 use super::{Verdict, words};
 use crate::tools::Failure;
+
+const REPOSITORY: &str = env!("CARGO_PKG_REPOSITORY");
+
+#[derive(Deserialize)]
+struct PyProject {
+    project: Project,
+}
+
+/// What a package index shows.
+#[derive(Deserialize)]
+struct Project {
+    readme: PathBuf,
+    urls: BTreeMap<String, String>,
+}
 
 pub(crate) fn check() -> Result<Verdict, Failure> {
     let files = words::files()?;
     let pages = markdown::pages(&files)?;
     let links = pages.iter().flat_map(|page| &page.links);
     let relative = links.filter(|link| is_relative(&link.text)).count();
+    let mut problems = judge(&pages, &files);
+    let project = words::read(Path::new("pyproject.toml"))?.unwrap_or_default();
+    let PyProject { project } =
+        toml::from_str(&project).map_err(|why| format!("pyproject.toml is invalid: {why}"))?;
+    problems.extend(judge_index(&project, &pages, &files));
     Ok(Verdict::new(
         format!("{relative} relative links in {} pages", pages.len()),
-        judge(&pages, &files),
+        problems,
     ))
 }
 
@@ -28,6 +53,33 @@ fn judge(pages: &[Page], files: &[PathBuf]) -> Vec<String> {
         }
     }
     problems
+}
+
+fn judge_index(project: &Project, pages: &[Page], files: &[PathBuf]) -> Vec<String> {
+    let name = project.readme.display();
+    let Some(page) = pages.iter().find(|page| page.path == project.readme) else {
+        return vec![format!(
+            "there is no page {name}: correct `readme` in pyproject.toml"
+        )];
+    };
+    let manifest = Page::parse("pyproject.toml", "");
+    let sources = format!("{REPOSITORY}/blob/main/");
+    let problem = |link: &str| {
+        let why = match link.strip_prefix(&sources) {
+            Some(path) => follow(path, &manifest, pages, files).err()?,
+            None if is_relative(link) => format!("a package index needs {sources}PATH"),
+            None => return None,
+        };
+        Some(format!("broken link `{link}`: {why}"))
+    };
+    let links = page
+        .links
+        .iter()
+        .filter_map(|link| Some(page.report(link, &problem(&link.text)?)));
+    let urls = project.urls.values().filter_map(|url| problem(url));
+    links
+        .chain(urls.map(|why| format!("pyproject.toml: {why}")))
+        .collect()
 }
 
 /// Returns whether `link` has no scheme, such as `https:`.
@@ -80,6 +132,26 @@ mod tests {
         ];
         let files = ["README.md", "docs/a.md", "labs/one.toml"].map(PathBuf::from);
         judge(&pages, &files)
+    }
+
+    #[test]
+    fn the_index_page_and_the_project_urls_need_absolute_links_that_exist() {
+        let absolute = |path| format!("{REPOSITORY}/blob/main/{path}");
+        for (link, expected) in [
+            (absolute("docs/a.md#top"), 0),
+            ("https://example.org".to_owned(), 0),
+            (absolute("docs/a.md#gone"), 2),
+            (absolute("a.md"), 2),
+            ("a.md".to_owned(), 2),
+        ] {
+            let pages = [Page::parse("docs/a.md", &format!("# Top\n[a]({link})"))];
+            let project = Project {
+                readme: "docs/a.md".into(),
+                urls: [("Documentation".to_owned(), link)].into(),
+            };
+            let found = judge_index(&project, &pages, &["docs/a.md".into()]);
+            assert_eq!(found.len(), expected, "{found:?}");
+        }
     }
 
     #[test]
