@@ -23,7 +23,7 @@ def build() -> list[Path]:
 
 
 def _cargo(*arguments: str | Path) -> str:
-    env = environment(TARGET) | {"CARGO_PROFILE_DEV_DEBUG": "false"}
+    env = environment(TARGET)
     target = ["--target", TARGETS[TARGET].triple]
     libraries = Path(run(env.get("RUSTC", "rustc"), "--print", "target-libdir", *target))
     # A standard library that `targets.rust` has compiled lacks the test harness.

@@ -7,11 +7,12 @@ import random
 import shutil
 from collections.abc import Callable
 from pathlib import Path
+from zipfile import ZipFile
 
 import pytest
 import store_tests
-from systems import RECORDS, System, release_file, wait_for
-from tools import ROOT, STEM, VERSION
+from systems import RECORDS, System, release_file, wait_for, wheel
+from tools import NOTICES, ROOT, STEM, VERSION
 
 NAMES = os.environ["PEERGLASS_TARGETS"].split()
 # Each system meets the first one.
@@ -50,10 +51,18 @@ def test_the_wheel_has_the_command_and_the_examples(system: System) -> None:
     assert (system.cwd / "mine/notebooks/1-first-look.ipynb").exists()
 
 
+@pytest.mark.parametrize("name", NAMES)
+def test_the_wheel_has_the_licences(name: str) -> None:
+    with ZipFile(wheel(name)) as archive:
+        for file in (NOTICES, *ROOT.glob("LICENSE-*")):
+            assert archive.read(f"{STEM}.dist-info/licenses/{file.name}") == file.read_bytes()
+
+
 @pytest.mark.parametrize("system", [name for name in NAMES if name != "source"], indirect=True)
 def test_the_program_in_the_archive_simulates_as_the_wheel_does(system: System) -> None:
     name = f"{STEM}-{system.name}"
     shutil.unpack_archive(release_file(system.name, f"{name}.*"), system.cwd)
+    assert (system.cwd / name / NOTICES.name).read_bytes() == NOTICES.read_bytes()
     [program] = (system.cwd / name).glob("peerglass*")
     system.run(program, "sim", "scenario.toml", "--out", "archive")
     system.run("peerglass", "sim", "scenario.toml", "--out", "wheel")

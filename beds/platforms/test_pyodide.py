@@ -12,7 +12,7 @@ from browser_wheel import WHEEL
 from systems import System
 from tab import Tab, tab_on
 from targets import HOST
-from tools import ROOT
+from tools import NOTICES, ROOT, STEM
 from website import SITE, in_pyodide
 
 PRIORITY = "return ours < theirs"
@@ -72,6 +72,8 @@ def test_no_solution_or_hidden_test_is_published() -> None:
 def test_the_assets_have_licences_and_no_path_of_the_clone() -> None:
     licences = (SITE / "play/assets/LICENSES.txt").read_text("utf-8")
     assert all(name in licences for name in ("Pyodide", "@codemirror/view", "Apache Arrow"))
+    with ZipFile(WHEEL) as archive:
+        assert archive.read(f"{STEM}.dist-info/licenses/{NOTICES.name}") == NOTICES.read_bytes()
     with ZipFile(SITE / "play/assets/peerglass.zip") as archive:
         assert not [it for it in archive.namelist() if bytes(WHEEL.parent) in archive.read(it)]
 

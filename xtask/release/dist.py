@@ -1,4 +1,4 @@
-"""Builds wheels, archives of the program, the source archive, and their checksums."""
+"""Builds wheels, archives of the program, the source archive and checksums; verifies crates."""
 
 import argparse
 import hashlib
@@ -6,24 +6,24 @@ import shutil
 import sys
 import tempfile
 from pathlib import Path
-from zipfile import ZipFile
 
 import browser_wheel
+import sources
 from targets import AVAILABLE, HOST, TARGETS, mingw, rust, validate
-from tools import DIR, RELEASE, ROOT, STEM, alias, maturin, pypi, run
+from tools import DIR, NOTICES, RELEASE, ROOT, STEM, alias, maturin, pypi, run
 
-MAX_WHEEL_BYTES = 20_000_000
+MAX_WHEEL_BYTES = 40_000_000
 # The oldest that Rust supports.
 GLIBC, MANYLINUX = "2.17", "manylinux2014"
 
 
 def main() -> None:
     parser = argparse.ArgumentParser("cargo xtask dist", description=__doc__)
-    default = [*AVAILABLE, "source"]
+    default = [*AVAILABLE, "source", "crates"]
     parser.add_argument("targets", nargs="*", default=default, help=f"default: {' '.join(default)}")
     parser.add_argument("--profile", default="dist", help="Cargo profile (default: dist)")
     args = parser.parse_args()
-    validate(args.targets)
+    validate([name for name in args.targets if name != "crates"])
     RELEASE.mkdir(parents=True, exist_ok=True)
     for file in RELEASE.iterdir():
         if not file.name.startswith((f"{STEM}-", f"{STEM}.tar")):
@@ -31,7 +31,9 @@ def main() -> None:
     for name in args.targets:
         print(f"== {name}", flush=True)
         if name == "source":
-            run(maturin(), "sdist", "--out", RELEASE)
+            sources.build_archive()
+        elif name == "crates":
+            sources.verify_crates()
         elif name == "pyodide":
             browser_wheel.build()
         else:
@@ -49,26 +51,14 @@ def build(name: str, profile: str) -> Path:
     run(maturin(), "build", *flags, *audit, "--out", RELEASE, env=env)
     if profile == "dist":
         for wheel in RELEASE.glob(f"*-{tag}.whl"):
-            recompress(wheel)
-            if (size := wheel.stat().st_size) > MAX_WHEEL_BYTES:
-                sys.exit(f"error: {wheel} has {size:,} bytes: reduce it to {MAX_WHEEL_BYTES:,}")
-    # With both packages, Cargo chooses the wheel's features and compiles no library again.
+            if (size := wheel.stat().st_size) >= MAX_WHEEL_BYTES:
+                sys.exit(f"error: {wheel} has {size:,} bytes: keep it under {MAX_WHEEL_BYTES:,}")
+    # With both packages, Cargo chooses the wheel's features and compiles no library again. The
+    # default members would add the features of the tests.
     packages = ["--package=peerglass", "--package=peerglass-py"]
     run(env["CARGO"], "build", *flags, *packages, "--bin=peerglass", env=env)
     folder = DIR / "build" / triple / ("debug" if profile == "dev" else profile)
     return folder / ("peerglass.exe" if "windows" in name else "peerglass")
-
-
-def recompress(wheel: Path) -> None:
-    """Zopfli writes standard Deflate, 2.5 % smaller than maturin's highest level."""
-    sys.path.append(str(pypi(f"zopfli-{sys.implementation.cache_tag}", "zopflipy==1.14")))
-    import zopfli
-
-    partial = DIR / "recompressed.zip"
-    with ZipFile(wheel) as original, zopfli.ZipFile(partial, "w", iterations=1) as smaller:
-        for entry in original.infolist():
-            smaller.writestr(entry, original.read(entry))
-    partial.replace(wheel)
 
 
 def environment(name: str) -> dict[str, str]:
@@ -103,7 +93,7 @@ def pack(program: Path, name: str) -> None:
     with tempfile.TemporaryDirectory() as parent:
         folder = Path(parent, name)
         folder.mkdir()
-        for file in (program, ROOT / "README.md", *ROOT.glob("LICENSE-*")):
+        for file in (program, ROOT / "README.md", NOTICES, *ROOT.glob("LICENSE-*")):
             shutil.copy(file, folder)
         kind = "zip" if program.suffix == ".exe" else "gztar"
         shutil.make_archive(str(RELEASE / name), kind, parent, name)

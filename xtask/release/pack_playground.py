@@ -41,7 +41,9 @@ def main() -> None:
     imported = {file for file in imported if file.endswith(".py")}
     # These name folders of the machine that builds the site.
     local = {*PACKAGES.glob("*/PYODIDE_SOURCE"), *PACKAGES.glob("*/sboms/*")}
-    pack(ASSETS / "peerglass.zip", beside_bytecode(installed - local, imported))
+    # LICENSES.txt has these, so a page need not download them.
+    notices = {*PACKAGES.glob("*/licenses/THIRD-PARTY-NOTICES.txt")}
+    pack(ASSETS / "peerglass.zip", beside_bytecode(installed - local - notices, imported))
     # pytest needs two of the hundreds of lexers in Pygments.
     needed = [it for it in pytest if "lexers" not in it.parts or str(it) in imported]
     sources = {str(it.relative_to(PACKAGES)): it.read_bytes() for it in needed}

@@ -18,6 +18,7 @@ DIR = TARGET_DIR / "platforms"
 RELEASE = TARGET_DIR / "release-files"
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))["workspace"]["package"]["version"]
 STEM = f"peerglass-{VERSION}"
+NOTICES = ROOT / "THIRD-PARTY-NOTICES.txt"
 PIP = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check"]
 PYTEST = "pytest==9.2.0"
 

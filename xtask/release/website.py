@@ -6,14 +6,17 @@ import sys
 from pathlib import Path
 
 import browser_wheel
-import notices
 from targets import validate
-from tools import PYTEST, ROOT, TARGET_DIR, once, pypi, run
+from tools import NOTICES, PYTEST, ROOT, TARGET_DIR, once, pypi, run
 
 SITE = TARGET_DIR / "site"
 SOURCE = ROOT / "playground"
 HERE = Path(__file__).resolve().parent
 RUNTIME = ["pyodide.js", "pyodide.asm.js", "pyodide.asm.wasm", "pyodide-lock.json"]
+LICENCES = """Pyodide (MPL-2.0) includes CPython (PSF-2.0). Their licences and source code are at
+https://github.com/pyodide/pyodide and https://github.com/python/cpython. peerglass.zip and
+pytest.zip contain their own licences. page.js and the extension are built from these packages.
+"""
 
 
 def main() -> None:
@@ -38,7 +41,7 @@ def playground(site: Path) -> None:
     shutil.rmtree(pytest / "bin", ignore_errors=True)
     shutil.make_archive(str(assets / "pytest"), "zip", pytest)
     in_pyodide(site, HERE / "pack_playground.py")
-    (assets / "LICENSES.txt").write_text(notices.text(packages, browser_wheel.WHEEL), "utf-8")
+    (assets / "LICENSES.txt").write_text(licences(packages), "utf-8")
     # Pyodide ignores the umask.
     for file in filter(Path.is_file, assets.parent.rglob("*")):
         file.chmod(0o644)
@@ -50,6 +53,13 @@ def bundle(assets: Path) -> None:
     flags = ["--bundle", "--minify", "--log-level=warning", f"--outdir={assets}"]
     env = os.environ | {"NODE_PATH": str(packages)}
     run(packages / ".bin/esbuild", *entries, *flags, env=env)
+
+
+def licences(packages: Path) -> str:
+    """Returns the licences of the npm packages, and then those of the extension's crates."""
+    files = sorted([*packages.glob("*/LICENSE*"), *packages.glob("@*/*/LICENSE*")])
+    texts = [f"== {it.parent.relative_to(packages)}\n\n{it.read_text('utf-8')}" for it in files]
+    return "\n".join([LICENCES, *texts, NOTICES.read_text("utf-8")])
 
 
 def in_pyodide(folder: Path, script: Path, *arguments: str) -> str:
