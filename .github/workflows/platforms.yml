@@ -13,8 +13,6 @@ permissions:
   contents: read
 
 env:
-  CARGO_INCREMENTAL: "0"
-  CARGO_PROFILE_DEV_DEBUG: "false"
   RUSTUP_TOOLCHAIN: "1.95"
 
 jobs:
@@ -34,8 +32,6 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     steps:
-      - name: Allow the paths over 260 characters in `released`
-        run: git config --global core.longpaths true
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
