@@ -12,7 +12,7 @@ WHEEL = RELEASE / f"{STEM}-cp311-abi3-{PYODIDE.tag}.whl"
 # A release of Pyodide loads only what its own version of Emscripten has linked. This one and the
 # wheel's tag go with the version in playground/package.json.
 EMSCRIPTEN = "4.0.9"
-# A page must download the wheel, so these large crates are built for size. Recording needs speed.
+# Recording is too slow at the level of `release`, so only these large crates are built for size.
 SMALL = {
     "peerglass-catalog": "s",
     "peerglass-lab": "s",
@@ -27,8 +27,7 @@ def build() -> None:
     RELEASE.mkdir(parents=True, exist_ok=True)
     flags = ["--locked", "--no-default-features", "--profile", "release"]
     flags += ["--target", PYODIDE.triple, "--target-dir", DIR / "build"]
-    flags += ["--config", "profile.release.opt-level=3", "--config", "profile.release.lto=false"]
-    flags += ["--config", "profile.release.codegen-units=1"]
+    flags += ["--config", "profile.release.opt-level=3"]
     for crate, level in SMALL.items():
         flags += ["--config", f'profile.release.package.{crate}.opt-level="{level}"']
     with tempfile.TemporaryDirectory() as out:
