@@ -118,7 +118,7 @@ def _tracing(sites: dict[int, Sites], gaps: set[str]) -> Iterator[None]:
     earlier = sys.gettrace()
     possible = {gap for of_code in sites.values() for some in of_code.values() for gap in some}
 
-    def on_call(frame: FrameType, event: str, argument: Any) -> Any:  # pragma: no cover (a tracer)
+    def on_call(frame: FrameType, event: Any, argument: Any) -> Any:  # pragma: no cover (a tracer)
         theirs = None
         if earlier is not None:
             current = sys.gettrace()
