@@ -14,13 +14,14 @@ from peerglass import PeerglassError, _command, _platform
 from peerglass.assignment import layout
 from peerglass.assignment._verification import verify
 from programs import python
+from sizes import sized
 
 
 def problems(folder: Path) -> dict[str, str]:
     return {check.subject: check.problem for check in verify(warm(folder), 1) if check.problem}
 
 
-@pytest.mark.parametrize("name", sorted({*layout.finished()} - {*COURSE}))
+@pytest.mark.parametrize("name", sized(["blank"], sorted({*layout.finished()} - {*COURSE})))
 @pytest.mark.untraced
 def test_an_introductory_assignment_is_verified(name: str) -> None:
     checks = list(verify(shipped(name), times=1))

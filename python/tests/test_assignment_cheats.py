@@ -10,9 +10,10 @@ from pathlib import Path
 import pytest
 from assignments import ECHO, append, graded, warm
 from peerglass import PeerglassError
-from peerglass.assignment import _sandbox, layout
+from peerglass.assignment import _jobs, _sandbox, layout
 from peerglass.assignment.task import Task
 from prerequisites import require
+from sizes import LONG, sized
 
 TESTS = """
 import pytest
@@ -71,7 +72,6 @@ def test_the_reference_earns_all_points(task: Task) -> None:
 @pytest.mark.parametrize(
     ("does", "says"),
     [
-        ("while True: pass", "timed out after 10 s\nin on_message, line"),
         # macOS grants the memory, and the parent that ends the solution knows no line.
         (
             "self.x = bytearray(1 << 40)",
@@ -97,6 +97,18 @@ def test_a_solution_that_breaks_fails_and_is_told_where(
     outcome = graded(task, tmp_path, ECHO.format(does))
     assert (outcome.status, outcome.score) == ("failed", 0)
     assert says in outcome.says
+
+
+def test_an_endless_loop_times_out_and_is_told_where(
+    task: Task, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if not LONG:
+        # The limit is read in the runner's process, which a new `Task` starts.
+        shorten = "from peerglass.assignment import _limits; _limits.SECONDS = 2\n"
+        monkeypatch.setattr(_jobs, "_MAIN", shorten + _jobs._MAIN)
+    outcome = graded(Task(task.folder), tmp_path, ECHO.format("while True: pass"))
+    assert (outcome.status, outcome.score) == ("failed", 0)
+    assert f"timed out after {sized(2, 10)} s\nin on_message, line" in outcome.says
 
 
 @pytest.mark.parametrize(

@@ -14,6 +14,7 @@ from peerglass import PeerglassError
 from peerglass.assignment import _files, _patches, _runner, layout
 from peerglass.assignment._jobs import Result
 from peerglass.assignment.task import FAILED, Task, Test
+from sizes import LONG, sampled, sized
 
 pytestmark = pytest.mark.untraced
 
@@ -55,7 +56,8 @@ def run_variant(
 @pytest.mark.parametrize("name", COURSE)
 def test_the_reference_earns_all_points(name: str) -> None:
     task = shipped(name)
-    outcomes = task.grade(task.folder / _files.REFERENCE)
+    # In both tiers, test_assignment_mutants.py runs all tests on it without the sandbox.
+    outcomes = task.grade(task.folder / _files.REFERENCE, sized(task.tests()[:1], None))
     assert not [outcome.says for outcome in outcomes if not outcome.score]
     assert _files.leak(task.folder) is None
 
@@ -73,7 +75,7 @@ def test_open_and_hidden_tests_have_half_of_the_points_each(name: str) -> None:
 @pytest.mark.parametrize("name", COURSE)
 def test_the_starter_earns_nothing(name: str) -> None:
     task = shipped(name)
-    for test in task.tests():
+    for test in sampled(task.tests(), 1, per=lambda test: test.is_hidden):
         result = as_in_a_notebook(task, task.folder / _files.STARTER, test)
         assert result.key.startswith(VIOLATIONS), f"{test.name}: {result.says}"
 
@@ -88,6 +90,8 @@ def test_each_wrong_solution_is_caught(name: str) -> None:
         result = as_in_a_notebook(task, file, test)
         assert result.key.startswith(VIOLATIONS), f"{file.name}: {result.says}"
         caps.add(result.cap)
+        if result.cap is not None and not LONG:
+            break
     assert caps - {None} == {0.5}
 
 

@@ -13,6 +13,7 @@ from peerglass import PeerglassError
 from peerglass.assignment import _notebook, layout
 from peerglass.assignment._verification import verify
 from peerglass.assignment.task import FAILED, Outcome, Test
+from sizes import sized
 
 pytestmark = pytest.mark.untraced
 
@@ -49,7 +50,9 @@ HIGHEST = {
 
 
 def test_a_broadcast_may_send_to_all_and_order_its_keywords_freely(tmp_path: Path) -> None:
-    assert [outcome.says for outcome in variant("broadcast", tmp_path, TEXTBOOK)] == [""] * 7
+    tests = sized(["test_everybody_hears_who_said_what", "test_all_deliver_or_none"], [])
+    outcomes = variant("broadcast", tmp_path, TEXTBOOK, *tests)
+    assert [outcome.says for outcome in outcomes] == [""] * sized(2, 7)
 
 
 def test_a_broadcast_may_keep_a_history(tmp_path: Path) -> None:

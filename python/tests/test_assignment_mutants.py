@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 from assignments import append, run
 from peerglass import PeerglassError
-from peerglass.assignment import _mutants, _mutation, layout
+from peerglass.assignment import _files, _mutants, _mutation, layout
 from peerglass.assignment.task import Task
+from sizes import LONG, sampled
 
 VOTES = '''
 class Votes:
@@ -169,5 +170,15 @@ def test_the_grader_takes_over_where_mutants_cannot_be_forked(
 @pytest.mark.parametrize("name", layout.finished())
 @pytest.mark.untraced
 def test_no_mutant_of_an_included_assignment_survives(name: str) -> None:
-    told = run("verify", layout.TASKS / name, "--mutants")
-    assert told.count("✓") >= (1 if name == "blank" else 3)
+    folder = layout.TASKS / name
+    if LONG:
+        told = run("verify", folder, "--mutants")
+        assert told.count("✓") >= (1 if name == "blank" else 3)
+        return
+    file = folder / _files.REFERENCE
+    reasons = _mutation._reasons(folder / _files.EQUIVALENT).get(file.name, {})
+    mutants = [it.name for it in _mutants.generate(_files.source(file)) if it.name not in reasons]
+    assert mutants
+    reasons |= dict.fromkeys({*mutants} - {*sampled(mutants, 2)}, "It is not in the sample.")
+    checks = _mutation._checks(Task(folder), file.name, file, reasons)
+    assert [check.problem for check in checks] == [None]

@@ -17,6 +17,7 @@ from peerglass import PeerglassError
 from peerglass.assignment import _limits, grade
 from peerglass.assignment._verification import verify
 from peerglass.assignment.task import Task
+from sizes import sized
 
 WHEEL = "peerglass-1-cp311-abi3-linux_x86_64.whl"
 
@@ -118,21 +119,21 @@ def run_cell(monkeypatch: pytest.MonkeyPatch, source: str) -> None:
     exec(source, vars(sys.modules["__main__"]))
 
 
-@pytest.mark.parametrize(
-    ("does", "score", "says"),
-    [
-        ("cx.send(sender, message)", 1, "✓"),
-        ("cx.send(sender, Pnig())", 0, "the solution raised NameError"),
-        ("print('so far')", 0, "output:\n    so far"),
-        pytest.param(
-            *("os._exit(0)", 0, "Python exited with code 0"),
-            marks=pytest.mark.skipif(sys.platform != "linux", reason="would end the kernel"),
-        ),
-        ("sys.exit(0)", 0, "the solution raised SystemExit"),
-        ("raise KeyboardInterrupt", 0, "the solution raised KeyboardInterrupt"),
-        ("import pytest; pytest.skip()", 0, "skipped"),
-    ],
-)
+CELLS = [
+    ("cx.send(sender, message)", 1, "✓"),
+    ("cx.send(sender, Pnig())", 0, "the solution raised NameError"),
+    ("print('so far')", 0, "output:\n    so far"),
+    pytest.param(
+        *("os._exit(0)", 0, "Python exited with code 0"),
+        marks=pytest.mark.skipif(sys.platform != "linux", reason="would end the kernel"),
+    ),
+    ("sys.exit(0)", 0, "the solution raised SystemExit"),
+    ("raise KeyboardInterrupt", 0, "the solution raised KeyboardInterrupt"),
+    ("import pytest; pytest.skip()", 0, "skipped"),
+]
+
+
+@pytest.mark.parametrize(("does", "score", "says"), sized(CELLS[::3], CELLS))
 @pytest.mark.untraced
 def test_a_cell_of_a_notebook_is_graded(
     blank: Path,

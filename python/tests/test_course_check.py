@@ -29,6 +29,7 @@ from peerglass.course.quorums import ABD
 from peerglass.course.raft import Raft
 from peerglass.course.raft_store import Store
 from peerglass.course.two_generals import General
+from sizes import sampled
 
 MODULES = course.modules()
 BUGS = [(module, bug) for module in MODULES for bug in module.bugs]
@@ -53,7 +54,9 @@ def few_seeds(module: Module, demo: str) -> dict[str, int]:
     return {"seeds": 1} if isinstance(own, Hunt) else {}
 
 
-@pytest.mark.parametrize(("module", "bug"), BUGS, ids=[f"{m.name}-{b.name}" for m, b in BUGS])
+@pytest.mark.parametrize(
+    ("module", "bug"), sampled(BUGS, 1, per=lambda case: case[0].name), ids=lambda it: it.name
+)
 @pytest.mark.untraced
 def test_check_finds_every_bug_also_under_another_name(module: Module, bug: Bug) -> None:
     changes, demo = dict(bug.change), None
@@ -91,7 +94,7 @@ def test_no_search_raises_a_false_alarm(module: Module) -> None:
             assert all(report.invariants.values()), "an invariant has no docstring"
 
 
-@pytest.mark.parametrize("name", PROTOCOLS)
+@pytest.mark.parametrize("name", sampled(PROTOCOLS, 1, per=lambda name: PROTOCOLS[name][0].name))
 @pytest.mark.untraced
 def test_a_protocol_that_ignores_all_messages_is_not_held(name: str) -> None:
     module, demo, protocol = PROTOCOLS[name]
@@ -260,21 +263,23 @@ def longer_log(self: Store, last: tuple[int, int]) -> bool:
     return last[1] >= len(self.log) - 1
 
 
+MISTAKES = [
+    ("clocks", Process, {"survives": ("vector", "stamps")}),
+    ("quorums", ABD, {"survives": ("label", "value")}),
+    ("commit", TwoPhaseCommit, {"survives": ()}),
+    ("quorums", ABD, {"survives": ("value", "writes")}),
+    ("erasure", Holder, {"survives": ()}),
+    ("crdts", PNCounter, {"value": lambda self: sum(self.payload[0])}),
+    ("paxos", Paxos, {"has_majority": half}),
+    ("paxos", Paxos, {"survives": ("accepted", "n")}),
+    ("paxos", Paxos, {"survives": ("promised", "accepted")}),
+    ("raft", Store, {"is_up_to_date": longer_log}),
+    ("raft", Store, {"is_up_to_date": lambda self, last: last[0] >= self.log[-1][0]}),
+]
+
+
 @pytest.mark.parametrize(
-    ("name", "base", "members"),
-    [
-        ("clocks", Process, {"survives": ("vector", "stamps")}),
-        ("quorums", ABD, {"survives": ("label", "value")}),
-        ("commit", TwoPhaseCommit, {"survives": ()}),
-        ("quorums", ABD, {"survives": ("value", "writes")}),
-        ("erasure", Holder, {"survives": ()}),
-        ("crdts", PNCounter, {"value": lambda self: sum(self.payload[0])}),
-        ("paxos", Paxos, {"has_majority": half}),
-        ("paxos", Paxos, {"survives": ("accepted", "n")}),
-        ("paxos", Paxos, {"survives": ("promised", "accepted")}),
-        ("raft", Store, {"is_up_to_date": longer_log}),
-        ("raft", Store, {"is_up_to_date": lambda self, last: last[0] >= self.log[-1][0]}),
-    ],
+    ("name", "base", "members"), sampled(MISTAKES, 1, per=lambda case: case[0])
 )
 @pytest.mark.untraced
 def test_check_finds_usual_mistakes_that_no_bug_plants(
@@ -288,37 +293,39 @@ def test_check_finds_usual_mistakes_that_no_bug_plants(
     assert course.load(name).check(protocol=variant(base, **members), **options).violation
 
 
+SLIPS = [
+    ("raft", Raft.append, "self.log[index][0] != entry[0]", "True"),
+    ("raft", Raft.append, "self.log[index:]", "self.log[index : index + 1]"),
+    ("raft", Raft.campaign, "{cx.me}", "getattr(self, 'votes', {cx.me})"),
+    ("raft", Raft.on_message, "votes.add(sender)", "votes.add(str(len(self.votes)))"),
+    ("raft", Raft.on_message, "Vote(self.term, True)", "Vote(_, True)"),
+    ("raft", Raft.on_message, "Appended(self.term, True", "Appended(_, True"),
+    (
+        "raft",
+        Raft.on_message,
+        "match_index = ",
+        "match_index = vars(self).get('match_index') or ",
+    ),
+    ("paxos", Paxos.on_message, "max(self.promised, n)", "self.promised"),
+    ("paxos", Paxos.on_message, "n), (n, value)", "n), self.accepted or (n, value)"),
+    ("paxos", Paxos.on_message, "n), (n, value)", "n), (self.promised, value)"),
+    ("pbft", Replica.agree, "self.primary(v) in senders", "True"),
+    ("pbft", Replica.agree, "setdefault(it.n, it.m)", "update({it.n: it.m})"),
+    ("pbft", Replica.agree, "self.is_quorum(self.log[Commit(v, n, m)])", "True"),
+    ("pbft", Replica.on_message, "sender == self.primary(v)", "True"),
+    ("pbft", Replica.on_message, "len(V) >= self.quorum()", "True"),
+    ("pbft", Replica.carry_over, "in it.P)", "in it.P)[::-1]"),
+    ("quorums", ABD.start, "len(cx.peers) // 2 + 1", "(len(cx.peers) + 1) // 2"),
+    ("quorums", ABD.on_message, "{sender}", "{len(acks)}"),
+    ("quorums", ABD.on_message, "done(ask, value)", "done(ask, self.value)"),
+    ("mutex", RicartAgrawala.release, "self.deferred.clear()", "pass"),
+    ("primary-backup", Storage.is_fenced, "> token", ">= token"),
+    ("crdts", ORSet.update, "argument, me,", "argument, 0,"),
+]
+
+
 @pytest.mark.parametrize(
-    ("name", "method", "right", "wrong"),
-    [
-        ("raft", Raft.append, "self.log[index][0] != entry[0]", "True"),
-        ("raft", Raft.append, "self.log[index:]", "self.log[index : index + 1]"),
-        ("raft", Raft.campaign, "{cx.me}", "getattr(self, 'votes', {cx.me})"),
-        ("raft", Raft.on_message, "votes.add(sender)", "votes.add(str(len(self.votes)))"),
-        ("raft", Raft.on_message, "Vote(self.term, True)", "Vote(_, True)"),
-        ("raft", Raft.on_message, "Appended(self.term, True", "Appended(_, True"),
-        (
-            "raft",
-            Raft.on_message,
-            "match_index = ",
-            "match_index = vars(self).get('match_index') or ",
-        ),
-        ("paxos", Paxos.on_message, "max(self.promised, n)", "self.promised"),
-        ("paxos", Paxos.on_message, "n), (n, value)", "n), self.accepted or (n, value)"),
-        ("paxos", Paxos.on_message, "n), (n, value)", "n), (self.promised, value)"),
-        ("pbft", Replica.agree, "self.primary(v) in senders", "True"),
-        ("pbft", Replica.agree, "setdefault(it.n, it.m)", "update({it.n: it.m})"),
-        ("pbft", Replica.agree, "self.is_quorum(self.log[Commit(v, n, m)])", "True"),
-        ("pbft", Replica.on_message, "sender == self.primary(v)", "True"),
-        ("pbft", Replica.on_message, "len(V) >= self.quorum()", "True"),
-        ("pbft", Replica.carry_over, "in it.P)", "in it.P)[::-1]"),
-        ("quorums", ABD.start, "len(cx.peers) // 2 + 1", "(len(cx.peers) + 1) // 2"),
-        ("quorums", ABD.on_message, "{sender}", "{len(acks)}"),
-        ("quorums", ABD.on_message, "done(ask, value)", "done(ask, self.value)"),
-        ("mutex", RicartAgrawala.release, "self.deferred.clear()", "pass"),
-        ("primary-backup", Storage.is_fenced, "> token", ">= token"),
-        ("crdts", ORSet.update, "argument, me,", "argument, 0,"),
-    ],
+    ("name", "method", "right", "wrong"), sampled(SLIPS, 1, per=lambda case: case[0])
 )
 @pytest.mark.untraced
 def test_a_written_run_exposes_a_slip(

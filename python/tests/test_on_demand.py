@@ -16,6 +16,7 @@ from typing import Any
 import peerglass as pg
 import pytest
 from peerglass import _memory, _on_demand
+from sizes import LONG, sized
 
 SCENARIO = pg.Scenario(
     peers=160,
@@ -68,7 +69,7 @@ def interrupt(*_: object) -> None:
     raise KeyboardInterrupt
 
 
-@pytest.mark.parametrize(("budget", "threads"), [(1 << 30, 1), (8 << 20, 4)])
+@pytest.mark.parametrize(("budget", "threads"), [*sized([], [(1 << 30, 1)]), (8 << 20, 4)])
 def test_every_view_equals_that_of_a_recording(
     eager: pg.Run, monkeypatch: pytest.MonkeyPatch, budget: int, threads: int
 ) -> None:
@@ -95,7 +96,9 @@ def test_an_oversized_replay_is_refused_without_computing_records() -> None:
         with pytest.raises(pg.PeerglassError, match="more than 200000 messages"):
             run.replay(*window)
     assert run._native.memory() == 0
-    assert run.replay(20, 21).messages and run.replay(filter="seq < 999").messages
+    assert run.replay(20, 21).messages
+    if LONG:
+        assert run.replay(filter="seq < 999").messages
 
 
 def test_saved_files_are_those_of_a_recording(eager: pg.Run, tmp_path: Path) -> None:

@@ -8,6 +8,7 @@ import peerglass as pg
 import pytest
 from displayed import drawn
 from pingpong import Ping, PingPong, Pong
+from sizes import sized
 
 
 class Gullible(PingPong):
@@ -189,8 +190,11 @@ def test_state_without_a_form_is_refused_by_its_name() -> None:
         pg.Scenario(Locked, peers=1).check()
 
 
+PAXOS_PEERS = sized(4, 5)
+
+
 class Paxos(pg.Protocol):
-    """Two proposers and three acceptors agree on one value: the classic, without a leader."""
+    """Two proposers and their acceptors agree on one value: the classic, without a leader."""
 
     survives = ("promised", "accepted")
 
@@ -202,7 +206,7 @@ class Paxos(pg.Protocol):
 
     def on_command(self, command: str, cx: pg.Context) -> None:
         self.ballot, self.value = cx.me.number + 1, command
-        for acceptor in range(2, 5):
+        for acceptor in range(2, PAXOS_PEERS):
             cx.send(pg.Peer(acceptor), ("prepare", self.ballot))
 
     def on_message(self, sender: pg.Peer, message: tuple, cx: pg.Context) -> None:
@@ -215,7 +219,7 @@ class Paxos(pg.Protocol):
                 if len(self.promises) == 2:
                     highest = max(self.promises.values(), key=lambda known: known[0])
                     self.value = highest[1] if highest[0] else self.value
-                    for acceptor in range(2, 5):
+                    for acceptor in range(2, PAXOS_PEERS):
                         cx.send(pg.Peer(acceptor), ("accept", ballot, self.value))
             case ("accept", ballot, value) if ballot >= self.promised:
                 self.promised, self.accepted = ballot, (ballot, value)
@@ -242,14 +246,14 @@ def one_decision(world: pg.World) -> None:
 
 def agreement(about: type[pg.Protocol]) -> pg.Scenario:
     asks = [pg.ask(0, "left"), pg.ask(1, "right")]
-    return pg.Scenario(about, peers=5, asks=asks, laws=[one_decision])
+    return pg.Scenario(about, peers=PAXOS_PEERS, asks=asks, laws=[one_decision])
 
 
 def test_paxos_agrees_in_every_order_of_its_messages() -> None:
     found = agreement(Paxos).check(surprises=0)
     assert not found, str(found)
     assert found.complete or found.covered == "all runs with no fault"
-    assert found.states > 10_000
+    assert found.states > sized(100, 10_000)
 
 
 def test_a_paxos_that_forgets_is_caught_without_any_surprise() -> None:
