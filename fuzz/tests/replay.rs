@@ -1,18 +1,16 @@
 //! Replays the committed corpus through every decoder, on any machine: each input as it is, with
-//! every cut, every flipped bit, and every byte at its extremes.
+//! every cut, every flipped bit, and every byte at its extremes. The default tier samples the
+//! positions in all but short inputs.
 #![allow(clippy::unwrap_used, reason = "a test")]
 
 use std::path::{Path, PathBuf};
 
 use peerglass_fuzz::TARGETS;
 use peerglass_fuzz::frugal::Frugal;
+use test_support::sized;
 
 #[global_allocator]
 static ALLOCATOR: Frugal = Frugal;
-
-/// Inputs beyond this are mutated at every so many bytes only, so that the whole corpus takes
-/// seconds.
-const DENSE: usize = 512;
 
 fn corpus() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus")
@@ -34,7 +32,9 @@ fn inputs(target: &str) -> Vec<(PathBuf, Vec<u8>)> {
 /// `bytes` and everything near it.
 fn around(bytes: &[u8], mut feed: impl FnMut(&[u8])) {
     feed(bytes);
-    for at in (0..bytes.len()).step_by(1 + bytes.len() / DENSE) {
+    // Longer inputs are mutated at intervals only, so that the whole corpus takes seconds.
+    let dense = sized(48, 512);
+    for at in (0..bytes.len()).step_by(1 + bytes.len() / dense) {
         feed(&bytes[..at]);
         let mut changed = bytes.to_vec();
         for value in (0..8)

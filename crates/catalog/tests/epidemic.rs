@@ -4,8 +4,9 @@
 //! come from a Monte Carlo program that shares no code with the simulator.
 
 use peerglass_sim::statistics::Tolerance;
+use test_support::sized;
 
-use crate::support::{Figures, claim, hunt, is_long, refuses, run_variants};
+use crate::support::{Figures, claim, hunt, refuses, run_variants};
 
 fn scenario(peers: u32, rounds: u32, mode: &str) -> String {
     format!(
@@ -21,11 +22,7 @@ fn the_rounds_agree_with_theory() {
         ("pull", 13.9, 22, 60, "Monte Carlo"),
         ("push-pull", 9.2, 13, 40, "Monte Carlo"),
     ] {
-        let (count, widest) = if is_long() {
-            (count, 0.05)
-        } else {
-            (count / 2, 0.09)
-        };
+        let (count, widest) = sized((count / 2, 0.09), (count, 0.05));
         let runs = Figures::sample(&scenario(1000, limit, mode), count);
         assert!(runs.iter().all(|run| run.get("measures.informed") == 1.0));
         let theory = (mode, rounds, "rounds", source);

@@ -1,8 +1,9 @@
 //! The BitChat mesh on the simulated radio.
 
 use peerglass_lab::experiment::Experiment;
+use test_support::is_long;
 
-use crate::support::{Figures, is_long, lab, parse};
+use crate::support::{Figures, lab, parse};
 
 /// Runs five peers that stand in a row, each in range of the next only. The first broadcasts,
 /// once all have heard its announcement.

@@ -16,8 +16,9 @@ use std::f64::consts::LN_2;
 use peerglass_lab::Scenario;
 use peerglass_lab::experiment::Experiment;
 use peerglass_sim::statistics::Tolerance;
+use test_support::{is_long, sized};
 
-use crate::support::{Figures, claim, is_long, lab, parse};
+use crate::support::{Figures, claim, lab, parse};
 
 /// The digamma function at 3.
 const PSI_3: f64 = 0.922_784_335_098_467;
@@ -28,11 +29,7 @@ const ERLANG_MEDIAN: f64 = 2.674_060_313_723_561;
 #[test]
 fn the_figures_agree_with_theory() {
     // Every packet costs real cryptography, so the short test has few, and wide intervals.
-    let (count, seconds, slack) = if is_long() {
-        (30, 60, 1.0)
-    } else {
-        (10, 28, 5.0)
-    };
+    let (count, seconds, slack) = sized((10, 28, 5.0), (30, 60, 1.0));
     // Λ = 6 × (1/1 s + 1/3 s) = 8/s, of which 4/s are messages; μ = 1/s; w = 2.
     let scenario = parse(&format!(
         "protocol = 'mix'\npeers = 13\nduration = '{seconds} s'\njoin.within = '0 s'

@@ -1,8 +1,9 @@
 //! Proof of work, against the formulas for stale blocks, selfish mining and double spending.
 
 use peerglass_sim::statistics::Tolerance;
+use test_support::sized;
 
-use crate::support::{Figures, claim, hunt, is_long, refuses, run_variants};
+use crate::support::{Figures, claim, hunt, refuses, run_variants};
 
 /// Twenty runs of about `blocks` blocks each, one a second.
 fn runs(peers: u32, blocks: u32, delay: &str, keys: &str) -> Vec<Figures> {
@@ -16,7 +17,7 @@ fn runs(peers: u32, blocks: u32, delay: &str, keys: &str) -> Vec<Figures> {
 
 /// Returns the first of `cases`, and in a long test all.
 fn cases<T>(cases: [T; 3]) -> impl Iterator<Item = T> {
-    cases.into_iter().take(if is_long() { 3 } else { 1 })
+    cases.into_iter().take(sized(1, 3))
 }
 
 /// A miner sees its own blocks at once, which with 100 miners saves 1 % of the stale blocks.

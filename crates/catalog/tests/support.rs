@@ -9,14 +9,7 @@ use peerglass_lab::hunt::{Drawing, Hunt};
 use peerglass_lab::laws::Laws;
 use peerglass_sim::statistics::{Comparison, Tolerance, t_interval};
 use peerglass_trace::Off;
-
-#[allow(
-    clippy::disallowed_methods,
-    reason = "it selects tests, and no run reads it"
-)]
-pub(crate) fn is_long() -> bool {
-    std::env::var_os("PEERGLASS_LONG").is_some()
-}
+use test_support::sized;
 
 pub(crate) fn lab(name: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../labs");
@@ -84,7 +77,7 @@ pub(crate) fn hunt(text: &str, seeds: u64) -> Option<&'static str> {
     let (most, byzantine) = (8, false);
     let scenario = parse(text).expect("a valid scenario");
     let hunt = Hunt::new(scenario, Laws::all(), Drawing { most, byzantine });
-    let seeds = 0..if is_long() { 10 * seeds } else { seeds };
+    let seeds = 0..sized(seeds, 10 * seeds);
     let outcome = hunt.expect("no content").run(seeds, 1, false, &());
     let found = outcome.expect("valid faults").found.pop()?;
     println!("{}", found.violation);

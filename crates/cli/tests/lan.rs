@@ -2,6 +2,8 @@
 //! routers.
 #![cfg(target_os = "linux")]
 
+use test_support::sized;
+
 use crate::support::in_a_namespace;
 
 /// Without a delay one of two peers hears of the other's attempt before it dials itself: only a way
@@ -30,14 +32,25 @@ fn a_bystander_on_the_lan_learns_a_cid_only_from_a_get_by_bare_cid() {
 /// See `beds/lan/routers.sh`.
 const ROUTERS: [&str; 6] = ["home", "moved", "address", "open", "forwarded", "symmetric"];
 
+/// The pairs of the default tier: each router is on each side once, and each outcome occurs.
+const SAMPLE: [(&str, &str); 6] = [
+    ("home", "symmetric"),
+    ("symmetric", "moved"),
+    ("moved", "address"),
+    ("address", "open"),
+    ("open", "forwarded"),
+    ("forwarded", "home"),
+];
+
 /// The ports of a symmetric router are guessed by a side that knows its own port to be stable. With
 /// one relay as its only observer, the side behind `moved` does not know that.
 #[test]
 fn a_file_arrives_between_every_pair_of_routers() {
     let is_strict = |kind| ["home", "moved", "symmetric"].contains(&kind);
-    for one in ROUTERS {
+    let all = ROUTERS.map(|one| ROUTERS.map(|other| (one, other)));
+    for pairs in sized(vec![SAMPLE], all.to_vec()) {
         std::thread::scope(|scope| {
-            for other in ROUTERS {
+            for (one, other) in pairs {
                 let way = match is_strict(one) && is_strict(other) {
                     true if [one, other].contains(&"home") => "punched",
                     true if [one, other].contains(&"symmetric") => "relayed",

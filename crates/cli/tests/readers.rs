@@ -5,7 +5,7 @@ use std::process::Command;
 
 use crate::support::Home;
 use serde_json::Value;
-use test_support::outside;
+use test_support::{outside, sized};
 
 const SCENARIO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../labs/popular-files.toml");
 
@@ -23,11 +23,13 @@ fn read(home: &Home, modules: &str, script: &str, files: &[&str]) -> Option<Valu
 #[test]
 fn four_programs_read_the_records_of_a_run_as_we_do() {
     let home = Home::new();
+    let lab = std::fs::read_to_string(SCENARIO).unwrap();
+    home.write("lab.toml", sized(lab.replace(" /s", " /min"), lab));
     home.run(&[
         "sim",
-        SCENARIO,
+        "lab.toml",
         "--peers",
-        "60",
+        sized("24", "60"),
         "--seed",
         "5",
         "--out",

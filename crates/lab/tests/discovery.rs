@@ -10,6 +10,7 @@ use peerglass_lab::experiment::{Cell, Comparison, Experiment, Options, Shard};
 use peerglass_lab::summary::{Amount, Report};
 use peerglass_lab::{Findings, Scenario};
 use peerglass_trace::{Capture, Described, Record, What};
+use test_support::{is_long, sized};
 
 use crate::keep::Keep;
 use crate::measures::told::{mean, number};
@@ -417,7 +418,13 @@ fn of(found: &Comparison, session: &str, measure: &str, variant: &str) -> f64 {
 
 #[test]
 fn the_lab_shows_what_its_lesson_says() {
-    let found = compare(lab("", ""), 6);
+    let (mut lab, ways) = (
+        lab("", ""),
+        ["tracker", "flood", "ring", "walk", "lan", "kademlia"],
+    );
+    lab.variants
+        .retain(|it| is_long() || ways.contains(&&*it.name));
+    let found = compare(lab, sized(2, 6));
     println!("{found}");
     let calm = |measure, variant| of(&found, CALM, measure, variant);
     let busy = |measure, variant| of(&found, BUSY, measure, variant);
@@ -449,11 +456,20 @@ fn the_lab_shows_what_its_lesson_says() {
 
 #[test]
 fn rings_and_walks_gain_by_what_many_have_and_a_flood_does_not() {
+    let ways = ["ring", "walk", "flood"];
+    let compared = |mut lab: Experiment| {
+        lab.variants
+            .retain(|it| ways.contains(&&*it.name) && it.setting[0].1 == CALM);
+        lab
+    };
     // The test above runs the other variants of the unchanged lab.
-    let (mut rare, ways) = (lab("", ""), ["ring", "walk", "flood"]);
-    rare.variants
-        .retain(|it| ways.contains(&&*it.name) && it.setting[0].1 == CALM);
+    let rare = compared(lab("", ""));
     let popular = lab("\"copy\"\ncount = 0", "\"copy\"\ncount = 900");
+    let popular = if is_long() {
+        popular
+    } else {
+        compared(popular)
+    };
     let [rare, popular] = [rare, popular].map(|lab| compare(lab, 2));
     let part = |way| of(&popular, CALM, "messages", way) / of(&rare, CALM, "messages", way);
     println!("{popular}");

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use peerglass_lab::experiment::{Experiment, Intervals, Options, Row, Shard};
+use test_support::is_long;
 
 fn lab(runs: u32) -> Experiment {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../labs/how-many-at-once.toml");
@@ -29,7 +30,9 @@ fn run(lab: &Experiment, shard: &str, done: Vec<Row>) -> (Vec<Row>, usize) {
 
 #[test]
 fn asking_one_at_a_time_is_slower_and_asking_many_costs_more() {
-    let lab = lab(5);
+    let mut lab = lab(5);
+    let first = lab.variants[0].setting.clone();
+    lab.variants.retain(|it| is_long() || it.setting == first);
     let (rows, _) = run(&lab, "1/1", Vec::new());
     let found = lab.judge(&rows).expect("all is measured");
     assert_eq!(found.variants, ["alpha 3", "alpha 1", "alpha 8"]);
@@ -48,7 +51,12 @@ fn asking_one_at_a_time_is_slower_and_asking_many_costs_more() {
 
 #[test]
 fn parts_give_the_rows_of_the_whole_and_nothing_is_run_twice() {
-    let lab = lab(2);
+    let mut lab = lab(2);
+    if !is_long() {
+        for variant in &mut lab.variants {
+            variant.scenario = variant.scenario.clone().with_peers(40);
+        }
+    }
     let (whole, new) = run(&lab, "1/1", Vec::new());
     assert_eq!((whole.len(), new), (12, 12));
     let (mut parts, _) = run(&lab, "1/2", Vec::new());

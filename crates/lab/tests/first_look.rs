@@ -8,6 +8,7 @@ use peerglass_lab::laws::{Laws, WatchedRun};
 use peerglass_lab::scenario::BandwidthSpec;
 use peerglass_lab::{Run, Scenario, Summary};
 use peerglass_trace::{JsonLines, Off, RunHeader};
+use test_support::sized;
 
 fn scenario() -> Scenario {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../labs/first-look.toml");
@@ -18,7 +19,7 @@ fn scenario() -> Scenario {
 
 fn records(seed: u64) -> (Vec<u8>, Summary) {
     let mut run = Run::new(
-        scenario(),
+        sized(scenario().with_peers(60), scenario()),
         seed,
         JsonLines::new(Vec::new(), &RunHeader::sim("first look", seed)),
     )

@@ -14,8 +14,9 @@ use peerglass_lab::repeat::Repeatable;
 use peerglass_trace::replay::{Selection, index};
 use peerglass_trace::topology::Topology;
 use peerglass_trace::{Capture, Described, Record, Recorder, RunHeader, What};
+use test_support::sized;
 
-use crate::scenarios::{cases, is_long, small};
+use crate::scenarios::{cases, small};
 
 const FILTERS: [&str; 6] = [
     "peer == 2",
@@ -28,26 +29,27 @@ const FILTERS: [&str; 6] = [
 
 #[test]
 fn every_protocol_reads_the_same_under_faults_and_at_every_capture() {
-    let cases = cases(4).step_by(if is_long() { 1 } else { 3 });
+    let cases = cases(4, 17);
     assert_read_the_same(cases.map(|(scenario, capture)| simulate(&scenario, capture, 3_000)));
 }
 
 #[test]
 fn the_labs_read_the_same() {
     let labs = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../labs")).unwrap();
-    assert_read_the_same(labs.map(|entry| {
-        let path = entry.unwrap().path();
+    let mut labs = Vec::from_iter(labs.map(|entry| entry.unwrap().path()));
+    labs.sort();
+    assert_read_the_same(labs.into_iter().step_by(sized(7, 1)).map(|path| {
         println!("{}", path.display());
         let text = fs::read_to_string(&path).unwrap();
         let scenario = Scenario::parse_about(&text, &path, protocols()).unwrap();
-        let records = if is_long() { 40_000 } else { 600 };
+        let records = sized(600, 40_000);
         simulate(&scenario, Capture::Full, records)
     }));
 }
 
 #[test]
 fn arbitrary_records_read_the_same() {
-    let seeds = (0..if is_long() { 300 } else { 12 }).inspect(|seed| println!("seed {seed}"));
+    let seeds = (0..sized(3, 300)).inspect(|seed| println!("seed {seed}"));
     assert_read_the_same(seeds.map(|seed| arbitrary(seed, 1_200)));
 }
 

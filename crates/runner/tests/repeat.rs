@@ -16,7 +16,7 @@ const WITHOUT_CHECKPOINTS: [&str; 2] = ["mesh", "mix"];
 
 #[test]
 fn every_protocol_repeats_its_records_under_faults() {
-    for (scenario, capture) in cases(4) {
+    for (scenario, capture) in cases(4, 1) {
         let repeatable = Repeatable::new(&scenario, scenario.seed, capture)
             .unwrap()
             .unwrap();

@@ -6,6 +6,7 @@ use peerglass_lab::hunt::Drawing;
 use peerglass_lab::repeat::Repeatable;
 use peerglass_lab::{Findings, Scenario};
 use peerglass_trace::{Capture, Off};
+use test_support::sized;
 
 /// Features of the engine that have state of their own, each with a level of capture.
 const VARIANTS: [(&str, Capture); 4] = [
@@ -21,20 +22,15 @@ const VARIANTS: [(&str, Capture); 4] = [
     ),
 ];
 
-pub(crate) fn is_long() -> bool {
-    std::env::var_os("PEERGLASS_LONG").is_some()
-}
-
 /// Generates `rounds` scenarios with random faults for each protocol, the first at full capture.
-/// Each is printed, so the output of a failed test ends with its scenario.
-pub(crate) fn cases(rounds: usize) -> impl Iterator<Item = (Scenario, Capture)> {
-    let variants = VARIANTS
-        .iter()
-        .cycle()
-        .take(if is_long() { 40 } else { rounds });
+/// Each is printed, so the output of a failed test ends with its scenario. The default tier takes
+/// one in every `step`; the long tier takes all of 40 rounds.
+pub(crate) fn cases(rounds: usize, step: usize) -> impl Iterator<Item = (Scenario, Capture)> {
+    let variants = VARIANTS.iter().cycle().take(sized(rounds, 40));
     let pairs = variants.flat_map(|variant| protocols().iter().map(move |it| (it.name(), variant)));
     pairs
         .zip(0..)
+        .step_by(sized(step, 1))
         .map(|((protocol, (extra, capture)), seed)| {
             let (most, byzantine) = (8, true);
             let scenario = small(protocol, 7 + seed % 3, extra);

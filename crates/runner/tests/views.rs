@@ -12,13 +12,21 @@ use peerglass_runner::{OnDemand, Options};
 use peerglass_trace::replay::Selection;
 use peerglass_trace::topology::Topology;
 use peerglass_trace::{Capture, Filter, Row};
+use test_support::is_long;
 
 use crate::scenarios::{assert_same_findings, cases, small};
 
 #[test]
 fn views_are_equal_for_every_protocol_under_faults() {
-    for (scenario, capture) in cases(1) {
-        compare(&scenario, capture, 3);
+    for (scenario, capture) in cases(1, 1) {
+        // The sample has each memory budget, and a protocol without checkpoints.
+        let is_mesh = scenario
+            .protocol
+            .as_ref()
+            .is_some_and(|it| it.name() == "mesh");
+        if is_long() || scenario.seed < 3 || is_mesh {
+            compare(&scenario, capture, 3);
+        }
     }
 }
 

@@ -17,7 +17,7 @@ use crate::scenarios::{cases, small};
 
 #[test]
 fn a_window_of_any_protocol_equals_the_full_recording() {
-    for (scenario, capture) in cases(4) {
+    for (scenario, capture) in cases(4, 7) {
         let folder = tempfile::tempdir().unwrap();
         let record = |name: &str, window: &Window, threads| {
             let dir = folder.path().join(name);

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use peerglass_chat::{Command, Config, Delivery, Offer, Picture};
 use peerglass_core::Rng;
+use test_support::sized;
 
 use crate::world::{NAMES, ask, crash, dm, lossy, reader, restart, run};
 
@@ -88,7 +89,7 @@ fn anything(dice: &mut Rng, number: u64) -> Command {
 
 #[test]
 fn whatever_else_is_typed_a_message_reaches_one_person_once() {
-    for seed in 0..6 {
+    for seed in 0..sized(2, 6) {
         let config = Config {
             patience: Duration::from_secs(300),
             members: 2,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use peerglass_chat::{Command, Config, Event, Offer, Progress, Stage};
 use peerglass_core::Peer;
+use test_support::sized;
 
 use crate::world::{Alone, World, ask, crash, reader, restart, run, world};
 
@@ -37,8 +38,8 @@ fn progress(sim: &World, who: u32) -> Progress {
 }
 
 #[test]
-fn a_mebibyte_arrives_as_it_was_while_three_of_ten_packets_are_lost() {
-    let bytes = noise(1 << 20);
+fn a_large_file_arrives_as_it_was_while_three_of_ten_packets_are_lost() {
+    let bytes = noise(sized(1 << 18, 1 << 20));
     let mut sim = world(2, 1, 0.3, 0.1);
     run(&mut sim, 120);
     ask(&mut sim, 0, send(&bytes));

@@ -7,6 +7,7 @@ use peerglass_sim::laws::NoPanic;
 use peerglass_sim::{Frames, Network, Simulation, Start, Violation, Watch};
 use peerglass_stack::{Command, Config, Stack, Wire};
 use peerglass_trace::{Capture, Counting, Off};
+use test_support::sized;
 
 use super::*;
 use crate::files::host::{Catalogue, LabHost};
@@ -193,7 +194,7 @@ fn nothing_is_promised_to_whom_liars_alone_have_let_in() {
                 = \"600 ms\"\nwho = { range = \"12..25\" }\n";
     let scenario = Scenario::parse(text, "liars.toml".as_ref()).unwrap();
     assert_eq!(
-        (3440..3460).find_map(|seed| broken(&scenario, seed, "values")),
+        sized(3448..3452, 3440..3460).find_map(|seed| broken(&scenario, seed, "values")),
         None
     );
 }

@@ -7,6 +7,7 @@ use peerglass_sim::{LinkFault, LinkRule, PeerSet};
 use peerglass_stack::provider_name;
 use peerglass_store::{Cid, HashKind, cid_of};
 use proptest::prelude::*;
+use test_support::sized;
 
 use super::*;
 use crate::scenario::{Behaviour, samples};
@@ -319,18 +320,19 @@ fn peers_are_up_for_the_share_of_time_that_the_means_say_from_the_first_second_o
 }
 
 #[test]
-fn a_million_peers_that_come_and_go_are_planned_with_one_strike_for_each_time_they_do() {
-    let half = "{ kind = \"exponential\", mean = \"30 min\" }";
-    let (share, strikes) = availability(
-        &format!("session = {half}\ndowntime = {half}"),
-        1_000_000,
-        1,
+fn many_peers_that_come_and_go_are_planned_with_one_strike_for_each_time_they_do() {
+    // A sixteenth of the peers has four times the relative standard deviation.
+    let (peers, expected, slack, share_slack) = sized(
+        (62_500, 156_250, 1_325, 0.008),
+        (1_000_000, 2_500_000, 5_300, 0.002),
     );
+    let half = "{ kind = \"exponential\", mean = \"30 min\" }";
+    let (share, strikes) = availability(&format!("session = {half}\ndowntime = {half}"), peers, 1);
     println!("{strikes} strikes of {} bytes", size_of::<(Time, Strike)>());
-    // Half of them leave at once; then each changes once in 30 min on average: 2,500,000 with a
-    // standard deviation below 1,600.
-    assert!(strikes.abs_diff(2_500_000) < 5_300, "{strikes}");
-    assert!((share - 0.5).abs() < 0.002, "{share}");
+    // Half of them leave at once; then each changes once in 30 min on average: for a million
+    // peers 2,500,000, with a standard deviation below 1,600.
+    assert!(strikes.abs_diff(expected) < slack, "{strikes}");
+    assert!((share - 0.5).abs() < share_slack, "{share}");
 }
 
 #[test]

@@ -13,6 +13,9 @@
 //! ten batches by turns (batch means; Law and Kelton, section 9.5.3). That is fair as far as
 //! networks differ less than lookups do: between drawn networks the means of 100 lookups scatter by
 //! 0.05, no more than 100 lookups in one network do.
+//!
+//! In the default tier each test has one small network. That adds sampling error, so the tolerance
+//! is 12 %.
 
 use std::time::Duration;
 
@@ -21,6 +24,7 @@ use peerglass_sim::statistics::{Comparison, Tolerance, mean, t_interval};
 use peerglass_sim::{Frames, Latency, Network, Simulation, Start};
 use peerglass_stack::{Command, Config, Stack, Wire};
 use peerglass_trace::Off;
+use test_support::{is_long, sized};
 
 use super::lookups::{Found, exact, look_up};
 use super::{NEAR, claim};
@@ -84,27 +88,29 @@ fn compare(peers: u32, means: &[f64], theory: f64) {
         formula: "(log2 N − log2 k)/(log2 k + 1.333) + 1, checked by Monte Carlo",
         source: "docs/theory.md",
     };
-    claim(&comparison, Tolerance::Within(0.10));
+    claim(&comparison, Tolerance::Within(sized(0.12, 0.10)));
+}
+
+/// Returns the mean hops of ten batches of lookups in one network.
+fn batch_means(peers: u32) -> Vec<f64> {
+    let hops = hops(1, peers, 2_000);
+    let batch = |first| Vec::from_iter(hops.iter().copied().skip(first).step_by(10));
+    (0..10).map(|first| mean(&batch(first))).collect()
 }
 
 #[test]
 fn a_lookup_among_1_000_peers_that_joined_takes_nearly_the_hops_of_theory() {
-    let means: Vec<f64> = (1..=10).map(|seed| mean(&hops(seed, 1_000, 200))).collect();
+    let means = if is_long() {
+        (1..=10).map(|seed| mean(&hops(seed, 1_000, 200))).collect()
+    } else {
+        batch_means(1_000)
+    };
     compare(1_000, &means, 1.93);
 }
 
 #[test]
-fn a_lookup_among_10_000_peers_that_joined_takes_nearly_the_hops_of_theory() {
-    let hops = hops(1, 10_000, 2_000);
-    let batch = |first| {
-        mean(
-            &hops
-                .iter()
-                .copied()
-                .skip(first)
-                .step_by(10)
-                .collect::<Vec<_>>(),
-        )
-    };
-    compare(10_000, &(0..10).map(batch).collect::<Vec<f64>>(), 2.54);
+fn a_lookup_among_more_peers_that_joined_takes_nearly_the_hops_of_theory() {
+    // 2.04 is interpolated in log N between the values for 1,000 and 10,000 peers.
+    let (peers, theory) = sized((1_500, 2.04), (10_000, 2.54));
+    compare(peers, &batch_means(peers), theory);
 }

@@ -35,12 +35,18 @@
 use std::collections::BTreeMap;
 
 use peerglass_sim::statistics::{Comparison, Interval, Tolerance, mean, t_interval};
+use test_support::sized;
 
 use super::lookups::{exact, look_up};
 use super::settled::settled;
 use super::{EXACT, NEAR, claim};
 
 const SIZES: [u32; 3] = [1_000, 10_000, 100_000];
+
+/// Returns the smallest network size, and in the long tier all.
+fn sizes() -> impl Iterator<Item = u32> {
+    SIZES.into_iter().take(sized(1, SIZES.len()))
+}
 
 /// The mean hops of lookups in networks of their own, each giving one value; and how many lookups
 /// found the peer that is truly closest.
@@ -123,7 +129,7 @@ impl Recursion {
 #[test]
 fn a_lookup_with_one_contact_a_bucket_takes_the_hops_of_the_recursion() {
     let mut recursion = Recursion::up_to(SIZES[2]);
-    for peers in SIZES {
+    for peers in sizes() {
         let theory = recursion.hops(peers);
         let textbook = f64::from(peers).log2() / 2.0;
         assert!(
@@ -143,7 +149,7 @@ fn a_lookup_with_one_contact_a_bucket_takes_the_hops_of_the_recursion() {
 
 #[test]
 fn a_lookup_with_twenty_contacts_a_bucket_takes_the_hops_of_the_checked_table() {
-    for (peers, theory) in SIZES.into_iter().zip([1.93, 2.54, 3.10]) {
+    for (peers, theory) in sizes().zip([1.93, 2.54, 3.10]) {
         let (n, k) = (f64::from(peers), 20f64);
         let formula = (n.log2() - k.log2()) / (k.log2() + 1.333) + 1.0;
         let comparison = Comparison {

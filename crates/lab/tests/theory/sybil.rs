@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 
 use peerglass_core::Rng;
 use peerglass_sim::statistics::{Comparison, Interval, Tolerance, mean, t_interval};
+use test_support::sized;
 
 use super::lookups::{Lookup, exact, look_up};
 use super::settled::settled;
@@ -62,13 +63,14 @@ fn all_closest_peers_are_sybils_as_often_as_chance_says() {
     let mut by_k = BTreeMap::new();
     // The rarer a capture, the less exactly it is counted: some 350 of 6,000 lookups leave a fifth
     // of it on each side.
-    for (k, f, widest) in [
+    let cases = [
         (2usize, 0.5f64, 0.1),
         (3, 0.5, 0.15),
         (4, 0.5, 0.25),
         (8, 0.7, 0.25),
         (8, 0.8, 0.15),
-    ] {
+    ];
+    for (k, f, widest) in cases.into_iter().take(sized(1, cases.len())) {
         let comparison = Comparison {
             quantity: format!("P(all k closest are Sybils), k = {k}, f = {f}, {PEERS} peers"),
             simulated: captured(by_k.entry(k).or_insert_with(|| lookups(k)), k, f),

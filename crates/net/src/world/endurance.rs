@@ -24,6 +24,7 @@ use peerglass_core::{Peer, Rng};
 use peerglass_mail::dialling::Request::{MaxKeys, MaxPeers};
 use peerglass_mail::endpoint::Request;
 use peerglass_record::Off;
+use test_support::sized;
 
 use self::apps::{Outcome, Shared};
 use crate::subscriptions::{Publication, Subscribe};
@@ -61,8 +62,7 @@ fn the_work_for_mixed_traffic_stays_flat_over_ninety_days() {
 }
 
 fn run_fault_plans(traffic: Traffic) {
-    let is_long = std::env::var_os("PEERGLASS_LONG").is_some();
-    let (seeds, days) = if is_long { (0..20, 70) } else { (0..3, 21) };
+    let (seeds, days) = sized((0..1, 21), (0..20, 70));
     let mut overflows = BTreeSet::new();
     for seed in super::search::chosen_seeds().unwrap_or(seeds) {
         println!("replay with PEERGLASS_PLANS={seed}..{}", seed + 1);

@@ -23,6 +23,7 @@ use std::time::Duration;
 use peerglass_core::{Peer, Time};
 use peerglass_record::Off;
 use peerglass_sim::{LinkFault, Meddling, PeerFault};
+use test_support::sized;
 
 use self::plan::{CARRIERS, LONGEST_FAULT, NAMES, Plan, Step};
 use crate::{About, AskError, Config, Id, Item, Message, Net, Public, Tier, Unanswered, World};
@@ -35,7 +36,7 @@ const CALM: Duration = Duration::from_secs(3600);
 
 #[test]
 fn messages_arrive_once_a_path_exists_and_requests_run_at_most_once() {
-    let seeds = chosen_seeds().unwrap_or(0..30);
+    let seeds = chosen_seeds().unwrap_or(0..sized(6, 30));
     let mut total = Coverage::default();
     for seed in seeds.clone() {
         let plan = Plan::random(seed);

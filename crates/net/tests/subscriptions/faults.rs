@@ -6,6 +6,7 @@ use std::rc::Rc;
 use peerglass_core::Rng;
 use peerglass_net::subscriptions::Subscribe;
 use peerglass_net::{Net, Trouble};
+use test_support::sized;
 
 use super::{SECOND, Scene, durable, member};
 
@@ -151,7 +152,7 @@ fn random_faults_lose_nothing_durable_and_repeat_or_reorder_nothing() {
         ("other", worker),
         ("live", ">".into()),
     ];
-    for seed in 0..12 {
+    for seed in 0..sized(4, 12) {
         let (mut scene, mut rng) = (Scene::new(seed), Rng::new(seed));
         let logs = peers.clone().map(|(name, options)| {
             let log = Log::default();

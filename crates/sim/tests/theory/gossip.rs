@@ -30,6 +30,7 @@ use peerglass_core::{Cx, Peer, Protocol, Time};
 use peerglass_record::Off;
 use peerglass_sim::statistics::{Comparison, Tolerance};
 use peerglass_sim::{Network, Simulation};
+use test_support::sized;
 
 use super::{EXACT, NEAR, claim, replicate, world};
 
@@ -179,14 +180,15 @@ fn push_reaches_everybody_in_the_rounds_that_its_markov_chain_says() {
 }
 
 #[test]
-fn push_reaches_10_000_peers_in_the_rounds_of_the_published_formula() {
-    let n = 10_000f64;
+fn push_reaches_more_peers_in_the_rounds_of_the_published_formula() {
+    let (peers, runs) = sized((2_000, 40), (10_000, 20));
+    let n = peers as f64;
     let offset = expected_rounds(1_000) - bare_formula(1_000.0);
     let comparison = Comparison {
         quantity: format!(
-            "rounds of push to everybody, 10000 peers (h = {offset:.3} from the chain of 1000)"
+            "rounds of push to everybody, {peers} peers (h = {offset:.3} from the chain of 1000)"
         ),
-        simulated: replicate(20, NEAR, |seed| rounds_of_push(seed, 10_000)),
+        simulated: replicate(runs, NEAR, |seed| rounds_of_push(seed, peers)),
         theory: bare_formula(n) + offset,
         formula: "log2 n + ln n + h",
         source: "Doerr, Künnemann 2014; Daknama, Panagiotou, Reisser 2020",

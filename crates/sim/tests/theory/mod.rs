@@ -5,7 +5,7 @@
 //! line a comparison, so this makes a table:
 //!
 //! ```sh
-//! cargo test -p peerglass-sim --test sim theory:: -- --nocapture
+//! PEERGLASS_LONG=1 cargo test -p peerglass-sim --test sim theory:: -- --nocapture
 //! ```
 //!
 //! Which formula, from where, why with this tolerance, and what was measured: `docs/theory.md`.

@@ -4,6 +4,7 @@ use peerglass_core::Value;
 use peerglass_trace::export::Options;
 use peerglass_trace::{Reader, Row, RunHeader};
 use proptest::prelude::*;
+use test_support::sized;
 
 use super::samples::{NASTY, bytes_of, header, made_up, with_steps};
 use super::{chrome, mermaid, otlp, pcapng, shiviz, vega};
@@ -46,6 +47,8 @@ fn text_of(header: &RunHeader, format: &str, rows: &[Row]) -> String {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(sized(48, ProptestConfig::default().cases)))]
+
     #[test]
     fn every_export_keeps_its_form(rows in rows(), scenario in text()) {
         let header = RunHeader { scenario, ..header() };

@@ -23,14 +23,15 @@ use peerglass_sim::{
     Simulation, Start,
 };
 use peerglass_trace::{DropCause, Off, Record, What};
+use test_support::sized;
 
-const PROGRAMS: u64 = 300;
 const SIMULATIONS: u64 = 60;
 
 #[test]
 fn the_checker_finds_what_simulations_find_and_its_counterexamples_replay() {
+    let (programs, least) = sized((100, 25), (300, 100));
     let (mut complete, mut compared) = (0, BTreeMap::<&str, usize>::new());
-    for program in (0..PROGRAMS).map(Program::new) {
+    for program in (0..programs).map(Program::new) {
         let (reached, gaps) = search(program);
         for gap in &gaps {
             let is_expected = match gap {
@@ -65,9 +66,9 @@ fn the_checker_finds_what_simulations_find_and_its_counterexamples_replay() {
         }
     }
     // Either would make the comparison vacuous.
-    assert!(complete > PROGRAMS * 3 / 5, "{complete} complete searches");
+    assert!(complete > programs * 3 / 5, "{complete} complete searches");
     for fault in ["lost", "copied", "crash", "early", "unreachable"] {
-        assert!(compared.get(fault) > Some(&100), "{compared:?}");
+        assert!(compared.get(fault) > Some(&least), "{compared:?}");
     }
 }
 
