@@ -16,8 +16,8 @@ mod workspace;
 
 use std::time::{Duration, Instant};
 
-use crate::platforms;
 use crate::tools::Failure;
+use crate::{platforms, subcommands};
 use selection::{Scope, Selection, Tier};
 use tally::{Tally, excerpt};
 
@@ -73,6 +73,10 @@ fn prepare(tier: Tier, crates: &Scope, python: &Scope) -> Result<Tally, Failure>
         scope.spawn(|| {
             programs::set_up();
             readers::set_up();
+            if !crates.is_empty() {
+                // The phase that runs it reports a failure.
+                subcommands::NEXTEST.command().ok();
+            }
             if tier != Tier::Default {
                 readers::set_up_beds();
             }
