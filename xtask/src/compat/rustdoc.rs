@@ -59,7 +59,8 @@ fn pair(released: &Path, current: &Path) -> Result<Vec<Library>, Failure> {
 
 /// Writes a JSON file for each library of `workspace` into the folder `to`.
 fn document(workspace: &Path, to: &Path) -> Result<(), Failure> {
-    let wrapper = std::env::current_exe().map_err(|why| format!("cannot find xtask: {why}"))?;
+    // Not `current_exe`: a build of the tests may have replaced this program meanwhile.
+    let wrapper = tools::debug_dir().join("xtask");
     tools::quiet(&mut cargo_in(workspace, &["clean", "--doc"]))?;
     let mut doc = cargo_in(workspace, &["doc", "--quiet", "--workspace", "--no-deps"]);
     doc.env("RUSTDOC", wrapper).env(AS_WRAPPER, "1");
