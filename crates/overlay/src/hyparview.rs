@@ -91,6 +91,8 @@ pub struct HyParView {
     given: Vec<Peer>,
     /// Some that it knew when it came in, for when it knows nobody.
     contacts: Vec<Peer>,
+    /// The number of `Disconnect` messages from non-neighbours since the last heartbeat.
+    stale_disconnects: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -102,6 +104,9 @@ struct Link {
 
 /// Whoever is silent for so many periods has gone.
 const SILENCE: u32 = 3;
+/// The maximum number of `Disconnect` messages from non-neighbours that start a search for
+/// neighbours between two heartbeats.
+const STALE_DISCONNECTS: u32 = 3;
 /// So many neighbours and so many others are named in a shuffle.
 const SHUFFLED: (usize, usize) = (3, 4);
 /// The most peers that a message may name.
@@ -218,11 +223,7 @@ impl Protocol for HyParView {
                 }
             }
             Message::Refuse => self.remember(&[from], cx),
-            Message::Disconnect => {
-                self.leave(from, cx);
-                self.look_for_more(cx);
-                self.remember(&[from], cx);
-            }
+            Message::Disconnect => self.on_disconnect(from, cx),
             Message::Shuffle { asker, others, ttl } => self.shuffled(from, asker, others, ttl, cx),
             Message::Shuffled { others } => self.remember(&others, cx),
         }
@@ -233,6 +234,7 @@ impl Protocol for HyParView {
         match timer {
             Timer::Ping => {
                 cx.wake_in(ping, Timer::Ping);
+                self.stale_disconnects = 0;
                 let silent = self.active.iter().filter(|link| link.silent >= SILENCE);
                 for peer in silent.map(|link| link.peer).collect::<Vec<_>>() {
                     self.leave(peer, cx);
@@ -337,6 +339,22 @@ impl HyParView {
             cx.step(LINKS, |step| step.named("evict").with("peer", peer));
             cx.emit(Event::Down(peer));
         }
+    }
+
+    /// Drops `from` from the active view, and looks for a replacement.
+    ///
+    /// If `from` is no neighbour, the message crossed another or is a duplicate. A search can end
+    /// in further disconnects, so one search for each duplicate would be a chain reaction.
+    fn on_disconnect(&mut self, from: Peer, cx: &mut Cx<'_, Self>) {
+        let was_neighbour = self.is_neighbour(from);
+        if !was_neighbour {
+            self.stale_disconnects = self.stale_disconnects.saturating_add(1);
+        }
+        self.leave(from, cx);
+        if was_neighbour || self.stale_disconnects <= STALE_DISCONNECTS {
+            self.look_for_more(cx);
+        }
+        self.remember(&[from], cx);
     }
 
     /// Asks as many others as neighbours are missing. Whoever accepts or refuses is remembered, and

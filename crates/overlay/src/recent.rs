@@ -7,13 +7,13 @@ use peerglass_core::Time;
 
 /// Things by their numbers, for a while.
 #[derive(Clone, Debug)]
-pub(crate) struct Recent<T> {
-    known: BTreeMap<u64, T>,
+pub(crate) struct Recent<T, K = u64> {
+    known: BTreeMap<K, T>,
     /// When each came, the oldest first.
-    order: VecDeque<(Time, u64)>,
+    order: VecDeque<(Time, K)>,
 }
 
-impl<T> Default for Recent<T> {
+impl<T, K> Default for Recent<T, K> {
     fn default() -> Self {
         Self {
             known: BTreeMap::new(),
@@ -22,14 +22,14 @@ impl<T> Default for Recent<T> {
     }
 }
 
-impl<T> Recent<T> {
-    pub(crate) fn get(&self, number: u64) -> Option<&T> {
+impl<T, K: Copy + Ord> Recent<T, K> {
+    pub(crate) fn get(&self, number: K) -> Option<&T> {
         self.known.get(&number)
     }
 
     /// Remembers a thing, unless there is one with its number. The oldest makes room if there are
     /// `most` already.
-    pub(crate) fn insert(&mut self, number: u64, thing: T, now: Time, most: u32) {
+    pub(crate) fn insert(&mut self, number: K, thing: T, now: Time, most: u32) {
         if self.known.contains_key(&number) {
             return;
         }
@@ -51,6 +51,19 @@ impl<T> Recent<T> {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
         self.known.values()
+    }
+}
+
+/// The maximum number of messages that a peer remembers in order to recognise their duplicates.
+const REMEMBERED: u32 = 1_000;
+
+impl<K: Copy + Ord> Recent<(), K> {
+    /// Remembers the message `id`, and returns whether it already arrived within `window`.
+    pub(crate) fn is_duplicate(&mut self, id: K, now: Time, window: Duration) -> bool {
+        self.forget(now, window);
+        let is_known = self.known.contains_key(&id);
+        self.insert(id, (), now, REMEMBERED);
+        is_known
     }
 }
 

@@ -55,6 +55,7 @@ use crate::contacts::{Contacts, change, resume};
 use crate::discovery::{Command, Discovery, Event, Finds, Parameter, operation};
 use crate::index::{Index, Own};
 use crate::place::Place;
+use crate::recent::Recent;
 use lookup::{Lookup, Purpose};
 use table::Table;
 use travel::Sent;
@@ -131,6 +132,9 @@ pub struct Recursive {
     packets: u32,
     /// Those of whose receivers nothing was heard.
     sent: BTreeMap<u32, Sent>,
+    /// The queries that arrived within the last `timeout`: the high bits of the sender's key, and
+    /// the packet's sequence number.
+    seen: Recent<(), (u64, u32)>,
     begun: u32,
     lookups: BTreeMap<u32, Lookup>,
     finds: Finds<()>,
@@ -218,8 +222,12 @@ impl Protocol for Recursive {
             Message::Question { packet, question } => {
                 let finds = question.finds;
                 cx.send(from, Message::Received { packet, finds });
-                self.named(question.asker, cx);
-                self.visited(question, cx);
+                // Forwarding a duplicate would multiply the query at every hop.
+                let id = (cx.acquaintances().key_high(from), packet);
+                if !self.seen.is_duplicate(id, cx.now(), cx.config().timeout) {
+                    self.named(question.asker, cx);
+                    self.visited(question, cx);
+                }
             }
             Message::Received { packet, .. } => {
                 if self.sent.get(&packet).is_some_and(|sent| sent.to == from) {

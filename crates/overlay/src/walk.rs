@@ -19,6 +19,12 @@
 //! failed, there is no response and the walker ends. No other limit is needed. A walker that does
 //! not check in on time was lost in transit or with a peer, and the initiator replaces it.
 //!
+//! # Duplicates
+//!
+//! A network that duplicates a packet would turn one walker into two, and their number would grow
+//! exponentially. A peer therefore drops a hop that it has just seen. In case a copy still gets
+//! through, the initiator lets a walker continue only if it has travelled since its last check.
+//!
 //! # Cost
 //!
 //! Nearly every message reaches a new peer, until most have been queried. An item that one peer in
@@ -36,6 +42,7 @@ use peerglass_core::{Compose, Cx, Describe, Fields, Key, Peer, Protocol, Show, T
 
 use crate::discovery::{Command, Discovery, Event, Finds, Parameter, operation};
 use crate::neighbours::{self, Neighbours, Period};
+use crate::recent::Recent;
 use crate::wire::{put_key, take_key};
 
 /// The protocol's parameters, shared by all peers.
@@ -78,6 +85,19 @@ pub struct Walk {
     /// What this peer has.
     own: BTreeSet<Key>,
     finds: Finds<Search>,
+    /// The hops that arrived within the last `silence`.
+    seen: Recent<(), Hop>,
+}
+
+/// Identifies one `Walk` or `GoOn` message of one walker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Hop {
+    /// The high bits of the initiator's key, which do not keep its handle alive.
+    asker: u64,
+    find: u32,
+    number: u32,
+    hops: u32,
+    is_go_on: bool,
 }
 
 /// What a peer remembers of a search of its own.
@@ -85,8 +105,8 @@ pub struct Walk {
 struct Search {
     /// When it began.
     began: Time,
-    /// Its walkers, by their numbers, and when each was last heard of.
-    heard: BTreeMap<u32, Time>,
+    /// The time and the hop count of each walker's last check, by the walker's number.
+    heard: BTreeMap<u32, (Time, u32)>,
     /// How many have set out.
     sent: u32,
 }
@@ -192,17 +212,17 @@ impl Protocol for Walk {
             Message::Neighbours(message) => cx.child(&mut Vec::new(), |cx| {
                 self.neighbours.on_message(from, message, cx);
             }),
-            Message::Walk { asker, walker } => self.visited(from, asker, walker, cx),
-            Message::Check(walker) => {
-                let now = cx.now();
-                let find = self.finds.get_mut(walker.find);
-                let heard = find.and_then(|find| find.way.heard.get_mut(&walker.number));
-                if let Some(heard) = heard {
-                    *heard = now;
-                    cx.send(from, Message::GoOn(walker));
+            Message::Walk { asker, walker } => {
+                if !self.is_duplicate(asker, walker, false, cx) {
+                    self.visited(from, asker, walker, cx);
                 }
             }
-            Message::GoOn(walker) => self.pass_on(None, from, walker, cx),
+            Message::Check(walker) => self.on_check(from, walker, cx),
+            Message::GoOn(walker) => {
+                if !self.is_duplicate(from, walker, true, cx) {
+                    self.pass_on(None, from, walker, cx);
+                }
+            }
             Message::Hit { find, hops } => self.finds.found(find, vec![from], hops, cx),
         }
     }
@@ -263,6 +283,34 @@ impl Protocol for Walk {
 }
 
 impl Walk {
+    /// Remembers a walker's hop, and returns whether it has arrived here before.
+    fn is_duplicate(
+        &mut self,
+        asker: Peer,
+        walker: Walker,
+        is_go_on: bool,
+        cx: &Cx<'_, Self>,
+    ) -> bool {
+        let hop = Hop {
+            asker: cx.acquaintances().key_high(asker),
+            find: walker.find,
+            number: walker.number,
+            hops: walker.hops,
+            is_go_on,
+        };
+        self.seen.is_duplicate(hop, cx.now(), cx.config().silence)
+    }
+
+    /// Lets a walker of a pending search continue, but only one copy of it.
+    fn on_check(&mut self, from: Peer, walker: Walker, cx: &mut Cx<'_, Self>) {
+        let find = self.finds.get_mut(walker.find);
+        let heard = find.and_then(|find| find.way.heard.get_mut(&walker.number));
+        if let Some(heard) = heard.filter(|(_, hops)| walker.hops > *hops) {
+            *heard = (cx.now(), walker.hops);
+            cx.send(from, Message::GoOn(walker));
+        }
+    }
+
     /// A walker has come: it has found the thing, asks whether to go on, or does.
     fn visited(&mut self, from: Peer, asker: Peer, walker: Walker, cx: &mut Cx<'_, Self>) {
         let Walker { find, hops, .. } = walker;
@@ -304,10 +352,10 @@ impl Walk {
         }
         // One that is only late asks in vain when it comes: its number is no more.
         let Search { heard, sent, .. } = &mut find.way;
-        heard.retain(|_, last| now.since(*last) < silence);
+        heard.retain(|_, (last, _)| now.since(*last) < silence);
         let missing = walkers.min(MOST_WALKERS).saturating_sub(heard.len() as u32);
         let numbers = *sent..sent.saturating_add(missing);
-        heard.extend(numbers.clone().map(|number| (number, now)));
+        heard.extend(numbers.clone().map(|number| (number, (now, 0))));
         *sent = numbers.end;
         find.asked = find.asked.saturating_add(missing);
         let thing = find.thing;

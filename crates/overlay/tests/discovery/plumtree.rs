@@ -1,10 +1,12 @@
 //! Broadcast trees: how the news comes to everybody, once, and what happens when a branch breaks.
 
+use core::time::Duration;
+
 use peerglass_core::Peer;
 use peerglass_overlay::Plumtree;
 use peerglass_overlay::discovery::Event;
 use peerglass_overlay::plumtree::Config;
-use peerglass_sim::PeerFault;
+use peerglass_sim::{Network, PeerFault};
 
 use super::world::{
     World, announce, churn, ends, find, no_detection, reached, run, searching, world, world_of,
@@ -124,4 +126,21 @@ fn things_are_found_while_peers_come_and_go() {
     run(&mut sim, 90);
     let found = churn(&mut sim, 10);
     assert!(found > 0.97, "{found} were found");
+}
+
+/// Joins are expensive here, because their walks double at each hop. Then the views must settle.
+#[test]
+fn duplicated_disconnects_start_no_chain_reaction() {
+    let mut network = Network::default();
+    network.impairment.duplicate = 1.0;
+    let mut sim = world_of::<Plumtree>(60, 1, Config::default(), network);
+    for _ in 0..300 {
+        sim.run_until(sim.now() + Duration::from_millis(100));
+        assert!(sim.totals().all().sent < 400_000, "at {:?}", sim.now());
+    }
+    let before = sent(&sim, "DISCONNECT");
+    run(&mut sim, 30);
+    let after = sent(&sim, "DISCONNECT") - before;
+    assert!(after < 60, "{after} disconnects");
+    holds_together(&sim);
 }

@@ -34,6 +34,11 @@ macro_rules! ways {
             }
 
             #[test]
+            fn duplicates_do_not_multiply_the_traffic() {
+                withstands_duplicates::<$way>();
+            }
+
+            #[test]
             fn neither_damage_nor_crashes_make_a_peer_panic_or_grow_without_end() {
                 survives::<$way>();
             }
@@ -106,6 +111,22 @@ fn reads_what_it_writes<D: Discovery<Message: PartialEq + Debug>>() {
     }));
     busy(&mut sim);
     assert!(searching(&sim) > 0);
+}
+
+fn withstands_duplicates<D: Discovery>() {
+    let traffic = |duplicate| {
+        let mut network = Network::default();
+        network.impairment.duplicate = duplicate;
+        let mut sim = world_of::<D>(PEERS, 5, D::Config::default(), network);
+        busy(&mut sim);
+        sim.totals().all().sent
+    };
+    let plain = traffic(0.0);
+    for (duplicate, growth) in [(0.02, 1.5), (0.3, 2.5)] {
+        let sent = traffic(duplicate);
+        let is_bounded = sent as f64 <= growth * plain as f64;
+        assert!(is_bounded, "{duplicate}: {sent} messages, {plain} without");
+    }
 }
 
 /// A bad hour: one message in five is damaged, others are lost or doubled, and peers come and go
