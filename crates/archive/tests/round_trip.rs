@@ -569,14 +569,18 @@ fn records_that_are_missing_are_told() {
 /// (receipt, response, receipt) lie each in the next row group.
 fn slow_exchange(dir: &Path, hops: u64) -> (Recorded, OperationAt) {
     const APART: u64 = 70_000;
+    let message = |from: u32| Described {
+        name: ["REQUEST", "RESPONSE"][from as usize],
+        ..Described::default()
+    };
     let sent = |to| What::Sent {
         to: Peer(to),
-        message: Described::default(),
+        message: message(1 - to),
         bytes: 1,
     };
     let received = |from| What::Received {
         from: Peer(from),
-        message: Described::default(),
+        message: message(from),
         bytes: 1,
     };
     let query = || What::Step {

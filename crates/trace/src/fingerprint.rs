@@ -40,6 +40,27 @@ pub(crate) fn number(row: &Row) -> Option<u64> {
     }
 }
 
+/// The hash of each text in the lists of `row`.
+pub(crate) fn listed(row: &Row) -> impl Iterator<Item = u64> {
+    let lists = row.fields.iter().filter_map(|(_, value)| match value {
+        Value::List(list) if matches!(list.first(), Some(Value::Text(_))) => Some(list),
+        _ => None,
+    });
+    lists.flatten().map(|text| {
+        let mut hash = Fnv::NEW;
+        put(&mut hash, text, Peers::Same);
+        hash.0
+    })
+}
+
+/// The protocol of `row`.
+pub(crate) fn protocol_of(row: &Row) -> u64 {
+    let mut hash = Fnv::NEW;
+    // Writing to a hash cannot fail.
+    let _ = hash.write_str(row.protocol.as_deref().unwrap_or_default());
+    hash.0
+}
+
 /// The type of `row`.
 pub(crate) fn type_of(row: &Row) -> u64 {
     let mut hash = Fnv::NEW;

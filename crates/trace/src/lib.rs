@@ -46,6 +46,7 @@ pub mod pairs;
 #[doc(hidden)]
 pub mod partial;
 pub mod quantiles;
+mod question;
 mod released;
 pub mod replay;
 #[doc(hidden)]

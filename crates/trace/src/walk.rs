@@ -12,9 +12,14 @@
 //!                    └─ or dropped                     └─ or dropped
 //! ```
 //!
+//! Not every message sent back is the response: the other peer may send a request of its own
+//! (`question.rs`). Such a message counts only if the operation takes a step because of it.
+//!
 //! `{walk}` formats it as the text that a student reads first (`walk/show.rs`).
 
 mod show;
+#[cfg(test)]
+mod tests;
 
 use core::fmt;
 use core::time::Duration;
@@ -23,6 +28,7 @@ use std::collections::BTreeMap;
 use peerglass_core::{Peer, Time, Value};
 
 use crate::causes::Causes;
+use crate::question::Question;
 use crate::{Kind, Row};
 
 /// One operation, step by step.
@@ -33,11 +39,26 @@ pub struct Walk {
     moments: Vec<Moment>,
     /// Of a record, the requests that steps because of it have announced: to whom.
     announced: BTreeMap<Option<u64>, Vec<Peer>>,
-    /// Of a record of a request or its answer, the request's place among the moments.
-    requests: Causes<usize>,
-    /// The last messages that no request of this operation is known to have led to, and from whom:
-    /// one answer may be for several who asked.
+    /// The records that requests led to: the request's index in `moments`, and the record's role.
+    requests: Causes<(usize, Role)>,
+    /// What identifies the response to each request, by the request's index in `moments`.
+    questions: BTreeMap<usize, Question>,
+    /// The last received messages that are not known to be responses, with their senders: one
+    /// response may serve several requests.
     heard: Causes<Peer>,
+}
+
+/// What a record is to the request that led to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Role {
+    /// The request was sent.
+    Request,
+    /// The request arrived, or went on to the receiver's application.
+    Arrival,
+    /// The response, or a part of it, was sent.
+    Response,
+    /// Another message was sent back, or arrived.
+    Other,
 }
 
 /// Something that happened in the course of an operation.
@@ -87,6 +108,7 @@ impl Walk {
             moments: Vec::new(),
             announced: BTreeMap::new(),
             requests: Causes::default(),
+            questions: BTreeMap::new(),
             heard: Causes::default(),
         }
     }
@@ -112,8 +134,8 @@ impl Walk {
             }
             // The asked peer may have to ask its application: who wants a block waits for the disk.
             Some(Kind::Event | Kind::Command) if row.peer != self.peer => {
-                if let Some(at) = self.requests.of(row).copied() {
-                    self.requests.note(row, at);
+                if let Some(&(at, Role::Arrival)) = self.requests.of(row) {
+                    self.requests.note(row, (at, Role::Arrival));
                 }
                 false
             }
@@ -161,7 +183,9 @@ impl Walk {
         if let Some(Value::Peer(peer)) = row.field("peer") {
             self.announced.entry(row.cause).or_default().push(*peer);
         }
-        if let Some(from) = self.heard.of(row) {
+        if let Some(&(at, Role::Other)) = self.requests.of(row) {
+            self.answered(at, row);
+        } else if let Some(from) = self.heard.of(row) {
             let last = self
                 .moments
                 .iter_mut()
@@ -191,41 +215,89 @@ impl Walk {
         };
         // A step announces one request.
         peers.swap_remove(at);
-        self.requests.note(row, self.moments.len());
-        self.keep(Moment::Request {
+        let at = self.moments.len();
+        let is_kept = self.keep(Moment::Request {
             sent: row.clone(),
             fate: Fate::Unknown,
-        })
+        });
+        if is_kept {
+            self.requests.note(row, (at, Role::Request));
+            self.questions.insert(at, Question::new(row));
+        }
+        is_kept
     }
 
-    /// A record that a request led to, if it is one.
+    /// Updates the fate of the request that led to `row`. Returns whether `row` is about that
+    /// request or its response.
+    ///
+    /// A message counts as lost only while none of its copies has arrived.
     fn follow(&mut self, row: &Row) -> bool {
-        let Some(at) = self.requests.of(row).copied() else {
+        let Some((at, cause)) = self.requests.of(row).copied() else {
             return false;
         };
-        let Some(Moment::Request { sent, fate }) = self.moments.get_mut(at) else {
-            return false;
-        };
-        let answered = matches!(*fate, Fate::Arrived) && sent.seq != row.cause.unwrap_or(sent.seq);
-        match row.which() {
-            Some(Kind::Received) if row.peer == self.peer => {
-                *fate = Fate::Answered(row.time.since(sent.time));
-                return true;
-            }
-            Some(Kind::Received) => *fate = Fate::Arrived,
-            Some(Kind::Dropped) => {
-                *fate = if answered {
-                    Fate::AnswerLost
-                } else {
-                    Fate::Lost
-                }
-            }
-            // What the asked peer sends to others because of the request is no answer.
-            _ if row.other != Some(self.peer) => return false,
-            _ => {}
+        if (row.which(), cause) == (Some(Kind::Sent), Role::Response) {
+            return self.next_on_stream(at, row);
         }
-        self.requests.note(row, at);
+        let (Some(Moment::Request { fate, .. }), Some(question)) =
+            (self.moments.get_mut(at), self.questions.get_mut(&at))
+        else {
+            return false;
+        };
+        match (row.which(), cause) {
+            (Some(Kind::Received), Role::Other) => {
+                self.requests.note(row, (at, Role::Other));
+                return false;
+            }
+            // A real node records only its own side, where the request causes the response.
+            (Some(Kind::Received), _) if row.peer == self.peer => self.answered(at, row),
+            (Some(Kind::Received), Role::Request) => {
+                if matches!(fate, Fate::Unknown | Fate::Lost) {
+                    *fate = Fate::Arrived;
+                    question.arrived(row);
+                }
+                self.requests.note(row, (at, Role::Arrival));
+            }
+            (Some(Kind::Sent), Role::Arrival) if row.other == Some(self.peer) => {
+                if !question.is_answered_by(row) {
+                    self.requests.note(row, (at, Role::Other));
+                    return false;
+                }
+                question.answer(row);
+                self.requests.note(row, (at, Role::Response));
+            }
+            (Some(Kind::Dropped), Role::Request | Role::Response) => match (*fate, cause) {
+                (Fate::Unknown, Role::Request) => *fate = Fate::Lost,
+                (Fate::Arrived, Role::Response) => *fate = Fate::AnswerLost,
+                _ => {}
+            },
+            _ => return false,
+        }
         true
+    }
+
+    /// Notes which request `sent` answers. It follows a response to the one at index `previous`.
+    fn next_on_stream(&mut self, previous: usize, sent: &Row) -> bool {
+        let Some(kind) = self.questions.get(&previous).map(|it| it.request_type) else {
+            return false;
+        };
+        let is_here = |at: usize| matches!(&self.moments[at], Moment::Request { sent: request, .. } if request.other == Some(sent.peer));
+        let mut questions = self.questions.iter_mut();
+        let next = questions.find(|(at, it)| is_here(**at) && it.is_answered_next(kind, sent));
+        let at = next.map_or(previous, |(at, question)| {
+            question.answer(sent);
+            *at
+        });
+        self.requests.note(sent, (at, Role::Response));
+        true
+    }
+
+    /// Marks the request at index `at` as answered at the time of `row`, unless it already is.
+    fn answered(&mut self, at: usize, row: &Row) {
+        if let Some(Moment::Request { sent, fate }) = self.moments.get_mut(at)
+            && !matches!(fate, Fate::Answered(_))
+        {
+            *fate = Fate::Answered(row.time.since(sent.time));
+        }
     }
 
     fn began(&self) -> Time {
@@ -293,139 +365,5 @@ impl fmt::Display for Fate {
             Fate::Lost => f.write_str("lost"),
             Fate::AnswerLost => f.write_str("arrived, the answer was lost"),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn row(seq: u64, cause: Option<u64>, kind: &str, (peer, other): (u32, Option<u32>)) -> Row {
-        Row {
-            seq,
-            time: Time::from_millis(1000 + seq * 10),
-            peer: Peer(peer),
-            cause,
-            kind: kind.to_owned(),
-            other: other.map(Peer),
-            protocol: Some("kad".to_owned()),
-            name: Some("FIND_NODE".to_owned()),
-            bytes: Some(71),
-            ..Row::default()
-        }
-    }
-
-    fn step(seq: u64, cause: u64, name: &str, peer: Option<u32>) -> Row {
-        let fields = peer
-            .map(|peer| ("peer".to_owned(), Value::Peer(Peer(peer))))
-            .into_iter()
-            .collect();
-        Row {
-            name: Some(name.to_owned()),
-            operation: Some("kad#7".to_owned()),
-            bytes: None,
-            fields,
-            ..row(seq, Some(cause), "step", (1, None))
-        }
-    }
-
-    fn walk(rows: &[Row]) -> (Walk, Vec<u64>) {
-        let mut walk = Walk::new(Peer(1), "kad#7");
-        let part = rows
-            .iter()
-            .filter(|row| walk.add(row))
-            .map(|row| row.seq)
-            .collect();
-        (walk, part)
-    }
-
-    #[test]
-    fn requests_and_their_answers_are_found_by_cause() {
-        let rows = [
-            row(0, None, "command", (1, None)),
-            step(1, 0, "query", Some(4)),
-            row(2, Some(0), "sent", (1, Some(4))),
-            // To somebody else, because of the same command: not of this operation.
-            row(3, Some(0), "sent", (1, Some(5))),
-            row(4, Some(2), "received", (4, Some(1))),
-            // The asked peer also turns to a third.
-            row(5, Some(4), "sent", (4, Some(9))),
-            row(6, Some(4), "sent", (4, Some(1))),
-            row(7, Some(6), "received", (1, Some(4))),
-            step(8, 7, "answer", Some(4)),
-            row(9, Some(7), "sent", (1, Some(6))),
-        ];
-        let (walk, part) = walk(&rows);
-        assert_eq!(part, [1, 2, 4, 6, 7, 8]);
-        assert!(
-            matches!(walk.moments()[1], Moment::Request { fate: Fate::Answered(after), .. } if after == Duration::from_millis(50))
-        );
-        assert_eq!(
-            walk.cost(),
-            Cost {
-                time: Duration::from_millis(70),
-                requests: 1,
-                answered: 1,
-                lost: 0,
-                bytes: 71
-            }
-        );
-    }
-
-    #[test]
-    fn an_answer_counts_that_the_asked_application_had_to_give() {
-        let rows = [
-            step(1, 0, "ask", Some(4)),
-            row(2, Some(0), "sent", (1, Some(4))),
-            row(3, Some(2), "received", (4, Some(1))),
-            row(4, Some(3), "event", (4, None)),
-            row(5, Some(4), "command", (4, None)),
-            row(6, Some(5), "sent", (4, Some(1))),
-            row(7, Some(6), "received", (1, Some(4))),
-        ];
-        let (walk, part) = walk(&rows);
-        assert_eq!(part, [1, 2, 3, 6, 7]);
-        assert_eq!((walk.cost().answered, walk.is_settled()), (1, true));
-    }
-
-    #[test]
-    fn an_answer_counts_that_somebody_else_had_asked_for() {
-        let rows = [
-            step(1, 0, "ask", Some(4)),
-            row(2, Some(0), "sent", (1, Some(4))),
-            row(3, Some(2), "received", (4, Some(1))),
-            // Caused by what another peer wanted.
-            row(4, Some(99), "sent", (4, Some(1))),
-            row(5, Some(4), "received", (1, Some(4))),
-            step(6, 5, "block", None),
-        ];
-        assert_eq!(walk(&rows).0.cost().answered, 1);
-    }
-
-    #[test]
-    fn what_is_lost_on_either_way_is_told_apart() {
-        let asked = [
-            step(1, 0, "query", Some(4)),
-            row(2, Some(0), "sent", (1, Some(4))),
-        ];
-        let fate = |rest: &[Row]| {
-            let (walk, _) = walk(&[&asked[..], rest].concat());
-            let Moment::Request { fate, .. } = walk.moments()[1] else {
-                panic!("a request")
-            };
-            fate
-        };
-        assert_eq!(fate(&[]), Fate::Unknown);
-        assert_eq!(
-            fate(&[row(3, Some(2), "dropped", (1, Some(4)))]),
-            Fate::Lost
-        );
-        let arrived = row(3, Some(2), "received", (4, Some(1)));
-        assert_eq!(fate(std::slice::from_ref(&arrived)), Fate::Arrived);
-        let answer = row(4, Some(3), "sent", (4, Some(1)));
-        assert_eq!(
-            fate(&[arrived, answer, row(5, Some(4), "dropped", (4, Some(1)))]),
-            Fate::AnswerLost
-        );
     }
 }

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | unanswered | a request arrived and timed out without a response, although others of its type are answered |
 //! | doubled | a message was received twice |
-//! | overtaken | a message arrived after one that was sent later between the same two peers |
+//! | overtaken | a message arrived after one that was sent later between the same two peers, by the same protocol |
 //! | no fate | a message was sent and neither received nor dropped |
 //! | answer to nobody | a peer responded, but the requester was gone or there was no request |
 //! | no such cause | a record's cause is not in the run (corrupt) |
@@ -57,8 +57,9 @@ pub struct Anomalies {
     pairs: Pairs,
     over: Vec<Exchange>,
     flights: Causes<Flight>,
-    /// Of the messages from one peer to another that arrived, the last that was sent.
-    arrivals: BTreeMap<(Peer, Peer), Arrival>,
+    /// Of the messages from one peer to another that arrived, the last that was sent. Each protocol
+    /// has streams of its own, so each is kept apart.
+    arrivals: BTreeMap<((Peer, Peer), u64), Arrival>,
     /// How large `arrivals` may grow before old ones are forgotten.
     room: usize,
     overtaken: BTreeMap<(Peer, Peer), (u64, Anomaly)>,
@@ -250,7 +251,8 @@ impl Anomalies {
             received: row.seq,
             time: row.time,
         };
-        match self.arrivals.get_mut(&ends) {
+        let stream = (ends, crate::fingerprint::protocol_of(row));
+        match self.arrivals.get_mut(&stream) {
             Some(last) if last.sent > sent => {
                 let last = *last;
                 self.overtaken(ends, arrival, last);
@@ -258,7 +260,7 @@ impl Anomalies {
             Some(last) => *last = arrival,
             None => {
                 self.make_room(row.time);
-                self.arrivals.insert(ends, arrival);
+                self.arrivals.insert(stream, arrival);
             }
         }
     }

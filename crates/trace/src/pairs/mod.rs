@@ -43,7 +43,7 @@ mod summary;
 mod tests;
 
 use core::time::Duration;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use peerglass_core::{Peer, Time};
 
@@ -52,6 +52,7 @@ pub use summary::{Summary, TypeSummary};
 
 use crate::causes::Causes;
 use crate::fingerprint::{self, Peers};
+use crate::question::Question;
 use crate::{Kind, Row};
 
 /// After how long a question is given up, unless told otherwise.
@@ -74,8 +75,8 @@ enum Role {
     Question,
     /// It arrived.
     Arrival,
-    /// An answer was sent.
-    Answer,
+    /// An answer was sent, to a question of this type.
+    Answer(u64),
 }
 
 /// A question by its ends and contents.
@@ -92,9 +93,7 @@ struct Open {
     /// Whether a real node was asked.
     is_served: bool,
     wording: Option<Wording>,
-    number: Option<u64>,
-    question: u64,
-    answer: Option<u64>,
+    question: Question,
 }
 
 impl Open {
@@ -105,29 +104,15 @@ impl Open {
             arrived: None,
             is_served: false,
             wording: None,
-            number: fingerprint::number(row),
-            question: fingerprint::type_of(row),
-            answer: None,
+            question: Question::new(row),
         }
-    }
-
-    /// Whether `row`, which was sent back because the question arrived, answers it.
-    fn is_answered_by(&self, row: &Row) -> bool {
-        let kind = fingerprint::type_of(row);
-        let fits = match self.number.zip(fingerprint::number(row)) {
-            Some((asked, answered)) => asked == answered,
-            None => self.answer.is_none_or(|answer| answer == kind),
-        };
-        // Both sides count their questions, so the numbers of two questions meet now and then.
-        fits && kind != self.question
     }
 
     fn answer(&mut self, row: &Row) {
         let (arrived, is_served) = (self.arrived, self.is_served);
-        if self.answer.is_some() {
+        if !self.question.answer(row) {
             return;
         }
-        self.answer = Some(fingerprint::type_of(row));
         if let Some(exchange) = &mut self.exchange {
             exchange.answer = Some(Answer::of(row));
             exchange.service = arrived.map(|arrived| row.time.since(arrived));
@@ -149,6 +134,8 @@ pub struct Pairs {
     open: BTreeMap<u64, Open>,
     /// Records that others may name as their cause.
     roles: Causes<Known>,
+    /// The questions that have arrived and have no answer: their ends, and their first record.
+    waiting: BTreeSet<((Peer, Peer), u64)>,
     /// Questions not answered, by what they say: the last.
     worded: BTreeMap<Wording, u64>,
     /// The questions of `worded`, oldest first.
@@ -169,6 +156,7 @@ impl Pairs {
             horizon,
             open: BTreeMap::new(),
             roles: Causes::default(),
+            waiting: BTreeSet::new(),
             worded: BTreeMap::new(),
             wordings: VecDeque::new(),
         }
@@ -217,13 +205,35 @@ impl Pairs {
     fn sent(&mut self, row: &Row, other: Peer, known: Option<Known>) {
         // Whom a peer turns to because of a question is asked in turn, but for the asker, who is
         // answered.
-        let back = known.filter(|known| known.role == Role::Arrival && known.other == other);
-        match back.and_then(|known| Some((known.id, self.open.get_mut(&known.id)?))) {
-            Some((id, open)) if open.is_answered_by(row) => {
-                open.answer(row);
-                self.note(row, other, id, Role::Answer);
-            }
+        let back = known.filter(|known| known.other == other);
+        let is_answered =
+            |id| (self.open.get(&id)).is_some_and(|it| it.question.is_answered_by(row));
+        match back.map(|known| (known.id, known.role)) {
+            Some((id, Role::Arrival)) if is_answered(id) => self.answer(row, other, id),
+            Some((id, Role::Answer(previous))) => match self.next_on_stream(row, other, previous) {
+                Some(next) => self.answer(row, other, next),
+                None => self.note(row, other, id, Role::Answer(previous)),
+            },
             _ => self.ask(row, other),
+        }
+    }
+
+    /// Returns the question of `asker` that `row` answers, which follows another answer.
+    fn next_on_stream(&self, row: &Row, asker: Peer, previous: u64) -> Option<u64> {
+        let ends = (asker, row.peer);
+        let mut waiting = self
+            .waiting
+            .range((ends, 0)..=(ends, u64::MAX))
+            .map(|(_, id)| *id);
+        waiting.find(|id| self.open[id].question.is_answered_next(previous, row))
+    }
+
+    fn answer(&mut self, row: &Row, asker: Peer, id: u64) {
+        if let Some(open) = self.open.get_mut(&id) {
+            open.answer(row);
+            self.waiting.remove(&(open.ends, id));
+            let role = Role::Answer(open.question.request_type);
+            self.note(row, asker, id, role);
         }
     }
 
@@ -242,8 +252,8 @@ impl Pairs {
             // Of a doubled question the first copy counts.
             if let (None, Some(exchange)) = (open.arrived, &mut open.exchange) {
                 open.arrived = Some(row.time);
-                // A real node numbers the questions of others by itself.
-                open.number = fingerprint::number(row).or(open.number);
+                open.question.arrived(row);
+                self.waiting.insert((open.ends, id));
                 exchange.fate = Fate::Unanswered;
                 exchange.why = None;
             }
@@ -282,7 +292,7 @@ impl Pairs {
             Role::Question if exchange.fate == Fate::UnderWay && exchange.answer.is_none() => {
                 Fate::Lost
             }
-            Role::Answer
+            Role::Answer(_)
                 if exchange
                     .answer
                     .as_ref()
@@ -315,6 +325,7 @@ impl Pairs {
             is_served: true,
             ..Open::new(row, (from, row.peer), Fate::Unanswered)
         };
+        self.waiting.insert((open.ends, row.seq));
         self.open.insert(row.seq, open);
         self.note(row, from, row.seq, Role::Arrival);
     }
@@ -325,8 +336,11 @@ impl Pairs {
 
     fn forget(&mut self, now: Time, over: &mut Vec<Exchange>) {
         while let Some((seq, _)) = self.roles.forget_older(now, self.horizon) {
-            let given_up = self.open.remove(&seq).and_then(|open| open.exchange);
-            over.extend(given_up.map(|exchange| Exchange {
+            let Some(open) = self.open.remove(&seq) else {
+                continue;
+            };
+            self.waiting.remove(&(open.ends, seq));
+            over.extend(open.exchange.map(|exchange| Exchange {
                 given_up: true,
                 ..exchange
             }));

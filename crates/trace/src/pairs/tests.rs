@@ -142,6 +142,22 @@ fn who_is_asked_may_ask_back_before_it_answers() {
 }
 
 #[test]
+fn a_request_in_return_with_the_same_id_does_not_hide_a_lost_answer() {
+    let mut told = Told::new();
+    let asked = told.sent(0, None, (1, 2), "GET_VALUE");
+    told.with("id", 1u64);
+    let arrived = told.received(10, Some(asked), (2, 1), "GET_VALUE");
+    let answer = told.sent(10, Some(arrived), (2, 1), "VALUE");
+    told.with("id", 1u64);
+    told.note("dropped", 10, Some(answer), (2, Some(1)), Some("VALUE"));
+    let probe = told.sent(10, Some(arrived), (2, 1), "FIND_NODE");
+    told.with("id", 1u64);
+    told.received(20, Some(probe), (1, 2), "FIND_NODE");
+    let expected = [(asked, Fate::AnswerLost), (probe, Fate::Unanswered)];
+    assert_eq!(fates(&told), expected);
+}
+
+#[test]
 fn an_answer_that_the_application_had_to_give_is_an_answer() {
     let mut told = Told::new();
     let want = told.sent(0, None, (1, 2), "WANT_BLOCK");

@@ -1,0 +1,63 @@
+//! [`Question`]: tells a response from the other messages that a request causes.
+//!
+//! A peer may send a request of its own back to a requester: Kademlia probes an unknown peer before
+//! it admits it. Both messages have the same cause, so causality cannot tell them apart. A response
+//! has a different type than its request and, where messages have ids, the same id. The first such
+//! message fixes the type of the response, and later ones of that type are further parts of it.
+//!
+//! Bulk data waits for room on its stream, so such a response is caused by the response before it
+//! and not by its request. It answers the oldest waiting request of the same type that lists one
+//! of the same texts, such as a CID. Without recorded contents, the type alone has to do.
+
+use crate::{Row, fingerprint};
+
+/// The properties of a request that identify its response.
+#[derive(Clone, Debug)]
+pub(crate) struct Question {
+    id: Option<u64>,
+    pub(crate) request_type: u64,
+    /// The hashes of the texts in its lists.
+    listed: Vec<u64>,
+    response_type: Option<u64>,
+}
+
+impl Question {
+    pub(crate) fn new(request: &Row) -> Self {
+        Self {
+            id: fingerprint::number(request),
+            request_type: fingerprint::type_of(request),
+            listed: fingerprint::listed(request).collect(),
+            response_type: None,
+        }
+    }
+
+    /// Notes the request's arrival. A real node gives incoming requests ids of its own.
+    pub(crate) fn arrived(&mut self, received: &Row) {
+        self.id = fingerprint::number(received).or(self.id);
+    }
+
+    /// Returns whether `sent`, which the request caused and which goes to its sender, answers it.
+    pub(crate) fn is_answered_by(&self, sent: &Row) -> bool {
+        let kind = fingerprint::type_of(sent);
+        let ids = self.id.zip(fingerprint::number(sent));
+        // Both sides count their requests, so equal ids alone prove nothing.
+        ids.is_none_or(|(asked, answered)| asked == answered)
+            && kind != self.request_type
+            && self.response_type.is_none_or(|known| known == kind)
+    }
+
+    /// Returns whether `sent` is the first answer to it, given that `sent` follows a response to a
+    /// request of the type `previous`.
+    pub(crate) fn is_answered_next(&self, previous: u64, sent: &Row) -> bool {
+        let is_listed = |text| self.listed.contains(&text);
+        self.response_type.is_none()
+            && self.request_type == previous
+            && (sent.fields.is_empty() || fingerprint::listed(sent).any(is_listed))
+    }
+
+    /// Notes a part of the response, and returns whether it is the first.
+    pub(crate) fn answer(&mut self, sent: &Row) -> bool {
+        let kind = fingerprint::type_of(sent);
+        self.response_type.replace(kind).is_none()
+    }
+}
