@@ -99,6 +99,12 @@ impl Requests {
         due
     }
 
+    /// Returns whether a lookup waits for an answer of `peer`.
+    pub(crate) fn is_looked_up_at(&self, peer: Peer) -> bool {
+        let mut asked = self.queue.iter().filter(|request| request.peer == peer);
+        asked.any(|request| matches!(request.purpose, Purpose::Lookup(_)))
+    }
+
     /// Takes out all that was asked of `peer`.
     pub(crate) fn take(&mut self, peer: Peer) -> Vec<Outstanding> {
         let taken: Vec<Outstanding> = self

@@ -66,6 +66,8 @@ impl Kad {
             .table
             .see(peer, cx.now(), cx.acquaintances(), cx.config())
             != Membership::Contact
+            // The answer to a lookup admits it just as well.
+            && !self.requests.is_looked_up_at(peer)
         {
             self.probe(peer, Purpose::Probe, cx);
         }
