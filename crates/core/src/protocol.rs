@@ -19,6 +19,19 @@
 //!    those effects are discarded. After a restart, a protocol receives that state and nothing else
 //!    ([`Protocol::restore`]).
 //!
+//! # Streams
+//!
+//! A protocol that moves bulk data names the messages that need an ordered, reliable stream
+//! ([`Protocol::streamed`]). A driver that has streams then reports two facts, and decides nothing:
+//!
+//! | fact | handler | lets the protocol |
+//! |---|---|---|
+//! | the stream has taken a message | [`Protocol::on_written`] | keep data in its own queue, where a cancel still reaches it |
+//! | a message is partly here | [`Protocol::on_arriving`] | tell a slow sender from a silent one |
+//!
+//! The simulator has streams, and so has the real node for file sharing. Other drivers report
+//! neither fact, so waiting for them must be an option in the protocol's `Config`.
+//!
 //! # A protocol in twenty lines
 //!
 //! ```
@@ -59,9 +72,18 @@
 //! ```
 
 use core::fmt;
+use core::time::Duration;
 
 pub use crate::prefetch::Ahead;
 use crate::{Cx, Describe, Saved, Show};
+
+/// The interval at which drivers report a message that is partly here
+/// ([`Protocol::on_arriving`]).
+pub const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The bytes that a stream takes beyond those in flight.
+#[doc(hidden)]
+pub const SEND_BUFFER: u64 = 512 << 10;
 
 /// A sans-IO state machine that defines how one peer reacts to each input.
 ///
@@ -115,6 +137,21 @@ pub trait Protocol: Sized {
     /// Handles a failed or lost connection to `peer`. Pending requests to that peer will not be
     /// answered.
     fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>);
+
+    /// Returns how many bytes of bulk data `message` carries if it needs a [stream](self#streams),
+    /// and `None` otherwise. A message without bulk data may need one to keep its order.
+    fn streamed(_message: &Self::Message) -> Option<u32> {
+        None
+    }
+
+    /// Handles the report that the stream to `to` has taken or given up `bytes` of bulk data. Every
+    /// byte is reported once, unless `to` is reported [unreachable](Protocol::on_unreachable) or
+    /// this peer restarts.
+    fn on_written(&mut self, _to: Peer, _bytes: u64, _cx: &mut Cx<'_, Self>) {}
+
+    /// Handles the report that `bytes` have arrived so far of a message with bulk data from
+    /// `from`. It comes every [`PROGRESS_INTERVAL`] for as long as the message grows.
+    fn on_arriving(&mut self, _from: Peer, _bytes: u64, _cx: &mut Cx<'_, Self>) {}
 
     /// Calls `visit` with every peer handle in this state.
     ///

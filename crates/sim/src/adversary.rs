@@ -111,10 +111,26 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         };
         let mut rng = Rng::for_step(seed ^ ADVERSARIES, peer, order);
         let mut bent = Altered::new(now);
+        let mut withheld: Vec<(Peer, u32)> = effects.iter().filter_map(bulk_of).collect();
         effects
             .into_iter()
             .for_each(|effect| behaviour.bend(effect, &mut rng, &mut bent));
         slot.count = order;
+        // The protocol would wait for ever for the report of bulk data that is not sent.
+        let later = bent.later.iter();
+        let later = later.filter_map(|(_, to, message)| Some((*to, P::streamed(message)?)));
+        for sent in bent
+            .now
+            .iter()
+            .filter_map(|(it, _)| bulk_of(it))
+            .chain(later)
+        {
+            let at = withheld.iter().position(|honest| *honest == sent);
+            at.map(|at| withheld.remove(at));
+        }
+        for (to, bytes) in withheld {
+            self.report_written(peer, to, bytes, cause);
+        }
         for (delay, to, message) in bent.later {
             self.hold(peer, delay, to, message, cause);
         }
@@ -134,5 +150,13 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 break; // The host panicked: the rest dies with the peer.
             }
         }
+    }
+}
+
+/// Returns the receiver and the bulk bytes of a message that needs a stream.
+fn bulk_of<P: Protocol>(effect: &Effect<P>) -> Option<(Peer, u32)> {
+    match effect {
+        Effect::Send { to, message } => Some((*to, P::streamed(message)?)),
+        _ => None,
     }
 }

@@ -1,238 +1,341 @@
-//! [`Bulk`]: large messages as flows that share access links max-min fairly
-//! ([`crate::network::flow`]), instead of packets in queues.
+//! Bulk data: which messages travel on [streams](crate::streams), and how faults reach them.
 //!
-//! ```text
-//!   send ──▶ network's verdict ──▶ flow ··· rates change as others begin and end ··· complete ──latency──▶ arrive
-//! ```
+//! | fault | effect on the bytes that remain |
+//! |---|---|
+//! | throttle | another rate |
+//! | loss | retransmissions, which take capacity and time |
+//! | delay | another latency and round-trip time |
+//! | crash, freeze, partition | the stream stalls; after a timeout, its connection closes |
 //!
-//! Whose peer goes down loses its flows: those that it sends are cut off, those that it receives
-//! are refused. Small messages (requests, answers) keep to the queues and do not feel the flows:
-//! they are a thousandth of the bytes.
+//! A closed connection loses its messages, and both ends learn that the other is unreachable.
+//! Streams deliver each message once and in order, whatever the network duplicates or reorders.
+//! Taps and corruption still act on whole messages.
 //!
-//! Flows couple all peers, so a simulation that has them is computed on one thread.
-
-use std::collections::BTreeMap;
+//! Streams couple all peers, so a simulation that has them is computed on one thread.
 
 use core::time::Duration;
 
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::{Cause, DropCause};
 
-use crate::network::flow::{Flow, Flows};
+use crate::connections::Lane;
+use crate::deliver::Passage;
+use crate::link_rules::LinkFaults;
+use crate::network::flow::Direction;
+use crate::network::transport::IDLE_TIMEOUT;
+use crate::network::{Detection, Packet};
 use crate::queue::Stamp;
-use crate::shard::{Parcel, Stage, source};
+use crate::shard::{Input, Parcel, Pending, Stage, source};
 use crate::slab::Slab;
+use crate::streams::{Item, News, Outage, Pair, Path, Streams};
 use crate::window::Flight;
-use crate::{Access, Host, InFlight};
+use crate::{Access, Host, InFlight, LinkFault};
 
-/// All flows under way, and the messages they carry.
+/// All streams, and the messages in them.
 pub(crate) struct Bulk<P: Protocol> {
-    /// Messages of so many bytes or more are flows.
-    least: u64,
-    flows: Flows,
-    carried: BTreeMap<u64, Carried>,
+    streams: Streams,
     parcels: Slab<Parcel<P>>,
-    /// How many flows there have been.
-    started: u64,
-}
-
-#[derive(Clone)]
-struct Carried {
-    from: Peer,
-    to: Peer,
-    /// The sender's counter.
-    order: u64,
-    /// What the network takes once the last byte has left.
-    after: Duration,
-    /// The message's key in [`Bulk::parcels`].
-    key: usize,
-    cause: Cause,
 }
 
 impl<P: Protocol> Clone for Bulk<P> {
     fn clone(&self) -> Self {
         Self {
-            least: self.least,
-            flows: self.flows.clone(),
-            carried: self.carried.clone(),
+            streams: self.streams.clone(),
             parcels: self.parcels.clone(),
-            started: self.started,
         }
     }
 }
 
 impl<P: Protocol> Bulk<P> {
-    pub(crate) fn new(least: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         Self {
-            least,
-            flows: Flows::new(),
-            carried: BTreeMap::new(),
+            streams: Streams::new(seed),
             parcels: Slab::new(),
-            started: 0,
         }
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.carried.len()
+        self.parcels.len()
     }
 
     pub(crate) fn visit(&self, visit: &mut dyn FnMut(InFlight<'_, P::Message>)) {
-        for flow in self.carried.values() {
+        for ((from, to), item) in self.streams.items() {
             visit(InFlight::of(
-                flow.from,
-                flow.to,
-                &self.parcels[flow.key],
-                flow.cause,
+                from,
+                to,
+                &self.parcels[item.key],
+                item.sent,
                 None,
             ));
         }
     }
 
     pub(crate) fn flights(&mut self) -> impl Iterator<Item = Flight<'_, P>> {
-        let flows = self.carried.values_mut();
-        flows.map(|it| {
-            (
-                it.from,
-                it.order,
-                it.to,
-                &self.parcels[it.key],
-                &mut it.cause,
-            )
-        })
+        let items = self.streams.items_mut();
+        items.map(|((from, to), it)| (from, it.order, to, &self.parcels[it.key], &mut it.sent))
     }
 
-    /// Removes and returns what these flows carried.
-    fn unload(&mut self, ids: Vec<u64>) -> Vec<(Carried, Parcel<P>)> {
-        let mut unloaded = Vec::new();
-        for id in ids {
-            if let Some(flow) = self.carried.remove(&id) {
-                let parcel = self.parcels.remove(flow.key);
-                unloaded.push((flow, parcel));
-            }
-        }
-        unloaded
-    }
-
-    /// When the next flow completes.
+    /// Returns when something next happens on a stream.
     pub(crate) fn next(&mut self) -> Option<Time> {
-        self.flows.next_completion()
-    }
-
-    /// The peer's links are these from now on.
-    pub(crate) fn set_access(&mut self, now: Time, peer: Peer, access: Access) {
-        self.flows
-            .set_access(now, peer, access.up.rate, access.down.rate);
+        self.streams.next()
     }
 }
 
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
-    /// Whether a message of so many bytes is a flow.
+    /// Returns whether a message travels on a stream.
     #[inline]
-    pub(crate) fn is_bulk(&self, from: Peer, to: Peer, bytes: u64) -> bool {
-        from != to
-            && self
-                .shard
-                .bulk
-                .as_ref()
-                .is_some_and(|bulk| bytes >= bulk.least)
+    pub(crate) fn is_streamed(
+        &self,
+        from: Peer,
+        to: Peer,
+        message: &P::Message,
+        bytes: u64,
+    ) -> bool {
+        let is_bulk = |least| bytes >= least || P::streamed(message).is_some();
+        from != to && self.world.network.bulk.is_some_and(is_bulk)
     }
 
-    /// A message sets out as a flow. It takes `after` once its last byte has left.
-    pub(crate) fn start_flow(
+    /// Appends a message to its stream.
+    pub(crate) fn stream(
         &mut self,
-        stamp: Stamp,
-        after: Duration,
-        parcel: Parcel<P>,
-        cause: Cause,
+        packet: Packet,
+        (mut parcel, bytes): (Parcel<P>, u64),
+        sent: Cause,
+        tapped: Option<&LinkFaults>,
     ) {
-        let (from, to, now) = (
-            Peer(stamp.source.wrapping_sub(1)),
-            Peer(stamp.dest),
-            self.shard.now,
-        );
-        let (up, down) = (self.access_of(from).up.rate, self.access_of(to).down.rate);
-        let Some(bulk) = &mut self.shard.bulk else {
-            return;
+        let Packet { from, to, order } = packet;
+        let bulk = P::streamed(&parcel.message).unwrap_or(0);
+        let passage = self.admit(&packet, bytes, tapped).and_then(|passage| {
+            if passage.corrupt {
+                let garbled = self.garble(&packet, &parcel.message, bytes, sent);
+                parcel.message = garbled.ok_or(DropCause::Corrupt)?;
+            }
+            Ok(passage)
+        });
+        let passage = match passage {
+            Ok(passage) => passage,
+            Err(why) => {
+                self.lose(from, to, &parcel.message, bytes, why, sent);
+                return self.report_written(from, to, bulk, sent);
+            }
         };
-        bulk.started += 1;
-        bulk.flows.start(
-            now,
-            Flow {
-                id: bulk.started,
-                from,
-                to,
-                bytes: u64::from(parcel.bytes),
-                up,
-                down,
-            },
-        );
-        bulk.carried.insert(
-            bulk.started,
-            Carried {
-                from,
-                to,
-                order: stamp.order,
-                after,
-                key: bulk.parcels.insert(parcel),
-                cause,
-            },
-        );
-    }
-
-    /// The flows that complete now have left their senders: what they carried arrives after the
-    /// network's latency.
-    pub(crate) fn complete_flows(&mut self, now: Time) {
-        self.shard.now = self.shard.now.max(now);
-        let Some(bulk) = &mut self.shard.bulk else {
-            return;
+        let item = Item {
+            key: 0,
+            order,
+            bytes,
+            bulk,
+            latency: passage.arrives.since(self.shard.now),
+            sent,
         };
-        let done = bulk.flows.complete(now);
-        for (flow, parcel) in bulk.unload(done) {
-            let stamp = Stamp {
-                time: now + flow.after,
-                dest: flow.to.0,
-                source: source(flow.from),
-                order: flow.order,
-            };
-            // It has passed both access links.
-            let parcel = Parcel {
-                queued: true,
-                ..parcel
-            };
-            self.launch(stamp, parcel, flow.cause);
+        parcel.queued = true;
+        let copy = passage.copy.map(|_| parcel.clone());
+        self.enqueue((from, to), item, parcel);
+        if let Some(copy) = copy {
+            self.shard.counts.duplicated += 1;
+            self.shard.counts.in_flight += 1;
+            let (order, bulk) = (self.shard.own(from).tick(), 0);
+            self.enqueue(
+                (from, to),
+                Item {
+                    order,
+                    bulk,
+                    ..item
+                },
+                copy,
+            );
         }
     }
 
-    /// `peer` has gone down: its flows break off.
-    pub(crate) fn break_flows(&mut self, peer: Peer) {
-        let now = self.shard.now;
-        let Some(bulk) = &mut self.shard.bulk else {
-            return;
+    /// Applies what acts on a whole message: taps, corruption and NATs.
+    fn admit(
+        &mut self,
+        packet: &Packet,
+        bytes: u64,
+        tapped: Option<&LinkFaults>,
+    ) -> Result<Passage, DropCause> {
+        let (world, now, Packet { from, to, .. }) = (self.world, self.shard.now, *packet);
+        let mut faults = tapped.copied().unwrap_or_default();
+        if u32::try_from(bytes).is_err() {
+            return Err(DropCause::TooLong);
+        } else if faults.cut {
+            return Err(DropCause::Fault);
+        }
+        let rules = world.link_rules.faults_for(from, to, LinkFaults::default());
+        faults.add(LinkFault::Corrupt(rules.corrupt));
+        faults.add(LinkFault::Corrupt(world.network.impairment.corrupt));
+        let mut passage = Passage {
+            arrives: now + (world.network).latency_of(world.curve.as_deref(), world.seed, packet),
+            copy: None,
+            corrupt: false,
         };
-        let mut broken = bulk.flows.of(peer);
-        broken.retain(|id| bulk.flows.cancel(now, *id).is_some());
-        for (flow, parcel) in bulk.unload(broken) {
-            let (from, to, order, cause) = (flow.from, flow.to, flow.order, flow.cause);
-            self.vacate(from, to, order);
-            if from == peer {
-                self.lose(
-                    from,
-                    to,
-                    &parcel.message,
-                    u64::from(parcel.bytes),
-                    DropCause::Closed,
-                    cause,
-                );
-            } else {
-                let stamp = Stamp {
-                    time: now,
-                    dest: to.0,
-                    source: source(from),
-                    order,
-                };
-                self.refuse(from, to, stamp, &parcel, DropCause::PeerDown, cause);
+        self.befall(packet, faults, &mut passage)?;
+        let mapped = self.map_outbound(from, to);
+        let is_open = self.passes_nat(from, to, mapped);
+        is_open.then_some(passage).ok_or(DropCause::Filtered)
+    }
+
+    fn enqueue(&mut self, (from, to): Pair, item: Item, parcel: Parcel<P>) {
+        let order = item.order;
+        self.take_place(from, to, order);
+        let ready = self.connect(&Packet { from, to, order }, Lane::Stream);
+        let (now, path) = (
+            self.shard.now,
+            (self.world.transport, self.path((from, to))),
+        );
+        if let Some(bulk) = &mut self.shard.bulk {
+            let key = bulk.parcels.insert(parcel);
+            (bulk.streams).push(now, (from, to), path, ready, Item { key, ..item });
+        }
+        self.act_on_news();
+    }
+
+    /// Does what is due on the streams at `now`.
+    pub(crate) fn run_streams(&mut self, now: Time) {
+        self.shard.now = self.shard.now.max(now);
+        if let Some(bulk) = &mut self.shard.bulk {
+            bulk.streams.run(self.shard.now);
+        }
+        self.act_on_news();
+    }
+
+    /// Applies a fault or its end to the streams of `peer`, or to all streams.
+    pub(crate) fn reroute_streams(&mut self, peer: Option<Peer>) {
+        let pairs = self.shard.bulk.as_ref().map(|it| it.streams.pairs(peer));
+        for pair in pairs.unwrap_or_default() {
+            let path = self.path(pair);
+            if let Some(bulk) = &mut self.shard.bulk {
+                bulk.streams.set_path(self.shard.now, pair, path);
             }
         }
+        self.act_on_news();
+    }
+
+    /// Closes the connections of a peer that is about to start, and knows nothing of them.
+    pub(crate) fn reset_streams(&mut self, peer: Peer) {
+        if let Some(bulk) = self.shard.bulk.as_mut() {
+            bulk.streams.reset(self.shard.now, peer);
+        }
+        self.act_on_news();
+    }
+
+    /// Takes the capacity for a packet from the streams of an access link.
+    #[inline]
+    pub(crate) fn overtake_streams(&mut self, link: (Peer, Direction), bytes: u64) {
+        if let Some(bulk) = &mut self.shard.bulk {
+            bulk.streams.yield_to(self.shard.now, link, bytes);
+        }
+    }
+
+    fn act_on_news(&mut self) {
+        let news = self.shard.bulk.as_mut().map(|it| it.streams.take_news());
+        for ((from, to), news) in news.unwrap_or_default() {
+            // The receiver's acknowledgements keep its NAT mapping alive.
+            if matches!(news, News::Progress(..) | News::Left(..)) {
+                self.map_outbound(to, from);
+            }
+            match news {
+                News::Written(item) => self.report_written(from, to, item.bulk, item.sent),
+                News::Progress(bytes, time) => {
+                    let input = Input::Arriving { from, bytes };
+                    self.schedule((from, to), time, Cause::NONE, input);
+                }
+                News::Left(item, time) => {
+                    let stamp = Stamp {
+                        time,
+                        dest: to.0,
+                        source: source(from),
+                        order: item.order,
+                    };
+                    let parcel = self.unload(&item);
+                    self.launch(stamp, parcel, item.sent);
+                }
+                News::Lost(item, why) => {
+                    let message = self.unload(&item).message;
+                    self.vacate(from, to, item.order);
+                    self.lose(from, to, &message, item.bytes, why, item.sent);
+                }
+                News::Closed => {
+                    for (me, peer) in [(from, to), (to, from)] {
+                        if self.is_up(me) {
+                            self.disconnect(me, peer);
+                            let input = Input::Unreachable {
+                                peer,
+                                is_dial: false,
+                            };
+                            self.schedule((me, me), self.shard.now, Cause::NONE, input);
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    fn unload(&mut self, item: &Item) -> Parcel<P> {
+        let bulk = self.shard.bulk.as_mut();
+        let bulk = bulk.expect("only streams have items");
+        bulk.parcels.remove(item.key)
+    }
+
+    /// Reports to `from` that bulk data for `to` was written or given up.
+    pub(crate) fn report_written(&mut self, from: Peer, to: Peer, bytes: u32, cause: Cause) {
+        if bytes > 0 {
+            let life = self.shard.own(from).life;
+            let input = Input::Written { to, bytes, life };
+            self.schedule((from, from), self.shard.now, cause, input);
+        }
+    }
+
+    fn schedule(&mut self, (from, to): Pair, time: Time, cause: Cause, input: Input<P, H>) {
+        let stamp = Stamp {
+            time,
+            dest: to.0,
+            source: source(from),
+            order: self.shard.own(from).tick(),
+        };
+        self.shard.push(stamp, Pending { cause, input });
+    }
+
+    fn path(&self, (from, to): Pair) -> Path {
+        let route = self.world.route(from, to);
+        let lasting = |timeout, cause| Outage {
+            until: Time::MAX,
+            timeout,
+            cause,
+        };
+        let down = |cause| lasting(self.crash_timeout(route.round_trip), cause);
+        let thawed = self.frozen_until(from).max(self.frozen_until(to));
+        let outage = if self.shard.slot(to).is_none() {
+            Some(down(DropCause::NoSuchPeer))
+        } else if !self.is_up(from) {
+            Some(down(DropCause::Closed))
+        } else if !self.is_up(to) {
+            Some(down(DropCause::PeerDown))
+        } else if route.is_cut {
+            Some(lasting(IDLE_TIMEOUT, DropCause::Fault))
+        } else if route.loss >= 1.0 {
+            Some(lasting(IDLE_TIMEOUT, DropCause::Loss))
+        } else {
+            (self.shard.now < thawed).then_some(Outage {
+                until: thawed,
+                ..lasting(IDLE_TIMEOUT, DropCause::Closed)
+            })
+        };
+        Path {
+            up: self.access_of(from).up.rate,
+            down: self.access_of(to).down.rate,
+            route,
+            outage,
+        }
+    }
+
+    /// Returns how long a connection outlives one of its peers.
+    fn crash_timeout(&self, round_trip: Duration) -> Duration {
+        let detection = match self.world.network.detection {
+            Detection::Never => IDLE_TIMEOUT,
+            Detection::RoundTrip => round_trip,
+            Detection::After(delay) => round_trip / 2 + delay,
+        };
+        detection.max(self.world.transport.detection(true))
     }
 
     /// The access links that `peer` has at the moment; the network's for one that does not exist.

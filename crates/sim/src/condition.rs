@@ -33,6 +33,8 @@ const MOST_WAITING: usize = 1 << 16;
 pub(crate) struct Condition<P: Protocol, H> {
     /// It does nothing before.
     busy_until: Time,
+    /// The end of its last freeze.
+    frozen_until: Time,
     /// How long it is busy with each event.
     each: Duration,
     waiting: VecDeque<(Stamp, Pending<P, H>)>,
@@ -48,6 +50,7 @@ impl<P: Protocol, H> Default for Condition<P, H> {
     fn default() -> Self {
         Self {
             busy_until: Time::ZERO,
+            frozen_until: Time::ZERO,
             each: Duration::ZERO,
             waiting: VecDeque::new(),
             resumes: None,
@@ -63,6 +66,7 @@ impl<P: Protocol, H> Condition<P, H> {
     /// It stands still no longer.
     pub(crate) fn thaw(&mut self, now: Time) {
         self.busy_until = self.busy_until.min(now);
+        self.frozen_until = self.frozen_until.min(now);
     }
 
     /// Returns the events that wait for the peer.
@@ -82,6 +86,7 @@ impl<P: Protocol, H> Condition<P, H> {
     fn is_over(&self, now: Time) -> bool {
         let Self {
             busy_until: _,
+            frozen_until: _,
             each,
             waiting: _,
             resumes,
@@ -104,6 +109,7 @@ where
     fn clone(&self) -> Self {
         Self {
             busy_until: self.busy_until,
+            frozen_until: self.frozen_until,
             each: self.each,
             waiting: self.waiting.clone(),
             resumes: self.resumes,
@@ -234,7 +240,14 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let until = self.shard.now + lasting;
         let condition = self.condition(peer);
         condition.busy_until = condition.busy_until.max(until);
+        condition.frozen_until = condition.frozen_until.max(until);
         self.plan_resume(peer);
+    }
+
+    /// Returns when the last freeze of `peer` ends.
+    pub(crate) fn frozen_until(&self, peer: Peer) -> Time {
+        let condition = self.shard.slot(peer).and_then(|it| it.condition.as_deref());
+        condition.map_or(Time::ZERO, |condition| condition.frozen_until)
     }
 
     /// It takes `each` over everything from now on.
@@ -247,7 +260,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let Some(condition) = self.shard.own(peer).condition.as_deref_mut() else {
             return;
         };
-        condition.busy_until = Time::ZERO;
+        condition.thaw(Time::ZERO);
         for (stamp, pending) in take(&mut condition.waiting) {
             self.happen(stamp, pending.cause, pending.input);
         }

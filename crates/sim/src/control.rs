@@ -179,11 +179,9 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         let before = links(self);
         self.shard_of(peer).own(peer).access = u32::try_from(kind).unwrap_or_default();
         let (now, after) = (self.now, links(self));
-        let shard = self.shard_of(peer);
-        shard.own(peer).change_access(before, after, now);
-        if let Some(bulk) = &mut shard.bulk {
-            bulk.set_access(now, peer, access);
-        }
+        let slot = self.shard_of(peer).own(peer);
+        slot.change_access(before, after, now);
+        self.reroute_streams(Some(peer));
         Ok(())
     }
 

@@ -9,7 +9,7 @@
 //!
 //! A packet keeps its sender's counter all the way, so every event made of it has a place of its
 //! own in the order. A message that has left its sender arrives even if the sender crashes
-//! meanwhile.
+//! meanwhile. Bulk data takes another way as far as the receiver ([`crate::bulk`]).
 
 use core::time::Duration;
 
@@ -20,7 +20,8 @@ use peerglass_record::{Cause, Described, DropCause, What};
 use crate::Host;
 use crate::fault::LinkFault;
 use crate::link_rules::LinkFaults;
-use crate::network::{Packet, Source, Verdict};
+use crate::network::flow::Direction;
+use crate::network::{Packet, Source, Transport, Verdict};
 use crate::queue::Stamp;
 use crate::shard::{Input, Parcel, Pending, Stage, source};
 use crate::slot::State;
@@ -30,11 +31,11 @@ use crate::world::Meddling;
 const LINK_RULES: u64 = 0x7765_6174_6865_7221;
 
 /// What befalls a packet on its way.
-struct Passage {
-    arrives: Time,
+pub(crate) struct Passage {
+    pub(crate) arrives: Time,
     /// When a second copy arrives, if it was duplicated.
-    copy: Option<Time>,
-    corrupt: bool,
+    pub(crate) copy: Option<Time>,
+    pub(crate) corrupt: bool,
 }
 
 /// Returns the record of what taps did to the message `name`.
@@ -163,6 +164,10 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             source: Source::PUBLIC,
             queued: false,
         };
+        if !PLAIN && self.is_streamed(from, to, &parcel.message, bytes) {
+            self.stream(packet, (parcel, bytes), cause, tapped);
+            return cause;
+        }
         let passage = match self.depart::<PLAIN>(packet, bytes, tapped) {
             Ok(passage) => passage,
             Err(why) => {
@@ -221,11 +226,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             source: source(from),
             order,
         };
-        if self.is_bulk(from, to, bytes) {
-            self.start_flow(stamp, passage.arrives.since(self.shard.now), parcel, cause);
-        } else {
-            self.launch(stamp, parcel, cause);
-        }
+        self.launch(stamp, parcel, cause);
         cause
     }
 
@@ -260,23 +261,27 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 corrupt: false,
             });
         }
-        let faults = self.faults_for(&packet, tapped)?;
-        let left = if self.is_bulk(packet.from, packet.to, bytes) {
-            now
-        } else {
-            let up = self.access_of(packet.from).up;
-            up.admit(&mut self.shard.own(packet.from).up_busy, now, bytes)
-                .ok_or(DropCause::UplinkFull)?
-        };
-        let slot = self.shard.own(packet.from);
+        let mut faults = self.faults_for(&packet, tapped)?;
+        let up = self.access_of(packet.from).up;
+        let left = up.admit(&mut self.shard.own(packet.from).up_busy, now, bytes);
+        let mut left = left.ok_or(DropCause::UplinkFull)?;
+        self.overtake_streams((packet.from, Direction::Up), bytes);
+        let is_reliable = self.world.transport != Transport::Ideal;
+        if is_reliable {
+            left += self
+                .connection_delay(&packet, bytes)
+                .ok_or(DropCause::Loss)?;
+            // That delay has the loss of link rules in it.
+            if let Some(faults) = &mut faults {
+                faults.loss = tapped.map_or(0.0, |tapped| tapped.loss);
+            }
+        }
+        let bad = (!is_reliable).then_some(&mut self.shard.own(packet.from).bad);
         let Verdict::Arrives {
             after,
             copy,
             corrupt,
-        } = self
-            .world
-            .network
-            .judge(curve, seed, &packet, &mut slot.bad)
+        } = self.world.network.judge(curve, seed, &packet, bad)
         else {
             return Err(DropCause::Loss);
         };
@@ -294,7 +299,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// What is understood of a packet whose bits flip on the way; `None` if the codec notices. What
     /// it was turned into, or why not, is recorded.
     #[cold]
-    fn garble(
+    pub(crate) fn garble(
         &mut self,
         packet: &Packet,
         message: &P::Message,
@@ -327,7 +332,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
 
     /// What the receiver's NAT will see of a packet that passes the sender's.
     #[inline]
-    fn map_outbound(&mut self, from: Peer, to: Peer) -> Source {
+    pub(crate) fn map_outbound(&mut self, from: Peer, to: Peer) -> Source {
         let now = self.shard.now;
         let nat = self
             .shard
@@ -336,6 +341,15 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             .as_deref_mut()
             .and_then(|condition| condition.nat.as_mut());
         nat.map_or(Source::PUBLIC, |nat| nat.outbound(to, now))
+    }
+
+    /// Returns whether the NAT of `to`, if it has one, admits a packet.
+    #[inline]
+    pub(crate) fn passes_nat(&mut self, from: Peer, to: Peer, source: Source) -> bool {
+        let now = self.shard.now;
+        let condition = (self.shard.slot_mut(to)).and_then(|slot| slot.condition.as_deref_mut());
+        let nat = condition.and_then(|condition| condition.nat.as_mut());
+        nat.is_none_or(|nat| nat.inbound(from, source, now))
     }
 
     /// What rules and taps have in store for a packet; `None` for nothing.
@@ -360,7 +374,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         }
     }
 
-    fn befall(
+    pub(crate) fn befall(
         &self,
         packet: &Packet,
         faults: LinkFaults,
@@ -417,13 +431,9 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         if slot.state != State::Up {
             return self.refuse(from, to, stamp, &parcel, DropCause::PeerDown, cause);
         }
-        let nat = slot
-            .condition
-            .as_deref_mut()
-            .and_then(|condition| condition.nat.as_mut());
-        if let Some(nat) = nat.filter(|_| !parcel.queued && from != to)
-            && !nat.inbound(from, parcel.source, now)
-        {
+        let down = slot.access(&self.world.accesses).down;
+        let is_new = !parcel.queued && from != to;
+        if is_new && slot.condition.is_some() && !self.passes_nat(from, to, parcel.source) {
             // Silently: the sender learns nothing, as on the Internet.
             self.lose(
                 from,
@@ -435,11 +445,10 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             );
             return;
         }
-        let down = slot.access(&self.world.accesses).down;
         let mut waits = None;
-        if down.rate.is_some() && !parcel.queued && from != to {
+        if down.rate.is_some() && is_new {
             let bytes = u64::from(parcel.bytes);
-            waits = down.admit(&mut slot.down_busy, now, bytes);
+            waits = down.admit(&mut self.shard.own(to).down_busy, now, bytes);
             if waits.is_none() {
                 self.lose(
                     from,
@@ -451,6 +460,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 );
                 return;
             }
+            self.overtake_streams((to, Direction::Down), bytes);
         }
         if self.world.fifo {
             waits = self.turn_of(stamp, waits);
@@ -483,6 +493,9 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
             bytes,
         };
         let cause = self.log.note_received(&view, cause);
+        if self.world.transport != Transport::Ideal {
+            self.accept(from, to, &message, bytes);
+        }
         self.handle(to, cause, |protocol, cx| {
             protocol.on_message(from, message, cx)
         });
@@ -520,7 +533,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         ) {
             // The packet's own place in the order is free again, and now at its sender.
             let stamp = Stamp {
-                time: self.shard.now + delay,
+                time: self.shard.now + delay.max(self.world.transport.detection(false)),
                 dest: from.0,
                 source: stamp.source,
                 order: stamp.order,
@@ -529,18 +542,22 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 stamp,
                 Pending {
                     cause,
-                    input: Input::Unreachable { peer: to },
+                    input: Input::Unreachable {
+                        peer: to,
+                        is_dial: true,
+                    },
                 },
             );
         }
     }
 
     /// The sender hears that `other` could not be reached.
-    pub(crate) fn unreachable(&mut self, peer: Peer, other: Peer, cause: Cause) {
-        if !self.is_up(peer) {
+    pub(crate) fn unreachable(&mut self, peer: Peer, other: Peer, is_dial: bool, cause: Cause) {
+        if !self.is_up(peer) || is_dial && self.has_reconnected(peer, other) {
             self.shard.counts.ignored += 1;
             return;
         }
+        self.disconnect(peer, other);
         let cause = self
             .log
             .note(self.shard.now, peer, cause, |_| What::Unreachable {

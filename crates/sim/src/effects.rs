@@ -162,6 +162,22 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.handle(peer, cause, |protocol, cx| protocol.on_timer(timer, cx));
     }
 
+    /// Reports back-pressure, unless the life that sent the data is over.
+    pub(crate) fn written(&mut self, peer: Peer, to: Peer, bytes: u32, life: u32, cause: Cause) {
+        if self.lives(peer, life) {
+            self.handle(peer, cause, |it, cx| it.on_written(to, bytes.into(), cx));
+        }
+    }
+
+    /// Reports a message that is partly here.
+    pub(crate) fn arriving(&mut self, peer: Peer, from: Peer, bytes: u32) {
+        if self.is_up(peer) {
+            self.handle(peer, Cause::NONE, |it, cx| {
+                it.on_arriving(from, bytes.into(), cx)
+            });
+        }
+    }
+
     /// The local application asks.
     pub(crate) fn command(
         &mut self,

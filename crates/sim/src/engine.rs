@@ -14,7 +14,7 @@ use crate::queue::Stamp;
 use crate::shard::{self, Counts, Input, Pending, RUN, Shard, Stage};
 use crate::slot::Slot;
 use crate::world::{Frames, Placed, World};
-use crate::{Host, Network, SetupError};
+use crate::{Host, Network, SetupError, Transport};
 
 /// What a simulation is made of.
 pub struct Start<P: Protocol, R> {
@@ -73,7 +73,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         start.network.check()?;
         let log = Journal::new(start.recorder);
         let mut shard = Shard::new(0, 0, start.network.window(), log.watches_steps());
-        shard.bulk = start.network.bulk.map(Bulk::new);
+        shard.bulk = start.network.bulk.map(|_| Bulk::new(start.seed));
         let world = World {
             peers: 0,
             seed: start.seed,
@@ -86,6 +86,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             taps: Vec::new(),
             records_taps: false,
             fifo: false,
+            transport: Transport::Ideal,
             detailed: None,
             sieve: None,
             placed: Arc::new(Placed::new(start.seed)),
@@ -119,8 +120,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         let shard = &mut self.shards[at];
         let (mut agenda, mut flows, mut before) = (None, None, Some(limit));
         if is_due || shard.bulk.is_some() {
-            // What is on the agenda comes before everything else at its instant, and then flows
-            // that complete.
+            // What is on the agenda comes before everything else at its instant, and then
+            // what happens on streams.
             agenda = is_due.then_some(self.horizon);
             flows = shard
                 .bulk
@@ -148,7 +149,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             None => match (agenda, flows) {
                 (Some(agenda), flows) if flows.is_none_or(|flows| agenda <= flows) => self.act(),
                 (_, Some(flows)) => {
-                    Stage::new(&self.world, shard, &mut self.log).complete_flows(flows);
+                    Stage::new(&self.world, shard, &mut self.log).run_streams(flows);
                     self.now = shard.now;
                     true
                 }
@@ -227,6 +228,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
                 detail: detail.into(),
             });
         self.world.link_rules.set(id, rule);
+        self.reroute_streams(None);
     }
 
     pub(crate) fn lift_rule(&mut self, id: RuleId) {
@@ -236,6 +238,16 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
                     name: rule.what.name(),
                     detail: format!("{rule} is over").into(),
                 });
+            self.reroute_streams(None);
+        }
+    }
+
+    /// Applies a change of the network to the streams of `peer`, or to all streams.
+    pub(crate) fn reroute_streams(&mut self, peer: Option<Peer>) {
+        let shard = &mut self.shards[0];
+        if shard.bulk.is_some() {
+            shard.now = self.now;
+            Stage::new(&self.world, shard, &mut self.log).reroute_streams(peer);
         }
     }
 

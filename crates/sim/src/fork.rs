@@ -122,6 +122,7 @@ impl<P: Protocol<Command: Clone> + Clone, H: Clone> Clone for Slot<P, H> {
             protocol: self.protocol.clone(),
             host: self.host.clone(),
             condition: self.condition.clone(),
+            connections: self.connections.clone(),
             ..*self
         }
     }
@@ -150,7 +151,16 @@ impl<P: Protocol<Command: Clone> + Clone, H: Clone> Clone for Input<P, H> {
                 command: command.clone(),
                 life: *life,
             },
-            Input::Unreachable { peer } => Input::Unreachable { peer: *peer },
+            &Input::Unreachable { peer, is_dial } => Input::Unreachable { peer, is_dial },
+            Input::Written { to, bytes, life } => Input::Written {
+                to: *to,
+                bytes: *bytes,
+                life: *life,
+            },
+            Input::Arriving { from, bytes } => Input::Arriving {
+                from: *from,
+                bytes: *bytes,
+            },
             Input::Held { parcel, life } => Input::Held {
                 parcel: parcel.clone(),
                 life: *life,

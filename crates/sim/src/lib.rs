@@ -23,7 +23,8 @@
 //! # System model
 //!
 //! A message passes through the sender's uplink, the network and the receiver's downlink
-//! ([`network`]). A peer that is down receives nothing and loses its timers; senders are notified
+//! ([`network`]). Bulk data travels on ordered, reliable streams that share these links
+//! ([`Network::bulk`]). A peer that is down receives nothing and loses its timers; senders are notified
 //! after a delay ([`Detection`]). A panic in a handler crashes only that peer ([`Panic`]).
 //! Simulated failures are data; only invalid requests of the caller are errors ([`SetupError`],
 //! [`ControlError`]).
@@ -74,7 +75,7 @@
 //! | `engine`, `world`, `shard` | [`Simulation`] and its step; state shared by all peers; a subset of the peers |
 //! | `effects`, `deliver`, `lifecycle` | one step: handlers and their effects; message delivery; joins, crashes, faults and panics |
 //! | `disk` | persistent state, restored after a crash |
-//! | `bulk` | large messages as flows that share access links |
+//! | `bulk`, `streams`, `connections` | bulk data and its faults; the streams that carry it; handshakes |
 //! | `condition`, `clock`, `link_rules` | paused and slow peers; clock errors; per-link rules |
 //! | `show` | records of the fields that a protocol shows |
 //! | `adversary`, [`byzantine`] | [`Adversary`], Byzantine peers; protocol-independent behaviours |
@@ -88,6 +89,7 @@ mod bulk;
 pub mod byzantine;
 mod clock;
 mod condition;
+mod connections;
 mod control;
 mod deliver;
 mod disk;
@@ -113,6 +115,7 @@ mod slab;
 mod slot;
 pub mod statistics;
 mod stepping;
+mod streams;
 mod window;
 mod world;
 
@@ -128,7 +131,7 @@ pub use laws::{Law, Violation, Watch};
 pub use lifecycle::{Panic, said};
 pub use link_rules::RuleId;
 pub use network::{
-    Access, Detection, Impairment, Jitter, Latency, Link, Loss, NatKind, Network, Spread,
+    Access, Detection, Impairment, Jitter, Latency, Link, Loss, NatKind, Network, Spread, Transport,
 };
 #[allow(deprecated, reason = "released items stay")]
 pub use released::{Bend, Bent, Encode, Garble, Setup, Sight};

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! A crash takes nothing with it but the peer's future: its protocol and host stay to be looked at,
-//! its messages that are under way still arrive, and its timers, being of a life that is over, fire
+//! its messages that have left still arrive, and its timers, being of a life that is over, fire
 //! no more. A restart makes the protocol anew from what it had saved ([`crate::disk`]).
 
 use core::any::Any;
@@ -24,6 +24,7 @@ use crate::{Host, Simulation};
 impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
     /// A peer that waits comes up: its protocol starts, then its host.
     pub(crate) fn join(&mut self, peer: Peer) {
+        self.prepare_start(peer, State::Waiting);
         let Some(slot) = self
             .shard
             .slot_mut(peer)
@@ -37,9 +38,17 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let cause = self
             .log
             .note(self.shard.now, peer, Cause::NONE, |_| What::Up);
+        self.reroute_streams(Some(peer));
         self.handle(peer, cause, |protocol, cx| protocol.start(cx));
         if self.is_up(peer) {
             self.tell(peer, cause, |host, world| host.on_start(world));
+        }
+    }
+
+    /// Closes the connections that others still have to `peer`, if it is in `state`.
+    fn prepare_start(&mut self, peer: Peer, state: State) {
+        if self.shard.slot(peer).is_some_and(|it| it.state == state) {
+            self.reset_streams(peer);
         }
     }
 
@@ -55,17 +64,19 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         };
         slot.state = State::Down;
         slot.life += 1;
+        slot.connections = None;
         self.shard.counts.up -= 1;
         self.shard.counts.crashes += 1;
         self.log
             .note(self.shard.now, peer, cause, |_| What::Down { why });
         self.abandon(peer);
-        self.break_flows(peer);
+        self.reroute_streams(Some(peer));
     }
 
     /// A peer that is down comes up again: with a fresh state and an empty disk, or with what it
     /// had saved. A protocol that saves nothing goes on with the memory it had.
     fn restart(&mut self, peer: Peer, fresh: Option<Box<(P, H)>>) {
+        self.prepare_start(peer, State::Down);
         let saved = self.saved(peer);
         let Some(slot) = self
             .shard
@@ -128,9 +139,6 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
                 self.condition(peer).access = access;
                 let access = self.access_of(peer);
                 self.shard.own(peer).change_access(before, access, now);
-                if let Some(bulk) = &mut self.shard.bulk {
-                    bulk.set_access(now, peer, access);
-                }
             }
             PeerFault::Bend(adversary) => self.condition(peer).adversary = adversary,
             PeerFault::Disk(disk) => {
@@ -147,6 +155,7 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         self.recover(peer);
         self.log
             .note(now, peer, Cause::NONE, |_| What::Fault { name, detail });
+        self.reroute_streams(Some(peer));
     }
 }
 

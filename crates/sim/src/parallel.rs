@@ -17,7 +17,7 @@
 //! hour costs nothing.
 //!
 //! A recorded run is computed on one thread, because a record's number is its place in the order of
-//! all; so is one whose lookahead is zero, or whose network has flows, which couple all peers. All
+//! all; so is one whose lookahead is zero, or whose network has streams, which couple all peers. All
 //! give the identical result, as they must.
 
 use core::time::Duration;

@@ -76,6 +76,19 @@ pub(crate) enum Input<P: Protocol, H> {
     },
     Unreachable {
         peer: Peer,
+        /// Whether a dial has failed, as opposed to an open connection.
+        is_dial: bool,
+    },
+    /// A stream has taken bulk data.
+    Written {
+        to: Peer,
+        bytes: u32,
+        life: u32,
+    },
+    /// A part of a message with bulk data arrives.
+    Arriving {
+        from: Peer,
+        bytes: u32,
     },
     /// A message that a Byzantine peer held back sets out.
     Held {
@@ -203,7 +216,7 @@ pub(crate) struct Shard<P: Protocol, H> {
     pub(crate) now: Time,
     pub(crate) slots: Vec<Slot<P, H>>,
     pub(crate) queue: Queue<Pending<P, H>>,
-    /// Large messages, if the network has them as flows: then there is one shard only.
+    /// The streams, if the network has any: then there is one shard only.
     pub(crate) bulk: Option<Bulk<P>>,
     /// Empty unless links are FIFO.
     pub(crate) fifo: Fifo<P>,
@@ -417,7 +430,12 @@ impl<'a, P: Protocol, H: Host<P>> Stage<'a, P, H> {
             Input::Packet(parcel) => self.arrive(stamp, parcel, cause),
             Input::Timer { timer, life } => self.fire(peer, timer, life, cause),
             Input::Command { command, life } => self.command(peer, *command, life, cause),
-            Input::Unreachable { peer: other } => self.unreachable(peer, other, cause),
+            Input::Unreachable {
+                peer: other,
+                is_dial,
+            } => self.unreachable(peer, other, is_dial, cause),
+            Input::Written { to, bytes, life } => self.written(peer, to, bytes, life, cause),
+            Input::Arriving { from, bytes } => self.arriving(peer, from, bytes),
             Input::Held { parcel, life } => self.let_go(peer, *parcel, life, cause),
             Input::Injected(parcel) => self.injected(peer, *parcel),
             Input::Join => self.join(peer),

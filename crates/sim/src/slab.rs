@@ -21,6 +21,10 @@ impl<T> Slab<T> {
         }
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.values.len() - self.free.len()
+    }
+
     /// Stores `value`, and returns its key.
     pub(crate) fn insert(&mut self, value: T) -> usize {
         let key = self.free.pop().unwrap_or_else(|| {

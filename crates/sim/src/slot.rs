@@ -1,9 +1,10 @@
-//! [`Slot`]: what the engine keeps of one peer besides its protocol and host: 48 bytes.
+//! [`Slot`]: what the engine keeps of one peer besides its protocol and host: 56 bytes.
 
 use peerglass_core::{Protocol, Time};
 
 use crate::Access;
 use crate::condition::Condition;
+use crate::connections::Connections;
 
 /// One peer's place in the engine.
 ///
@@ -31,6 +32,8 @@ pub(crate) struct Slot<P: Protocol, H> {
     pub(crate) up_busy: Time,
     /// When the downlink will be idle.
     pub(crate) down_busy: Time,
+    /// Its connections, if they cost handshakes.
+    pub(crate) connections: Option<Box<Connections>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +52,7 @@ impl<P: Protocol, H> Slot<P, H> {
             count: 0,
             up_busy: Time::ZERO,
             down_busy: Time::ZERO,
+            connections: None,
             condition: None,
             life: 0,
             access: 0,

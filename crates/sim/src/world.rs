@@ -1,14 +1,15 @@
 //! [`World`]: what all peers share and no event changes. Shards on several threads read it at the
 //! same time; it changes only between windows.
 
+use core::time::Duration;
 use std::sync::Arc;
 
 use peerglass_core::codec::{Codec, PacketView};
 use peerglass_core::{Acquaintances, Key, KeySeed, Known, Peer, Protocol};
 
-use crate::link_rules::LinkRules;
+use crate::link_rules::{LinkFaults, LinkRules};
 use crate::network::Curve;
-use crate::{Access, Detailed, LinkFault, Network, Sieve};
+use crate::{Access, Detailed, LinkFault, Network, Sieve, Transport};
 
 /// Looks at every packet that a peer sends, and meddles with it: not at all, in one way, or in
 /// several.
@@ -107,6 +108,7 @@ pub(crate) struct World<P: Protocol> {
     pub(crate) records_taps: bool,
     /// Whether links are FIFO ([`crate::fifo`]).
     pub(crate) fifo: bool,
+    pub(crate) transport: Transport,
     pub(crate) placed: Arc<Placed>,
     /// The peers whose steps are recorded, unless all are ([`crate::window`]).
     pub(crate) detailed: Option<Detailed>,
@@ -114,9 +116,47 @@ pub(crate) struct World<P: Protocol> {
     pub(crate) sieve: Option<Sieve>,
 }
 
+/// The network from one peer to another, as a connection sees it.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) struct Route {
+    /// The typical round-trip time, with the delays of link rules.
+    pub(crate) round_trip: Duration,
+    /// The delay that link rules add in this direction.
+    pub(crate) delay: Duration,
+    /// The fraction of packets that are lost in this direction.
+    pub(crate) loss: f64,
+    /// Whether link rules let nothing pass in one direction: no data, or no acknowledgement.
+    pub(crate) is_cut: bool,
+}
+
 impl<P: Protocol> World<P> {
+    pub(crate) fn route(&self, from: Peer, to: Peer) -> Route {
+        let (network, curve) = (&self.network, self.curve.as_deref());
+        let one_way = |from, to| {
+            let faults = self.link_rules.faults_for(from, to, LinkFaults::default());
+            let latency = network.distance(curve, self.seed, from, to) + network.jitter.typical();
+            (faults, latency.saturating_add(faults.delay))
+        };
+        let ((forth, there), (back, home)) = (one_way(from, to), one_way(to, from));
+        let is_cut = [forth, back].iter().any(|it| it.cut || it.loss >= 1.0);
+        Route {
+            round_trip: there.saturating_add(home),
+            delay: forth.delay,
+            loss: self.loss(from, to),
+            is_cut,
+        }
+    }
+
+    /// Returns the fraction of packets that are lost from one peer to another.
+    pub(crate) fn loss(&self, from: Peer, to: Peer) -> f64 {
+        let mut faults = self.link_rules.faults_for(from, to, LinkFaults::default());
+        faults.add(LinkFault::Loss(self.network.loss.rate()));
+        faults.loss
+    }
+
     /// Whether nothing but loss and latency befalls a message, unless a rule is about it or
-    /// something is the matter with its sender or its receiver: no taps, no narrow links, no flows.
+    /// something is the matter with its sender or its receiver: no taps, no narrow links, no
+    /// streams, no handshakes.
     pub(crate) fn is_plain(&self) -> bool {
         let is_wide = |access: &Access| access.up.rate.is_none() && access.down.rate.is_none();
         let Network {
@@ -125,6 +165,7 @@ impl<P: Protocol> World<P> {
         self.taps.is_empty()
             && !self.fifo
             && bulk.is_none()
+            && self.transport == Transport::Ideal
             && impairment.is_none()
             && matches!(&self.accesses[..], [all] if is_wide(all))
     }
@@ -201,6 +242,7 @@ impl<P: Protocol> Clone for World<P> {
             taps: self.taps.clone(),
             records_taps: self.records_taps,
             fifo: self.fifo,
+            transport: self.transport,
             detailed: self.detailed.clone(),
             sieve: self.sieve,
             placed: Arc::clone(&self.placed),

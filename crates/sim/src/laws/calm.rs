@@ -76,6 +76,7 @@ impl<P: Protocol, H: Host<P>> Simulation<P, H, Off> {
             }
             Stage::new(&self.world, shard, &mut self.log).resume(peer);
         }
+        self.reroute_streams(None);
         self.exchange();
     }
 }

@@ -30,6 +30,7 @@ pub mod nat;
 mod normal;
 #[cfg(test)]
 mod tests;
+pub(crate) mod transport;
 
 use core::time::Duration;
 
@@ -46,6 +47,7 @@ pub use latency::{
 pub use link::{Access, Link};
 pub use loss::Loss;
 pub use nat::{Nat, NatKind, Source};
+pub use transport::Transport;
 
 pub(crate) use latency::Curve;
 
@@ -66,8 +68,10 @@ pub struct Network {
     pub impairment: Impairment,
     /// The access links of every peer that is not given others.
     pub access: Access,
-    /// Messages of so many bytes or more share access links max-min fairly, as flows ([`flow`]),
-    /// instead of queueing for them. `None`: all queue.
+    /// The size from which messages travel on streams, in bytes. So do smaller ones for which the
+    /// protocol [asks](peerglass_core::Protocol::streamed). Each direction of a pair of peers has
+    /// one ordered, reliable stream, and streams share access links max-min fairly ([`flow`]).
+    /// `None`: there are no streams, and every message is a packet.
     pub bulk: Option<u64>,
     /// When a sender hears that a receiver is down.
     pub detection: Detection,
@@ -180,21 +184,22 @@ impl Network {
     #[must_use]
     #[inline]
     pub fn verdict(&self, seed: u64, packet: &Packet, bad: &mut bool) -> Verdict {
-        self.judge(None, seed, packet, bad)
+        self.judge(None, seed, packet, Some(bad))
     }
 
-    /// The same, with the latency's curve.
+    /// The same, with the latency's curve. Without the state of a link, the packet is not lost.
     pub(crate) fn judge(
         &self,
         curve: Option<&Curve>,
         seed: u64,
         packet: &Packet,
-        bad: &mut bool,
+        bad: Option<&mut bool>,
     ) -> Verdict {
         let mut dice = Rng::for_step(seed ^ PACKETS, packet.from, packet.order);
-        let Some(after) = self.pass(curve, seed, packet, bad, &mut dice) else {
+        if bad.is_some_and(|bad| self.loss.lose(bad, &mut dice)) {
             return Verdict::Lost(DropCause::Loss);
-        };
+        }
+        let after = self.transit(curve, seed, packet, &mut dice);
         if self.impairment.is_none() {
             Verdict::Arrives {
                 after,
@@ -215,29 +220,18 @@ impl Network {
         packet: &Packet,
         bad: &mut bool,
     ) -> Option<Duration> {
-        self.pass(
-            curve,
-            seed,
-            packet,
-            bad,
-            &mut Rng::for_step(seed ^ PACKETS, packet.from, packet.order),
-        )
-    }
-
-    #[inline]
-    fn pass(
-        &self,
-        curve: Option<&Curve>,
-        seed: u64,
-        packet: &Packet,
-        bad: &mut bool,
-        dice: &mut Rng,
-    ) -> Option<Duration> {
-        if self.loss.lose(bad, dice) {
+        let mut dice = Rng::for_step(seed ^ PACKETS, packet.from, packet.order);
+        if self.loss.lose(bad, &mut dice) {
             None
         } else {
-            Some(self.transit(curve, seed, packet, dice))
+            Some(self.transit(curve, seed, packet, &mut dice))
         }
+    }
+
+    /// Returns the latency of a packet that is neither lost nor impaired.
+    pub(crate) fn latency_of(&self, curve: Option<&Curve>, seed: u64, packet: &Packet) -> Duration {
+        let mut rng = Rng::for_step(seed ^ PACKETS, packet.from, packet.order);
+        self.transit(curve, seed, packet, &mut rng)
     }
 
     /// Apart, because few networks have it and the way past it is to be short.

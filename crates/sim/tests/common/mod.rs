@@ -18,12 +18,16 @@ pub struct Puppet {
     pub timers: Vec<(Time, u64)>,
     pub lost: Vec<(Time, Peer)>,
     pub commands: Vec<Time>,
+    pub written: Vec<(Time, u64)>,
+    pub arriving: Vec<(Time, u64)>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Word {
     /// A number, and how many bytes it pretends to have.
     Say { value: u64, bytes: u64 },
+    /// So many bytes of bulk data, which ask for a stream. They are heard as that number.
+    Data(u32),
     /// Answer with `Say`.
     Ask(u64),
     /// Send on to a random peer, as often as it says, to as many as it says.
@@ -59,6 +63,7 @@ impl Describe for Word {
     fn name(&self) -> &'static str {
         match self {
             Word::Say { .. } => "SAY",
+            Word::Data(_) => "DATA",
             Word::Ask(_) => "ASK",
             Word::Flood { .. } => "FLOOD",
             Word::Poison => "POISON",
@@ -115,6 +120,7 @@ impl Protocol for Puppet {
     fn on_message(&mut self, from: Peer, message: Word, cx: &mut Cx<'_, Self>) {
         match message {
             Word::Say { value, .. } => self.heard.push((cx.now(), from, value)),
+            Word::Data(bytes) => self.heard.push((cx.now(), from, bytes.into())),
             Word::Ask(value) => cx.send(from, Word::Say { value, bytes: 10 }),
             Word::Flood { hops: 0, .. } => cx.emit(Told(0)),
             Word::Flood { hops, fanout } => {
@@ -172,6 +178,21 @@ impl Protocol for Puppet {
         self.lost.push((cx.now(), peer));
     }
 
+    fn streamed(message: &Word) -> Option<u32> {
+        match message {
+            Word::Data(bytes) => Some(*bytes),
+            _ => None,
+        }
+    }
+
+    fn on_written(&mut self, _: Peer, bytes: u64, cx: &mut Cx<'_, Self>) {
+        self.written.push((cx.now(), bytes));
+    }
+
+    fn on_arriving(&mut self, _: Peer, bytes: u64, cx: &mut Cx<'_, Self>) {
+        self.arriving.push((cx.now(), bytes));
+    }
+
     fn peers(&self, _: &mut dyn FnMut(Peer)) {}
 }
 
@@ -205,6 +226,7 @@ pub type Sim = Simulation<Puppet, Ear, Vec<Record>>;
 pub fn wire_len(word: &Word) -> u64 {
     match word {
         Word::Say { bytes, .. } => *bytes,
+        Word::Data(bytes) => u64::from(*bytes),
         _ => 10,
     }
 }

@@ -4,7 +4,7 @@
 //! matters of them is when they arrive, and that follows from how the access links are shared: each
 //! flow has a rate at any time, and the rates change only when a flow begins or ends. So there are
 //! two events for each transfer instead of thousands. Long TCP flows come close to max-min
-//! fairness; slow start, round-trip times and queues are left out.
+//! fairness. Queues are left out, and the caller expresses slow start as a limit on a flow.
 //!
 //! ```text
 //!   rate
@@ -16,9 +16,9 @@
 //!
 //! A flow passes its sender's uplink and its receiver's downlink; the network between them is never
 //! the bottleneck. Rates are max-min fair (`share`), and computed anew for the flows that a change
-//! can reach: those connected with it by links that have a limit. Changes at one instant are
-//! computed once. In a swarm all flows are mostly connected, so a change costs time in proportion
-//! to all of them, 0.1 to 0.3 µs for each: ten thousand connected flows in 1 to 3 ms (`engine_cost`
+//! can reach: those connected with it by links that are full (`rates`). Changes at one instant are
+//! computed once. If all links of a swarm are full, a change costs time in proportion to all
+//! flows, 0.1 to 0.3 µs for each: ten thousand connected flows in 1 to 3 ms (`engine_cost`
 //! measures it).
 //!
 //! # Exactness
@@ -28,6 +28,7 @@
 //! it is. Bytes are whole numbers: a flow that completes has delivered exactly what it was to, and
 //! one that is cancelled says how many.
 
+mod rates;
 mod share;
 mod table;
 #[cfg(test)]
@@ -38,8 +39,8 @@ use std::collections::BinaryHeap;
 
 use peerglass_core::{Peer, Time};
 
-use share::{Path, max_min};
-use table::{Direction, LinkId, Shared, Table};
+pub(crate) use table::Direction;
+use table::{LinkId, Table};
 
 /// A transfer that is to begin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,6 +104,11 @@ impl Flows {
     ///
     /// Time never goes back: a `now` before the last one that was given counts as that.
     pub fn start(&mut self, now: Time, flow: Flow) -> bool {
+        self.start_limited(now, flow, None)
+    }
+
+    /// Like [`Flows::start`], for a transfer that takes at most `limit` bits a second.
+    pub(crate) fn start_limited(&mut self, now: Time, flow: Flow, limit: Option<f64>) -> bool {
         self.advance(now);
         let Flow {
             id,
@@ -121,6 +127,7 @@ impl Flows {
             [Some((from, Direction::Up)), Some((to, Direction::Down))]
         };
         let place = self.table.insert(self.now, id, bytes, links);
+        self.table.flows[place as usize].limit = limit;
         for (link, rate) in links.into_iter().flatten().zip([up, down]) {
             self.set_rate(link, rate);
         }
@@ -159,6 +166,26 @@ impl Flows {
         for (direction, rate) in [(Direction::Up, up), (Direction::Down, down)] {
             self.set_rate((peer, direction), rate);
         }
+    }
+
+    /// Pauses the flows of a link for the time that a packet of `bytes` occupies it.
+    pub(crate) fn yield_to(&mut self, now: Time, link: LinkId, bytes: u64) {
+        if self.table.link(link).is_none() {
+            return;
+        }
+        self.advance(now);
+        self.settle();
+        let Some(link) = self.table.link(link) else {
+            return;
+        };
+        let link = &self.table.links[link as usize];
+        let Some(rate) = link.rate else { return };
+        for place in &link.flows {
+            let flow = &mut self.table.flows[*place as usize];
+            flow.pause(self.now, 8.0 * bytes as f64 / rate as f64);
+            (self.completions).push(Reverse((flow.finish, flow.id, *place)));
+        }
+        self.forget_void();
     }
 
     /// The transfers that `peer` sends or receives, in the order of their ids.
@@ -233,7 +260,7 @@ impl Flows {
     fn next(&mut self) -> Option<(Time, u32)> {
         while let Some(Reverse((time, id, place))) = self.completions.peek().copied() {
             let flow = self.table.flow(place);
-            if (flow.finish, flow.id) == (time, id) {
+            if (flow.finish, flow.id) == (time, id) && time < Time::MAX {
                 return Some((time, place));
             }
             self.completions.pop();
@@ -255,99 +282,10 @@ impl Flows {
         let link = &mut self.table.links[place as usize];
         if link.rate != rate {
             link.rate = rate;
+            link.is_full = rate.is_some();
             // Those that lose their only limit are not found by way of limited links.
             self.changed_flows.extend(&link.flows);
         }
-    }
-
-    /// Computes the rates of all flows that the changes since the last time can reach.
-    fn settle(&mut self) {
-        if self.changed_flows.is_empty() && self.changed_links.is_empty() {
-            return;
-        }
-        let (flows, capacities) = self.component();
-        let limited = |link: u32| {
-            Some(self.table.links[link as usize].reached)
-                .filter(|(when, _)| *when == self.computations)
-                .map(|(_, index)| index)
-        };
-        let paths: Vec<Path> = flows
-            .iter()
-            .map(|place| {
-                self.table
-                    .flow(*place)
-                    .path
-                    .map(|link| link.and_then(limited))
-            })
-            .collect();
-        for (place, rate) in flows.into_iter().zip(max_min(&capacities, &paths)) {
-            let flow = &mut self.table.flows[place as usize];
-            if flow.rate != rate {
-                flow.change(self.now, rate);
-                if flow.finish < Time::MAX {
-                    self.completions
-                        .push(Reverse((flow.finish, flow.id, place)));
-                }
-            }
-        }
-        self.forget_void();
-    }
-
-    /// The places of the flows that the changes can reach by way of limited links, and the
-    /// capacities of those links.
-    fn component(&mut self) -> (Vec<u32>, Vec<f64>) {
-        self.computations += 1;
-        let Self {
-            table,
-            changed_flows,
-            changed_links,
-            computations,
-            ..
-        } = self;
-        let (mut flows, mut capacities, mut open) = (
-            core::mem::take(changed_flows),
-            Vec::new(),
-            core::mem::take(changed_links),
-        );
-        // A flow that began and ended since has left its place, perhaps to another.
-        flows.retain(|place| table.find(table.flow(*place).id) == Some(*place));
-        flows.sort_unstable();
-        flows.dedup();
-        for place in &flows {
-            let flow = &mut table.flows[*place as usize];
-            flow.reached = *computations;
-            open.extend(flow.path.into_iter().flatten());
-        }
-        while let Some(link) = open.pop() {
-            let Shared {
-                rate: Some(rate),
-                flows: passing,
-                reached,
-                ..
-            } = &mut table.links[link as usize]
-            else {
-                continue;
-            };
-            if reached.0 == *computations || passing.is_empty() {
-                continue;
-            }
-            *reached = (*computations, capacities.len() as u32);
-            capacities.push(*rate as f64);
-            for place in passing {
-                let flow = &mut table.flows[*place as usize];
-                if flow.reached != *computations {
-                    flow.reached = *computations;
-                    flows.push(*place);
-                    open.extend(
-                        flow.path
-                            .into_iter()
-                            .flatten()
-                            .filter(|other| *other != link),
-                    );
-                }
-            }
-        }
-        (flows, capacities)
     }
 
     /// Throws void entries away when they are more than the others.

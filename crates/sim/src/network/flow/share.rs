@@ -24,8 +24,8 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 /// The links that a flow passes, as indices: its sender's uplink and its receiver's downlink, where
-/// they are limited.
-pub(super) type Path = [Option<u32>; 2];
+/// they are limited. A limit of the flow itself is a third link that no other flow passes.
+pub(super) type Path = [Option<u32>; 3];
 
 /// The rate of each flow, in the unit of the capacities. A flow that passes no link has no limit:
 /// its rate is infinite.
@@ -148,13 +148,13 @@ mod tests {
                     ]
                 });
                 let paths = paths
-                    .map(|[up, down]| if up == down { [up, None] } else { [up, down] })
+                    .map(|[up, down]| [up, down.filter(|_| up != down), None])
                     .collect();
                 (capacities, paths)
             })
     }
 
-    fn capacity_free_path() -> impl Strategy<Value = Path> {
+    fn capacity_free_path() -> impl Strategy<Value = [Option<u32>; 2]> {
         [
             proptest::option::weighted(0.8, 0u32..12),
             proptest::option::weighted(0.8, 0u32..12),
@@ -202,7 +202,7 @@ mod tests {
         assert_eq!(
             max_min(
                 &[10.0, 100.0, 60.0],
-                &[[a, c], [a, None], [b, c], [b, None]]
+                &[[a, c, None], [a, None, None], [b, c, None], [b, None, None]]
             ),
             [5.0, 5.0, 50.0, 50.0]
         );
@@ -213,7 +213,11 @@ mod tests {
         // The textbook's line: a link of 1 shared by three, one of which can do 0.1 elsewhere.
         let rates = max_min(
             &[1.0, 0.1],
-            &[[Some(0), Some(1)], [Some(0), None], [Some(0), None]],
+            &[
+                [Some(0), None, Some(1)],
+                [Some(0), None, None],
+                [Some(0), None, None],
+            ],
         );
         assert!(
             (rates[0] - 0.1).abs() < 1e-12
@@ -225,7 +229,10 @@ mod tests {
     #[test]
     fn a_link_without_capacity_stops_its_flows() {
         assert_eq!(
-            max_min(&[0.0, 8.0], &[[Some(0), Some(1)], [None, Some(1)]]),
+            max_min(
+                &[0.0, 8.0],
+                &[[Some(0), Some(1), None], [None, Some(1), None]]
+            ),
             [0.0, 8.0]
         );
     }

@@ -12,7 +12,7 @@ use peerglass_core::{Peer, Time};
 
 /// A direction of a peer's access.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Direction {
+pub(crate) enum Direction {
     Up,
     Down,
 }
@@ -36,6 +36,8 @@ pub(super) struct Shared {
     pub(super) id: LinkId,
     /// Bits a second, if it is limited.
     pub(super) rate: Option<u64>,
+    /// Whether it may be what limits a flow. Changes spread only through such links.
+    pub(super) is_full: bool,
     /// The places of its flows, in no particular order. The place of a link without any is free.
     pub(super) flows: Vec<u32>,
     /// The last computation that reached it, and its index in that.
@@ -49,6 +51,8 @@ pub(super) struct Active {
     pub(super) bytes: u64,
     /// The places of its links: none for a peer's transfer to itself.
     pub(super) path: [Option<u32>; 2],
+    /// Its own limit in bits a second, if it has one.
+    pub(super) limit: Option<f64>,
     /// What was left at `since`.
     bits_left: f64,
     /// Bits a second from `since` on.
@@ -79,6 +83,13 @@ impl Table {
         self.by_link.get(&id).copied()
     }
 
+    /// Returns the fraction of a limited link that its flows use.
+    pub(super) fn load(&self, link: u32) -> f64 {
+        let link = &self.links[link as usize];
+        let used: f64 = link.flows.iter().map(|place| self.flow(*place).rate).sum();
+        link.rate.map_or(0.0, |rate| used / rate as f64)
+    }
+
     /// Puts a flow that begins now over these links, without a rate. Gives its place.
     pub(super) fn insert(
         &mut self,
@@ -93,6 +104,7 @@ impl Table {
             id,
             bytes,
             path,
+            limit: None,
             bits_left,
             rate: 0.0,
             since: now,
@@ -116,6 +128,7 @@ impl Table {
                 Shared {
                     id,
                     rate: None,
+                    is_full: false,
                     flows: Vec::new(),
                     reached: (0, 0),
                 },
@@ -165,6 +178,12 @@ impl Active {
         } else {
             (self.bits_left - self.rate * elapsed.as_secs_f64()).max(0.0)
         }
+    }
+
+    /// Makes it wait for so many seconds.
+    pub(super) fn pause(&mut self, now: Time, seconds: f64) {
+        (self.bits_left, self.since) = (self.left(now) + self.rate * seconds, now);
+        self.change(now, self.rate);
     }
 
     /// From now on it has this rate.

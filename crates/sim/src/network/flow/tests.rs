@@ -1,3 +1,4 @@
+use super::table::Shared;
 use super::*;
 use core::time::Duration;
 use proptest::prelude::*;

@@ -1,0 +1,165 @@
+//! [`Connections`]: the handshakes that a peer has done, under [`Transport::Quic`].
+//!
+//! A request to a new peer is answered after three round trips:
+//!
+//! ```text
+//!   QUIC handshake ──▶ the protocol is negotiated on a new stream ──▶ request and response
+//! ```
+//!
+//! Each peer keeps its own table, so threads need not share one.
+
+use core::time::Duration;
+
+use peerglass_core::{Peer, Protocol, Rng, Time};
+use peerglass_record::Recorder;
+
+use crate::network::transport::{IDLE_TIMEOUT, packets, retransmission};
+use crate::network::{Packet, Transport};
+use crate::shard::Stage;
+use crate::{Host, Simulation};
+
+/// The real node closes an unused stream after this long.
+pub(crate) const STREAM_IDLE: Duration = Duration::from_secs(30);
+/// It closes a connection without streams after this long.
+const CONNECTION_IDLE: Duration = Duration::from_secs(60);
+/// Separates the RNG of retransmissions from the others.
+pub(crate) const RETRANSMISSIONS: u64 = 0x7265_7365_6e64_2121;
+
+/// The traffic that needs a negotiation of its own.
+#[derive(Clone, Copy)]
+pub(crate) enum Lane {
+    Packets,
+    Stream,
+}
+
+/// The connections of one peer. Every message looks one up, so the sorted part is kept small.
+#[derive(Clone, Default)]
+pub(crate) struct Connections {
+    /// The other peers in order, each with its index in `all`.
+    index: Vec<(Peer, u32)>,
+    all: Vec<Connection>,
+    /// How many were left when the closed ones were last removed.
+    kept: usize,
+}
+
+/// The default is a closed connection.
+#[derive(Clone, Copy, Default)]
+struct Connection {
+    established: Time,
+    closes: Time,
+    /// When the last message from the peer arrived.
+    heard: Option<Time>,
+    /// For each lane, when its negotiation is complete and when it closes.
+    lanes: [(Time, Time); 2],
+}
+
+impl Connection {
+    /// Uses a lane, and returns when it is ready. `step` gives the duration of one round trip of a
+    /// handshake.
+    fn open(&mut self, lane: Lane, now: Time, step: &mut dyn FnMut() -> Duration) -> Time {
+        if now >= self.closes {
+            *self = Self::default();
+            self.established = now + step();
+        }
+        let (ready, closes) = &mut self.lanes[lane as usize];
+        if now >= *closes {
+            *ready = now.max(self.established) + step();
+        }
+        *closes = now.max(*ready) + STREAM_IDLE;
+        self.closes = self.closes.max(*closes + CONNECTION_IDLE);
+        now.max(*ready)
+    }
+}
+
+impl Connections {
+    /// Returns the connection to `peer`, which may be closed.
+    fn to(&mut self, peer: Peer, now: Time) -> &mut Connection {
+        if self.all.len() >= 2 * self.kept {
+            self.remove_closed(now);
+        }
+        let found = self.index.binary_search_by_key(&peer, |it| it.0);
+        let at = found.unwrap_or_else(|at| {
+            self.index.insert(at, (peer, self.all.len() as u32));
+            self.all.push(Connection::default());
+            at
+        });
+        &mut self.all[self.index[at].1 as usize]
+    }
+
+    fn remove_closed(&mut self, now: Time) {
+        let before = core::mem::take(&mut self.all);
+        self.index.retain(|it| now < before[it.1 as usize].closes);
+        for (_, at) in &mut self.index {
+            self.all.push(before[*at as usize]);
+            *at = self.all.len() as u32 - 1;
+        }
+        self.kept = self.all.len() + 1;
+    }
+}
+
+impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
+    /// Sets the model of connections. Call it before the first message is sent.
+    pub fn use_transport(&mut self, transport: Transport) {
+        self.world.transport = transport;
+    }
+}
+
+impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
+    /// Returns when the handshakes are complete that `packet` has to wait for.
+    pub(crate) fn connect(&mut self, packet: &Packet, lane: Lane) -> Time {
+        let (now, world) = (self.shard.now, self.world);
+        if world.transport == Transport::Ideal {
+            return now;
+        }
+        let mut rng = Rng::for_step(world.seed ^ RETRANSMISSIONS, packet.from, !packet.order);
+        let mut step = || {
+            let route = world.route(packet.from, packet.to);
+            let lost = retransmission(2.0, route.loss, &|| route.round_trip, &mut rng);
+            route.round_trip + lost.unwrap_or(IDLE_TIMEOUT)
+        };
+        let connections = &mut self.shard.own(packet.from).connections;
+        let connection = connections.get_or_insert_default().to(packet.to, now);
+        connection.open(lane, now, &mut step)
+    }
+
+    /// Notes that `to` has received a message of `from`, and can answer on the same lane.
+    pub(crate) fn accept(&mut self, from: Peer, to: Peer, message: &P::Message, bytes: u64) {
+        let lane = match self.is_streamed(from, to, message, bytes) {
+            true => Lane::Stream,
+            false => Lane::Packets,
+        };
+        let now = self.shard.now;
+        let connections = self.shard.own(to).connections.get_or_insert_default();
+        let connection = connections.to(from, now);
+        connection.open(lane, now, &mut || Duration::ZERO);
+        connection.heard = Some(now);
+    }
+
+    /// Forgets the connection of `me` to `peer`.
+    pub(crate) fn disconnect(&mut self, me: Peer, peer: Peer) {
+        let now = self.shard.now;
+        if let Some(connections) = &mut self.shard.own(me).connections {
+            *connections.to(peer, now) = Connection::default();
+        }
+    }
+
+    /// Returns whether `peer` has come back while `me` was waiting for a dial to time out.
+    pub(crate) fn has_reconnected(&mut self, me: Peer, peer: Peer) -> bool {
+        let now = self.shard.now;
+        let connections = self.shard.own(me).connections.as_mut();
+        let heard = connections.and_then(|it| it.to(peer, now).heard);
+        heard.is_some_and(|at| now < at + self.world.transport.detection(false))
+    }
+
+    /// Returns how long a message outside streams waits for handshakes and retransmissions, or
+    /// `None` if its connection times out.
+    pub(crate) fn connection_delay(&mut self, packet: &Packet, bytes: u64) -> Option<Duration> {
+        let ready = self.connect(packet, Lane::Packets);
+        let world = self.world;
+        let loss = world.loss(packet.from, packet.to);
+        let round_trip = || world.route(packet.from, packet.to).round_trip;
+        let rng = &mut Rng::for_step(world.seed ^ RETRANSMISSIONS, packet.from, packet.order);
+        let lost = retransmission(packets(bytes), loss, &round_trip, rng)?;
+        Some(ready.since(self.shard.now) + lost)
+    }
+}

@@ -1,0 +1,114 @@
+//! Which flows a change can reach, and their new rates.
+//!
+//! A link with spare capacity limits no flow, so the rates are the same without it. They are
+//! therefore computed over the links that were full before. If that overloads another link, it
+//! joins them and the computation is repeated. Where a hundred peers fetch from twenty, a change
+//! then reaches the flows of one uplink instead of all 2,000.
+
+use core::mem::take;
+use std::cmp::Reverse;
+
+use peerglass_core::Time;
+
+use super::Flows;
+use super::share::{Path, max_min};
+
+/// Rounding leaves the load of a full link closer to 1 than this.
+const ROUNDING: f64 = 1e-9;
+
+impl Flows {
+    /// Computes the rates of all flows that the changes since the last time can reach.
+    pub(super) fn settle(&mut self) {
+        while !self.changed_flows.is_empty() || !self.changed_links.is_empty() {
+            let (flows, links) = self.component();
+            let mut suspects = self.share(&flows, &links);
+            suspects.retain(|link| self.table.load(*link) > 1.0 + ROUNDING);
+            if suspects.is_empty() {
+                for link in links {
+                    self.table.links[link as usize].is_full =
+                        self.table.load(link) > 1.0 - ROUNDING;
+                }
+            } else {
+                for link in suspects {
+                    self.table.links[link as usize].is_full = true;
+                }
+                self.changed_flows = flows;
+            }
+            self.forget_void();
+        }
+    }
+
+    /// Returns the places of the flows that the changes can reach through full links, and of those
+    /// links.
+    fn component(&mut self) -> (Vec<u32>, Vec<u32>) {
+        self.computations += 1;
+        let (table, computation) = (&mut self.table, self.computations);
+        let (mut flows, mut open) = (take(&mut self.changed_flows), take(&mut self.changed_links));
+        // A flow that began and ended since has left its place, perhaps to another.
+        flows.retain(|place| table.find(table.flow(*place).id) == Some(*place));
+        flows.sort_unstable();
+        flows.dedup();
+        for place in &flows {
+            let flow = &mut table.flows[*place as usize];
+            flow.reached = computation;
+            open.extend(flow.path.into_iter().flatten());
+        }
+        let mut links = Vec::new();
+        while let Some(index) = open.pop() {
+            let link = &mut table.links[index as usize];
+            if !link.is_full || link.reached.0 == computation || link.flows.is_empty() {
+                continue;
+            }
+            link.reached = (computation, links.len() as u32);
+            links.push(index);
+            for place in &link.flows {
+                let flow = &mut table.flows[*place as usize];
+                if flow.reached != computation {
+                    flow.reached = computation;
+                    flows.push(*place);
+                    open.extend(flow.path.into_iter().flatten().filter(|it| *it != index));
+                }
+            }
+        }
+        (flows, links)
+    }
+
+    /// Shares `links` among `flows`. Returns the other links on which a flow has become faster.
+    fn share(&mut self, flows: &[u32], links: &[u32]) -> Vec<u32> {
+        let table = &mut self.table;
+        let capacity = |link: &u32| table.links[*link as usize].rate.unwrap_or_default() as f64;
+        let mut capacities: Vec<f64> = links.iter().map(capacity).collect();
+        let index = |link: u32| {
+            let (computation, index) = table.links[link as usize].reached;
+            (computation == self.computations).then_some(index)
+        };
+        let path = |place: &u32| {
+            let flow = table.flow(*place);
+            let [up, down] = flow.path.map(|link| link.and_then(index));
+            capacities.extend(flow.limit);
+            [up, down, flow.limit.map(|_| capacities.len() as u32 - 1)]
+        };
+        let paths: Vec<Path> = flows.iter().map(path).collect();
+        let mut suspects = Vec::new();
+        for ((place, path), rate) in flows.iter().zip(&paths).zip(max_min(&capacities, &paths)) {
+            let flow = &mut table.flows[*place as usize];
+            if rate > flow.rate {
+                let others = flow
+                    .path
+                    .iter()
+                    .zip(path)
+                    .filter(|(_, full)| full.is_none());
+                suspects.extend(others.filter_map(|(link, _)| *link));
+            }
+            if flow.rate != rate {
+                flow.change(self.now, rate);
+                if flow.finish < Time::MAX {
+                    (self.completions).push(Reverse((flow.finish, flow.id, *place)));
+                }
+            }
+        }
+        suspects.sort_unstable();
+        suspects.dedup();
+        suspects
+    }
+}

@@ -1,0 +1,145 @@
+//! [`Transport`]: what connections cost beyond the links that they use.
+//!
+//! Every constant here is a setting of the real node's QUIC transport, or comes from RFC 9002.
+//! None is fitted to a measurement.
+
+use core::time::Duration;
+
+use peerglass_core::{Rng, Time};
+
+/// The model of connections between peers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Transport {
+    /// Connections cost nothing. Streams are reliable, and all other messages are datagrams.
+    #[default]
+    Ideal,
+    /// The real node's transport: handshakes, slow start and packet headers, and lost packets are
+    /// retransmitted.
+    Quic,
+}
+
+/// An IPv4 packet with quinn's largest datagram, 1452 bytes.
+pub(crate) const PACKET: u64 = 1480;
+/// What remains of it without the headers of IP and UDP (28), QUIC (11), the stream frame (7) and
+/// the authentication tag (16).
+const PAYLOAD: u64 = 1418;
+/// A connection on which nothing is acknowledged for this long is closed.
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// A dial that gets no answer fails after this long.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// A receiver may hold an acknowledgement back for this long.
+const ACK_DELAY: Duration = Duration::from_millis(25);
+
+/// The first and the smallest congestion window, in packets.
+const INITIAL_PACKETS: u64 = 32;
+const MIN_PACKETS: f64 = 4.0;
+/// The flow control window of a stream, in bytes.
+const STREAM_WINDOW: u64 = 12 << 20;
+/// The congestion controller ignores the loss of this fraction of a window, and of
+/// `CHANCE_PACKETS` more.
+const RANDOM_LOSS: f64 = 0.05;
+const CHANCE_PACKETS: f64 = 3.0;
+
+impl Transport {
+    /// Returns the bytes on a link for each byte of a stream, without retransmissions.
+    pub(crate) fn overhead(self) -> f64 {
+        match self {
+            Transport::Ideal => 1.0,
+            Transport::Quic => PACKET as f64 / PAYLOAD as f64,
+        }
+    }
+
+    /// Returns how many bytes a stream may have in flight once it has sent `sent`, on a path that
+    /// loses the fraction `loss` of all packets. In slow start, every byte sent adds one.
+    pub(crate) fn window(self, sent: u64, loss: f64) -> f64 {
+        let tolerated = CHANCE_PACKETS / (loss - RANDOM_LOSS).max(0.0);
+        let congestion = tolerated.max(MIN_PACKETS) * PAYLOAD as f64;
+        match self {
+            Transport::Ideal => congestion,
+            Transport::Quic => {
+                congestion.min((INITIAL_PACKETS * PAYLOAD + sent).min(STREAM_WINDOW) as f64)
+            }
+        }
+    }
+
+    /// Returns when a stream continues whose path was broken from `since` until `now`. QUIC finds
+    /// out with its next probe, and doubles the interval between probes.
+    pub(crate) fn resumption(self, since: Time, now: Time, round_trip: Duration) -> Time {
+        let (mut probe, mut interval) = (since, probe_timeout(round_trip));
+        while self == Transport::Quic && probe < now {
+            probe += interval;
+            interval = interval.saturating_mul(2);
+        }
+        probe.min(since + IDLE_TIMEOUT).max(now)
+    }
+
+    /// Returns the least time that it takes to notice that a peer is down. A host refuses a TCP
+    /// connection, but ignores QUIC packets.
+    pub(crate) fn detection(self, is_connected: bool) -> Duration {
+        match self {
+            Transport::Ideal => Duration::ZERO,
+            Transport::Quic if is_connected => IDLE_TIMEOUT,
+            Transport::Quic => HANDSHAKE_TIMEOUT,
+        }
+    }
+}
+
+/// Returns the number of packets that `bytes` take.
+pub(crate) fn packets(bytes: u64) -> f64 {
+    bytes.div_ceil(PAYLOAD) as f64
+}
+
+/// Draws the time until the last of `packets` has been retransmitted, if each is lost with the
+/// probability `loss`. Returns `None` if the connection times out first. Most messages lose
+/// nothing, and save computing `round_trip`.
+pub(crate) fn retransmission(
+    mut packets: f64,
+    loss: f64,
+    round_trip: &dyn Fn() -> Duration,
+    rng: &mut Rng,
+) -> Option<Duration> {
+    let (mut delay, mut interval) = (Duration::ZERO, Duration::ZERO);
+    while loss > 0.0 && !rng.chance(libm::pow(1.0 - loss, packets.max(1.0))) {
+        interval = probe_timeout(round_trip()).max(2 * interval);
+        delay = Some(delay + interval).filter(|it| *it < IDLE_TIMEOUT)?;
+        packets *= loss;
+    }
+    Some(delay)
+}
+
+/// The time until an unacknowledged packet is sent again (RFC 9002, section 6.2.1), on a path
+/// without jitter.
+fn probe_timeout(round_trip: Duration) -> Duration {
+    round_trip.saturating_add(ACK_DELAY)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ROUND_TRIP: Duration = Duration::from_millis(75);
+
+    #[test]
+    fn a_lost_packet_is_retransmitted_at_doubling_intervals() {
+        let rng = &mut Rng::new(1);
+        let draws = (0..20_000).flat_map(|_| retransmission(1.0, 0.1, &|| ROUND_TRIP, rng));
+        let mean = draws.sum::<Duration>().as_secs_f64() / 20_000.0;
+        let expected: f64 = (1..7).map(|n| 0.1_f64.powi(n) * 0.05 * 2_f64.powi(n)).sum();
+        assert!((mean / expected - 1.0).abs() < 0.05, "{mean}");
+        assert_eq!(retransmission(1.0, 1.0, &|| ROUND_TRIP, rng), None);
+    }
+
+    #[test]
+    fn probes_after_an_outage_follow_at_doubling_intervals() {
+        let after = |transport: Transport, ms| {
+            transport.resumption(Time::ZERO, Time::from_millis(ms), ROUND_TRIP)
+        };
+        let probes = [100, 300, 300, 700, 3100].map(Time::from_millis);
+        assert_eq!(
+            [1, 101, 300, 301, 2000].map(|ms| after(Transport::Quic, ms)),
+            probes
+        );
+        assert_eq!(after(Transport::Ideal, 2000), Time::from_millis(2000));
+    }
+}

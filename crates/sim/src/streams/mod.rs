@@ -1,0 +1,259 @@
+//! [`Streams`]: ordered, reliable byte streams between peers, at flow level.
+//!
+//! Each direction of a pair of peers has one stream. It is one flow of [`crate::network::flow`]
+//! however many messages wait in it, so streams share access links fairly.
+//!
+//! ```text
+//!   queue ──▶ send buffer ──▶ flow ──▶ retransmission of the last packets ──▶ latency ──▶ receiver
+//!          │                   │                                           │
+//!       Written             Progress                                      Left
+//! ```
+//!
+//! A message stays in its stream until its last byte has left, so every change of the stream's
+//! [`Path`] acts on the bytes that remain. This module knows no protocol: [`crate::bulk`] keeps the
+//! messages and acts on the [`News`].
+
+mod stream;
+
+use core::mem::take;
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use peerglass_core::{Peer, Time};
+use peerglass_record::{Cause, DropCause};
+
+use crate::network::Transport;
+use crate::network::flow::{Direction, Flows};
+use crate::world::Route;
+use stream::{Stream, Wires};
+
+/// The sender and the receiver of a stream.
+pub(crate) type Pair = (Peer, Peer);
+
+/// What lies between the ends of a stream.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) struct Path {
+    /// The sender's uplink and the receiver's downlink in bits a second, if they are limited.
+    pub(crate) up: Option<u64>,
+    pub(crate) down: Option<u64>,
+    pub(crate) route: Route,
+    pub(crate) outage: Option<Outage>,
+}
+
+/// A reason why no bytes move.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) struct Outage {
+    /// Its end, as far as that is known.
+    pub(crate) until: Time,
+    /// The connection closes when it has been stalled for this long.
+    pub(crate) timeout: Duration,
+    /// Why the messages are lost then.
+    pub(crate) cause: DropCause,
+}
+
+/// A message in a stream.
+#[derive(Clone, Copy)]
+pub(crate) struct Item {
+    /// The caller's key for the message.
+    pub(crate) key: usize,
+    /// The sender's counter.
+    pub(crate) order: u64,
+    pub(crate) bytes: u64,
+    /// The result of [`Protocol::streamed`](peerglass_core::Protocol::streamed), or zero.
+    pub(crate) bulk: u32,
+    /// The latency of its last byte, without the delay of link rules.
+    pub(crate) latency: Duration,
+    /// Its `sent` record.
+    pub(crate) sent: Cause,
+}
+
+/// Something that happened on a stream.
+#[derive(Clone)]
+pub(crate) enum News {
+    /// The send buffer has accepted all of a message with bulk data.
+    Written(Item),
+    /// So many bytes of a message with bulk data have arrived by this time.
+    Progress(u32, Time),
+    /// The last byte of a message has left, and arrives at this time.
+    Left(Item, Time),
+    /// The connection has closed before a message had left.
+    Lost(Item, DropCause),
+    /// The connection has closed, in both directions.
+    Closed,
+}
+
+/// All streams that are in use, or were a moment ago.
+#[derive(Clone)]
+pub(crate) struct Streams {
+    streams: BTreeMap<Pair, Stream>,
+    /// The keys of `streams`, with the receiver first.
+    by_receiver: BTreeSet<Pair>,
+    /// When each stream next acts, unless its flow completes before.
+    timers: BTreeSet<(Time, Pair)>,
+    wires: Wires,
+    /// How many streams were left when the idle ones were last removed.
+    kept: usize,
+}
+
+impl Streams {
+    pub(crate) fn new(seed: u64) -> Self {
+        Self {
+            streams: BTreeMap::new(),
+            by_receiver: BTreeSet::new(),
+            timers: BTreeSet::new(),
+            wires: Wires {
+                seed,
+                flows: Flows::new(),
+                news: Vec::new(),
+            },
+            kept: 0,
+        }
+    }
+
+    /// Appends a message to a stream, which sends nothing before `ready`.
+    pub(crate) fn push(
+        &mut self,
+        now: Time,
+        pair: Pair,
+        (transport, path): (Transport, Path),
+        ready: Time,
+        item: Item,
+    ) {
+        self.run(now);
+        self.forget_idle(now);
+        let stream = self.streams.entry(pair).or_insert_with(|| {
+            self.by_receiver.insert((pair.1, pair.0));
+            Stream::new(pair, transport, path)
+        });
+        stream.set_path(now, path, &mut self.wires);
+        stream.push(now, ready, item);
+        self.advance(now, pair);
+    }
+
+    /// Moves the bytes that remain of a stream to another path.
+    pub(crate) fn set_path(&mut self, now: Time, pair: Pair, path: Path) {
+        self.run(now);
+        if let Some(stream) = self.streams.get_mut(&pair) {
+            stream.set_path(now, path, &mut self.wires);
+            self.advance(now, pair);
+        }
+    }
+
+    /// Ends the streams of a peer that starts, except those that are still dialling it.
+    pub(crate) fn reset(&mut self, now: Time, peer: Peer) {
+        self.run(now);
+        for pair in self.pairs(Some(peer)) {
+            let Some(stream) = self.streams.get(&pair) else {
+                continue;
+            };
+            if stream.is_empty() {
+                self.remove(pair);
+            } else if pair.0 == peer || !stream.is_dialling() {
+                self.close(now, pair, DropCause::Closed);
+            }
+        }
+    }
+
+    /// Makes the streams of an access link wait for a packet of `bytes`.
+    pub(crate) fn yield_to(&mut self, now: Time, link: (Peer, Direction), bytes: u64) {
+        self.wires.flows.yield_to(now, link, bytes);
+    }
+
+    /// Returns when [`Streams::run`] has something to do.
+    pub(crate) fn next(&mut self) -> Option<Time> {
+        let timer = self.timers.first().map(|(time, _)| *time);
+        timer
+            .into_iter()
+            .chain(self.wires.flows.next_completion())
+            .min()
+    }
+
+    /// Does everything that is due at `now`.
+    pub(crate) fn run(&mut self, now: Time) {
+        for id in self.wires.flows.complete(now) {
+            let pair = stream::pair_of(id);
+            if let Some(stream) = self.streams.get_mut(&pair) {
+                stream.end_segment(now, self.wires.seed);
+                self.advance(now, pair);
+            }
+        }
+        while let Some((_, pair)) = self.timers.first().filter(|(time, _)| *time <= now) {
+            self.advance(now, *pair);
+        }
+    }
+
+    pub(crate) fn take_news(&mut self) -> Vec<(Pair, News)> {
+        take(&mut self.wires.news)
+    }
+
+    /// Returns the streams that `peer` sends or receives, or all streams.
+    pub(crate) fn pairs(&self, peer: Option<Peer>) -> Vec<Pair> {
+        let Some(peer) = peer else {
+            return self.streams.keys().copied().collect();
+        };
+        let own = (peer, Peer(0))..=(peer, Peer(u32::MAX));
+        let sent = self.streams.range(own.clone()).map(|(pair, _)| *pair);
+        let received = self.by_receiver.range(own).map(|(to, from)| (*from, *to));
+        sent.chain(received).collect()
+    }
+
+    pub(crate) fn items(&self) -> impl Iterator<Item = (Pair, &Item)> {
+        let streams = self.streams.iter();
+        streams.flat_map(|(pair, stream)| stream.items().map(|item| (*pair, item)))
+    }
+
+    pub(crate) fn items_mut(&mut self) -> impl Iterator<Item = (Pair, &mut Item)> {
+        let streams = self.streams.iter_mut();
+        streams.flat_map(|(pair, stream)| stream.items_mut().map(|item| (*pair, item)))
+    }
+
+    fn advance(&mut self, now: Time, pair: Pair) {
+        let Some(stream) = self.streams.get_mut(&pair) else {
+            return;
+        };
+        if let Some(timer) = stream.timer.take() {
+            self.timers.remove(&(timer, pair));
+        }
+        match stream.advance(now, &mut self.wires) {
+            Ok(timer) => {
+                stream.timer = timer;
+                self.timers.extend(timer.map(|timer| (timer, pair)));
+            }
+            Err(cause) => self.close(now, pair, cause),
+        }
+    }
+
+    fn close(&mut self, now: Time, (from, to): Pair, cause: DropCause) {
+        for pair in [(from, to), (to, from)] {
+            let Some(mut stream) = self.remove(pair) else {
+                continue;
+            };
+            stream.interrupt(now, &mut self.wires);
+            let cause = stream.stalled_by().unwrap_or(cause);
+            let lost = stream.items().map(|item| (pair, News::Lost(*item, cause)));
+            self.wires.news.extend(lost);
+        }
+        self.wires.news.push(((from, to), News::Closed));
+    }
+
+    fn remove(&mut self, pair: Pair) -> Option<Stream> {
+        let stream = self.streams.remove(&pair)?;
+        self.by_receiver.remove(&(pair.1, pair.0));
+        if let Some(timer) = stream.timer {
+            self.timers.remove(&(timer, pair));
+        }
+        Some(stream)
+    }
+
+    /// Removes idle streams whenever the number of all has doubled. A timer for each would keep a
+    /// simulation from being idle.
+    fn forget_idle(&mut self, now: Time) {
+        if self.streams.len() >= 2 * self.kept {
+            let idle = self.streams.iter().filter(|(_, it)| it.has_expired(now));
+            for pair in idle.map(|(pair, _)| *pair).collect::<Vec<_>>() {
+                self.remove(pair);
+            }
+            self.kept = self.streams.len() + 1;
+        }
+    }
+}
