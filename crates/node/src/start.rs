@@ -491,12 +491,7 @@ impl Network {
         kad.validators = kad.validators.with("ipns", Ipns);
         peerglass_stack::Config {
             kad,
-            transfer: peerglass_transfer::Config {
-                // A transport's slow start or loss recovery delays blocks by a second on a long
-                // link. The window must not shrink for that, or the link runs dry afterwards.
-                queue_time: Duration::from_secs(2),
-                ..peerglass_transfer::Config::default()
-            },
+            transfer: peerglass_transfer::Config::for_streams(),
         }
     }
 }

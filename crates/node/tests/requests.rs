@@ -75,7 +75,7 @@ impl Queued {
             requests,
             blocks,
         };
-        soon(async { while queued.account().await.blocks_sent < 7 {} }).await;
+        soon(async { while queued.account().await.blocks_sent < 1 {} }).await;
         queued
     }
 
@@ -91,9 +91,11 @@ impl Queued {
     async fn blocks_after(&mut self, mut message: Message) -> Vec<Cid> {
         let marker = share(&self.home, 100).await;
         message.wants.extend(wants(&[marker], false).wants);
-        send(&mut self.requests, &message, &[]).await;
-        // The node has handled the message once it has counted the marker.
-        soon(async { while self.account().await.bytes_sent % MIB as u64 != 100 {} }).await;
+        // The node has handled the message once it has counted this block of ours.
+        let (cid, size) = (name(&[0]), 1);
+        message.blocks.push(Block { cid, size });
+        send(&mut self.requests, &message, &[&[0]]).await;
+        soon(async { while self.account().await.blocks_received < 1 {} }).await;
         Inbound::of(&mut self.peer)
             .await
             .blocks_before(marker)

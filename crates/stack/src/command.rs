@@ -30,6 +30,9 @@ pub enum Command {
     },
     /// Tell the network that the DAG below `root`, which is in the store already, can be had here;
     /// go on telling it. Answered by [`Event::Shared`](crate::Event::Shared).
+    ///
+    /// A peer that is still fetching `root` joins its swarm: others find it, and its fetch keeps
+    /// searching for them.
     Share {
         /// Comes back.
         tag: Tag,

@@ -62,7 +62,7 @@ impl Stack {
     }
 
     /// Has the fetch with this tag go on past blocks that no source has: see
-    /// [`Transfer::skip_unavailable`].
+    /// [`Transfer::skip_unavailable`]. Every fetch does that from its start.
     pub fn skip_unavailable(&mut self, tag: Tag) {
         if let Some(transfer) = &mut self.transfer {
             let fetches = self.asks.of_tag(tag).into_iter();
@@ -123,6 +123,9 @@ impl Stack {
                     .is_some_and(|transfer| transfer.client_wants() > 0)
                 {
                     self.with_transfer(cx, |transfer, cx| transfer.look_again(cx));
+                }
+                if self.is_fetching() {
+                    self.with_transfer(cx, |transfer, cx| transfer.join_swarm(&root, cx));
                 }
                 match privacy.name(&root) {
                     Some(name) => {
@@ -253,6 +256,9 @@ impl Stack {
             } => {
                 self.asks.end(operation);
                 cx.emit(Event::Joined { contacts });
+                if contacts > 0 {
+                    self.on_command(Command::SearchAgain, cx);
+                }
             }
             kad::Event::Mode { mode } => cx.emit(Event::Mode { mode }),
             kad::Event::Republished {
@@ -413,6 +419,7 @@ impl Stack {
         let mut events = Vec::new();
         let transfer = made(&mut self.transfer, &cx.config().transfer);
         let operation = cx.child(&mut events, |cx| start(transfer, cx));
+        transfer.skip_unavailable(operation);
         if privacy.is_confined() {
             transfer.confine(operation);
         }
@@ -509,6 +516,25 @@ impl Protocol for Stack {
         self.with_kad(cx, |kad, cx| kad.on_unreachable(peer, cx));
         if self.transfer.is_some() {
             self.with_transfer(cx, |transfer, cx| transfer.on_unreachable(peer, cx));
+        }
+    }
+
+    fn streamed(message: &Message) -> Option<u32> {
+        match message {
+            Message::Kad(_) => None,
+            Message::Transfer(message) => Transfer::streamed(message),
+        }
+    }
+
+    fn on_written(&mut self, to: Peer, bytes: u64, cx: &mut Cx<'_, Self>) {
+        if self.transfer.is_some() {
+            self.with_transfer(cx, |transfer, cx| transfer.on_written(to, bytes, cx));
+        }
+    }
+
+    fn on_arriving(&mut self, from: Peer, bytes: u64, cx: &mut Cx<'_, Self>) {
+        if self.is_fetching() {
+            self.with_transfer(cx, |transfer, cx| transfer.on_arriving(from, bytes, cx));
         }
     }
 

@@ -8,6 +8,7 @@ mod answers;
 mod asking;
 mod show;
 mod skipping;
+mod swarm;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -168,13 +169,17 @@ impl Client {
         done: bool,
         env: &mut Env<'_, '_>,
     ) {
-        if self.sessions.contains_key(&number) {
+        if let Some(session) = self.sessions.get(&number) {
             env.cx.step(operation(number), |step| {
                 step.named("sources")
                     .with("found", peers)
                     .with("done", done)
             });
-            self.add_sources(number, peers, env);
+            if session.next_search.is_some() {
+                self.add_neighbours(peers, |session, _| session.number == number, env);
+            } else {
+                self.add_sources(number, peers, env);
+            }
         }
     }
 
@@ -456,6 +461,7 @@ impl Client {
         let stuck = self.wants.stuck_of(number);
         skipping::note_refusals(session, &stuck, &self.wants);
         match session.check(now, !stuck.is_empty(), config) {
+            Verdict::GoOn if swarm::is_search_due(session, now) => self.search(number, env),
             Verdict::GoOn => {}
             Verdict::TryAgain => {
                 session.revive();

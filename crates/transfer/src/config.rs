@@ -105,12 +105,34 @@ pub struct Config {
     /// How many bytes of blocks are under way to one client before more wait here, where cancels
     /// and priorities still reach them. `None` when the driver does not tell what it has written
     /// ([`Command::Written`](crate::Command::Written)); the windows of clients are the limit then.
+    /// If the driver reports through [`Protocol::on_written`](peerglass_core::Protocol::on_written),
+    /// a fast stream gets more: what it took in the last tenth of a second, up to 4 MiB.
     pub outstanding_bytes: Option<u64>,
 
     /// How many peers the ledger remembers.
     pub ledger: usize,
     /// How many peers that misbehaved are remembered.
     pub banned: usize,
+}
+
+impl Config {
+    /// Returns the parameters for a driver with [streams](peerglass_core::protocol#streams). The
+    /// real node and scenarios both use them.
+    #[must_use]
+    pub fn for_streams() -> Self {
+        Self {
+            // A transport's slow start or loss recovery delays blocks by a second on a long link.
+            // The window must not shrink for that, or the link runs dry afterwards.
+            queue_time: Duration::from_secs(2),
+            // One large block, or enough small ones to read them from disk together.
+            outstanding_bytes: Some(256 << 10),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn has_streams(&self) -> bool {
+        self.outstanding_bytes.is_some()
+    }
 }
 
 impl Default for Config {

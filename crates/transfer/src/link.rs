@@ -25,17 +25,19 @@
 //! is expected at once; any other when the source is through with what lies before it. Once it is
 //! later than that by four mean deviations of the latency (RFC 6298) it may be asked of another
 //! ([`Link::is_overdue`]). Less would be impatience: every want that is moved although its answer
-//! is on the way is a block sent twice.
+//! is on the way is a block sent twice. A stream loses nothing and reports its progress, so there a
+//! want is overdue only if two reports have failed to come.
 
 use core::time::Duration;
 use std::collections::VecDeque;
 
+use peerglass_core::protocol::{PROGRESS_INTERVAL, SEND_BUFFER};
 use peerglass_core::{Peer, Time, backoff};
 use peerglass_store::Cid;
 use smallvec::SmallVec;
 
 use crate::outbox::LINE;
-use crate::pace::{Pace, span};
+use crate::pace::{Pace, Partial, span};
 use crate::{Config, RAW};
 
 /// How many wants that were taken back are remembered, to know a late answer from rubbish.
@@ -50,6 +52,8 @@ const NEXT_BYTES: Duration = Duration::from_secs(10);
 const NEXT_BYTES_ALONE: Duration = Duration::from_secs(30);
 /// The largest block takes less at 100 kbit/s. Bytes that make no block for longer are no excuse.
 const LONGEST_BLOCK: Duration = Duration::from_secs(180);
+/// A block that has grown by this many bytes a second may take longer: many peers share a slow link.
+const SLOWEST: u64 = 500;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ask {
@@ -78,11 +82,14 @@ pub(crate) struct Link {
     asks: VecDeque<Ask>,
     probes: VecDeque<(Cid, Time)>,
     recent: VecDeque<Cid>,
+    /// How many wants it has been sent.
+    sent: u32,
     window: u32,
     /// Whether the window is being filled: from when a message's worth of room is there until there
     /// is none.
     filling: bool,
     pace: Pace,
+    partial: Option<Partial>,
     latency: Option<Duration>,
     /// The mean deviation from it.
     deviation: Duration,
@@ -110,9 +117,11 @@ impl Link {
             asks: VecDeque::new(),
             probes: VecDeque::new(),
             recent: VecDeque::new(),
+            sent: 0,
             window: config.window_start.max(1),
             filling: true,
             pace: Pace::default(),
+            partial: None,
             latency: None,
             deviation: Duration::ZERO,
             base: None,
@@ -135,7 +144,7 @@ impl Link {
 
     /// Bytes per second, once it is measured.
     pub(crate) fn rate(&self) -> Option<u64> {
-        self.pace.rate()
+        self.partial.map(|it| it.rate).or(self.pace.rate())
     }
 
     pub(crate) fn window(&self) -> u32 {
@@ -156,24 +165,24 @@ impl Link {
     /// good, so that it gets measured; one that was asked and did not answer yet is expected to
     /// take as long again as it did already.
     pub(crate) fn eta(&self, usual: &Usual<'_>) -> Duration {
-        let blocks = self.asks.len() as u64 + 1;
+        let queued = self.missing(self.asks.len(), usual);
         let Some(base) = self.base.or(self.latency) else {
             let waited = self
                 .asks
                 .front()
                 .map_or(Duration::ZERO, |ask| usual.now.since(ask.at));
-            return Duration::from_millis(blocks) + waited + self.doubt();
+            let rate = (self.rate().or(usual.rate)).unwrap_or(usual.config.rate_assumed);
+            return span(queued, rate) + waited + self.doubt();
         };
+        let rate = self.rate().unwrap_or(usual.config.rate_assumed);
+        // An assumed size would make an idle source look too slow to take over an overdue root.
         let size = self.leaf().or(usual.leaf).unwrap_or(self.size());
-        base + span(
-            blocks * size,
-            self.pace.rate().unwrap_or(usual.config.rate_assumed),
-        ) + self.doubt()
+        base + span(queued + size, rate) + self.doubt()
     }
 
     /// When it would be done if it got `backlog` more blocks.
     pub(crate) fn finish(&self, backlog: usize) -> Duration {
-        let Some(rate) = self.pace.rate() else {
+        let Some(rate) = self.rate() else {
             return Duration::MAX;
         };
         let blocks = (self.asks.len() as u64).saturating_add(backlog as u64);
@@ -197,9 +206,33 @@ impl Link {
             return usual.now.since(ask.at);
         }
         // Only what was measured says that a source is slow before it is late.
-        self.pace.rate().map_or(Duration::ZERO, |_| {
-            self.expected(index, ask, usual).since(usual.now)
+        match self.partial {
+            Some(it) => (it.at + span(self.missing(index + 1, usual), it.rate)).since(usual.now),
+            None if self.pace.rate().is_some() => self.expected(index, ask, usual).since(usual.now),
+            None => Duration::ZERO,
+        }
+    }
+
+    /// Whether the `index`-th outstanding block may be on the source's stream before a cancel
+    /// reaches it.
+    pub(crate) fn is_committed(&self, index: usize, usual: &Usual<'_>) -> bool {
+        let is_measured = self.partial.is_some() || self.pace.is_measured();
+        let lead = self.latency.unwrap_or(usual.latency) + crate::wantlist::AHEAD;
+        self.rate().filter(|_| is_measured).is_none_or(|rate| {
+            let in_flight = rate as f64 * lead.as_secs_f64();
+            self.missing(index, usual) <= SEND_BUFFER + in_flight as u64
         })
+    }
+
+    /// How many bytes of the first `blocks` outstanding blocks have not arrived.
+    fn missing(&self, blocks: usize, usual: &Usual<'_>) -> u64 {
+        let arrived = self.partial.map_or(0, |it| it.bytes);
+        (blocks as u64 * self.expected_size(usual)).saturating_sub(arrived)
+    }
+
+    pub(crate) fn expected_size(&self, usual: &Usual<'_>) -> u64 {
+        let leaf = self.leaf().or(usual.leaf);
+        leaf.unwrap_or_else(|| self.block(usual.config))
     }
 
     /// Whether the `index`-th outstanding block is so late that the want or the answer was probably
@@ -223,17 +256,20 @@ impl Link {
         } else {
             usual.latency / 4
         };
-        Some(self.expected(index, ask, usual) + deviation.max(usual.config.move_gain))
+        let mut expected = self.expected(index, ask, usual);
+        if usual.config.has_streams() {
+            let reached = ask.at + self.latency.unwrap_or(usual.latency);
+            let alive = self.partial.map_or(self.heard, |it| it.at.max(self.heard));
+            expected = expected.max(alive.max(reached) + 2 * PROGRESS_INTERVAL);
+        }
+        Some(expected + deviation.max(usual.config.move_gain))
     }
 
     fn expected(&self, index: usize, ask: &Ask, usual: &Usual<'_>) -> Time {
         if let Some(at) = ask.overtaken {
             return at;
         }
-        let size = self
-            .leaf()
-            .or(usual.leaf)
-            .unwrap_or_else(|| self.block(usual.config));
+        let size = self.expected_size(usual);
         let rate = self
             .pace
             .rate()
@@ -242,6 +278,12 @@ impl Link {
         self.heard
             .max(ask.at + self.latency.unwrap_or(usual.latency))
             + span((index as u64 + 1) * size, rate)
+    }
+
+    /// Returns the priority of the next want. It falls, so that blocks come in the order of asking.
+    pub(crate) fn next_priority(&mut self) -> i32 {
+        self.sent = (self.sent + 1) % (1 << 30);
+        i32::MAX - self.sent as i32
     }
 
     pub(crate) fn ask(&mut self, cid: Cid, now: Time, config: &Config) {
@@ -317,10 +359,14 @@ impl Link {
         self.doubts = 0;
     }
 
-    /// A part of a block came. Says whether that counts as progress.
-    pub(crate) fn receiving(&mut self, now: Time) -> bool {
-        let counts = !self.asks.is_empty() && now.since(self.gave) < LONGEST_BLOCK;
+    /// More of a block came: `bytes` so far, or zero if that is not known. Says whether that counts
+    /// as progress.
+    pub(crate) fn receiving(&mut self, bytes: u64, now: Time) -> bool {
+        let began = self.asks.front().map(|ask| ask.at.max(self.gave));
+        let longest = LONGEST_BLOCK + span(bytes, SLOWEST);
+        let counts = began.is_some_and(|began| now.since(began) < longest);
         if counts {
+            self.partial = (bytes > 0).then(|| Partial::after(self.partial, bytes, now));
             self.excused = now
                 + if self.alone {
                     NEXT_BYTES_ALONE
@@ -334,7 +380,7 @@ impl Link {
     /// A block arrived. Says whether it was outstanding.
     pub(crate) fn delivered(&mut self, cid: &Cid, size: u32, now: Time, config: &Config) -> bool {
         self.heard(now);
-        self.gave = now;
+        (self.gave, self.partial) = (now, None);
         self.probes.retain(|(probe, _)| probe != cid);
         self.learn_size(cid, u64::from(size));
         let Some(index) = self.asks.iter().position(|ask| ask.cid == *cid) else {
@@ -480,7 +526,9 @@ impl Link {
     /// Sizes are learnt quickly upwards and slowly downwards.
     fn learn_size(&mut self, cid: &Cid, size: u64) {
         let known = &mut self.sizes[usize::from(cid.codec() == RAW)];
-        *known = if size > *known {
+        *known = if *known == 0 {
+            size
+        } else if size > *known {
             (*known + size).div_ceil(2)
         } else {
             (7 * *known + size) / 8

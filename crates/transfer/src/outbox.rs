@@ -63,6 +63,18 @@ impl Outbox {
         });
     }
 
+    /// Asks `peer`, which has said DONT_HAVE, only for a HAVE once it has `cid`.
+    pub(crate) fn watch(&mut self, peer: Peer, cid: Cid) {
+        let want = Want {
+            cid,
+            priority: 0,
+            kind: WantKind::Have,
+            cancel: false,
+            send_dont_have: false,
+        };
+        self.open.entry(peer).or_default().line(want);
+    }
+
     pub(crate) fn cancel(&mut self, peer: Peer, cid: Cid) {
         let want = Want {
             cid,

@@ -20,6 +20,7 @@
 use core::time::Duration;
 
 use peerglass_core::Time;
+use peerglass_core::protocol::PROGRESS_INTERVAL;
 
 /// A rate is measured over at least this many bytes, ...
 const BYTES: u64 = 64 << 10;
@@ -48,6 +49,11 @@ impl Pace {
     /// Bytes a second, once enough was seen.
     pub(crate) fn rate(&self) -> Option<u64> {
         self.rate.or(self.guess)
+    }
+
+    /// Whether the rate is more than a guess.
+    pub(crate) fn is_measured(&self) -> bool {
+        self.rate.is_some()
     }
 
     /// A block came that was asked for at `asked`; the fastest answer so far took `base`.
@@ -80,6 +86,31 @@ impl Pace {
         let rate = per_second(self.bytes, self.busy);
         self.rate = Some(self.rate.map_or(rate, |old| old / 2 + rate / 2).max(1));
         (self.bytes, self.busy) = (0, Duration::ZERO);
+    }
+}
+
+/// The block that is arriving from a source.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Partial {
+    /// The time of the last report, and the bytes that were here then.
+    pub(crate) at: Time,
+    pub(crate) bytes: u64,
+    /// Bytes a second, over the last few reports.
+    pub(crate) rate: u64,
+}
+
+impl Partial {
+    /// Returns the state after a report of `bytes`.
+    pub(crate) fn after(before: Option<Self>, bytes: u64, now: Time) -> Self {
+        let rate = match before.filter(|before| before.bytes <= bytes) {
+            Some(it) => (it.rate + per_second(bytes - it.bytes, now.since(it.at).max(FIRST))) / 2,
+            None => per_second(bytes, PROGRESS_INTERVAL),
+        };
+        Self {
+            at: now,
+            bytes,
+            rate,
+        }
     }
 }
 

@@ -9,7 +9,8 @@
 //!
 //! The endgame needs care. When nothing is left to request, a slow source may still hold wants that
 //! a fast, idle one would deliver much sooner. These are *moved*: cancelled at the slow source and
-//! requested from the fast one, so that a want is still outstanding at only one source.
+//! requested from the fast one, so that a want is still outstanding at only one source. A block that
+//! is on its stream already will come twice, so it moves only for a much larger gain.
 //!
 //! ```text
 //!   fast ████████████████████████████ ▒▒   ▒ moved: worth it when the gain is more than the cost of one more transfer

@@ -35,7 +35,7 @@ pub(crate) struct Server {
     wanted: BTreeMap<Cid, Wanted>,
     backlog: VecDeque<Cid>,
     lines: usize,
-    /// Clients for whom blocks are queued.
+    /// Clients with a new block in their queue, or new room on their stream.
     busy: BTreeSet<Peer>,
 }
 
@@ -264,19 +264,18 @@ impl Server {
                 ledger.sent(peer, block.size, now, config.ledger);
                 out.block(peer, block, config);
             }
-            if list.has_queued() {
-                self.busy.insert(peer);
-            }
             out.pending(peer, list.queued_bytes());
             self.forget_idle(peer);
         }
     }
 
-    pub(crate) fn on_written(&mut self, peer: Peer, bytes: u64) {
+    /// The stream to `peer` has taken `bytes`. The time `at` which it did measures its speed.
+    pub(crate) fn on_written(&mut self, peer: Peer, bytes: u64, at: Option<Time>) {
         if let Some(list) = self.clients.get_mut(&peer) {
+            at.inspect(|at| list.measure(bytes, *at));
             list.written(bytes);
+            self.busy.insert(peer);
         }
-        self.forget_idle(peer);
     }
 
     /// The client is gone. It will send its full list when it comes back.

@@ -15,7 +15,7 @@
 //! ```
 //!
 //! Who lacks a block may get it: a sender that was started again is still reading its files when
-//! the first questions come.
+//! the first questions come. A source that fetches the same DAG is never lost for its DONT_HAVEs.
 //!
 //! A *neighbour* is a peer that is connected and of which nobody said that it has anything. It
 //! begins partial, and counts as a source once it says HAVE: until then it neither keeps a fetch
@@ -27,6 +27,7 @@ use core::time::Duration;
 use peerglass_core::{Operation, Peer, Time, backoff};
 use peerglass_store::Cid;
 
+use crate::pace::span;
 use crate::walk::Walk;
 use crate::{Config, FetchError, FetchSummary};
 
@@ -65,6 +66,8 @@ pub(crate) struct Source {
     gave: bool,
     /// Whether it has answered since it was last lost.
     pub(crate) is_heard: bool,
+    /// Whether it has asked us for blocks of the same DAG.
+    pub(crate) is_fetching: bool,
 }
 
 impl Source {
@@ -78,6 +81,7 @@ impl Source {
             good: 0,
             gave: false,
             is_heard: false,
+            is_fetching: false,
         }
     }
 
@@ -107,6 +111,12 @@ impl Source {
         self.good = 0;
         self.misses += 1;
         self.misses
+    }
+
+    /// Notes that it fetches the same DAG. Returns whether that brings it back.
+    pub(crate) fn fetches_too(&mut self) -> bool {
+        self.is_fetching = true;
+        self.gone.take_if(|why| *why == Gone::Without).is_some()
     }
 
     /// Notes that it lacks all that is still wanted, even if its last answer was a block.
@@ -147,6 +157,8 @@ pub(crate) struct Session {
     pub(crate) skips: bool,
     /// Whether it has returned to blocks that it skipped.
     pub(crate) has_resumed: bool,
+    /// When it next searches for other members, if it is part of a swarm.
+    pub(crate) next_search: Option<Time>,
     pub(crate) walk: Walk,
     pub(crate) sources: Vec<Source>,
     /// How many of its blocks are in flight, and how many of those are looked up.
@@ -179,6 +191,7 @@ impl Session {
             confined: false,
             skips: false,
             has_resumed: false,
+            next_search: None,
             walk: Walk::new(root),
             sources: Vec::new(),
             open: 0,
@@ -249,6 +262,12 @@ impl Session {
         room
     }
 
+    /// Returns how long `bytes` take at the mean rate of the fetch so far.
+    pub(crate) fn time_for(&self, bytes: u64, now: Time) -> Duration {
+        let elapsed = now.since(self.started).as_secs_f64();
+        span(bytes, (self.summary.bytes as f64 / elapsed) as u64)
+    }
+
     /// A block of it came or was found.
     pub(crate) fn progressed(&mut self, now: Time) {
         self.progress = now;
@@ -277,12 +296,14 @@ impl Session {
         true
     }
 
-    /// Returns whether `peer`, which lacks many blocks in a row, stays a source: it may have those
-    /// that follow, and no other source is trusted to. The fetch times out as if it were lost.
+    /// Returns whether `peer`, which lacks many blocks in a row, stays a source: it is still
+    /// fetching them, or it may have those that follow and no other source is trusted to. The fetch
+    /// times out as if it were lost.
     pub(crate) fn keeps(&mut self, peer: Peer, now: Time, config: &Config) -> bool {
-        let keeps = self.skips
-            && self.active_sources().any(|source| source.peer == peer)
-            && !self.active_sources().any(|source| source.trusted);
+        let keeps = self.active().any(|it| it.peer == peer && it.is_fetching)
+            || self.skips
+                && self.active_sources().any(|source| source.peer == peer)
+                && !self.active_sources().any(|source| source.trusted);
         if keeps && self.active_sources().all(|it| it.misses >= config.misses) {
             self.alone.get_or_insert(now);
         }

@@ -53,6 +53,13 @@ impl Transfer {
         self.client.rarest_first(operation.number);
     }
 
+    /// Makes the fetches of `root` part of a swarm, whose members announce the DAG before they have
+    /// it. Such a fetch searches for new members at intervals, and asks each what it has.
+    #[doc(hidden)]
+    pub fn join_swarm(&mut self, root: &Cid, cx: &mut Cx<'_, Self>) {
+        self.client.join_swarm(root, cx.now());
+    }
+
     /// Has a fetch go on past blocks that none of its sources has, and get all the others before it
     /// fails. It asks for the skipped blocks again with each retry.
     pub fn skip_unavailable(&mut self, operation: Operation) {
@@ -121,7 +128,7 @@ impl Transfer {
     /// The driver has written (or given up) messages with this many bytes of blocks to `peer`. See
     /// [`Config::outstanding_bytes`].
     pub fn written(&mut self, peer: Peer, bytes: u64, cx: &mut Cx<'_, Self>) {
-        self.server.on_written(peer, bytes);
+        self.server.on_written(peer, bytes, None);
         self.finish(cx);
     }
 
@@ -133,8 +140,9 @@ impl Transfer {
 
     /// More bytes came of a block from `peer` that is slow to arrive. A driver that says so every few
     /// seconds keeps the source from being taken for silent, and fetches from giving up.
+    /// [`Protocol::on_arriving`] also measures its rate.
     pub fn on_receiving(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
-        self.run(cx, |client, env| client.on_receiving(peer, env));
+        self.on_arriving(peer, 0, cx);
     }
 
     /// The driver did not send `block` to `peer`, because the peer cancelled it or gets it anyway.
@@ -241,6 +249,7 @@ impl Protocol for Transfer {
             self.on_block(from, block, cx);
         }
         if message.full || !message.wants.is_empty() {
+            self.client.on_wants(from, &message.wants);
             self.server.on_wants(
                 from,
                 message.full,
@@ -285,6 +294,20 @@ impl Protocol for Transfer {
         self.server.on_unreachable(peer);
         self.outbox.forget(peer);
         self.run(cx, |client, env| client.on_lost(peer, false, env));
+    }
+
+    fn streamed(message: &Message) -> Option<u32> {
+        Some(u32::try_from(message.block_bytes()).unwrap_or(u32::MAX))
+    }
+
+    fn on_written(&mut self, to: Peer, bytes: u64, cx: &mut Cx<'_, Self>) {
+        self.server.on_written(to, bytes, Some(cx.now()));
+        self.finish(cx);
+    }
+
+    /// This only postpones deadlines, so there is nothing to settle.
+    fn on_arriving(&mut self, from: Peer, bytes: u64, cx: &mut Cx<'_, Self>) {
+        self.client.on_arriving(from, bytes, cx.now());
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {

@@ -57,11 +57,6 @@ pub(crate) struct Want {
 }
 
 impl Want {
-    /// Earlier blocks come first; the numbers mean nothing beyond their order.
-    pub(crate) fn priority(&self) -> i32 {
-        i32::MAX - (self.order % (1 << 30)) as i32
-    }
-
     pub(crate) fn tell(&mut self, peer: Peer) {
         add(&mut self.told, peer);
     }

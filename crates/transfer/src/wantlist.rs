@@ -4,12 +4,20 @@
 //! that a client sends can make it grow past that: repeated wants change their line, cancels of
 //! unknown things do nothing, and what does not fit is refused.
 
+use core::time::Duration;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use peerglass_core::Time;
 use peerglass_store::Cid;
 
 use crate::{Block, Want, WantKind};
+
+/// A stream may have outstanding what it takes in this time. The driver then reads the next blocks
+/// while it writes, and on a slow link every block but one can still be cancelled.
+pub(crate) const AHEAD: Duration = Duration::from_millis(100);
+/// The most that it may have outstanding for that reason, in bytes.
+const MOST_AHEAD: u64 = 4 << 20;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Line {
@@ -28,12 +36,15 @@ pub(crate) struct Wantlist {
     queued_bytes: u64,
     outstanding: u64,
     counter: u64,
+    /// When the present period of [`AHEAD`] began, and the bytes written in the last one and in it.
+    period: Time,
+    taken: [u64; 2],
 }
 
 impl Wantlist {
     /// Puts a want on the list, or changes its line. Says whether there was room.
     pub(crate) fn put(&mut self, want: &Want, limit: usize) -> bool {
-        if self.lines.len() >= limit && !self.lines.contains_key(&want.cid) {
+        if self.lines.len().max(self.queue.len()) >= limit && !self.lines.contains_key(&want.cid) {
             return false;
         }
         let line = Line {
@@ -83,17 +94,14 @@ impl Wantlist {
         self.queued_bytes = self.queue.values().map(|block| u64::from(block.size)).sum();
     }
 
-    pub(crate) fn has_queued(&self) -> bool {
-        !self.queue.is_empty()
-    }
-
     pub(crate) fn queued_bytes(&self) -> u64 {
         self.queued_bytes
     }
 
     /// The next block that may go, if `limit` allows more to be under way. One block always may.
     pub(crate) fn pop(&mut self, limit: Option<u64>) -> Option<Block> {
-        if limit.is_some_and(|limit| self.outstanding >= limit) {
+        let ahead = self.taken[0].max(self.taken[1]).min(MOST_AHEAD);
+        if limit.is_some_and(|limit| self.outstanding >= limit.max(ahead)) {
             return None;
         }
         let (_, block) = self.queue.pop_first()?;
@@ -102,6 +110,20 @@ impl Wantlist {
             self.outstanding += u64::from(block.size);
         }
         Some(block)
+    }
+
+    /// Measures the stream, which has just taken `bytes`.
+    pub(crate) fn measure(&mut self, bytes: u64, now: Time) {
+        let elapsed = now.since(self.period);
+        if elapsed >= AHEAD {
+            let last = if elapsed < 2 * AHEAD {
+                self.taken[1]
+            } else {
+                0
+            };
+            (self.period, self.taken) = (now, [last, 0]);
+        }
+        self.taken[1] += bytes.min(self.outstanding);
     }
 
     pub(crate) fn written(&mut self, bytes: u64) {

@@ -130,7 +130,6 @@ impl Driver {
         self.waiters.add(tag, answers, is_fetch, peers);
         self.command_with(command, privacy, Cause::NONE);
         if is_fetch {
-            self.stack.skip_unavailable(tag);
             self.ask_neighbours(self.dialer.connections().peers());
         }
     }

@@ -40,8 +40,11 @@ impl Driver {
         message: Box<transfer::Message>,
         cause: Cause,
     ) {
-        self.sending
-            .send(&mut self.env, &mut self.stack, to, message, cause);
+        let bytes = message.block_bytes();
+        if !self.sending.send(&mut self.env, to, message, cause) && bytes > 0 {
+            let given_up = Command::Written { peer: to, bytes };
+            self.later.push_back((given_up, cause));
+        }
     }
 
     fn emit(&mut self, event: Event, cause: Cause) {
@@ -57,9 +60,6 @@ impl Driver {
             }
             Event::Joined { contacts } => {
                 self.dialer.joins().joined(contacts);
-                if contacts > 0 && self.stack.is_fetching() {
-                    self.later.push_back((Command::SearchAgain, cause));
-                }
                 self.tell(Notice::Joined { contacts });
             }
             Event::Mode { mode } => {

@@ -52,7 +52,9 @@ pub(crate) enum Input {
         arrived: OnWire,
     },
     /// More bytes came of a block that is slow to arrive.
-    Receiving { peer: Peer },
+    Arriving { peer: Peer, bytes: u64 },
+    /// The stream to `peer` has taken blocks of so many bytes.
+    Written { peer: Peer, bytes: u64 },
     /// Messages to this peer, or from it, were lost.
     TransferLost { peer: Peer, why: OpenError },
     /// A peer has proved that it knows a CID.

@@ -17,6 +17,9 @@ use crate::notice::Notice;
 use crate::streams::link::OnWire;
 use crate::swarm::OpenError;
 
+/// Gives up all blocks that a sending task has not reported.
+const EVERYTHING: u64 = u64::MAX;
+
 impl Driver {
     pub(super) fn on_input(&mut self, input: Input) {
         let env = &mut self.env;
@@ -52,9 +55,10 @@ impl Driver {
                 message,
                 arrived,
             } => self.on_transfer(peer, message, arrived),
-            Input::Receiving { peer } => {
-                self.feed(Cause::NONE, |stack, cx| stack.on_receiving(peer, cx));
+            Input::Arriving { peer, bytes } => {
+                self.feed(Cause::NONE, |stack, cx| stack.on_arriving(peer, bytes, cx));
             }
+            Input::Written { peer, bytes } => self.on_written(peer, bytes),
             Input::TransferLost { peer, why } => self.on_transfer_lost(peer, &why),
             Input::Proved { id, cid } => self.on_proved(id, cid),
             Input::ProofEnded { peer, unreachable } => {
@@ -123,6 +127,9 @@ impl Driver {
                 self.command(Command::Contact { peer, server }, cause);
                 self.receive_kad(peer, rejection(id), OnWire::default(), cause);
             }
+            // The stream may have waited behind blocks, whose exchange must go on.
+            Silence::Unopened(OpenError::Timeout)
+                if self.dialer.connections().is_connected(peer) && self.sending.is_open(peer) => {}
             Silence::Reset | Silence::Unopened(_) => self.unreachable(peer, cause),
             // The protocol has a timer of its own for this.
             Silence::Slow => {}
@@ -139,8 +146,8 @@ impl Driver {
     fn on_transfer(&mut self, peer: Peer, mut message: transfer::Message, arrived: OnWire) {
         self.disk.asked().remove_overtaken(peer, &mut message);
         self.note_wants(peer, &message.wants);
-        let (env, stack) = (&mut self.env, &mut self.stack);
-        self.sending.apply_cancels(env, stack, peer, &message);
+        let is_replaced = self.sending.retire_stale(peer);
+        let (env, stack) = (&mut self.env, &self.stack);
         let (mut message, now) = (Message::Transfer(Box::new(message)), env.log.now());
         let cause = env.log.received(now, Cause::NONE, peer, &message, arrived);
         if let (Message::Transfer(message), Some(id)) = (&mut message, env.book.id_of(peer)) {
@@ -150,6 +157,14 @@ impl Driver {
             }
         }
         self.feed(cause, |stack, cx| stack.on_message(peer, message, cx));
+        if is_replaced {
+            self.on_written(peer, EVERYTHING);
+        }
+    }
+
+    fn on_written(&mut self, peer: Peer, bytes: u64) {
+        let cause = self.sending.last_block(peer);
+        self.feed(cause, |stack, cx| stack.on_written(peer, bytes, cx));
     }
 
     /// Messages of block exchange with `peer` were lost. If only the stream failed, the peer is still
@@ -159,12 +174,27 @@ impl Driver {
         {
             return self.unreachable(peer, Cause::NONE);
         }
+        // Each further block would be read and fail in the same way.
+        if !self.sending.is_open(peer) {
+            self.drop_wants_of(peer);
+        }
+        self.on_written(peer, EVERYTHING);
         // The requests to this peer may have been lost, so they are sent again.
         if self.disk.asked().lost(peer) {
             let detail = format_args!("block exchange with {peer} ended: {why}");
             let cause = self.env.log.fault("stream_lost", detail);
             self.feed(cause, |stack, cx| stack.on_source_lost(peer, cx));
         }
+    }
+
+    /// Replaces the wantlist of `peer` by an empty one. Reporting the peer as unreachable would also
+    /// evict it from the routing table.
+    pub(super) fn drop_wants_of(&mut self, peer: Peer) {
+        let empty = Message::Transfer(Box::new(transfer::Message {
+            full: true,
+            ..Default::default()
+        }));
+        self.feed(Cause::NONE, |stack, cx| stack.on_message(peer, empty, cx));
     }
 
     /// The stack hears that a peer cannot be reached, or was lost.

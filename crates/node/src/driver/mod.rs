@@ -81,7 +81,7 @@ use futures::StreamExt;
 use libp2p::swarm::SwarmEvent;
 use libp2p::{Multiaddr, Swarm};
 use peerglass_core::{Acquaintances, Cx, Describe, Effect, Fields, Protocol, Shown, Sink, Time};
-use peerglass_stack::{Command, Message, Privacy, Stack};
+use peerglass_stack::{Command, Privacy, Stack};
 use peerglass_trace::{Cause, What};
 use peerglass_wired::Timers;
 use tokio::sync::{broadcast, mpsc, watch};
@@ -177,8 +177,14 @@ pub(crate) struct Driver {
 
 impl Driver {
     /// Starts the task, which takes the recorder out of `options`.
-    pub(crate) fn spawn(parts: Parts, options: &mut Options) -> JoinHandle<std::io::Result<()>> {
+    pub(crate) fn spawn(
+        mut parts: Parts,
+        options: &mut Options,
+    ) -> JoinHandle<std::io::Result<()>> {
         let (network, disk, nat) = (options.network, parts.disk, parts.nat);
+        // Without a limit, blocks would wait in the queues of the tasks, where no cancel reaches them.
+        let limit = &mut parts.config.transfer.outstanding_bytes;
+        *limit = limit.or(peerglass_transfer::Config::for_streams().outstanding_bytes);
         let (sender, inputs) = mpsc::channel(INPUTS);
         let id = *parts.swarm.local_peer_id();
         let mut env = Env::new(options, id, parts.seed, sender.clone());
@@ -380,13 +386,7 @@ impl Driver {
             });
         }
         for peer in departed {
-            // An empty wantlist replaces theirs. Reporting them as unreachable would also evict
-            // idle contacts from the routing table.
-            let empty = Message::Transfer(Box::new(peerglass_transfer::Message {
-                full: true,
-                ..Default::default()
-            }));
-            self.feed(Cause::NONE, |stack, cx| stack.on_message(peer, empty, cx));
+            self.drop_wants_of(peer);
         }
     }
 

@@ -1,20 +1,20 @@
 //! The queues of block exchange: one sending task for each peer.
 //!
-//! A peer's cancel reaches the blocks in its queue ([`Owed`]).
+//! A task holds only the blocks that it is about to write. The others wait in the protocol, which
+//! applies cancels and priorities.
 //!
 //! A second connection changes nothing by itself, so it causes no repeated requests. If the older
 //! connection is dead, pings close it within seconds, and its task then repeats the unanswered
-//! wants. If the peer starts to *send* on the newer connection, it may have been restarted. The
-//! blocks that it still wants then move to a new task, which uses the best connection.
+//! wants. If the peer starts to *send* on the newer connection, it may have been restarted. Further
+//! messages then go to a new task, which uses the best connection.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use libp2p::swarm::ConnectionId;
 use peerglass_core::{Peer, Time};
-use peerglass_stack::Stack;
 use peerglass_trace::{Cause, DropCause};
-use peerglass_transfer::{Block, Message, wire};
+use peerglass_transfer::{Message, wire};
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TrySendError;
 
@@ -24,7 +24,6 @@ use crate::disk::Disk;
 use crate::profile::BITSWAP;
 use crate::streams::bitswap_out;
 use crate::streams::link::OnWire;
-use crate::streams::owed::Owed;
 
 /// The sending tasks, by peer.
 pub(super) struct Sending {
@@ -37,7 +36,8 @@ pub(super) struct Sending {
 /// The driver's end of a sending task.
 struct Outbound {
     queue: mpsc::Sender<Message>,
-    owed: Owed,
+    /// The record of the last message with blocks, which causes the next one.
+    last_block: Cause,
     since: Time,
     /// Whether the peer has opened a stream on a connection that is newer than the task.
     is_stale: bool,
@@ -74,14 +74,21 @@ impl Sending {
         self.queues.retain(|_, it| !it.queue.is_closed());
     }
 
+    pub(super) fn last_block(&self, peer: Peer) -> Cause {
+        let outbound = self.queues.get(&peer);
+        outbound.map_or(Cause::NONE, |it| it.last_block)
+    }
+
+    /// Returns whether a task has taken the message.
     pub(super) fn send(
         &mut self,
         env: &mut Env,
-        stack: &mut Stack,
         to: Peer,
-        message: Box<Message>,
+        mut message: Box<Message>,
         cause: Cause,
-    ) {
+    ) -> bool {
+        // This hint would cost a frame of its own beside each block.
+        message.pending_bytes = 0;
         let kept = if env.log.watches_wire() {
             wire::head(&message)
         } else {
@@ -93,11 +100,12 @@ impl Sending {
         let on_wire = OnWire { bytes, kept };
         let sent = env.log.sent(env.log.now(), cause, to, &message, on_wire);
         let peerglass_stack::Message::Transfer(message) = message else {
-            return;
+            return false;
         };
-        if let Err(why) = self.enqueue(env, stack, to, *message) {
-            env.log.dropped(env.log.now(), sent, why);
-        }
+        let queued = self.enqueue(env, to, *message, sent.cause);
+        queued
+            .map_err(|why| env.log.dropped(env.log.now(), sent, why))
+            .is_ok()
     }
 
     /// `peer` has opened a block exchange stream on `connection`, one of `all` that it has.
@@ -115,43 +123,19 @@ impl Sending {
         outbound.is_stale |= since.is_some_and(|since| since > outbound.since);
     }
 
-    /// Takes the blocks that `message` cancels out of the queue to its sender.
-    pub(super) fn apply_cancels(
-        &mut self,
-        env: &mut Env,
-        stack: &mut Stack,
-        from: Peer,
-        message: &Message,
-    ) {
-        let Some(Outbound { owed, is_stale, .. }) = self.queues.get(&from) else {
-            return;
-        };
-        let cancels = message.wants.iter().filter(|want| want.cancel);
-        let cancelled = match message.full {
-            true => owed.take_all(),
-            false => cancels.filter_map(|want| owed.take(&want.cid)).collect(),
-        };
-        for block in cancelled {
-            stack.on_unsent(from, block);
-        }
-        if *is_stale {
-            let blocks = owed.take_all();
-            self.queues.remove(&from);
-            let moved = Message {
-                blocks,
-                ..Message::default()
-            };
-            // The queue of a new task has room.
-            let _ = self.enqueue(env, stack, from, moved);
-        }
+    /// Lets go of the task of a peer that has moved to a newer connection, and returns whether it
+    /// did. The task still writes what it has, if it can.
+    pub(super) fn retire_stale(&mut self, peer: Peer) -> bool {
+        let is_stale = self.queues.get(&peer).is_some_and(|it| it.is_stale);
+        is_stale && self.queues.remove(&peer).is_some()
     }
 
     fn enqueue(
         &mut self,
         env: &mut Env,
-        stack: &mut Stack,
         to: Peer,
-        mut message: Message,
+        message: Message,
+        sent: Cause,
     ) -> Result<(), DropCause> {
         if env.remote_id(to).is_none() {
             return Err(DropCause::NoSuchPeer);
@@ -163,14 +147,9 @@ impl Sending {
             place => place,
         };
         let place = place.map_err(|_| DropCause::QueueFull)?;
-        let owed = &self.queues[&to].owed;
-        message.blocks.retain(|block: &Block| {
-            let is_new = owed.add(*block);
-            if !is_new {
-                stack.on_unsent(to, *block);
-            }
-            is_new
-        });
+        if !message.blocks.is_empty() {
+            self.outbound(env, to).last_block = sent;
+        }
         drop(place.send(message));
         Ok(())
     }
@@ -182,12 +161,12 @@ impl Sending {
         }
         self.queues.entry(peer).or_insert_with(|| {
             let (queue, messages) = mpsc::channel(bitswap_out::QUEUE);
-            let (disk, owed) = (Arc::clone(&self.disk), Owed::default());
-            let task = bitswap_out::run(env.link(peer), BITSWAP, disk, messages, owed.clone());
+            let disk = Arc::clone(&self.disk);
+            let task = bitswap_out::run(env.link(peer), BITSWAP, disk, messages);
             env.tasks.spawn(task);
             Outbound {
                 queue,
-                owed,
+                last_block: Cause::NONE,
                 since: env.log.now(),
                 is_stale: false,
             }

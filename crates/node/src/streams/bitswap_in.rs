@@ -66,7 +66,8 @@ async fn read<S: AsyncRead + Unpin>(
     let mut reader = FrameReader::new(stream, FRAME_LIMIT, link.budget.clone());
     let is_awaited = || disk.asked().is_asked(link.peer);
     // A driver without room for this hears it again soon.
-    let trickles = || drop(link.inputs.try_send(Input::Receiving { peer: link.peer }));
+    let peer = link.peer;
+    let trickles = |bytes| drop(link.inputs.try_send(Input::Arriving { peer, bytes }));
     loop {
         let next = tokio::select! {
             next = reader.next_block(IDLE, is_awaited, trickles) => next,

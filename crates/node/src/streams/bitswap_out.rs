@@ -28,7 +28,6 @@ use tokio::time::{sleep, timeout, timeout_at};
 
 use super::backlog::Backlog;
 use super::link::Link;
-use super::owed::Owed;
 use super::piece::{Piece, Preparer};
 use super::unanswered::Unanswered;
 use crate::disk::Disk;
@@ -54,34 +53,31 @@ const AHEAD: usize = 2;
 /// A frame with an empty change of the wantlist.
 const KEEP_ALIVE: [u8; 3] = [2, 0x0a, 0];
 
-/// Sends what comes out of `messages`, until nothing does for a while. Blocks are sent only if
-/// they are still `owed`.
+/// Sends what comes out of `messages`, until nothing does for a while. It reports the blocks that
+/// it has written, and the protocol holds further ones back until then.
 pub(crate) async fn run(
     link: Link,
     protocol: StreamProtocol,
     disk: Arc<Disk>,
     messages: mpsc::Receiver<Message>,
-    owed: Owed,
 ) {
     let (pieces, prepared) = mpsc::channel(AHEAD);
-    let (link, owed, idle) = (&link, &owed, &Notify::new());
+    let (link, idle) = (&link, &Notify::new());
     let preparer = Preparer {
         link,
         disk: &disk,
-        owed,
         pieces,
     };
     let writer = Writer {
         link,
         protocol,
         stream: None,
-        owed,
         backlog: Backlog::new(),
         unanswered: Unanswered::new(link.peer, Arc::clone(&disk)),
         again: 0,
     };
-    let (_, written) = tokio::join!(preparer.run(messages, idle), writer.run(prepared, idle));
-    if let Err(why) = written {
+    let (read, written) = tokio::join!(preparer.run(messages, idle), writer.run(prepared, idle));
+    if let Err(why) = written.and(read.map_err(|_| OpenError::Closed)) {
         // Messages were lost, and the protocol must know, unless the driver is gone.
         let peer = link.peer;
         let _ = link.send(Input::TransferLost { peer, why }).await;
@@ -93,7 +89,6 @@ struct Writer<'l> {
     link: &'l Link,
     protocol: StreamProtocol,
     stream: Option<Substream>,
-    owed: &'l Owed,
     backlog: Backlog,
     unanswered: Unanswered,
     /// How often was asked again since the protocol had something to say.
@@ -112,7 +107,12 @@ impl Writer<'_> {
                 piece = pieces.recv() => {
                     let Some(piece) = piece else { break };
                     self.again = 0;
+                    let (peer, bytes) = (self.link.peer, piece.block_bytes);
                     self.write(piece, pieces.is_empty()).await?;
+                    if bytes > 0 {
+                        // If the driver is gone, the queue ends too.
+                        let _ = self.link.send(Input::Written { peer, bytes }).await;
+                    }
                 }
                 () = sleep(QUIET), if self.stream.is_some() => self.on_quiet().await,
                 () = sleep(IDLE), if self.stream.is_none() => idle.notify_one(),
@@ -131,17 +131,14 @@ impl Writer<'_> {
         Ok(())
     }
 
-    async fn write(&mut self, mut piece: Piece, flush: bool) -> Result<(), OpenError> {
-        piece.retain(|cid| self.owed.contains(cid));
-        if piece.memory.is_some() && piece.len() > 0 {
+    async fn write(&mut self, piece: Piece, flush: bool) -> Result<(), OpenError> {
+        if piece.memory.is_some() {
             self.link.rates.up.take(piece.len()).await;
         }
-        piece.retain(|cid| self.owed.take(cid).is_some());
         let mut tries = 0;
         loop {
             let mut stream = match self.stream.take() {
                 Some(stream) => stream,
-                None if piece.len() == 0 => return Ok(()),
                 None => self.link.open(self.protocol.clone()).await?,
             };
             let deadline = self.backlog.add(piece.len()) + PATIENCE;

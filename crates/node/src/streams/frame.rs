@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{AsyncRead, AsyncReadExt};
+use peerglass_core::protocol::PROGRESS_INTERVAL;
 use peerglass_core::wire::{MAX_VARINT, WireError, take_minimal_varint};
 use thiserror::Error;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -34,8 +35,6 @@ const GROWTH: usize = 40;
 const PATIENCE: Duration = Duration::from_secs(10);
 /// The slowest a frame may come, in bytes per second: what Bitswap implementations put up with.
 const SLOWEST: u64 = 12_500;
-/// A frame that takes longer is slow.
-const TRICKLE: Duration = Duration::from_millis(500);
 
 /// Memory that all streams share.
 #[derive(Clone, Debug)]
@@ -151,16 +150,17 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
     /// The next frame, or `None` when the remote closed its side between two frames. Waits for its
     /// first byte for at most `idle`.
     pub async fn next(&mut self, idle: Duration) -> Result<Option<Frame>, FrameError> {
-        self.next_block(idle, || false, || {}).await
+        self.next_block(idle, || false, |_| {}).await
     }
 
     /// The same where blocks come. One that `is_awaited` may be half as fast: it may share a slow link
-    /// with another. `trickles` is called when more comes of it, at most once in [`TRICKLE`].
+    /// with another. `trickles` gets the bytes of it so far, at most once in
+    /// [`PROGRESS_INTERVAL`].
     pub(crate) async fn next_block(
         &mut self,
         idle: Duration,
         is_awaited: impl Fn() -> bool,
-        trickles: impl Fn(),
+        trickles: impl Fn(u64),
     ) -> Result<Option<Frame>, FrameError> {
         if self.start == self.end {
             let read = timeout_at(Instant::now() + idle, self.fill())
@@ -217,7 +217,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         }
     }
 
-    async fn body(&mut self, length: usize, trickles: impl Fn()) -> Result<Frame, FrameError> {
+    async fn body(&mut self, length: usize, trickles: impl Fn(u64)) -> Result<Frame, FrameError> {
         let buffered = length.min(self.end - self.start);
         let mut body = self
             .budget
@@ -242,9 +242,9 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
                 0 => return Err(cut_short()),
                 read => received += read,
             }
-            if told.elapsed() >= TRICKLE {
+            if told.elapsed() >= PROGRESS_INTERVAL {
                 told = Instant::now();
-                trickles();
+                trickles(received as u64);
             }
         }
         Ok(Frame { body, memory })
@@ -384,7 +384,7 @@ mod tests {
             let slow = Box::pin(slow).into_async_read();
             let mut reader = FrameReader::new(slow, 1 << 20, Budget::new(1 << 21));
             let told = std::cell::Cell::new(0);
-            let read = reader.next_block(PATIENCE, || is_awaited, || told.set(told.get() + 1));
+            let read = reader.next_block(PATIENCE, || is_awaited, |_| told.set(told.get() + 1));
             assert_eq!(read.await.is_ok(), is_awaited);
             assert!((85..=100).contains(&told.get()), "{told:?}");
         }

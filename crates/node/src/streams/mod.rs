@@ -29,7 +29,6 @@ pub(crate) mod guest;
 pub(crate) mod kad_in;
 pub(crate) mod kad_out;
 pub(crate) mod link;
-pub(crate) mod owed;
 mod piece;
 pub(crate) mod proof;
 mod unanswered;

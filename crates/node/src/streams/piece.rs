@@ -4,20 +4,16 @@
 //! for a slow peer is names and not blocks. Blocks follow the rest of their message in a frame of
 //! their own, so a block whose file has changed can still become a DONT_HAVE. Small blocks that wait
 //! together are read together and share a frame: handling a frame costs more than a small block.
-//!
-//! A small block is claimed from [`Owed`] when it is read, a large one only when it is written.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use peerglass_store::Cid;
 use peerglass_transfer::wire::{self, Version};
 use peerglass_transfer::{Block, Message, Presence, Want};
 use tokio::sync::{Notify, OwnedSemaphorePermit, mpsc};
 
 use super::TOGETHER;
 use super::link::{Gone, Link};
-use super::owed::Owed;
 use crate::disk::Disk;
 use crate::driver::inputs::Input;
 
@@ -40,21 +36,13 @@ pub(super) struct Piece {
     pub(super) wants: Vec<Want>,
     /// Held for its blocks, if it has any.
     pub(super) memory: Option<OwnedSemaphorePermit>,
-    /// The last block if it is not claimed yet, and where its frame begins in `head`.
-    unclaimed: Option<(Cid, usize)>,
+    /// The sizes of its blocks, including those that could not be read.
+    pub(super) block_bytes: u64,
 }
 
 impl Piece {
     pub(super) fn len(&self) -> u64 {
         (self.head.len() + self.data.len()) as u64
-    }
-
-    /// Drops the last block unless `keep` says that the peer still wants it.
-    pub(super) fn retain(&mut self, keep: impl FnOnce(&Cid) -> bool) {
-        if let Some((_, start)) = self.unclaimed.take_if(|(cid, _)| !keep(cid)) {
-            self.head.truncate(start);
-            self.data = Bytes::new();
-        }
     }
 
     pub(super) fn add_words(&mut self, message: Message) {
@@ -77,7 +65,6 @@ impl Piece {
     }
 
     fn add_large(&mut self, block: Block, data: Bytes) {
-        self.unclaimed = Some((block.cid, self.head.len() + self.data.len()));
         let message = Message {
             blocks: vec![block],
             ..Message::default()
@@ -102,7 +89,6 @@ fn is_large(block: Block) -> bool {
 pub(super) struct Preparer<'l> {
     pub(super) link: &'l Link,
     pub(super) disk: &'l Arc<Disk>,
-    pub(super) owed: &'l Owed,
     pub(super) pieces: mpsc::Sender<Piece>,
 }
 
@@ -129,10 +115,7 @@ impl Preparer<'_> {
             for part in [message].into_iter().chain(waiting).flat_map(parts_of) {
                 bytes += match &part {
                     Part::Words(message) => wire::wire_len(message),
-                    Part::Block(block) if self.owed.contains(&block.cid) => {
-                        OVERHEAD + block.size as usize
-                    }
-                    Part::Block(_) => continue,
+                    Part::Block(block) => OVERHEAD + block.size as usize,
                 };
                 parts.push(part);
                 if bytes >= TOGETHER {
@@ -155,12 +138,14 @@ impl Preparer<'_> {
             Part::Block(block) => Some(block.size as usize),
         });
         let (piece, unreadable) = match sizes.reduce(|sum, size| sum + size) {
-            None => piece_of(parts, self.disk, self.owed, None),
+            None => piece_of(parts, self.disk, None),
             Some(bytes) => {
                 let memory = self.disk.sending().take(bytes).await;
-                let (disk, owed) = (Arc::clone(self.disk), self.owed.clone());
-                let read = move || piece_of(parts, &disk, &owed, Some(memory));
-                self.disk.blocking(read).await.map_err(|_| Gone)?
+                let disk = Arc::clone(self.disk);
+                let read = move || piece_of(parts, &disk, Some(memory));
+                let (mut piece, unreadable) = self.disk.blocking(read).await.map_err(|_| Gone)?;
+                piece.block_bytes = bytes as u64;
+                (piece, unreadable)
             }
         };
         for input in unreadable {
@@ -173,7 +158,7 @@ impl Preparer<'_> {
 
 fn parts_of(mut message: Message) -> impl Iterator<Item = Part> {
     let blocks = std::mem::take(&mut message.blocks);
-    let words = (!message.is_empty() || message.pending_bytes > 0).then_some(Part::Words(message));
+    let words = (!message.is_empty()).then_some(Part::Words(message));
     words.into_iter().chain(blocks.into_iter().map(Part::Block))
 }
 
@@ -182,7 +167,6 @@ fn parts_of(mut message: Message) -> impl Iterator<Item = Part> {
 fn piece_of(
     parts: Vec<Part>,
     disk: &Disk,
-    owed: &Owed,
     memory: Option<OwnedSemaphorePermit>,
 ) -> (Piece, Vec<Input>) {
     let mut piece = Piece {
@@ -196,7 +180,6 @@ fn piece_of(
                 piece.add_small(&mut small);
                 piece.add_words(message);
             }
-            Part::Block(block) if !is_large(block) && owed.take(&block.cid).is_none() => {}
             Part::Block(block @ Block { cid, .. }) => match disk.read(&cid) {
                 Ok(data) if is_large(block) => {
                     piece.add_small(&mut small);
@@ -204,7 +187,6 @@ fn piece_of(
                 }
                 Ok(data) => small.push((block, data)),
                 Err(error) => {
-                    owed.take(&cid);
                     unreadable.extend(Input::unreadable(cid, &error));
                     piece.add_words(Message {
                         presences: vec![Presence { cid, have: false }],

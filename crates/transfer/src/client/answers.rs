@@ -1,6 +1,6 @@
 //! What answers do, and what happens when they do not come.
 
-use peerglass_core::Peer;
+use peerglass_core::{Peer, Time};
 use peerglass_store::Cid;
 
 use super::{Client, Env};
@@ -40,12 +40,11 @@ impl Client {
     }
 
     /// A part of a block came: the fetches that wait for this source get on.
-    pub(crate) fn on_receiving(&mut self, from: Peer, env: &mut Env<'_, '_>) {
-        let now = env.cx.now();
+    pub(crate) fn on_arriving(&mut self, from: Peer, bytes: u64, now: Time) {
         let Some(link) = self.links.get_mut(&from) else {
             return;
         };
-        if !link.receiving(now) {
+        if !link.receiving(bytes, now) {
             return;
         }
         let wants = link.asks().filter_map(|ask| self.wants.get(&ask.cid));
@@ -255,6 +254,8 @@ impl Client {
         let was_asked = want.asked == Some(from);
         let fetches = want.fetches.clone();
         if was_asked {
+            // Left as a want-block, it would be served later, after another source was asked.
+            env.out.watch(from, cid);
             if let Some(link) = self.links.get_mut(&from) {
                 link.withdraw(&cid, env.config());
             }

@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 
 use super::{Client, Env};
 use crate::WantKind;
-use crate::link::Usual;
+use crate::link::{Link, Usual};
 use crate::schedule::{Candidate, Choice, pick, worth_moving};
 use crate::session::operation;
 use crate::want::{Peers, Want};
@@ -19,6 +19,8 @@ use crate::want::{Peers, Want};
 const CONSIDERED: usize = 128;
 /// How many waiting wants are asked about ahead of time.
 const PROBED: usize = 64;
+/// A block that will certainly come twice must save the time that the fetch takes for this many.
+const DUPLICATE_COST: u64 = 4;
 
 impl Client {
     /// Gives ready wants to sources with room, in DAG order. A source gets as many in a row as its
@@ -38,6 +40,10 @@ impl Client {
             let Some(want) = self.wants.get(&cid) else {
                 continue;
             };
+            if self.is_unranked(want) {
+                passed += 1;
+                continue;
+            }
             let candidates = self.candidates(want, backlog, &usual);
             let begun = candidates
                 .iter()
@@ -52,6 +58,16 @@ impl Client {
                 Choice::Nobody => self.wants.make_stuck(order),
             }
         }
+    }
+
+    /// Whether rarer blocks than `want` may still be looked up. The driver answers in DAG order, so
+    /// asking at once would fill the windows in that order.
+    fn is_unranked(&self, want: &Want) -> bool {
+        let mut sessions = want
+            .fetches
+            .iter()
+            .flat_map(|fetch| self.sessions.get(fetch));
+        sessions.all(|session| session.rarest_first && session.looking > 0)
     }
 
     /// Whether a message to `peer` with wants waits to be sent, and their answer has room for one
@@ -138,7 +154,7 @@ impl Client {
             return;
         };
         env.out
-            .want(peer, cid, WantKind::Block, want.priority(), fresh);
+            .want(peer, cid, WantKind::Block, link.next_priority(), fresh);
         let first = want.fetches[0];
         env.cx.step(operation(first), |step| {
             step.named("ask")
@@ -161,7 +177,7 @@ impl Client {
         link.probe(cid, now);
         let fresh = !core::mem::replace(&mut link.greeted, true);
         env.out
-            .want(peer, cid, WantKind::Have, want.priority(), fresh);
+            .want(peer, cid, WantKind::Have, link.next_priority(), fresh);
         env.cx.step(operation(want.fetches[0]), |step| {
             step.named("probe")
                 .with("cid", cid.to_string())
@@ -286,10 +302,7 @@ impl Client {
         for (from, link) in &self.links {
             for (index, ask) in link.asks().enumerate() {
                 let left = link.left(index, usual);
-                if ask.at == now
-                    || left <= longest
-                    || !worth_moving(left, soonest, config.move_gain)
-                {
+                if ask.at == now || left <= longest || left <= soonest {
                     continue;
                 }
                 let Some(want) = self
@@ -304,9 +317,8 @@ impl Client {
                     other.peer != *from && sound.iter().any(|(peer, _)| *peer == other.peer)
                 });
                 if let Choice::Ask(to) = pick(&others)
-                    && others.iter().any(|other| {
-                        other.peer == to && worth_moving(left, other.eta, config.move_gain)
-                    })
+                    && let Some(other) = others.iter().find(|other| other.peer == to)
+                    && self.is_worth_moving(want, (link, index), other.eta, usual, env)
                 {
                     longest = left;
                     best = Some(Move {
@@ -319,6 +331,29 @@ impl Client {
             }
         }
         best
+    }
+
+    /// Whether the `index`-th want of `link` should move to a source that delivers after `eta`.
+    fn is_worth_moving(
+        &self,
+        want: &Want,
+        (link, index): (&Link, usize),
+        eta: Duration,
+        usual: &Usual<'_>,
+        env: &Env<'_, '_>,
+    ) -> bool {
+        let (left, gain) = (link.left(index, usual), env.config().move_gain);
+        if !env.config().has_streams() || link.is_overdue(index, usual) {
+            worth_moving(left, eta, gain)
+        } else if link.is_committed(index, usual) {
+            let bytes = DUPLICATE_COST * link.expected_size(usual);
+            let session = self.sessions.get(&want.fetches[0]);
+            session
+                .is_some_and(|it| worth_moving(left, eta, gain + it.time_for(bytes, env.cx.now())))
+        } else {
+            // The cancel comes in time, so the margin only has to cover the error of the estimates.
+            left > eta + eta / 4 + gain
+        }
     }
 }
 

@@ -71,20 +71,20 @@ fn blocks_that_come_twice_keep_a_slow_source_from_being_late() {
     let mut link = Link::new(Time::ZERO, &config);
     link.ask(leaf(0), Time::ZERO, &config);
     assert!(!link.delivered(&leaf(1), MIB, Time::from_secs(170), &config));
-    assert!(link.receiving(Time::from_secs(200)));
+    assert!(link.receiving(0, Time::from_secs(200)));
 }
 
 #[test]
 fn a_block_that_trickles_in_is_not_late_until_it_stops_or_never_ends() {
     let config = Config::default();
     let mut link = Link::new(Time::ZERO, &config);
-    assert!(!link.receiving(Time::ZERO), "nothing is asked of it");
+    assert!(!link.receiving(0, Time::ZERO), "nothing is asked of it");
     link.ask(leaf(0), Time::ZERO, &config);
     for now in (5..180).step_by(5).map(Time::from_secs) {
         assert_eq!(link.late(now, &config), (vec![], false));
-        assert!(link.receiving(now));
+        assert!(link.receiving(0, now));
     }
-    assert!(!link.receiving(Time::from_secs(180)));
+    assert!(!link.receiving(0, Time::from_secs(180)));
     let end = Time::from_secs(185);
     assert_eq!(link.deadline(&config), Some(end));
     assert_eq!(link.late(end, &config), (vec![leaf(0)], true));

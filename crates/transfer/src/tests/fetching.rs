@@ -182,9 +182,9 @@ fn dont_have_moves_the_want_to_the_next_source() {
     let mut bench = Bench::new();
     bench.fetch(node(0), &[A, B]);
     bench.presence(A, node(0), false);
-    assert_eq!(bench.wants(), [(B, 'B', node(0))]);
+    assert_eq!(bench.wants(), [(A, 'H', node(0)), (B, 'B', node(0))]);
     bench.presence(B, node(0), false);
-    assert_eq!(bench.wants(), [], "nobody is left to ask");
+    assert_eq!(bench.wants(), [(B, 'H', node(0))], "nobody is left to ask");
     bench.presence(A, node(0), true);
     assert_eq!(bench.wants(), [(A, 'B', node(0))], "it has it now");
 }

@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use futures::{AsyncRead, AsyncWrite, FutureExt};
 use libp2p::PeerId;
 use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};
+use peerglass_core::protocol::SEND_BUFFER;
 use quinn::rustls::pki_types::CertificateDer;
 use quinn::{Connecting, ConnectionError, RecvStream, SendStream};
 use tokio::sync::Semaphore;
@@ -26,8 +27,6 @@ const HANDSHAKE: Duration = Duration::from_secs(5);
 const WRITE: usize = 64 << 10;
 /// A write of at most this size is a message, not bulk data.
 const SHORT: usize = 4096;
-/// Bytes buffered for sending beyond what the congestion window needs.
-const SEND_AHEAD: u64 = 512 << 10;
 
 pub(super) type Handshake = BoxFuture<'static, io::Result<(PeerId, Connection)>>;
 /// A stream that is being opened or waited for.
@@ -153,7 +152,7 @@ impl Stream {
     fn send_buffer(&self) -> u64 {
         // Data behind a lost packet is held for up to three round trips.
         let congestion_window = self.quic.stats().path.cwnd;
-        (3 * congestion_window + SEND_AHEAD).min(CONNECTION_WINDOW.into())
+        (3 * congestion_window + SEND_BUFFER).min(CONNECTION_WINDOW.into())
     }
 }
 
@@ -191,7 +190,7 @@ impl AsyncWrite for Stream {
         let written = AsyncWrite::poll_write(Pin::new(&mut self.send), cx, bytes);
         if written.is_pending() {
             // Wakes the writer once there is room for much, not on every acknowledgement.
-            self.quic.set_send_window(limit - SEND_AHEAD / 4);
+            self.quic.set_send_window(limit - SEND_BUFFER / 4);
         }
         written
     }
