@@ -14,9 +14,10 @@ use crate::scenario::{self, BandwidthSpec, LatencySpec, LossSpec, SpreadSpec};
 use crate::table::Table;
 use crate::units::{Rate, Share};
 
-/// Messages of so many bytes or more are flows where links are shared max-min fairly: blocks are,
-/// whatever routes is not.
+/// With `bandwidth = "max-min"`, messages of this size or more travel on streams.
 const BULK: u64 = 16 << 10;
+/// Otherwise those do that are too large for a datagram.
+const BEYOND_DATAGRAMS: u64 = 64 << 10;
 
 /// Why a table of latencies cannot be used.
 #[derive(Debug, Error)]
@@ -57,8 +58,9 @@ impl From<LatencyTableError> for NetworkError {
     }
 }
 
-/// The network between the peers of `scenario`.
-pub(crate) fn of(scenario: &Scenario) -> Result<Network, NetworkError> {
+/// The network between the peers of `scenario`. Streams keep a run on one thread, so it has them
+/// only if the scenario asks for them or the protocol `sends_bulk`.
+pub(crate) fn of(scenario: &Scenario, sends_bulk: bool) -> Result<Network, NetworkError> {
     let spec = &scenario.network;
     let spread = match spec.spread {
         SpreadSpec::PerPair => Spread::PerPair,
@@ -80,7 +82,10 @@ pub(crate) fn of(scenario: &Scenario) -> Result<Network, NetworkError> {
             duplicate: spec.duplicate.0,
             corrupt: spec.corrupt.0,
         },
-        bulk: (spec.bandwidth == BandwidthSpec::MaxMin).then_some(BULK),
+        bulk: match spec.bandwidth {
+            BandwidthSpec::MaxMin => Some(BULK),
+            BandwidthSpec::Queue => sends_bulk.then_some(BEYOND_DATAGRAMS),
+        },
         access: Access {
             up: link(spec.up, spec.buffer.0),
             down: link(spec.down, spec.buffer.0),

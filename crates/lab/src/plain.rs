@@ -86,6 +86,10 @@ impl<S: Subject> Study for Plain<S> {
         self.0.config(scenario)
     }
 
+    fn sends_bulk(&self) -> bool {
+        S::SENDS_BULK
+    }
+
     fn checkpoints() -> Option<Checkpoints<S::Protocol>> {
         S::checkpoints()
     }

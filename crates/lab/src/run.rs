@@ -97,7 +97,7 @@ impl<R: Recorder> Run<R> {
 impl<R: Recorder, S: Study> Run<R, S> {
     /// Prepares a run of a protocol that is ready for this scenario.
     pub fn of(study: Arc<S>, scenario: Scenario, seed: u64, recorder: R) -> Result<Self, RunError> {
-        let network = network::of(&scenario)?;
+        let network = network::of(&scenario, study.sends_bulk())?;
         let (plan, orders) = course(&*study, &scenario, seed)?;
         let mut simulation = Simulation::start(Start {
             seed,
@@ -106,6 +106,7 @@ impl<R: Recorder, S: Study> Run<R, S> {
             frames: study.frames(),
             recorder,
         })?;
+        simulation.use_transport(scenario.transport());
         if scenario.model().fifo {
             simulation.use_fifo_links();
         }

@@ -103,6 +103,11 @@ pub trait Study: Sized + Send + Sync + 'static {
         None
     }
 
+    /// Returns whether peers may send bulk data, which needs streams.
+    fn sends_bulk(&self) -> bool {
+        false
+    }
+
     /// What messages are on the wire.
     fn frames(&self) -> Frames<MessageOf<Self>>;
 

@@ -84,6 +84,10 @@ pub trait Subject: Default + DeserializeOwned + Send + Sync + 'static {
     /// The names of the protocol's own invariants.
     const LAWS: &'static [&'static str] = &[];
 
+    /// Whether peers may send bulk data: messages of 64 KiB or more, or ones that
+    /// [ask for a stream](Protocol::streamed). These then travel on streams, and runs use one thread.
+    const SENDS_BULK: bool = false;
+
     /// The protocol's model checker. Set it to `Some(search::of::<Self>)` if the protocol's states
     /// can be compared ([`crate::search`]).
     const SEARCH: Option<Searcher> = None;

@@ -14,6 +14,7 @@ mod model;
 mod newcomers;
 mod own_protocol;
 mod pathological;
+mod physics;
 mod popular_files;
 mod protocols;
 mod show;

@@ -82,6 +82,7 @@ impl Subject for Students {
     type Protocol = Student;
 
     const NAME: &'static str = "python";
+    const SENDS_BULK: bool = true;
     const OPERATIONS: &'static [Operation<Asked>] = &[
         operation(ASK),
         operation(ANNOUNCE),

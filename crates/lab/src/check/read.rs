@@ -9,7 +9,7 @@ use super::spelling::{explain, take_any_brackets};
 use crate::experiment;
 use crate::registry;
 use crate::runner::AnyProtocol;
-use crate::scenario::{Scenario, ScenarioError, Wrong, position, take, take_model};
+use crate::scenario::{Scenario, ScenarioError, Wrong, position, take, take_model, take_transport};
 use peerglass_core::text;
 
 impl Scenario {
@@ -106,7 +106,9 @@ fn read(text: &str, protocols: &[&'static dyn AnyProtocol]) -> Result<Scenario, 
     }
     let about = take(top.get_mut(), protocols)?;
     let model = take_model(top.get_mut())?;
-    let mut scenario = Scenario::deserialize(Deserializer::from(top))?.with_model(model);
+    let transport = take_transport(top.get_mut())?;
+    let scenario = Scenario::deserialize(Deserializer::from(top))?;
+    let mut scenario = scenario.with_model(model).with_transport(transport);
     if let Some((protocol, workload)) = about {
         (scenario.protocol, scenario.workload) = (Some(protocol), workload);
     }

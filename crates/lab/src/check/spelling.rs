@@ -63,6 +63,11 @@ pub(super) fn explain(wrong: Wrong, text: &str, protocols: &[&dyn AnyProtocol]) 
     let message = TABLES.iter().fold(message, |message, (name, table)| {
         message.replace(name, table)
     });
+    // The parser does not know this key of `[network]`, which was taken out beforehand.
+    let message = message.replace(
+        "`buffer`, `bandwidth`",
+        "`buffer`, `bandwidth`, `transport`",
+    );
     let start = text[..floor(text, span.start)]
         .rfind('\n')
         .map_or(0, |end| end + 1);

@@ -5,7 +5,7 @@
 
 use crate::scenario::{
     BandwidthSpec, BlockOrder, Fault, Item, JoinSpec, LatencySpec, MODEL, NetworkSpec, Operation,
-    PeerTrouble, Scenario, SpreadSpec, Table,
+    PeerTrouble, Scenario, SpreadSpec, Table, Transport,
 };
 use crate::subject::Feature;
 
@@ -41,6 +41,7 @@ impl Scenario {
                 ("down", network.down.is_some()),
                 ("buffer", network.buffer != default.buffer),
                 ("bandwidth", network.bandwidth != default.bandwidth),
+                ("transport", self.transport() != Transport::default()),
             ],
             "between real peers only `loss` is simulated",
         );

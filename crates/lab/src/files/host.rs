@@ -6,7 +6,6 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use peerglass_core::{Peer, Show, Time};
 use peerglass_sim::{Disk, Host, HostCx};
@@ -29,8 +28,6 @@ pub struct Catalogue {
 
 /// So many contents are asked one after the other whether a block is theirs.
 const FEW: usize = 4;
-/// Members of a swarm look this often for others who have come since.
-const MEET: Duration = Duration::from_secs(10);
 
 impl Catalogue {
     /// The catalogue of these DAGs.
@@ -277,24 +274,6 @@ impl LabHost {
         }
     }
 
-    /// Others who have something of a content, or will have it soon: a fetch asks them too. They
-    /// are looked for again as long as it is not whole.
-    fn meet(&mut self, number: usize, peers: Vec<Peer>, world: &mut HostCx<'_, Stack>) {
-        let Some(dag) = self.catalogue.content(number) else {
-            return;
-        };
-        if !self.has_whole(number) {
-            let (tag, cid) = (Asked::Swarm(number as u32).tag(), *dag.root());
-            world.command(Command::Neighbours { peers });
-            let again = Command::FindProviders {
-                tag,
-                cid,
-                wanted: 0,
-            };
-            world.command_in(MEET, again);
-        }
-    }
-
     fn found(&mut self, tag: Tag, peers: Vec<Peer>) {
         match self.providers.iter_mut().find(|(t, _)| *t == tag) {
             Some((_, found)) => found.extend(peers),
@@ -308,14 +287,6 @@ impl LabHost {
         found.sort_unstable();
         found.dedup();
         found
-    }
-}
-
-/// The content whose swarm a command with this tag is for.
-fn swarm(tag: Tag) -> Option<usize> {
-    match Asked::of(tag)? {
-        Asked::Swarm(number) => Some(number as usize),
-        _ => None,
     }
 }
 
@@ -354,7 +325,7 @@ impl Host<Stack> for LabHost {
             Event::Mode { .. } | Event::Republished { .. } | Event::Misbehaved { .. } => return,
             Event::Joined { contacts } => (0, Answer::Joined { contacts }),
             // Nobody was asked to: it belongs to a fetch.
-            Event::Shared { tag, .. } if swarm(tag).is_some() => return,
+            Event::Shared { tag, .. } if matches!(Asked::of(tag), Some(Asked::Swarm(_))) => return,
             Event::Shared { tag, replicas } => (tag, Answer::Shared { replicas }),
             Event::Fetched { tag, summary } => {
                 self.fetched(tag, world);
@@ -384,11 +355,7 @@ impl Host<Stack> for LabHost {
                 if !done {
                     return;
                 }
-                let found = self.take_found(tag);
-                if let Some(number) = swarm(tag) {
-                    return self.meet(number, found, world);
-                }
-                (tag, Answer::Providers(found))
+                (tag, Answer::Providers(self.take_found(tag)))
             }
             Event::Stored { tag, replicas } => (tag, Answer::Stored { replicas }),
             Event::Value { tag, value } => (tag, Answer::Value(value)),

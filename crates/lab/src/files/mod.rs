@@ -61,6 +61,14 @@ impl Files {
     }
 }
 
+/// Returns the parameters of a real node on a private network.
+fn stack_config() -> Config {
+    Config {
+        transfer: peerglass_transfer::Config::for_streams(),
+        ..Config::default()
+    }
+}
+
 impl Study for Files {
     type Protocol = Stack;
     type Host = LabHost;
@@ -88,23 +96,19 @@ impl Study for Files {
     }
 
     fn config(&self, scenario: &Scenario) -> Config {
-        let mut config = Config::default();
+        let mut config = stack_config();
         let spec = &scenario.kademlia;
-        // In the simulator there is no identify protocol that tells who serves Kademlia: whoever
-        // asks is a candidate for the table.
-        config.kad.admit_requesters = true;
         config.kad.beta = spec.k.unwrap_or(config.kad.beta);
         config.kad.k = spec.k.unwrap_or(config.kad.k);
         config.kad.alpha = spec.alpha.unwrap_or(config.kad.alpha);
         config.kad.paths = spec.disjoint_paths.unwrap_or(config.kad.paths);
-        if scenario.content.iter().any(|content| content.swarm) {
-            // Who fetches the same has little at first and more every second: that it often lacks
-            // what is asked for is no reason to ask it no more.
-            config.transfer.misses = u32::MAX;
-        }
         let validators = config.kad.validators;
         config.kad.validators = validators.with(value::NAMESPACE, value::Sealed);
         config
+    }
+
+    fn sends_bulk(&self) -> bool {
+        !self.roots.is_empty()
     }
 
     fn checkpoints() -> Option<Checkpoints<Stack, LabHost>> {

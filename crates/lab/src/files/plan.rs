@@ -5,7 +5,6 @@ mod values;
 mod zipf;
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use peerglass_core::{Key, Peer, Rng, Time};
 use peerglass_kad::{Name, Target};
@@ -19,9 +18,6 @@ use crate::scenario::{BlockOrder, ContentSpec, Item, Operation, PopularitySpec, 
 
 pub use values::{Get, Put};
 use zipf::Zipf;
-
-/// After so long those who began to fetch at the same time can be found.
-const SETTLED: Duration = Duration::from_secs(2);
 
 /// Everything that will be done to the peers of a run that shares files.
 #[derive(Clone, Debug, Default)]
@@ -437,12 +433,8 @@ impl Asking<'_, '_> {
             self.ask(at, peer, Command::RarestFirst { tag });
         }
         if spec.swarm {
-            // Others find this peer from now on, and it finds them, again and again
-            // (`LabHost::meet`).
-            let (tag, cid, wanted) = (Asked::Swarm(content as u32).tag(), root, 0);
+            let tag = Asked::Swarm(content as u32).tag();
             self.ask(at, peer, Command::Share { tag, root });
-            let others = Command::FindProviders { tag, cid, wanted };
-            self.ask(at + SETTLED, peer, others);
         }
     }
 

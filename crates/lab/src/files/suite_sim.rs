@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use peerglass_core::Peer;
 use peerglass_sim::{Frames, Latency, Network, Simulation, Spread, Start};
-use peerglass_stack::{Command, Config, Stack, Tag, Wire};
+use peerglass_stack::{Command, Stack, Tag, Wire};
 use peerglass_store::{Cid, Dag, HashKind, Shape, cid_of};
 use peerglass_trace::Off;
 
@@ -54,13 +54,12 @@ impl World {
                 to: Duration::from_millis(50),
             },
             spread: Spread::PerPair,
+            bulk: Some(u64::MAX),
             ..Network::default()
         };
-        let mut config = Config::default();
-        config.kad.admit_requesters = true;
         let simulation = Simulation::start(Start {
             seed,
-            config,
+            config: super::stack_config(),
             network,
             frames: Frames::of(Wire),
             recorder: Off,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::scenario::{
     BlockOrder, Fault, FaultSpec, Item, KademliaSpec, LinkTrouble, NetworkSpec, Operation, Pace,
-    PeerRange, PeerTrouble, PhasesSpec, Scenario, Scope,
+    PeerRange, PeerTrouble, PhasesSpec, Scenario, Scope, Transport,
 };
 use crate::units::{Share, Size, Skew, Span};
 
@@ -307,6 +307,7 @@ fn simpler_network(scenario: &Scenario) -> Vec<Scenario> {
         change(|scenario| scenario.network.corrupt = Share(0.0)),
         change(|scenario| (scenario.network.up, scenario.network.down) = (None, None)),
         change(move |scenario| scenario.network.bandwidth = plain().bandwidth),
+        change(|scenario| scenario.origin.transport = Transport::default()),
         change(|scenario| scenario.kademlia = KademliaSpec::default()),
         change(|scenario| scenario.phases = PhasesSpec::default()),
     ];

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use peerglass_sim::Latency;
+use peerglass_sim::{Latency, Transport};
 use thiserror::Error;
 use toml::de::{DeTable, DeValue};
 
@@ -63,6 +63,8 @@ pub struct Origin {
     pub(crate) text: String,
     /// Its `[model]`, for which [`Scenario`](super::Scenario) has no field.
     pub(crate) model: super::Model,
+    /// Its `[network] transport`, likewise.
+    pub(crate) transport: Transport,
     /// Its latency model, if that was built in advance: a repeated run must read no file.
     pub(crate) latency: Option<Latency>,
     /// The traces that were read in advance, by their paths in the scenario.
@@ -71,7 +73,7 @@ pub struct Origin {
 
 impl PartialEq for Origin {
     fn eq(&self, other: &Self) -> bool {
-        self.model == other.model
+        (self.model, self.transport) == (other.model, other.transport)
     }
 }
 
@@ -81,6 +83,9 @@ impl std::fmt::Debug for Origin {
         let mut shown = f.debug_tuple("Origin");
         if self.model != super::Model::default() {
             shown.field(&self.model);
+        }
+        if self.transport != Transport::default() {
+            shown.field(&self.transport);
         }
         shown.finish()
     }

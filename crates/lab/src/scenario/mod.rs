@@ -50,6 +50,7 @@ mod protocol;
 pub(crate) mod samples;
 #[cfg(test)]
 mod tests;
+mod transport;
 mod workload;
 
 use std::fmt;
@@ -76,8 +77,10 @@ pub use network::{
     BandwidthSpec, LatencySpec, LossSpec, NatKind, NatSpec, NetworkSpec, ReorderSpec, SpreadSpec,
 };
 pub use peerglass_check::Model;
+pub use peerglass_sim::Transport;
 pub use protocol::{Located, ProtocolSpec};
 pub(crate) use protocol::{Wrong, take};
+pub(crate) use transport::take_transport;
 pub(crate) use workload::OtherWorkload;
 pub use workload::{Pace, WorkloadSpec};
 
@@ -213,7 +216,8 @@ impl Scenario {
     /// Serializes the scenario as TOML. Paths are unchanged, so they remain relative to the
     /// scenario file's directory.
     pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
-        let text = toml::to_string(self)? + &model::to_toml(self.model())?;
+        let text = transport::insert(self, toml::to_string(self)?)?;
+        let text = text + &model::to_toml(self.model())?;
         match &self.protocol {
             Some(protocol) => protocol.around(&text),
             None => Ok(text),

@@ -7,6 +7,7 @@ mod replay;
 mod table;
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use std::{fs, io};
 
 use peerglass_archive::WholeFile;
@@ -160,7 +161,8 @@ fn simulate(file: &Path, peers: u32, dir: &Path, output: Output) -> Result<Outco
     let name = file
         .file_name()
         .map_or_else(|| "the file".into(), |name| name.to_string_lossy());
-    let scenario = scenario.with_content(&name, file).with_peers(peers);
+    let mut scenario = scenario.with_content(&name, file).with_peers(peers);
+    extend(&mut scenario, file::size(file)?);
     let options = Options {
         capture: Some(Capture::Summary),
         out: Some(dir.to_owned()),
@@ -173,6 +175,18 @@ fn simulate(file: &Path, peers: u32, dir: &Path, output: Output) -> Result<Outco
         &peerglass_runs::Window::default(),
         output,
     )
+}
+
+/// Makes the run long enough for every download of `bytes`. It allows twice the time that the
+/// publishers' uplinks need, because some of the publishers crash.
+fn extend(scenario: &mut Scenario, bytes: u64) {
+    let (Some(content), Some(up)) = (scenario.content.first(), scenario.network.up) else {
+        return;
+    };
+    let copies = (f64::from(content.fetchers) / f64::from(content.publishers)).max(1.0);
+    let sending = Duration::from_secs((2.0 * copies * bytes as f64 / up.0) as u64);
+    let end = content.fetch_at.0 + content.fetch_within.0 + sending;
+    scenario.duration.0 = scenario.duration.0.max(end);
 }
 
 fn left(out: &Path) -> String {
@@ -193,6 +207,25 @@ fn left(out: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_fetcher_that_stays_up_finishes_whatever_the_size() {
+        for mebibytes in [1, 42, test_support::sized(150, 2000)] {
+            let scenario = Scenario::parse_elsewhere(SCENARIO, "demo.toml".as_ref()).unwrap();
+            let mut scenario = scenario.with_peers(test_support::sized(200, 1000));
+            scenario.content[0].size = Some(peerglass_lab::units::Size(mebibytes << 20));
+            extend(&mut scenario, mebibytes << 20);
+            let mut run = peerglass_lab::Run::new(scenario, 1, peerglass_trace::Off).unwrap();
+            run.run(|_| ());
+            let content = &run.summary().contents[0];
+            assert!(content.whole > content.fetchers / 2, "{content:?}");
+            assert_eq!(
+                (content.failed, content.under_way),
+                (0, 0),
+                "{mebibytes} MiB"
+            );
+        }
+    }
 
     #[test]
     fn a_directory_with_other_files_is_left_alone() {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use peerglass_lab::Summary;
+use peerglass_lab::files::summary::ContentSummary;
 use peerglass_lab::units::Size;
 
 use crate::commands::demo::real;
@@ -10,9 +11,7 @@ use crate::commands::demo::real;
 /// The table that the demo ends with.
 pub(crate) fn side_by_side(real: &real::Summary, simulated: &Summary) -> String {
     let content = simulated.contents.first();
-    let fetches = content.map_or_else(String::new, |c| {
-        format!("{} of {} ({} down)", c.whole, c.fetchers, c.down_at_end)
-    });
+    let fetches = content.map_or_else(String::new, |c| format!("{} of {}", c.whole, c.fetchers));
     let took = content.and_then(|c| c.seconds).map_or_else(
         || "-".to_owned(),
         |s| format!("{:.2} s median, virtual", s.p50),
@@ -60,6 +59,11 @@ pub(crate) fn side_by_side(real: &real::Summary, simulated: &Summary) -> String 
             &fetches,
         ),
         row(
+            "other fetches",
+            "none",
+            &content.map_or_else(String::new, unfinished),
+        ),
+        row(
             "time of a fetch",
             &format!("{:.2} s", real.fetch_seconds),
             &took,
@@ -70,7 +74,7 @@ pub(crate) fn side_by_side(real: &real::Summary, simulated: &Summary) -> String 
             &Size(sum(&real.messages)).to_string(),
             &Size(sum(&simulated.messages)).to_string(),
         ),
-        row("messages lost", "0", &lost.to_string()),
+        row("messages lost", "not counted", &lost.to_string()),
     ];
     let names: BTreeSet<&String> = real
         .messages
@@ -101,6 +105,24 @@ pub(crate) fn side_by_side(real: &real::Summary, simulated: &Summary) -> String 
         }
     ));
     rows.join("\n") + "\n"
+}
+
+/// Accounts for the fetches that are not whole.
+fn unfinished(content: &ContentSummary) -> String {
+    let outcomes = [
+        (content.absent + content.down_at_end, "crashed"),
+        (content.failed, "failed"),
+        (content.under_way, "pending"),
+    ];
+    let outcomes = outcomes.iter().filter(|(count, _)| *count > 0);
+    let words: Vec<String> = outcomes
+        .map(|(count, what)| format!("{count} {what}"))
+        .collect();
+    if words.is_empty() {
+        "none".to_owned()
+    } else {
+        words.join(", ")
+    }
 }
 
 fn row(what: &str, real: &str, simulated: &str) -> String {

@@ -1,0 +1,67 @@
+//! `[network] transport`: what connections cost.
+//!
+//! [`NetworkSpec`](super::NetworkSpec) cannot get another field. The key is therefore taken out of
+//! the file beforehand, and kept in the scenario's [`Origin`](super::Origin).
+
+use peerglass_sim::Transport;
+use serde::Deserialize;
+use serde::de::IntoDeserializer;
+use toml::de::{DeTable, DeValue};
+
+use super::{Scenario, Wrong};
+
+const KEY: &str = "transport";
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Name {
+    Ideal,
+    Quic,
+}
+
+impl Scenario {
+    /// Returns the model of connections between peers.
+    #[must_use]
+    pub fn transport(&self) -> Transport {
+        self.origin.transport
+    }
+
+    /// Returns the scenario with another model of connections.
+    #[must_use]
+    pub fn with_transport(mut self, transport: Transport) -> Self {
+        self.origin.transport = transport;
+        self
+    }
+}
+
+/// Takes the key out of a file.
+pub(crate) fn take_transport(file: &mut DeTable<'_>) -> Result<Transport, Wrong> {
+    let value = match file.get_mut("network").map(toml::Spanned::get_mut) {
+        Some(DeValue::Table(network)) => network.remove(KEY),
+        _ => None,
+    };
+    let Some(value) = value else {
+        return Ok(Transport::default());
+    };
+    let span = value.span();
+    match Name::deserialize(value.into_deserializer()) {
+        Ok(Name::Ideal) => Ok(Transport::Ideal),
+        Ok(Name::Quic) => Ok(Transport::Quic),
+        Err(_) => Err(Wrong {
+            span,
+            message: format!("`{KEY}` must be \"ideal\" or \"quic\""),
+        }),
+    }
+}
+
+/// Adds the key to `text`, the serialized fields of `scenario`, unless it has its default.
+pub(super) fn insert(scenario: &Scenario, text: String) -> Result<String, toml::ser::Error> {
+    if scenario.transport() != Transport::Quic {
+        return Ok(text);
+    }
+    // The header alone could also be a line of the lesson.
+    let table = [("network", &scenario.network)];
+    let table = toml::to_string(&std::collections::BTreeMap::from(table))?;
+    let with_key = table.replacen('\n', &format!("\n{KEY} = \"quic\"\n"), 1);
+    Ok(text.replacen(&table, &with_key, 1))
+}
