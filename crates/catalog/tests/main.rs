@@ -5,10 +5,12 @@
 
 mod can;
 mod choking;
+mod duplicates;
 mod epidemic;
 mod mesh;
 mod mix;
 mod pow;
 mod radio;
 mod rows;
+mod seeds;
 mod support;
