@@ -8,21 +8,22 @@ start of the receiver to its exit, and counts only if the copy equals the file. 
 import argparse
 import filecmp
 import json
+import math
 import os
 import statistics
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
+from star import Host, Shape, address, compiled_emulator, line_with, star
+
 HERE = Path(__file__).resolve().parent
 TCP = [sys.executable, str(HERE / "tcp.py")]
-SENDER, RECEIVER = "10.77.0.1", "10.77.0.2"
-LIMIT_SECONDS = 180
+SENDER = address(0)
 
 
 class Link(NamedTuple):
@@ -56,59 +57,12 @@ LISTEN = {
 CASES = ["plain", *LISTEN, "croc"]
 
 
-class Host(NamedTuple):
-    """A network namespace, and the directory that is its home."""
-
-    name: str
-    home: Path
-
-    def command(self, *words: str) -> list[str]:
-        variables = [f"HOME={self.home}", f"XDG_DATA_HOME={self.home}", "CROC_SECRET=bench-code"]
-        variables.append(f"XDG_CONFIG_HOME={self.home}")
-        return ["ip", "netns", "exec", self.name, "env", "-C", str(self.home), *variables, *words]
-
-    def run(self, *words: str) -> None:
-        command = self.command(*words)
-        ended = subprocess.run(command, input=b"", capture_output=True, timeout=LIMIT_SECONDS)
-        if ended.returncode:
-            sys.exit(f"`{' '.join(words)}` failed: {ended.stderr.decode(errors='replace')}")
-
-    @contextmanager
-    def running(self, *words: str) -> Iterator["subprocess.Popen[str]"]:
-        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        with subprocess.Popen(self.command(*words), text=True, **pipes) as process:
-            try:
-                yield process
-            finally:
-                process.kill()
-
-
-def line_with(text: str, process: "subprocess.Popen[str]") -> str:
-    said = ""
-    for line in process.stdout or []:
-        if text in line:
-            return line
-        said += line
-    sys.exit(f"{process.args} ended before it printed {text!r}: {said}")
-
-
 @contextmanager
 def hosts(link: Link, emulator: Path) -> Iterator[tuple[Host, Host]]:
     """A sender that has the file `data`, and a receiver, joined by `link`."""
-    with ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        sender, receiver = (Host(f"bench-{end}-{os.getpid()}", folder / end) for end in "ab")
-        for host in sender, receiver:
-            host.home.mkdir()
-            subprocess.run(["ip", "netns", "add", host.name], check=True)
-            stack.callback(subprocess.run, ["ip", "netns", "delete", host.name])
-        shape = map(str, [link.rtt_ms / 2, link.mbit, link.loss])
-        line_with("ready", stack.enter_context(sender.running(str(emulator), "a", "b", *shape)))
-        sender.run("ip", "link", "set", "dev", "b", "netns", receiver.name)
-        for host, device, address in (sender, "a", SENDER), (receiver, "b", RECEIVER):
-            host.run("ip", "address", "add", f"{address}/24", "dev", device)
-            host.run("ip", "link", "set", "dev", device, "up", "txqueuelen", "10000")
-            host.run("ip", "link", "set", "dev", "lo", "up")
+    # Unlimited downlinks leave one queue in each direction.
+    with star(Shape(link.rtt_ms, link.loss, [(link.mbit, math.inf)] * 2), emulator) as network:
+        sender, receiver = network.hosts
         sender.run("sysctl", "-w", f"net.ipv4.tcp_congestion_control={link.tcp}")
         with open(sender.home / "data", "wb") as file:
             file.writelines(os.urandom(1 << 20) for _ in range(link.mib))
@@ -193,11 +147,8 @@ def main() -> None:
     parser.add_argument("--cases", nargs="+", choices=CASES, default=CASES)
     parser.add_argument("--rounds", type=int, default=3, help="times are the median of these")
     asked = parser.parse_args()
-    if sys.platform != "linux" or os.geteuid() != 0:
-        sys.exit("this benchmark makes network namespaces: run it on Linux, as root")
-    with tempfile.TemporaryDirectory() as folder:
-        bench = Bench(asked.program, asked.croc, Path(folder, "link"))
-        subprocess.run(["cc", "-O2", "-o", bench.emulator, HERE / "link.c"], check=True)
+    with compiled_emulator() as emulator:
+        bench = Bench(asked.program, asked.croc, emulator)
         if links := [LINKS[name] for name in asked.links if name in LINKS]:
             header(*asked.cases)
         for link in links:
