@@ -15,7 +15,7 @@ struct Bench {
     command: fn() -> Result<Command, Failure>,
 }
 
-const BENCHES: [Bench; 4] = [
+const BENCHES: [Bench; 5] = [
     Bench {
         name: "sim",
         measures: "messages a second and bytes a peer of the simulator",
@@ -35,6 +35,11 @@ const BENCHES: [Bench; 4] = [
         name: "links",
         measures: "seconds for a file over long and lossy links, beside croc and plain TCP",
         command: links,
+    },
+    Bench {
+        name: "predict",
+        measures: "the simulator's error in time and bytes, against real nodes on shaped links",
+        command: || script("predict.py"),
     },
 ];
 
@@ -74,17 +79,23 @@ fn example(package: &str, example: &str) -> Command {
     command
 }
 
-/// Builds the program as users do, and installs croc below the target folder.
+/// Installs croc below the target folder.
 fn links() -> Result<Command, Failure> {
     let folder = tools::target_dir().join("croc");
     let croc = folder.join("bin/croc");
     if !croc.exists() {
         tools::quiet(tools::micromamba(&folder).arg(CROC))?;
     }
+    let mut command = script("links.py")?;
+    command.arg(croc);
+    Ok(command)
+}
+
+/// Builds the program as users do, and returns the command that runs a script on it.
+fn script(name: &str) -> Result<Command, Failure> {
     tools::quiet(&mut tools::cargo(&["build", "--quiet", "--release"]))?;
     let mut command = Command::new("python3");
-    command.arg(tools::root().join("xtask/bench/links.py"));
+    command.arg(tools::root().join("xtask/bench").join(name));
     command.arg(tools::target_dir().join("release/peerglass"));
-    command.arg(croc);
     Ok(command)
 }
