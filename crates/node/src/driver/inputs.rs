@@ -53,7 +53,7 @@ pub(crate) enum Input {
     },
     /// More bytes came of a block that is slow to arrive.
     Arriving { peer: Peer, bytes: u64 },
-    /// The stream to `peer` has taken blocks of so many bytes.
+    /// The stream to `peer` has taken `bytes` of blocks.
     Written { peer: Peer, bytes: u64 },
     /// Messages to this peer, or from it, were lost.
     TransferLost { peer: Peer, why: OpenError },

@@ -72,7 +72,7 @@ pub(crate) struct Item {
 pub(crate) enum News {
     /// The send buffer has accepted all of a message with bulk data.
     Written(Item),
-    /// So many bytes of a message with bulk data have arrived by this time.
+    /// The number of bytes of a message with bulk data that have arrived by this time.
     Progress(u32, Time),
     /// The last byte of a message has left, and arrives at this time.
     Left(Item, Time),

@@ -26,7 +26,7 @@ pub struct Puppet {
 pub enum Word {
     /// A number, and how many bytes it pretends to have.
     Say { value: u64, bytes: u64 },
-    /// So many bytes of bulk data, which ask for a stream. They are heard as that number.
+    /// Bulk data of this size in bytes, which needs a stream. The receiver notes the size.
     Data(u32),
     /// Answer with `Say`.
     Ask(u64),

@@ -180,7 +180,7 @@ impl Active {
         }
     }
 
-    /// Makes it wait for so many seconds.
+    /// Delays the flow by `seconds` at its present rate.
     pub(super) fn pause(&mut self, now: Time, seconds: f64) {
         (self.bits_left, self.since) = (self.left(now) + self.rate * seconds, now);
         self.change(now, self.rate);
