@@ -3,6 +3,9 @@
 //! It holds its place among the inbound streams of its connection and protocol, and gives it back
 //! when it is dropped: so the cap counts streams that are really open, however the task that reads
 //! them ends. Dropping a stream that was not closed resets it at the remote.
+//!
+//! An operation that waits fails when the connection ends. Yamux does not see to that if this side
+//! closes the connection.
 
 use std::fmt;
 use std::io::{self, IoSlice};
@@ -10,7 +13,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use futures::{AsyncRead, AsyncWrite};
+use futures::future::{BoxFuture, Fuse, FusedFuture};
+use futures::{AsyncRead, AsyncWrite, FutureExt};
 use libp2p::StreamProtocol;
 use libp2p::swarm::{ConnectionId, Stream};
 use tokio::sync::watch;
@@ -30,11 +34,18 @@ pub(super) struct Shared {
     pub(super) gone: watch::Receiver<()>,
 }
 
+type End = Fuse<BoxFuture<'static, ()>>;
+
+const READING: usize = 0;
+const WRITING: usize = 1;
+
 /// A raw stream of bytes under a negotiated protocol id.
 pub struct Substream {
     stream: Stream,
     protocol: StreamProtocol,
     connection: Shared,
+    /// The end of the connection, for a reader and for a writer, which may be different tasks.
+    ends: [Option<End>; 2],
     _place: Option<Place>,
 }
 
@@ -49,6 +60,7 @@ impl Substream {
             stream,
             protocol,
             connection,
+            ends: [None, None],
             _place: place,
         }
     }
@@ -73,6 +85,24 @@ impl Substream {
             while gone.changed().await.is_ok() {}
         }
     }
+
+    /// Polls an `operation` of the stream, and makes it fail instead of waiting for ever.
+    fn poll<T>(
+        &mut self,
+        side: usize,
+        cx: &mut Context<'_>,
+        operation: impl FnOnce(Pin<&mut Stream>, &mut Context<'_>) -> Poll<io::Result<T>>,
+    ) -> Poll<io::Result<T>> {
+        if let Poll::Ready(result) = operation(Pin::new(&mut self.stream), cx) {
+            return Poll::Ready(result);
+        }
+        let lost = self.lost();
+        let end = self.ends[side].get_or_insert_with(|| lost.boxed().fuse());
+        if !end.is_terminated() {
+            ready!(end.poll_unpin(cx));
+        }
+        Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()))
+    }
 }
 
 impl fmt::Debug for Substream {
@@ -89,7 +119,7 @@ impl AsyncRead for Substream {
         cx: &mut Context<'_>,
         buf: &mut [u8],
     ) -> Poll<io::Result<usize>> {
-        let read = ready!(Pin::new(&mut self.stream).poll_read(cx, buf))?;
+        let read = ready!(self.poll(READING, cx, |it, cx| it.poll_read(cx, buf)))?;
         self.connection.activity.read(read);
         Poll::Ready(Ok(read))
     }
@@ -101,7 +131,7 @@ impl AsyncWrite for Substream {
         cx: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let written = ready!(Pin::new(&mut self.stream).poll_write(cx, buf))?;
+        let written = ready!(self.poll(WRITING, cx, |it, cx| it.poll_write(cx, buf)))?;
         self.connection.activity.written(written);
         Poll::Ready(Ok(written))
     }
@@ -111,16 +141,16 @@ impl AsyncWrite for Substream {
         cx: &mut Context<'_>,
         bufs: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let written = ready!(Pin::new(&mut self.stream).poll_write_vectored(cx, bufs))?;
+        let written = ready!(self.poll(WRITING, cx, |it, cx| it.poll_write_vectored(cx, bufs)))?;
         self.connection.activity.written(written);
         Poll::Ready(Ok(written))
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(cx)
+        self.poll(WRITING, cx, AsyncWrite::poll_flush)
     }
 
     fn poll_close(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_close(cx)
+        self.poll(WRITING, cx, AsyncWrite::poll_close)
     }
 }

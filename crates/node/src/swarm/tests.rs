@@ -136,6 +136,37 @@ fn echo_or_end(mut stream: Substream) {
     });
 }
 
+/// A relayed connection is closed like this when a direct one has come up.
+#[tokio::test]
+async fn a_write_that_waits_for_its_window_fails_when_this_side_closes_the_connection() {
+    let (mut a, mut b, connection) = pair("/ip4/127.0.0.1/tcp/0", &[ECHO]).await;
+    a.behaviour_mut().streams.open(connection, ECHO);
+    let (mut opened, mut unread) = (None, None);
+    drive(&mut a, &mut b, |_, _, _, event| {
+        match event {
+            SwarmEvent::Behaviour(BaseEvent::Streams(StreamEvent::Opened { stream, .. })) => {
+                opened = Some(stream)
+            }
+            SwarmEvent::Behaviour(BaseEvent::Streams(StreamEvent::Inbound { stream, .. })) => {
+                unread = Some(stream)
+            }
+            _ => {}
+        }
+        opened.is_some() && unread.is_some()
+    })
+    .await;
+    let mut stream = opened.unwrap();
+    // A stream's first window is 256 KiB, of which the negotiation has used a little.
+    stream.write_all(&vec![0; 255 << 10]).await.unwrap();
+    let writer = tokio::spawn(async move { stream.write_all(&vec![0; 1 << 20]).await });
+    tokio::task::yield_now().await;
+    a.close_connection(connection);
+    tokio::select! {
+        written = writer => assert!(written.unwrap().is_err()),
+        () = drive(&mut a, &mut b, |_, _, _, _| false) => {}
+    }
+}
+
 #[tokio::test]
 async fn a_stream_carries_bytes_both_ways() {
     let (mut a, mut b, connection) = pair("/ip4/127.0.0.1/tcp/0", &[ECHO]).await;
