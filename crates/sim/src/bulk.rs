@@ -178,6 +178,8 @@ impl<P: Protocol, H: Host<P>> Stage<'_, P, H> {
         let order = item.order;
         self.take_place(from, to, order);
         let ready = self.connect(&Packet { from, to, order }, Lane::Stream);
+        // Packets that are on the uplink already have taken no capacity from this stream.
+        let ready = ready.max(self.shard.own(from).up_busy);
         let (now, path) = (
             self.shard.now,
             (self.world.transport, self.path((from, to))),
