@@ -18,6 +18,7 @@ mod physics;
 mod popular_files;
 mod protocols;
 mod show;
+mod swarm;
 mod theory;
 mod topology;
 mod values;

@@ -53,3 +53,7 @@ use peerglass_store::Cid;
 pub fn provider_name(cid: &Cid) -> Option<Name> {
     Name::new(&cid.hash().to_bytes())
 }
+
+/// The number of a swarm's members that a newcomer meets at once. About as many others meet it.
+#[doc(hidden)]
+pub const INTRODUCTIONS: usize = 12;

@@ -124,9 +124,6 @@ impl Stack {
                 {
                     self.with_transfer(cx, |transfer, cx| transfer.look_again(cx));
                 }
-                if self.is_fetching() {
-                    self.with_transfer(cx, |transfer, cx| transfer.join_swarm(&root, cx));
-                }
                 match privacy.name(&root) {
                     Some(name) => {
                         self.ask_kad(Purpose::Share { tag }, cx, |kad, cx| kad.provide(name, cx))

@@ -8,6 +8,7 @@ mod answers;
 mod asking;
 mod show;
 mod skipping;
+mod stragglers;
 mod swarm;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -19,7 +20,8 @@ use crate::ledger::Ledger;
 use crate::link::{Link, Links, Usual};
 use crate::lookups::Lookups;
 use crate::outbox::Outbox;
-use crate::session::{Gone, Session, Verdict, operation};
+use crate::server::Server;
+use crate::session::{Gone, Session, Source, Verdict, operation};
 use crate::want::{Phase, Want, Wants};
 use crate::{Config, Event, FetchError, Local, RAW, Timer, Transfer};
 
@@ -43,6 +45,7 @@ pub(crate) struct Env<'e, 'c> {
     pub(crate) out: &'e mut Outbox,
     pub(crate) lookups: &'e mut Lookups,
     pub(crate) ledger: &'e mut Ledger,
+    pub(crate) server: &'e Server,
 }
 
 impl<'c> Env<'_, 'c> {
@@ -169,17 +172,13 @@ impl Client {
         done: bool,
         env: &mut Env<'_, '_>,
     ) {
-        if let Some(session) = self.sessions.get(&number) {
+        if self.sessions.contains_key(&number) {
             env.cx.step(operation(number), |step| {
                 step.named("sources")
                     .with("found", peers)
                     .with("done", done)
             });
-            if session.next_search.is_some() {
-                self.add_neighbours(peers, |session, _| session.number == number, env);
-            } else {
-                self.add_sources(number, peers, env);
-            }
+            self.add_sources(number, peers, env);
         }
     }
 
@@ -203,6 +202,11 @@ impl Client {
         if added {
             self.unstick(number);
         }
+    }
+
+    /// Whether it matters to a fetch that a block `is_here` or not. Clients cause lookups too.
+    pub(crate) fn needs(&self, cid: &Cid, is_here: bool) -> bool {
+        (self.wants.get(cid)).is_some_and(|want| is_here || want.phase != Phase::Wanted)
     }
 
     /// The driver says whether a block is here.
@@ -319,7 +323,9 @@ impl Client {
             next = number + 1;
         }
         self.assign(env);
+        self.post_waiting(env);
         self.probe(env);
+        self.hurry(env);
         self.relocate(env);
         self.arm(env);
     }
@@ -328,6 +334,7 @@ impl Client {
     /// nothing is left.
     fn walk(&mut self, number: u32, env: &mut Env<'_, '_>) {
         let config = env.config();
+        let swarms = self.sessions.values().filter(|it| it.is_swarming()).count();
         let Some(session) = self.sessions.get_mut(&number) else {
             return;
         };
@@ -336,9 +343,10 @@ impl Client {
             .filter_map(|source| self.links.get(&source.peer))
             .map(|link| link.window() as usize)
             .sum();
-        // What is rare is only known of blocks that are looked at.
-        let ahead = if session.rarest_first {
-            config.wants
+        // What is rare is only known of blocks that are looked at. All fetches together leave half
+        // of an uploader's wantlist free.
+        let ahead = if session.is_swarming() {
+            config.wants.div_ceil(2 * swarms)
         } else {
             (2 * windows).max(AHEAD).min(config.wants)
         };
@@ -367,8 +375,8 @@ impl Client {
                 }
                 continue;
             }
-            let drawn = session.rarest_first.then(|| env.cx.rng().bits() as u32);
-            self.wants.insert(cid, number, drawn);
+            let is_offered = session.rarest_first && cid.codec() == RAW;
+            self.wants.insert(cid, number, is_offered);
             session.open += 1;
             session.looking += 1;
             env.lookups.ask(cid, env.cx);
@@ -461,10 +469,9 @@ impl Client {
         let stuck = self.wants.stuck_of(number);
         skipping::note_refusals(session, &stuck, &self.wants);
         match session.check(now, !stuck.is_empty(), config) {
-            Verdict::GoOn if swarm::is_search_due(session, now) => self.search(number, env),
             Verdict::GoOn => {}
             Verdict::TryAgain => {
-                session.revive();
+                session.revive(now, config);
                 session.resume();
                 for source in session.active() {
                     self.links
@@ -493,14 +500,18 @@ impl Client {
     }
 
     /// Starts a new round for the wants that nobody could be asked for: those who failed are asked
-    /// again.
+    /// again. Members that have our wants need no reminder.
     fn unstick(&mut self, number: u32) {
+        let session = self.sessions.get(&number).into_iter();
+        let members: Vec<&Source> = session.flat_map(Session::members).collect();
+        let has_list = |peer: &Peer| Some(members.iter().find(|it| it.peer == *peer)?.has_list);
         for cid in self.wants.stuck_of(number) {
             if let Some(want) = self.wants.get_mut(&cid) {
-                let tried = core::mem::take(&mut want.tried);
                 let late = core::mem::take(&mut want.late);
-                want.told
-                    .retain(|peer| !tried.contains(peer) && !late.contains(peer));
+                want.told.retain(|peer| {
+                    !late.contains(peer) && has_list(peer).unwrap_or(!want.tried.contains(peer))
+                });
+                want.tried.retain(|peer| has_list(peer) == Some(true));
             }
             self.wants.make_ready(&cid);
         }
@@ -556,6 +567,11 @@ impl Client {
                     .with("why", why.as_str())
             });
         }
+    }
+
+    /// Whether a block is outstanding at `peer`.
+    pub(crate) fn awaits(&self, peer: Peer) -> bool {
+        self.links.get(&peer).is_some_and(|it| it.asks().len() > 0)
     }
 
     pub(crate) fn is_wanted(&self, cid: &Cid) -> bool {

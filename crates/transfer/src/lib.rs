@@ -33,6 +33,13 @@
 //!    cancel.
 //! 5. A block that links to others is looked up again to learn its links, and the walk continues.
 //!
+//! # Swarms
+//!
+//! Fetches that take the [rarest blocks first](Transfer::rarest_first) tell their sources all that
+//! they lack. An uploader with several such clients *offers* each in turn the block that it has
+//! uploaded least often and that the most of them lack, and runs only as many uploads at once as
+//! fill its uplink. A client asks for a block when it is offered.
+//!
 //! # Modules
 //!
 //! | module | contents |
@@ -43,7 +50,7 @@
 //! | [`walk`] | DAG traversal, as a pure iterator |
 //! | [`schedule`] | block and source selection, as pure functions |
 //! | `link`, `pace` | per-source estimates: window, timeouts, rate |
-//! | `server`, `wantlist` | the wants of other peers |
+//! | `server`, `wantlist` | the wants of other peers, and offers to a swarm |
 //! | [`ledger`] | bytes sent to and received from each peer |
 //! | [`wire`] | the wire format |
 

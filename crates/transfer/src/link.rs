@@ -36,6 +36,7 @@ use peerglass_core::{Peer, Time, backoff};
 use peerglass_store::Cid;
 use smallvec::SmallVec;
 
+use crate::message::MEMBER_PRIORITIES;
 use crate::outbox::LINE;
 use crate::pace::{Pace, Partial, span};
 use crate::{Config, RAW};
@@ -67,7 +68,7 @@ pub(crate) struct Ask {
 /// What the sources that are measured teach, now, about one that is not.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Usual<'c> {
-    now: Time,
+    pub(crate) now: Time,
     config: &'c Config,
     /// What is nothing unusual for half of them.
     latency: Duration,
@@ -281,9 +282,13 @@ impl Link {
     }
 
     /// Returns the priority of the next want. It falls, so that blocks come in the order of asking.
-    pub(crate) fn next_priority(&mut self) -> i32 {
-        self.sent = (self.sent + 1) % (1 << 30);
-        i32::MAX - self.sent as i32
+    pub(crate) fn next_priority(&mut self, as_member: bool) -> i32 {
+        self.sent = (self.sent + 1) % MEMBER_PRIORITIES.len() as u32;
+        let highest = match as_member {
+            true => MEMBER_PRIORITIES.end - 1,
+            false => i32::MAX,
+        };
+        highest - self.sent as i32
     }
 
     pub(crate) fn ask(&mut self, cid: Cid, now: Time, config: &Config) {
@@ -299,9 +304,14 @@ impl Link {
 
     /// The want is no longer outstanding; an answer may still come.
     pub(crate) fn withdraw(&mut self, cid: &Cid, config: &Config) {
+        self.forget(cid, config);
+        self.expect_late(*cid);
+    }
+
+    /// The want is no longer outstanding, and the block will not come.
+    pub(crate) fn forget(&mut self, cid: &Cid, config: &Config) {
         self.asks.retain(|ask| ask.cid != *cid);
         self.refill(config);
-        self.expect_late(*cid);
     }
 
     /// The want is taken away because it was overdue: it is not asked before others until it is
@@ -375,6 +385,11 @@ impl Link {
                 };
         }
         counts
+    }
+
+    /// A block of ours has entered the stream to the peer, and our wants wait behind it.
+    pub(crate) fn excuse(&mut self, now: Time) {
+        self.excused = self.excused.max(now + NEXT_BYTES);
     }
 
     /// A block arrived. Says whether it was outstanding.
@@ -504,7 +519,7 @@ impl Link {
     }
 
     /// The size of leaves, as soon as one came.
-    fn leaf(&self) -> Option<u64> {
+    pub(crate) fn leaf(&self) -> Option<u64> {
         Some(self.sizes[1]).filter(|size| *size > 0)
     }
 

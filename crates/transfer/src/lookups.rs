@@ -25,9 +25,9 @@ impl Lookups {
         }
     }
 
-    /// The driver answered.
-    pub(crate) fn answered(&mut self, cid: &Cid) {
-        self.pending.remove(cid);
+    /// The driver has spoken about `cid`. Returns whether it was asked.
+    pub(crate) fn answered(&mut self, cid: &Cid) -> bool {
+        self.pending.remove(cid)
     }
 
     pub(crate) fn len(&self) -> usize {

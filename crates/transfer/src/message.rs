@@ -3,9 +3,19 @@
 //! Bitswap is not a request-response protocol. Each side sends the changes to its wantlist (a
 //! *delta*, or occasionally the *full* list), and the other side sends blocks and presences
 //! whenever it has them. One message may carry all of these.
+//!
+//! Swarms need two signals that Bitswap lacks. Both are values of existing fields, to which other
+//! implementations attach no meaning: a band of priorities, and the largest `pendingBytes`.
+
+use core::ops::Range;
 
 use peerglass_core::{Describe, Fields, Value};
 use peerglass_store::Cid;
+
+/// The priorities of a member's wants. Kubo counts down from 2^31, and Helia uses 1.
+pub(crate) const MEMBER_PRIORITIES: Range<i32> = 1 << 29..1 << 30;
+/// The `pending_bytes` of a busy message.
+pub(crate) const BUSY: u32 = i32::MAX.unsigned_abs();
 
 /// What one peer says to another.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -65,7 +75,20 @@ pub struct Presence {
     pub have: bool,
 }
 
+impl Want {
+    /// Whether the sender is a member of a swarm, which can wait for an offer of the block. A
+    /// cancel then says that the block has arrived from the receiver.
+    pub(crate) fn is_of_member(&self) -> bool {
+        MEMBER_PRIORITIES.contains(&self.priority)
+    }
+}
+
 impl Message {
+    /// Whether a HAVE in it is an offer, and a DONT_HAVE only means "not yet your turn".
+    pub(crate) fn is_busy(&self) -> bool {
+        self.pending_bytes == BUSY
+    }
+
     /// Whether it says nothing.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -141,6 +164,9 @@ impl Describe for Message {
         list("dont_have", told(false));
         if self.full {
             fields.add("full", true);
+        }
+        if self.is_busy() {
+            fields.add("busy", true);
         }
         if !self.blocks.is_empty() {
             fields.add("bytes", self.block_bytes());

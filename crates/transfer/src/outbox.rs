@@ -14,11 +14,12 @@
 //!                                    held      held      held      none under way
 //! ```
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::{Cx, Peer};
 use peerglass_store::Cid;
 
+use crate::message::{BUSY, MEMBER_PRIORITIES};
 use crate::{Block, Config, Message, Presence, Transfer, Want, WantKind};
 
 /// About how many bytes a presence takes on the wire, and a want, and what a block takes beyond its
@@ -36,6 +37,8 @@ pub(crate) struct Outbox {
 #[derive(Clone, Debug, Default)]
 struct Letter {
     message: Message,
+    /// The blocks of its wants, of which a swarm sends hundreds at once.
+    wanted: BTreeSet<Cid>,
     bytes: usize,
     /// Cancels do not wait: until they arrive, a block may be sent for nothing.
     urgent: bool,
@@ -64,10 +67,10 @@ impl Outbox {
     }
 
     /// Asks `peer`, which has said DONT_HAVE, only for a HAVE once it has `cid`.
-    pub(crate) fn watch(&mut self, peer: Peer, cid: Cid) {
+    pub(crate) fn watch(&mut self, peer: Peer, cid: Cid, priority: i32) {
         let want = Want {
             cid,
-            priority: 0,
+            priority,
             kind: WantKind::Have,
             cancel: false,
             send_dont_have: false,
@@ -76,9 +79,18 @@ impl Outbox {
     }
 
     pub(crate) fn cancel(&mut self, peer: Peer, cid: Cid) {
+        self.cancel_with(peer, cid, 0);
+    }
+
+    /// Tells a member of a swarm that its block has arrived.
+    pub(crate) fn acknowledge(&mut self, peer: Peer, cid: Cid) {
+        self.cancel_with(peer, cid, MEMBER_PRIORITIES.start);
+    }
+
+    fn cancel_with(&mut self, peer: Peer, cid: Cid, priority: i32) {
         let want = Want {
             cid,
-            priority: 0,
+            priority,
             kind: WantKind::Block,
             cancel: true,
             send_dont_have: false,
@@ -104,19 +116,34 @@ impl Outbox {
                 },
             ));
         } else {
-            self.room(peer, bytes + LINE, config).blocks.push(block);
+            self.room(peer, bytes + LINE, false, config)
+                .blocks
+                .push(block);
         }
     }
 
-    pub(crate) fn presence(&mut self, peer: Peer, presence: Presence, config: &Config) {
-        self.room(peer, LINE, config).presences.push(presence);
+    pub(crate) fn presence(
+        &mut self,
+        peer: Peer,
+        presence: Presence,
+        is_busy: bool,
+        config: &Config,
+    ) {
+        self.room(peer, LINE, is_busy, config)
+            .presences
+            .push(presence);
     }
 
-    /// The open message to `peer`, with room for so many bytes more.
-    fn room(&mut self, peer: Peer, bytes: usize, config: &Config) -> &mut Message {
+    /// The open message to `peer`, [busy](Message::is_busy) or not, with room for so many bytes more.
+    fn room(&mut self, peer: Peer, bytes: usize, is_busy: bool, config: &Config) -> &mut Message {
         let letter = self.open.entry(peer).or_default();
-        if letter.bytes > 0 && letter.bytes + bytes > config.message_target {
+        let is_unfit =
+            letter.bytes + bytes > config.message_target || letter.message.is_busy() != is_busy;
+        if letter.bytes > 0 && is_unfit {
             self.ready.push((peer, core::mem::take(letter).message));
+        }
+        if is_busy {
+            letter.message.pending_bytes = BUSY;
         }
         letter.bytes += bytes;
         &mut letter.message
@@ -124,15 +151,14 @@ impl Outbox {
 
     /// How many bytes wait for `peer` after what is in its messages.
     pub(crate) fn pending(&mut self, peer: Peer, bytes: u64) {
-        let pending = i32::MAX
-            .unsigned_abs()
-            .min(u32::try_from(bytes).unwrap_or(u32::MAX));
+        let pending = u32::try_from(bytes).unwrap_or(BUSY).min(BUSY - 1);
         let ready = self
             .ready
             .iter_mut()
             .filter(|(to, _)| *to == peer)
             .map(|(_, message)| message);
-        for message in ready.chain(self.open.get_mut(&peer).map(|letter| &mut letter.message)) {
+        let open = self.open.get_mut(&peer).map(|letter| &mut letter.message);
+        for message in ready.chain(open).filter(|it| !it.is_busy()) {
             message.pending_bytes = pending;
         }
     }
@@ -165,14 +191,9 @@ impl Letter {
     /// Adds a want or a cancel. What was to be said before about the same block is not said any
     /// more.
     fn line(&mut self, want: Want) {
-        match self
-            .message
-            .wants
-            .iter()
-            .position(|line| line.cid == want.cid)
-        {
-            Some(index) => drop(self.message.wants.remove(index)),
-            None => self.bytes += LINE,
+        match self.wanted.insert(want.cid) {
+            true => self.bytes += LINE,
+            false => self.message.wants.retain(|line| line.cid != want.cid),
         }
         self.urgent |= want.cancel;
         self.message.wants.push(want);

@@ -12,8 +12,14 @@
 //!              └── CANCEL, full list, client gone
 //! ```
 //!
+//! The members of a swarm wait for their turn instead: see [`swarm`].
+//!
 //! Everything is bounded by `Config`: wants of a client, wants of all, clients, lookups under way.
 //! What is over a bound is refused as if the block were not here.
+
+mod offers;
+mod slots;
+mod swarm;
 
 use core::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -22,10 +28,11 @@ use peerglass_core::{Cx, Peer, Time};
 use peerglass_store::Cid;
 use smallvec::SmallVec;
 
+use self::offers::Offers;
 use crate::ledger::Ledger;
 use crate::lookups::Lookups;
 use crate::outbox::Outbox;
-use crate::wantlist::Wantlist;
+use crate::wantlist::{Stock, Wantlist};
 use crate::{Block, Config, Presence, Transfer, Want, WantKind};
 
 #[derive(Clone, Debug, Default)]
@@ -37,11 +44,18 @@ pub(crate) struct Server {
     lines: usize,
     /// Clients with a new block in their queue, or new room on their stream.
     busy: BTreeSet<Peer>,
+    offers: Offers,
+    /// When the timer for the oldest offer fires.
+    armed: Time,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Wanted {
     by: SmallVec<[Peer; 2]>,
+    /// Those of them that the driver's last answer has not reached, and whether that was a yes. In a
+    /// swarm, hundreds may wait for one block.
+    unanswered: SmallVec<[Peer; 2]>,
+    is_here: bool,
     in_backlog: bool,
 }
 
@@ -52,10 +66,11 @@ impl Server {
         &mut self,
         from: Peer,
         full: bool,
-        wants: Vec<Want>,
-        config: &Config,
+        wants: &[Want],
         out: &mut Outbox,
+        cx: &Cx<'_, Transfer>,
     ) {
+        let config = cx.config();
         if full {
             self.clear(from);
         }
@@ -73,17 +88,17 @@ impl Server {
             )
         });
         for want in order.into_iter().map(|index| &wants[index]) {
+            if want.cancel || want.kind == WantKind::Have {
+                let acknowledged = (want.cancel && want.is_of_member()).then(|| cx.now());
+                self.offers.end(from, &want.cid, acknowledged);
+            }
             if want.cancel {
                 self.cancel(from, &want.cid);
             } else if !self.put(from, want, config) && want.send_dont_have {
-                out.presence(
-                    from,
-                    Presence {
-                        cid: want.cid,
-                        have: false,
-                    },
-                    config,
-                );
+                // A member must not conclude that the block is missing.
+                let is_busy = want.is_of_member() && self.offers.is_crowded();
+                let (cid, have) = (want.cid, false);
+                out.presence(from, Presence { cid, have }, is_busy, config);
             }
         }
         self.forget_idle(from);
@@ -102,10 +117,16 @@ impl Server {
         if !known && self.lines >= config.wantlists || !list.put(want, config.wantlist) {
             return false;
         }
+        if want.is_of_member() {
+            self.offers.join(from);
+        }
         let wanted = self.wanted.entry(want.cid).or_default();
         if !known {
             self.lines += 1;
             wanted.by.push(from);
+        }
+        if !wanted.unanswered.contains(&from) {
+            wanted.unanswered.push(from);
         }
         if !core::mem::replace(&mut wanted.in_backlog, true) {
             self.backlog.push_back(want.cid);
@@ -115,14 +136,28 @@ impl Server {
 
     fn cancel(&mut self, from: Peer, cid: &Cid) {
         if let Some(list) = self.clients.get_mut(&from) {
-            list.cancel_queued(cid);
-            if list.take(cid).is_some() {
-                self.unlink(from, cid);
+            list.withdraw_queued(|want| want.cid == *cid);
+            // The line may have held up offers while it was looked up.
+            if list.get(cid).is_some_and(|it| it.stock == Stock::Unknown) {
+                self.offers.set_waiting(from, true);
             }
+        }
+        self.take_line(from, cid);
+    }
+
+    fn take_line(&mut self, from: Peer, cid: &Cid) {
+        if self
+            .clients
+            .get_mut(&from)
+            .and_then(|it| it.take(cid))
+            .is_some()
+        {
+            self.unlink(from, cid);
         }
     }
 
     fn clear(&mut self, from: Peer) {
+        self.offers.leave(from);
         let cids = self
             .clients
             .get_mut(&from)
@@ -139,6 +174,7 @@ impl Server {
         // over queues it once.
         if let Some(wanted) = self.wanted.get_mut(cid) {
             wanted.by.retain(|peer| *peer != from);
+            wanted.unanswered.retain(|peer| *peer != from);
             if wanted.by.is_empty() && !wanted.in_backlog {
                 self.wanted.remove(cid);
             }
@@ -146,7 +182,8 @@ impl Server {
     }
 
     fn forget_idle(&mut self, peer: Peer) {
-        if self.clients.get(&peer).is_some_and(Wantlist::is_idle) {
+        if self.clients.get(&peer).is_some_and(Wantlist::is_idle) && !self.offers.has_any(peer) {
+            self.offers.leave(peer);
             self.clients.remove(&peer);
         }
     }
@@ -186,9 +223,13 @@ impl Server {
         config: &Config,
         out: &mut Outbox,
     ) {
-        let Some(peers) = self.wanted.get(cid).map(|wanted| wanted.by.clone()) else {
+        let Some(wanted) = self.wanted.get_mut(cid) else {
             return;
         };
+        let mut peers = core::mem::take(&mut wanted.unanswered);
+        if !core::mem::replace(&mut wanted.is_here, size.is_some()) && size.is_some() {
+            peers.clone_from(&wanted.by);
+        }
         for peer in peers {
             match size {
                 Some(size) => self.give(peer, Block { cid: *cid, size }, config, out),
@@ -198,54 +239,44 @@ impl Server {
     }
 
     fn give(&mut self, peer: Peer, block: Block, config: &Config, out: &mut Outbox) {
+        let cid = block.cid;
         let Some(list) = self.clients.get_mut(&peer) else {
             return;
         };
-        let Some(line) = list.take(&block.cid) else {
+        let Some(line) = list.get(&cid) else {
             return;
         };
-        match line.kind {
-            WantKind::Have if block.size > config.small_block => out.presence(
-                peer,
-                Presence {
-                    cid: block.cid,
-                    have: true,
-                },
-                config,
-            ),
+        let (want, was) = (line.want, line.stock);
+        let waits = want.kind == WantKind::Have && want.is_of_member();
+        if waits || was == Stock::Unknown {
+            self.offers.set_waiting(peer, true);
+        }
+        match want.kind {
+            _ if waits => return line.stock = Stock::Here(block.size),
+            WantKind::Have if block.size > config.small_block => {
+                out.presence(peer, Presence { cid, have: true }, false, config);
+            }
             _ => {
-                list.push(block, line.priority);
+                list.push(block, want);
                 self.busy.insert(peer);
             }
         }
-        self.unlink(peer, &block.cid);
+        self.take_line(peer, &cid);
         self.forget_idle(peer);
     }
 
     /// DONT_HAVE is said once for each time it is asked for; the want stays.
-    fn refuse(&mut self, peer: Peer, cid: &Cid, config: &Config, out: &mut Outbox) {
-        let Some(list) = self.clients.get_mut(&peer) else {
+    fn refuse(&mut self, peer: Peer, &cid: &Cid, config: &Config, out: &mut Outbox) {
+        let line = self.clients.get_mut(&peer).and_then(|it| it.get(&cid));
+        // A block that has arrived may overtake the answer to an earlier lookup.
+        let Some(line) = line.filter(|it| it.stock == Stock::Unknown) else {
             return;
         };
-        let Some(line) = list.take(cid) else { return };
-        if line.send_dont_have {
-            out.presence(
-                peer,
-                Presence {
-                    cid: *cid,
-                    have: false,
-                },
-                config,
-            );
+        line.stock = Stock::Missing;
+        if line.want.send_dont_have {
+            out.presence(peer, Presence { cid, have: false }, false, config);
         }
-        let want = Want {
-            cid: *cid,
-            priority: line.priority,
-            kind: line.kind,
-            cancel: false,
-            send_dont_have: false,
-        };
-        list.put(&want, usize::MAX);
+        self.offers.set_waiting(peer, true);
     }
 
     /// Sends what is queued, as far as the bound on outstanding bytes allows.
@@ -257,10 +288,16 @@ impl Server {
         out: &mut Outbox,
     ) {
         for peer in core::mem::take(&mut self.busy) {
+            if self.offers.is_crowded() {
+                self.defer_queued(peer, config, out);
+            }
             let Some(list) = self.clients.get_mut(&peer) else {
                 continue;
             };
-            while let Some(block) = list.pop(config.outstanding_bytes) {
+            while let Some((block, want)) = list.pop(config.outstanding_bytes) {
+                if want.is_of_member() {
+                    self.offers.on_sent(peer, block.cid);
+                }
                 ledger.sent(peer, block.size, now, config.ledger);
                 out.block(peer, block, config);
             }

@@ -33,6 +33,10 @@ use crate::{Config, FetchError, FetchSummary};
 
 /// This many good answers in a row make a partial source trusted again.
 const TRUST: u32 = 16;
+/// A busy source can make a fetch wait for this many times [`Config::patience`].
+const QUEUED: u32 = 10;
+/// A swarm spends at most one block in so many on duplicates that gain little.
+const BLOCKS_PER_DUPLICATE: u64 = 15;
 
 /// Why a source is not asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,6 +72,11 @@ pub(crate) struct Source {
     pub(crate) is_heard: bool,
     /// Whether it has asked us for blocks of the same DAG.
     pub(crate) is_fetching: bool,
+    /// Whether it offers blocks as a member of a swarm, and whether it has our waiting wants.
+    pub(crate) is_member: bool,
+    pub(crate) has_list: bool,
+    /// Whether it has said that it is busy since the fetch last retried.
+    pub(crate) is_busy: bool,
 }
 
 impl Source {
@@ -82,6 +91,9 @@ impl Source {
             gave: false,
             is_heard: false,
             is_fetching: false,
+            is_member: false,
+            has_list: false,
+            is_busy: false,
         }
     }
 
@@ -113,12 +125,6 @@ impl Source {
         self.misses
     }
 
-    /// Notes that it fetches the same DAG. Returns whether that brings it back.
-    pub(crate) fn fetches_too(&mut self) -> bool {
-        self.is_fetching = true;
-        self.gone.take_if(|why| *why == Gone::Without).is_some()
-    }
-
     /// Notes that it lacks all that is still wanted, even if its last answer was a block.
     pub(crate) fn lacks_the_rest(&mut self) {
         self.misses = self.misses.max(1);
@@ -130,6 +136,12 @@ impl Source {
             Some(why) => why == Gone::Without,
             None => self.misses > 0,
         }
+    }
+
+    /// Whether it may be asked for a block that it has not said HAVE to. A leaf of a swarm
+    /// `is_offered`.
+    pub(crate) fn is_certain(&self, is_offered: bool) -> bool {
+        self.trusted && !(is_offered && self.is_member && (self.is_busy || self.is_fetching))
     }
 
     /// Somebody says that it has the DAG.
@@ -157,8 +169,10 @@ pub(crate) struct Session {
     pub(crate) skips: bool,
     /// Whether it has returned to blocks that it skipped.
     pub(crate) has_resumed: bool,
-    /// When it next searches for other members, if it is part of a swarm.
-    pub(crate) next_search: Option<Time>,
+    /// The time from asking for a leaf to its arrival, as the faster sources take it.
+    leaf_time: Option<Duration>,
+    /// How many leaves have moved from one member to another.
+    pub(crate) moved: u64,
     pub(crate) walk: Walk,
     pub(crate) sources: Vec<Source>,
     /// How many of its blocks are in flight, and how many of those are looked up.
@@ -168,6 +182,10 @@ pub(crate) struct Session {
     pub(crate) armed: Option<Time>,
     started: Time,
     progress: Time,
+    /// When a source last said that the fetch waits for its turn.
+    queued: Time,
+    /// When all members last got its wants.
+    listed: Time,
     alone: Option<Time>,
     check: Time,
     gap: Duration,
@@ -191,7 +209,8 @@ impl Session {
             confined: false,
             skips: false,
             has_resumed: false,
-            next_search: None,
+            leaf_time: None,
+            moved: 0,
             walk: Walk::new(root),
             sources: Vec::new(),
             open: 0,
@@ -200,6 +219,8 @@ impl Session {
             armed: None,
             started: now,
             progress: now,
+            queued: now,
+            listed: now,
             alone: Some(now),
             check: now + config.retry,
             gap: config.retry,
@@ -217,6 +238,16 @@ impl Session {
     /// Those that are more than neighbours.
     pub(crate) fn active_sources(&self) -> impl Iterator<Item = &Source> {
         self.active().filter(|source| source.named)
+    }
+
+    /// The sources that get its wants as members of a swarm.
+    pub(crate) fn members(&self) -> impl Iterator<Item = &Source> {
+        let sources = self.active().take_while(|_| self.rarest_first);
+        sources.filter(|source| source.is_member)
+    }
+
+    pub(crate) fn is_swarming(&self) -> bool {
+        self.members().next().is_some()
     }
 
     pub(crate) fn knows(&self, peer: Peer) -> bool {
@@ -273,6 +304,43 @@ impl Session {
         self.progress = now;
     }
 
+    /// A leaf came that was asked for `took` ago.
+    pub(crate) fn time_leaf(&mut self, took: Duration) {
+        let mean = |old: Duration| (3 * old + took.min(old * 3 / 2)) / 4;
+        self.leaf_time = Some(self.leaf_time.map_or(took, mean));
+    }
+
+    /// Whether a leaf of `size` bytes that takes `time` would be slow, and the last to arrive.
+    pub(crate) fn would_wait(&self, time: Duration, size: u64, now: Time) -> bool {
+        let others = (self.open as u64).saturating_sub(1) * size;
+        self.leaf_time.is_some_and(|usual| time > 2 * usual)
+            && self.walk.is_done()
+            && time > self.time_for(others, now)
+    }
+
+    /// Whether one more leaf may come twice for a small gain.
+    pub(crate) fn can_afford_duplicate(&self) -> bool {
+        (self.moved + 1) * BLOCKS_PER_DUPLICATE <= self.summary.blocks + self.open as u64
+    }
+
+    pub(crate) fn is_idle(&self, now: Time, config: &Config) -> bool {
+        now.since(self.progress) >= config.retry
+    }
+
+    pub(crate) fn is_starved(&self, now: Time, config: &Config) -> bool {
+        now.since(self.progress) > config.patience / 3
+    }
+
+    /// Whether blocks arrive about as often as one takes.
+    pub(crate) fn is_moving(&self, now: Time) -> bool {
+        (self.leaf_time).is_some_and(|usual| now.since(self.progress) < 2 * usual)
+    }
+
+    /// A source has the blocks, and serves others first. That postpones the timeout.
+    pub(crate) fn was_queued(&mut self, now: Time, config: &Config) {
+        self.queued = now.min(self.progress + config.patience.saturating_mul(QUEUED));
+    }
+
     /// `from` said something.
     pub(crate) fn answered(&mut self, from: Peer) {
         if self.source(from).is_none_or(|source| source.named) {
@@ -289,7 +357,7 @@ impl Session {
             return false;
         }
         source.gone = Some(why);
-        source.is_heard = false;
+        (source.is_heard, source.has_list) = (false, false);
         if self.active_sources().next().is_none() {
             self.alone.get_or_insert(now);
         }
@@ -321,10 +389,11 @@ impl Session {
     }
 
     fn ends(&self, config: &Config) -> Time {
+        let progress = self.progress.max(self.queued);
         let alone = self.alone.map_or(Time::MAX, |since| {
-            since.max(self.progress) + config.patience_alone
+            since.max(progress) + config.patience_alone
         });
-        alone.min(self.progress + config.patience)
+        alone.min(progress + config.patience)
     }
 
     /// Looks whether it gets on. `stuck` says whether it has wants that nobody can be asked for.
@@ -335,7 +404,9 @@ impl Session {
         if now < self.check {
             return Verdict::GoOn;
         }
-        let idle = now.since(self.progress) >= config.retry;
+        let idle = self.is_idle(now, config);
+        // In a swarm, most wants wait for an offer.
+        let stuck = stuck && !self.is_swarming();
         self.gap = if stuck || idle {
             backoff::delay(self.gap, 1, config.retry_max)
         } else {
@@ -349,18 +420,34 @@ impl Session {
         }
     }
 
-    /// Lost sources get another chance.
-    pub(crate) fn revive(&mut self) {
-        self.sources.iter_mut().for_each(Source::revive);
+    /// Lost sources get another chance. A member that should have everything is asked outright
+    /// again, so that it says whether it is only busy. After a long wait, all members get our wants
+    /// again, in case they have dropped them.
+    pub(crate) fn revive(&mut self, now: Time, config: &Config) {
+        let is_starved =
+            self.is_starved(now, config) && now.since(self.listed) > config.patience / 3;
+        if is_starved {
+            self.listed = now;
+        }
+        for source in &mut self.sources {
+            source.revive();
+            source.is_busy = false;
+            source.has_list &= !is_starved;
+        }
     }
 
     fn why(&self, now: Time) -> FetchError {
-        let named = || self.sources.iter().filter(|source| source.named);
+        // Other receivers are not to blame if there is a source that should have everything.
+        let has_seeder = self.sources.iter().any(|it| it.named && !it.is_fetching);
+        let is_named = |it: &&Source| it.named && !(has_seeder && it.is_fetching);
+        let named = || self.sources.iter().filter(is_named);
+        let has_members = self.sources.iter().any(|it| it.is_fetching);
+        let is_deserted = has_members && named().all(|it| !it.is_heard);
         let count = |why| named().filter(|source| source.gone == Some(why)).count() as u32;
         match self.alone {
             _ if named().next().is_none() => FetchError::NoSources,
             // They answer, and do not have it: the connection is not to blame.
-            None if !named().all(Source::lacks_it) => FetchError::TimedOut {
+            None if !is_deserted && !named().all(Source::lacks_it) => FetchError::TimedOut {
                 idle: now.since(self.progress),
             },
             _ => FetchError::AllSourcesFailed {
@@ -368,9 +455,8 @@ impl Session {
                 without: named().filter(|source| source.lacks_it()).count() as u32,
                 unreachable: count(Gone::Unreachable),
                 silent: count(Gone::Silent)
-                    + self
-                        .active_sources()
-                        .filter(|source| !source.lacks_it())
+                    + named()
+                        .filter(|source| source.gone.is_none() && !source.lacks_it())
                         .count() as u32,
                 misbehaved: count(Gone::Misbehaved),
             },

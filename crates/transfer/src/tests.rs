@@ -7,6 +7,7 @@ mod net;
 mod networks;
 mod serving;
 mod small;
+mod swarm;
 
 use std::collections::BTreeMap;
 

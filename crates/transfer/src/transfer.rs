@@ -43,21 +43,15 @@ impl Transfer {
         self.run(cx, |client, env| client.fetch_block(cid, sources, env))
     }
 
-    /// Has a fetch ask first for the blocks that the fewest of its sources have, where others ask in
-    /// the order of the file. Say so when it begins: what was met before keeps its place.
+    /// Makes a fetch a member of a swarm, which gets the rarest blocks first. Call this when it
+    /// begins. While no other peer fetches from its sources, it keeps the order of the file.
     ///
     /// Where many fetch the same, each then gets other blocks than its neighbours and has something
     /// to give, and no block dies out with the one peer that has it (Cohen: *Incentives Build
-    /// Robustness in BitTorrent*, 2003, section 2.4).
+    /// Robustness in BitTorrent*, 2003, section 2.4). The uploaders choose those blocks: see
+    /// [swarms](crate#swarms).
     pub fn rarest_first(&mut self, operation: Operation) {
         self.client.rarest_first(operation.number);
-    }
-
-    /// Makes the fetches of `root` part of a swarm, whose members announce the DAG before they have
-    /// it. Such a fetch searches for new members at intervals, and asks each what it has.
-    #[doc(hidden)]
-    pub fn join_swarm(&mut self, root: &Cid, cx: &mut Cx<'_, Self>) {
-        self.client.join_swarm(root, cx.now());
     }
 
     /// Has a fetch go on past blocks that none of its sources has, and get all the others before it
@@ -108,14 +102,18 @@ impl Transfer {
 
     /// Answers [`Event::Lookup`], or tells that a block came here by other ways.
     pub fn local(&mut self, cid: Cid, found: Option<Local>, cx: &mut Cx<'_, Self>) {
-        self.lookups.answered(&cid);
+        // A client's lookup can find a block that the driver has stored and is about to report.
+        let is_arriving = self.lookups.answered(&cid) && self.client.asked(&cid).is_some();
         self.server.on_local(
             &cid,
             found.as_ref().map(|local| local.size),
             cx.config(),
             &mut self.outbox,
         );
-        self.run(cx, |client, env| client.local(cid, found, env));
+        match !is_arriving && self.client.needs(&cid, found.is_some()) {
+            true => self.run(cx, |client, env| client.local(cid, found, env)),
+            false => self.finish(cx),
+        }
     }
 
     /// Something was put into the store. Peers may have asked for it before, and do not ask again:
@@ -181,6 +179,12 @@ impl Transfer {
         self.client.in_flight()
     }
 
+    /// The members of swarms that want blocks from this peer, or are receiving one.
+    #[doc(hidden)]
+    pub fn takers(&self) -> impl Iterator<Item = Peer> {
+        self.server.members()
+    }
+
     /// How many wants are kept for clients.
     #[must_use]
     pub fn client_wants(&self) -> usize {
@@ -203,6 +207,7 @@ impl Transfer {
             out: &mut self.outbox,
             lookups: &mut self.lookups,
             ledger: &mut self.ledger,
+            server: &self.server,
         };
         let result = act(&mut self.client, &mut env);
         self.client.settle(&mut env);
@@ -211,9 +216,11 @@ impl Transfer {
     }
 
     fn finish(&mut self, cx: &mut Cx<'_, Self>) {
-        self.server.look_up(&mut self.lookups, cx);
         self.server
             .send(cx.now(), cx.config(), &mut self.ledger, &mut self.outbox);
+        self.server.look_up(&mut self.lookups, cx);
+        let is_sending = |peer| self.client.awaits(peer);
+        self.server.offer(is_sending, &mut self.outbox, cx);
         let held = self.outbox.flush(self.lookups.len() > 0, cx);
         if held && !core::mem::replace(&mut self.flushing, true) {
             cx.wake_in(cx.config().coalesce, Timer::Flush);
@@ -227,6 +234,7 @@ impl Transfer {
             out: &mut self.outbox,
             lookups: &mut self.lookups,
             ledger: &mut self.ledger,
+            server: &self.server,
         };
         if self.client.on_block(from, block, &mut env) {
             self.server
@@ -245,21 +253,23 @@ impl Protocol for Transfer {
     fn start(&mut self, _cx: &mut Cx<'_, Self>) {}
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
-        for block in message.blocks {
-            self.on_block(from, block, cx);
+        for block in &message.blocks {
+            self.on_block(from, *block, cx);
         }
+        let was_uploading = self.server.is_uploading(from);
         if message.full || !message.wants.is_empty() {
-            self.client.on_wants(from, &message.wants);
-            self.server.on_wants(
-                from,
-                message.full,
-                message.wants,
-                cx.config(),
-                &mut self.outbox,
-            );
+            let out = &mut self.outbox;
+            self.server
+                .on_wants(from, message.full, &message.wants, out, cx);
+        }
+        // Most messages of a swarm only change a member's wantlist.
+        let has_answers = !message.blocks.is_empty() || !message.presences.is_empty();
+        if !has_answers && !was_uploading && self.client.has_met(from) {
+            return self.finish(cx);
         }
         self.run(cx, |client, env| {
-            client.on_presences(from, &message.presences, env)
+            client.on_wants(from, &message.wants, env);
+            client.on_presences(from, &message, env);
         });
     }
 
@@ -302,12 +312,14 @@ impl Protocol for Transfer {
 
     fn on_written(&mut self, to: Peer, bytes: u64, cx: &mut Cx<'_, Self>) {
         self.server.on_written(to, bytes, Some(cx.now()));
+        self.client.on_written(to, cx.now());
         self.finish(cx);
     }
 
-    /// This only postpones deadlines, so there is nothing to settle.
     fn on_arriving(&mut self, from: Peer, bytes: u64, cx: &mut Cx<'_, Self>) {
-        self.client.on_arriving(from, bytes, cx.now());
+        self.run(cx, |client, env| {
+            client.on_arriving(from, bytes, env.cx.now())
+        });
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {

@@ -36,8 +36,8 @@ pub(crate) struct Want {
     /// Its place among all wants: the DAG order in which they were met or, where rare ones come
     /// first, [`Want::rank`].
     pub(crate) order: u64,
-    /// Whether its place depends on how many have it.
-    rare: bool,
+    /// Whether it is a leaf of a fetch that takes rare blocks first. Members offer those.
+    pub(crate) is_offered: bool,
     /// The fetches that want it.
     pub(crate) fetches: SmallVec<[u32; 1]>,
     pub(crate) phase: Phase,
@@ -61,15 +61,10 @@ impl Want {
         add(&mut self.told, peer);
     }
 
-    /// The place of a want that is rare or not: the number of peers that said HAVE, then a number
-    /// that the dice drew, so that peers which know the same do not all ask for the same.
-    ///
-    /// ```text
-    ///   8 bits: how many have it │ 32 bits: drawn │ 24 bits: which want, so that no two are equal
-    /// ```
+    /// The place of a want where rare ones come first: the number of peers that said HAVE in the
+    /// highest byte, and then the DAG order.
     fn rank(&self) -> u64 {
-        let drawn = self.order & ((1 << 56) - 1);
-        (self.haves.len().min(255) as u64) << 56 | drawn
+        (self.haves.len().min(255) as u64) << 56 | self.order & ((1 << 56) - 1)
     }
 }
 
@@ -86,6 +81,8 @@ pub(crate) struct Wants {
     ready: BTreeMap<u64, Cid>,
     stuck: BTreeMap<u64, Cid>,
     next: u64,
+    /// The wants that have begun to wait since [`Wants::take_freed`].
+    freed: Vec<Cid>,
 }
 
 impl Wants {
@@ -109,13 +106,11 @@ impl Wants {
         self.table.len()
     }
 
-    /// Starts to look for `cid`, on behalf of a fetch. `drawn` is a number from the dice where rare
-    /// blocks come first; without it blocks come in the order in which they are met.
-    pub(crate) fn insert(&mut self, cid: Cid, fetch: u32, drawn: Option<u32>) {
-        let place = |drawn| u64::from(drawn) << 24 | self.next & 0xff_ffff;
+    /// Starts to look for `cid`, on behalf of a fetch.
+    pub(crate) fn insert(&mut self, cid: Cid, fetch: u32, is_offered: bool) {
         let want = Want {
-            order: drawn.map_or(self.next, place),
-            rare: drawn.is_some(),
+            order: self.next,
+            is_offered,
             fetches: SmallVec::from_slice(&[fetch]),
             phase: Phase::Looking,
             asked: None,
@@ -141,12 +136,17 @@ impl Wants {
         if let Some(want) = self.table.get_mut(cid) {
             want.asked = None;
             self.stuck.remove(&want.order);
-            if want.rare {
+            self.freed.push(*cid);
+            if want.is_offered {
                 self.ready.remove(&want.order);
                 want.order = want.rank();
             }
             self.ready.insert(want.order, *cid);
         }
+    }
+
+    pub(crate) fn take_freed(&mut self) -> Vec<Cid> {
+        core::mem::take(&mut self.freed)
     }
 
     /// Another fetch wants it too: its sources may help.

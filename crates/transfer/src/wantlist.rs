@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use peerglass_core::Time;
 use peerglass_store::Cid;
 
-use crate::{Block, Want, WantKind};
+use crate::{Block, Want};
 
 /// A stream may have outstanding what it takes in this time. The driver then reads the next blocks
 /// while it writes, and on a slow link every block but one can still be cancelled.
@@ -21,13 +21,21 @@ const MOST_AHEAD: u64 = 4 << 20;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Line {
-    pub(crate) priority: i32,
-    pub(crate) kind: WantKind,
-    pub(crate) send_dont_have: bool,
+    pub(crate) want: Want,
+    pub(crate) stock: Stock,
+}
+
+/// What the driver has said about a wanted block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stock {
+    Unknown,
+    Missing,
+    /// It has this size, and its line waits for an offer.
+    Here(u32),
 }
 
 /// Blocks on their way to a client, highest priority first, then as they came.
-type Queue = BTreeMap<(Reverse<i32>, u64), Block>;
+type Queue = BTreeMap<(Reverse<i32>, u64), (Block, Want)>;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Wantlist {
@@ -48,16 +56,29 @@ impl Wantlist {
             return false;
         }
         let line = Line {
-            priority: want.priority,
-            kind: want.kind,
-            send_dont_have: want.send_dont_have,
+            want: *want,
+            stock: Stock::Unknown,
         };
         self.lines.insert(want.cid, line);
         true
     }
 
-    pub(crate) fn get(&self, cid: &Cid) -> Option<&Line> {
-        self.lines.get(cid)
+    pub(crate) fn get(&mut self, cid: &Cid) -> Option<&mut Line> {
+        self.lines.get_mut(cid)
+    }
+
+    /// Returns the blocks that wait for an offer, with their priorities. While lookups are pending
+    /// it returns none, because a better one may follow.
+    pub(crate) fn offerable(&self) -> Vec<(Block, i32)> {
+        let mut blocks = Vec::new();
+        for (&cid, line) in &self.lines {
+            match line.stock {
+                Stock::Unknown => return Vec::new(),
+                Stock::Missing => {}
+                Stock::Here(size) => blocks.push((Block { cid, size }, line.want.priority)),
+            }
+        }
+        blocks
     }
 
     pub(crate) fn take(&mut self, cid: &Cid) -> Option<Line> {
@@ -80,18 +101,24 @@ impl Wantlist {
     }
 
     pub(crate) fn is_queued(&self, cid: &Cid) -> bool {
-        self.queue.values().any(|block| block.cid == *cid)
+        self.queue.values().any(|(block, _)| block.cid == *cid)
     }
 
-    pub(crate) fn push(&mut self, block: Block, priority: i32) {
+    pub(crate) fn push(&mut self, block: Block, want: Want) {
         self.counter += 1;
-        self.queue.insert((Reverse(priority), self.counter), block);
+        self.queue
+            .insert((Reverse(want.priority), self.counter), (block, want));
         self.queued_bytes += u64::from(block.size);
     }
 
-    pub(crate) fn cancel_queued(&mut self, cid: &Cid) {
-        self.queue.retain(|_, block| block.cid != *cid);
-        self.queued_bytes = self.queue.values().map(|block| u64::from(block.size)).sum();
+    /// Takes the blocks of some wants out of the queue, and returns those wants.
+    pub(crate) fn withdraw_queued(&mut self, is_chosen: impl Fn(&Want) -> bool) -> Vec<Want> {
+        let chosen = self.queue.extract_if(.., |_, (_, want)| is_chosen(want));
+        let withdraw = |(_, (block, want)): (_, (Block, Want))| {
+            self.queued_bytes -= u64::from(block.size);
+            want
+        };
+        chosen.map(withdraw).collect()
     }
 
     pub(crate) fn queued_bytes(&self) -> u64 {
@@ -99,17 +126,17 @@ impl Wantlist {
     }
 
     /// The next block that may go, if `limit` allows more to be under way. One block always may.
-    pub(crate) fn pop(&mut self, limit: Option<u64>) -> Option<Block> {
+    pub(crate) fn pop(&mut self, limit: Option<u64>) -> Option<(Block, Want)> {
         let ahead = self.taken[0].max(self.taken[1]).min(MOST_AHEAD);
         if limit.is_some_and(|limit| self.outstanding >= limit.max(ahead)) {
             return None;
         }
-        let (_, block) = self.queue.pop_first()?;
+        let (_, (block, want)) = self.queue.pop_first()?;
         self.queued_bytes -= u64::from(block.size);
         if limit.is_some() {
             self.outstanding += u64::from(block.size);
         }
-        Some(block)
+        Some((block, want))
     }
 
     /// Measures the stream, which has just taken `bytes`.

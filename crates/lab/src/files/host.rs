@@ -9,12 +9,12 @@ use std::sync::Arc;
 
 use peerglass_core::{Peer, Show, Time};
 use peerglass_sim::{Disk, Host, HostCx};
-use peerglass_stack::{Command, Event, Stack, Tag};
+use peerglass_stack::{Command, Event, INTRODUCTIONS, Stack, Tag};
 use peerglass_store::{Cid, Dag, Local};
 use peerglass_transfer::{FetchError, FetchSummary};
 
 use crate::files::content::ContentError;
-use crate::files::plan::Asked;
+use crate::files::plan::{Asked, Fetch};
 use crate::files::show::show_blocks;
 use crate::scenario::Scenario;
 
@@ -143,6 +143,8 @@ pub struct LabHost {
     pub wrong: Option<(Cid, u64)>,
     /// Once fetched, a DAG is shared too.
     pub reshare: bool,
+    /// The members of each content's swarm, in the order in which they begin.
+    pub(super) swarms: Arc<[Vec<Fetch>]>,
     disk: Disk,
 }
 
@@ -159,6 +161,7 @@ impl LabHost {
             arrived: 0,
             wrong: None,
             reshare: false,
+            swarms: Arc::default(),
             disk: Disk::Sound,
         }
     }
@@ -245,7 +248,7 @@ impl LabHost {
         Some(dag.local(block))
     }
 
-    fn store(&mut self, tag: Tag, cid: &Cid, size: u32) {
+    fn store(&mut self, tag: Tag, cid: &Cid, size: u32, world: &mut HostCx<'_, Stack>) {
         let size_of = |(number, block): (usize, u32)| {
             self.catalogue.content(number).map(|dag| dag.size(block))
         };
@@ -254,11 +257,26 @@ impl LabHost {
                 let (number, block) = found;
                 if self.coming.iter().all(|(known, _)| *known != tag) {
                     self.coming.push((tag, number));
+                    self.meet(number, world);
                 }
                 self.bits(number)[block as usize / 64] |= 1 << (block % 64);
                 self.arrived += 1;
             }
             _ => self.wrong.get_or_insert((*cid, 0)).1 += 1,
+        }
+    }
+
+    /// Meets some members of a content's swarm, as a real node does through the source of its first
+    /// block.
+    fn meet(&self, content: usize, world: &mut HostCx<'_, Stack>) {
+        let (me, now) = (world.me(), world.now());
+        let members = self.swarms.get(content).into_iter().flatten();
+        let begun = members.take_while(|it| it.at <= now).map(|it| it.peer);
+        let mut peers: Vec<Peer> = begun.filter(|peer| *peer != me).collect();
+        world.rng().shuffle(&mut peers);
+        peers.truncate(INTRODUCTIONS);
+        if !peers.is_empty() {
+            world.command(Command::Neighbours { peers });
         }
     }
 
@@ -294,6 +312,7 @@ impl Host<Stack> for LabHost {
     fn hand_over(&mut self, fresh: &mut Self) {
         fresh.answers = std::mem::take(&mut self.answers);
         fresh.reshare = self.reshare;
+        fresh.swarms = Arc::clone(&self.swarms);
         fresh.wrong = self.wrong;
         fresh.disk = self.disk;
     }
@@ -321,7 +340,7 @@ impl Host<Stack> for LabHost {
                     Answer::Rejected(format!("the disk is {}", self.disk.name())),
                 )
             }
-            Event::Arrived { tag, cid, size, .. } => return self.store(tag, &cid, size),
+            Event::Arrived { tag, cid, size, .. } => return self.store(tag, &cid, size, world),
             Event::Mode { .. } | Event::Republished { .. } | Event::Misbehaved { .. } => return,
             Event::Joined { contacts } => (0, Answer::Joined { contacts }),
             // Nobody was asked to: it belongs to a fetch.

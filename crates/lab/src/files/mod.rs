@@ -160,6 +160,7 @@ impl Study for Files {
             .published_by(me)
             .for_each(|content| host.fill(content));
         host.reshare = orders.reshares(me);
+        host.swarms = Arc::clone(&orders.swarms);
         host
     }
 

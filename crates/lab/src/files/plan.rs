@@ -5,6 +5,7 @@ mod values;
 mod zipf;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use peerglass_core::{Key, Peer, Rng, Time};
 use peerglass_kad::{Name, Target};
@@ -87,6 +88,8 @@ pub struct Orders {
     published: Vec<(Peer, usize)>,
     /// Who shares what it has fetched, sorted.
     reshare: Vec<Peer>,
+    /// For each content with `swarm`, its fetches in the order in which they begin.
+    pub(super) swarms: Arc<[Vec<Fetch>]>,
 }
 
 /// A peer shares a content.
@@ -198,10 +201,20 @@ impl Orders {
         orders.published = orders.publishes.iter().map(of).collect();
         orders.published.sort_unstable();
         let contents = &planner.scenario.content;
-        let reshares = |fetch: &&Fetch| contents.get(fetch.content).is_some_and(|it| it.reshare);
+        let reshares =
+            |fetch: &&Fetch| (contents.get(fetch.content)).is_some_and(|it| it.reshare || it.swarm);
         let resharing = orders.fetches.iter().filter(reshares);
         orders.reshare = resharing.map(|fetch| fetch.peer).collect();
         orders.reshare.sort_unstable();
+        let swarm = |(number, content): (usize, &ContentSpec)| {
+            let mut fetches = Vec::new();
+            if content.swarm {
+                fetches.extend(orders.fetches.iter().filter(|it| it.content == number));
+            }
+            fetches.sort_by_key(|fetch: &Fetch| fetch.at);
+            fetches
+        };
+        orders.swarms = contents.iter().enumerate().map(swarm).collect();
         Ok(orders)
     }
 
@@ -431,10 +444,6 @@ impl Asking<'_, '_> {
         };
         if spec.order == BlockOrder::RarestFirst {
             self.ask(at, peer, Command::RarestFirst { tag });
-        }
-        if spec.swarm {
-            let tag = Asked::Swarm(content as u32).tag();
-            self.ask(at, peer, Command::Share { tag, root });
         }
     }
 

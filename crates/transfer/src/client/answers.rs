@@ -6,7 +6,7 @@ use peerglass_store::Cid;
 use super::{Client, Env};
 use crate::session::{Gone, Source, operation};
 use crate::want::{self, Phase};
-use crate::{Block, Event, Presence, RAW};
+use crate::{Block, Event, Message, RAW};
 
 impl Client {
     /// A block arrived, verified and stored by the driver. Says whether it was wanted and asked
@@ -28,6 +28,9 @@ impl Client {
                 .wants
                 .get(&block.cid)
                 .is_some_and(|want| want.told.contains(&from));
+        if wanted {
+            self.acknowledge(from, block.cid, env);
+        }
         if let Some(link) = self.links.get_mut(&from).filter(|_| wanted || duplicate) {
             link.delivered(&block.cid, block.size, now, config);
         }
@@ -53,6 +56,10 @@ impl Client {
                 session.progressed(now);
             }
         }
+    }
+
+    pub(crate) fn on_written(&mut self, to: Peer, now: Time) {
+        self.links.entry(to).and_modify(|link| link.excuse(now));
     }
 
     fn arrived(&mut self, from: Peer, block: Block, env: &mut Env<'_, '_>) {
@@ -196,13 +203,8 @@ impl Client {
         self.wants.make_ready(&cid);
     }
 
-    pub(crate) fn on_presences(
-        &mut self,
-        from: Peer,
-        presences: &[Presence],
-        env: &mut Env<'_, '_>,
-    ) {
-        for presence in presences {
+    pub(crate) fn on_presences(&mut self, from: Peer, message: &Message, env: &mut Env<'_, '_>) {
+        for presence in &message.presences {
             let asked = self
                 .wants
                 .get(&presence.cid)
@@ -213,13 +215,14 @@ impl Client {
             }
             match (asked, presence.have) {
                 (false, _) => {}
+                (true, have) if message.is_busy() => self.on_busy(from, presence.cid, have, env),
                 (true, true) => self.on_have(from, presence.cid, env),
                 (true, false) => self.on_dont_have(from, presence.cid, env),
             }
         }
     }
 
-    fn on_have(&mut self, from: Peer, cid: Cid, env: &mut Env<'_, '_>) {
+    pub(super) fn on_have(&mut self, from: Peer, cid: Cid, env: &mut Env<'_, '_>) {
         let Some(want) = self.wants.get_mut(&cid) else {
             return;
         };
@@ -255,8 +258,9 @@ impl Client {
         let fetches = want.fetches.clone();
         if was_asked {
             // Left as a want-block, it would be served later, after another source was asked.
-            env.out.watch(from, cid);
             if let Some(link) = self.links.get_mut(&from) {
+                env.out
+                    .watch(from, cid, link.next_priority(want.is_offered));
                 link.withdraw(&cid, env.config());
             }
             self.wants.make_ready(&cid);
@@ -333,10 +337,14 @@ impl Client {
         link.punish();
         late.iter().for_each(|cid| link.withdraw(cid, config));
         link.silences += u32::from(silent);
-        let gone = link.silences >= config.silences;
+        let (gone, alone) = (link.silences >= config.silences, link.alone);
         for cid in late {
             if let Some(want) = self.wants.get_mut(&cid) {
                 want::add(&mut want.late, peer);
+                if want.is_offered && !alone {
+                    // Otherwise a liar could offer it again before any other member hears of it.
+                    want.told.retain(|told| *told != peer);
+                }
             }
             self.next_source(
                 cid,

@@ -8,11 +8,11 @@ use peerglass_store::Cid;
 use smallvec::SmallVec;
 
 use super::{Client, Env};
-use crate::WantKind;
 use crate::link::{Link, Usual};
 use crate::schedule::{Candidate, Choice, pick, worth_moving};
-use crate::session::operation;
+use crate::session::{Session, Source, operation};
 use crate::want::{Peers, Want};
+use crate::{RAW, WantKind};
 
 /// How many waiting wants are considered in one call. More only matters when the first hundred can
 /// be asked of nobody who has room.
@@ -20,7 +20,7 @@ const CONSIDERED: usize = 128;
 /// How many waiting wants are asked about ahead of time.
 const PROBED: usize = 64;
 /// A block that will certainly come twice must save the time that the fetch takes for this many.
-const DUPLICATE_COST: u64 = 4;
+pub(super) const DUPLICATE_COST: u64 = 4;
 
 impl Client {
     /// Gives ready wants to sources with room, in DAG order. A source gets as many in a row as its
@@ -40,11 +40,14 @@ impl Client {
             let Some(want) = self.wants.get(&cid) else {
                 continue;
             };
-            if self.is_unranked(want) {
-                passed += 1;
-                continue;
+            let mut candidates = self.candidates(want, backlog, &usual);
+            let session = self.sessions.get(&want.fetches[0]);
+            let may_wait = want.is_offered
+                && session.is_some_and(|it| !it.is_starved(usual.now, env.config()));
+            // The want would wait behind our block, and seem late. Another offer may come sooner.
+            for candidate in candidates.iter_mut().filter(|_| may_wait) {
+                candidate.free &= !env.server.is_uploading(candidate.peer);
             }
-            let candidates = self.candidates(want, backlog, &usual);
             let begun = candidates
                 .iter()
                 .find(|candidate| candidate.free && self.is_begun(candidate.peer, env));
@@ -58,16 +61,6 @@ impl Client {
                 Choice::Nobody => self.wants.make_stuck(order),
             }
         }
-    }
-
-    /// Whether rarer blocks than `want` may still be looked up. The driver answers in DAG order, so
-    /// asking at once would fill the windows in that order.
-    fn is_unranked(&self, want: &Want) -> bool {
-        let mut sessions = want
-            .fetches
-            .iter()
-            .flat_map(|fetch| self.sessions.get(fetch));
-        sessions.all(|session| session.rarest_first && session.looking > 0)
     }
 
     /// Whether a message to `peer` with wants waits to be sent, and their answer has room for one
@@ -90,8 +83,8 @@ impl Client {
         known.then(|| self.wants.ready())
     }
 
-    /// The sources that may have a block: all that are trusted to, and all that said HAVE, but not
-    /// those that failed. Those that were late with it count when there are no others.
+    /// The sources that may have a block: all that are trusted to and make no offers, and all that
+    /// said HAVE, but not those that failed. Those that were late with it count when there are no others.
     fn candidates(
         &self,
         want: &Want,
@@ -104,10 +97,9 @@ impl Client {
             .iter()
             .filter_map(|fetch| self.sessions.get(fetch))
         {
-            for source in session
-                .active()
-                .filter(|source| source.trusted || want.haves.contains(&source.peer))
-            {
+            for source in session.active().filter(|source| {
+                source.is_certain(want.is_offered) || want.haves.contains(&source.peer)
+            }) {
                 let peer = source.peer;
                 if want.tried.contains(&peer)
                     || candidates.iter().any(|candidate| candidate.peer == peer)
@@ -117,7 +109,7 @@ impl Client {
                 if let Some(link) = self.links.get(&peer) {
                     candidates.push(Candidate {
                         peer,
-                        free: link.is_free(),
+                        free: link.is_free() && !self.is_too_slow(want, link, usual),
                         eta: link.eta(usual),
                         finish: backlog.map_or(Duration::MAX, |backlog| link.finish(backlog)),
                     });
@@ -153,8 +145,8 @@ impl Client {
         let Some(want) = self.wants.get(&cid) else {
             return;
         };
-        env.out
-            .want(peer, cid, WantKind::Block, link.next_priority(), fresh);
+        let priority = link.next_priority(want.is_offered);
+        env.out.want(peer, cid, WantKind::Block, priority, fresh);
         let first = want.fetches[0];
         env.cx.step(operation(first), |step| {
             step.named("ask")
@@ -163,9 +155,16 @@ impl Client {
                 .with("why", why)
                 .with("expected_in", eta)
         });
+        self.unpost(cid, env);
     }
 
-    fn ask_have(&mut self, cid: Cid, peer: Peer, env: &mut Env<'_, '_>) {
+    pub(super) fn ask_have(
+        &mut self,
+        cid: Cid,
+        peer: Peer,
+        is_member: bool,
+        env: &mut Env<'_, '_>,
+    ) {
         let now = env.cx.now();
         let (Some(want), Some(link)) = (self.wants.get_mut(&cid), self.links.get_mut(&peer)) else {
             return;
@@ -174,10 +173,13 @@ impl Client {
             return;
         }
         want.tell(peer);
-        link.probe(cid, now);
+        // A busy member's answer says nothing about its latency.
+        if !is_member {
+            link.probe(cid, now);
+        }
         let fresh = !core::mem::replace(&mut link.greeted, true);
-        env.out
-            .want(peer, cid, WantKind::Have, link.next_priority(), fresh);
+        let priority = link.next_priority(want.is_offered);
+        env.out.want(peer, cid, WantKind::Have, priority, fresh);
         env.cx.step(operation(want.fetches[0]), |step| {
             step.named("probe")
                 .with("cid", cid.to_string())
@@ -204,7 +206,7 @@ impl Client {
             .take(room)
             .collect();
         for peer in others {
-            self.ask_have(root, peer, env);
+            self.ask_have(root, peer, false, env);
         }
     }
 
@@ -214,7 +216,8 @@ impl Client {
         let (now, config) = (env.cx.now(), env.config());
         let mut probes: Vec<(Cid, Peer)> = Vec::new();
         for session in self.sessions.values() {
-            for source in session.active().filter(|source| !source.trusted) {
+            let is_partial = |it: &&Source| !(it.trusted || it.is_member && session.rarest_first);
+            for source in session.active().filter(is_partial) {
                 let Some(link) = self.links.get_mut(&source.peer) else {
                     continue;
                 };
@@ -226,18 +229,20 @@ impl Client {
                             && !want.tried.contains(&source.peer)
                     })
                 };
-                probes.extend(
-                    self.wants
-                        .waiting()
-                        .take(PROBED)
-                        .filter(untold)
-                        .take(room)
-                        .map(|cid| (*cid, source.peer)),
-                );
+                // A short file is asked of its seeder as a whole before any member is met.
+                let asked = self.links.values().flat_map(Link::asks).map(|ask| &ask.cid);
+                let asked = asked.take_while(|_| session.rarest_first);
+                let cids = self
+                    .wants
+                    .waiting()
+                    .chain(asked)
+                    .take(PROBED)
+                    .filter(untold);
+                probes.extend(cids.take(room).map(|cid| (*cid, source.peer)));
             }
         }
         for (cid, peer) in probes {
-            self.ask_have(cid, peer, env);
+            self.ask_have(cid, peer, false, env);
         }
         let numbers: SmallVec<[u32; 8]> = self.sessions.keys().copied().collect();
         for number in numbers {
@@ -262,29 +267,37 @@ impl Client {
             else {
                 return;
             };
-            env.out.cancel(from, cid);
-            if let Some(link) = self.links.get_mut(&from) {
-                link.withdraw(&cid, env.config());
-                if overdue {
-                    link.doubted();
-                }
-            }
-            if let Some(want) = self.wants.get_mut(&cid) {
-                want.moves += 1;
-                want.told.retain(|peer| *peer != from);
-            }
-            self.ask(
-                cid,
-                to,
-                if overdue {
-                    "overdue from the one asked before"
-                } else {
-                    "sooner than from the one asked before"
-                },
-                &usual,
-                env,
-            );
+            self.move_want(cid, (from, to), overdue, &usual, env);
         }
+    }
+
+    pub(super) fn move_want(
+        &mut self,
+        cid: Cid,
+        (from, to): (Peer, Peer),
+        overdue: bool,
+        usual: &Usual<'_>,
+        env: &mut Env<'_, '_>,
+    ) {
+        env.out.cancel(from, cid);
+        if let Some(link) = self.links.get_mut(&from) {
+            link.withdraw(&cid, env.config());
+            if overdue {
+                link.doubted();
+            }
+        }
+        if let Some(want) = self.wants.get_mut(&cid) {
+            want.moves += 1;
+            want.told.retain(|peer| *peer != from);
+            if want.is_offered {
+                want.haves.retain(|peer| *peer != from);
+            }
+        }
+        let why = match overdue {
+            true => "overdue from the one asked before",
+            false => "sooner than from the one asked before",
+        };
+        self.ask(cid, to, why, usual, env);
     }
 
     /// The want that would be waited for longest, if an idle source is worth moving it to.
@@ -299,8 +312,11 @@ impl Client {
         let soonest = sound.iter().map(|(_, eta)| *eta).min()?;
         let mut longest = Duration::ZERO;
         let mut best = None;
+        // The leaves of a swarm move by other rules.
+        let is_swarm = self.sessions.values().all(Session::is_swarming);
         for (from, link) in &self.links {
-            for (index, ask) in link.asks().enumerate() {
+            let asks = link.asks().enumerate();
+            for (index, ask) in asks.filter(|(_, ask)| !is_swarm || ask.cid.codec() != RAW) {
                 let left = link.left(index, usual);
                 if ask.at == now || left <= longest || left <= soonest {
                     continue;

@@ -63,11 +63,14 @@ pub(super) fn note_refusals(session: &mut Session, stuck: &[Cid], wants: &Wants)
 }
 
 /// Returns whether every source that answers has said that it lacks the block. A dead source
-/// returns with each retry, so waiting for it would stall the fetch.
+/// returns with each retry, so waiting for it would stall the fetch. Sources that are still
+/// fetching refuse nothing by themselves.
 fn is_refused(want: &Want, session: &Session) -> bool {
-    let mut heard = session.active_sources().filter(|it| it.is_heard).peekable();
+    let heard = || session.active_sources().filter(|it| it.is_heard);
     want.fetches.contains(&session.number)
         && want.asked.is_none()
-        && heard.peek().is_some()
-        && heard.all(|source| want.tried.contains(&source.peer))
+        && heard().any(|source| !source.is_fetching)
+        && heard().all(|it| {
+            want.tried.contains(&it.peer) || it.is_fetching && !want.told.contains(&it.peer)
+        })
 }

@@ -1,51 +1,176 @@
-//! Peers that fetch the same DAG at the same time.
+//! The receiver's side of a swarm; `server::swarm` describes the exchange.
 //!
-//! Such a peer has little at first and more every second, so its DONT_HAVEs are no reason to drop
-//! it. It reveals itself by wanting what we want. Our want-haves stay on its list, and it answers
-//! each as soon as it has the block.
+//! A *member* is a source that takes part in that exchange: it has sent us a member's want for the
+//! same DAG, or a busy message. Each leaf that is not being received is on the members' lists as a
+//! want-have, and is asked of the first that offers it. A fetch without members asks as any other.
 
-use core::time::Duration;
-
-use peerglass_core::{Peer, Time};
+use peerglass_core::Peer;
 use peerglass_store::Cid;
 
-use super::Client;
-use crate::Want;
-use crate::session::Session;
+use super::{Client, Env};
+use crate::link::Link;
+use crate::session::{Session, Source};
+use crate::want::{Peers, Want};
 
-/// The time after which peers that began together can find each other's announcements.
-const FIRST_SEARCH: Duration = Duration::from_secs(2);
-/// The interval between later searches for new members.
-const SEARCH_INTERVAL: Duration = Duration::from_secs(10);
+/// The maximum number of members that get a want while blocks arrive.
+const MEMBERS: usize = 32;
+/// The least number, which still spreads blocks through a swarm.
+const FEWEST: usize = 3;
+/// A want costs about 130 bytes for each member, so one member for this many bytes of a block keeps
+/// that cost at 3 %.
+const BYTES_PER_MEMBER: u64 = 4 << 10;
 
 impl Client {
-    pub(crate) fn join_swarm(&mut self, root: &Cid, now: Time) {
-        for session in self.sessions.values_mut().filter(|it| it.root == *root) {
-            session.next_search.get_or_insert(now + FIRST_SEARCH);
-        }
-    }
-
-    /// Notes for which of our fetches `from` is a source that still fetches too.
-    pub(crate) fn on_wants(&mut self, from: Peer, wants: &[Want]) {
-        let mut revived = Vec::new();
-        for session in self.sessions.values_mut() {
-            let (number, root) = (session.number, session.root);
-            let Some(source) = session.source(from).filter(|it| !it.is_fetching) else {
-                continue;
-            };
-            let is_ours = |cid: &Cid| {
-                *cid == root || (self.wants.get(cid)).is_some_and(|it| it.fetches.contains(&number))
-            };
-            if wants.iter().any(|want| !want.cancel && is_ours(&want.cid)) && source.fetches_too() {
-                revived.push(number);
+    /// Notes for which of our fetches `from` fetches too. Such a peer has little at first and more
+    /// every second, so its DONT_HAVEs are no reason to drop it.
+    pub(crate) fn on_wants(&mut self, from: Peer, wants: &[crate::Want], env: &mut Env<'_, '_>) {
+        let is_ours = |want: &&crate::Want, session: &Session| {
+            let ours = self.wants.get(&want.cid);
+            !want.cancel
+                && (want.cid == session.root
+                    || ours.is_some_and(|it| it.fetches.contains(&session.number)))
+        };
+        let mut shared = Vec::new();
+        for session in self.sessions.values() {
+            let mut common = wants.iter().filter(|it| is_ours(it, session)).peekable();
+            if common.peek().is_some() {
+                shared.push((session.number, common.any(crate::Want::is_of_member)));
             }
         }
-        revived.into_iter().for_each(|number| self.unstick(number));
+        for (number, is_member) in shared {
+            let may_ask =
+                |it: &Session, peer| it.number == number && (!it.confined || it.knows(peer));
+            self.add_neighbours(&[from], may_ask, env);
+            if let Some(source) = self
+                .sessions
+                .get_mut(&number)
+                .and_then(|it| it.source(from))
+            {
+                source.is_fetching = true;
+                source.is_member |= is_member;
+            }
+        }
     }
-}
 
-/// Returns whether a fetch should search for new members now, and schedules the next search if so.
-pub(super) fn is_search_due(session: &mut Session, now: Time) -> bool {
-    let due = session.next_search.as_mut().filter(|at| **at <= now);
-    due.map(|at| *at = now + SEARCH_INTERVAL).is_some()
+    /// Whether wants from `peer` tell no fetch anything new.
+    pub(crate) fn has_met(&self, peer: Peer) -> bool {
+        let is_it = |it: &Source| it.peer == peer && it.is_fetching && it.is_member;
+        self.sessions.values().all(|it| it.active().any(is_it))
+    }
+
+    /// `from` has sent a busy message about `cid`: an offer if it does `have` the block now, and
+    /// otherwise word that our want-block waits for one.
+    pub(super) fn on_busy(&mut self, from: Peer, cid: Cid, have: bool, env: &mut Env<'_, '_>) {
+        let Some(want) = self.wants.get(&cid) else {
+            return;
+        };
+        for fetch in &want.fetches {
+            let Some(session) = self.sessions.get_mut(fetch) else {
+                continue;
+            };
+            if let Some(source) = session.source(from) {
+                (source.is_member, source.is_busy, source.is_heard) = (true, true, true);
+            }
+            if !have {
+                session.was_queued(env.cx.now(), env.config());
+                env.cx.step(session.operation(), |step| {
+                    step.named("busy")
+                        .with("cid", cid.to_string())
+                        .with("peer", from)
+                });
+            }
+        }
+        if have {
+            return self.on_have(from, cid, env);
+        }
+        if let Some(want) = self.wants.get_mut(&cid).filter(|it| it.asked == Some(from)) {
+            want.haves.retain(|have| *have != from);
+            self.links
+                .entry(from)
+                .and_modify(|link| link.forget(&cid, env.config()));
+            self.wants.make_ready(&cid);
+        }
+    }
+
+    /// Tells `from`, if it is a member, that its leaf has arrived.
+    pub(super) fn acknowledge(&mut self, from: Peer, cid: Cid, env: &mut Env<'_, '_>) {
+        let Some(want) = self.wants.get(&cid).filter(|it| it.is_offered) else {
+            return;
+        };
+        if self.members(want).any(|it| it.peer == from) {
+            env.out.acknowledge(from, cid);
+        }
+        let mut asks = self.links.get(&from).into_iter().flat_map(Link::asks);
+        if let Some(ask) = asks.find(|ask| ask.cid == cid)
+            && let Some(session) = self.sessions.get_mut(&want.fetches[0])
+        {
+            session.time_leaf(env.cx.now().since(ask.at));
+        }
+    }
+
+    /// Puts the leaves that have begun to wait on the members' lists, and all that wait on the
+    /// lists of new members.
+    pub(super) fn post_waiting(&mut self, env: &mut Env<'_, '_>) {
+        let mut cids = self.wants.take_freed();
+        if !self.sessions.values().any(Session::is_swarming) {
+            return;
+        }
+        let sessions = self.sessions.values_mut().filter(|it| it.rarest_first);
+        let members = sessions.flat_map(|session| &mut session.sources);
+        let mut has_new = false;
+        for member in members.filter(|it| it.is_member && it.gone.is_none()) {
+            has_new |= !core::mem::replace(&mut member.has_list, true);
+        }
+        if has_new {
+            cids = self.wants.waiting().copied().collect();
+        }
+        for cid in cids {
+            if self.wants.get(&cid).is_some_and(|it| it.asked.is_none()) {
+                self.post(cid, env);
+            }
+        }
+    }
+
+    pub(super) fn post(&mut self, cid: Cid, env: &mut Env<'_, '_>) {
+        let Some(want) = self.wants.get(&cid) else {
+            return;
+        };
+        let mut sources = Vec::from_iter(self.members(want));
+        sources.retain(|source| !want.late.contains(&source.peer));
+        let mut sessions = want.fetches.iter().filter_map(|it| self.sessions.get(it));
+        // If nothing arrives, any member may be the only one that has the block.
+        if !sources.is_empty() && !sessions.any(|it| it.is_idle(env.cx.now(), env.config())) {
+            let leaf = self.links.values().filter_map(Link::leaf).max();
+            let most = leaf.map_or(MEMBERS, |it| (it / BYTES_PER_MEMBER) as usize);
+            // The seeders get every want, and the others take turns.
+            let turn = (want.order as usize).wrapping_add(env.cx.me().index()) % sources.len();
+            sources.rotate_left(turn);
+            sources.sort_by_key(|source| source.is_fetching);
+            sources.truncate(most.clamp(FEWEST, MEMBERS));
+        }
+        for peer in Peers::from_iter(sources.into_iter().map(|source| source.peer)) {
+            self.ask_have(cid, peer, true, env);
+        }
+    }
+
+    /// Returns the members of the fetches that want a block.
+    pub(super) fn members(&self, want: &Want) -> impl Iterator<Item = &Source> {
+        let sessions = want.fetches.iter().filter_map(|it| self.sessions.get(it));
+        sessions.flat_map(Session::members)
+    }
+
+    /// Takes a leaf that is being received off the lists of the other members.
+    pub(super) fn unpost(&mut self, cid: Cid, env: &mut Env<'_, '_>) {
+        let Some(want) = self.wants.get(&cid).filter(|it| it.is_offered) else {
+            return;
+        };
+        let mut others = Peers::from_iter(self.members(want).map(|it| it.peer));
+        others.retain(|peer| want.asked != Some(*peer) && want.told.contains(peer));
+        if let Some(want) = self.wants.get_mut(&cid) {
+            for peers in [&mut want.told, &mut want.haves, &mut want.tried] {
+                peers.retain(|peer| !others.contains(peer));
+            }
+        }
+        others.iter().for_each(|peer| env.out.cancel(*peer, cid));
+    }
 }

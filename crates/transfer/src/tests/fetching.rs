@@ -178,6 +178,28 @@ fn a_block_that_arrived_is_cancelled_at_the_others_and_looked_up_for_its_links()
 }
 
 #[test]
+fn a_block_that_a_clients_lookup_finds_just_before_its_report_counts_as_received() {
+    let mut bench = Bench::new();
+    bench.fetch(leaf(0), &[A]);
+    let want = crate::Want {
+        cid: leaf(0),
+        priority: 1,
+        kind: WantKind::Have,
+        cancel: false,
+        send_dont_have: true,
+    };
+    let message = Message {
+        wants: vec![want],
+        ..Message::default()
+    };
+    bench.act(|transfer, cx| transfer.on_message(B, message, cx));
+    bench.local(leaf(0), &[]);
+    bench.block(A, leaf(0));
+    let is_received = |it: &Event| matches!(it, Event::Done { summary, .. } if summary.blocks == 1);
+    assert!(bench.events().iter().any(is_received));
+}
+
+#[test]
 fn dont_have_moves_the_want_to_the_next_source() {
     let mut bench = Bench::new();
     bench.fetch(node(0), &[A, B]);

@@ -27,6 +27,8 @@ pub(super) enum Fault {
     Corrupt,
     /// It loses this share of its messages.
     Lossy(f64),
+    /// It offers every block that it is asked about, and sends none.
+    Boastful,
 }
 
 pub(super) struct Host {
@@ -46,6 +48,7 @@ pub(super) struct Host {
     pub(super) searches: u32,
     pub(super) misbehaved: Vec<Peer>,
     pub(super) blocks_sent: u32,
+    pub(super) sent: Vec<Cid>,
     pub(super) messages: u32,
 }
 
@@ -74,6 +77,9 @@ pub(super) struct Net {
     pub(super) reports_receiving: bool,
     /// Whether fetches skip unavailable blocks, as those of a real driver do.
     pub(super) skips: bool,
+    /// Whether fetches take the rarest blocks first, and the peers that then still meet no other.
+    pub(super) swarms: bool,
+    pub(super) isolated: Vec<Peer>,
 }
 
 impl Net {
@@ -88,6 +94,8 @@ impl Net {
             providers: Vec::new(),
             reports_receiving: false,
             skips: false,
+            swarms: false,
+            isolated: Vec::new(),
         }
     }
 
@@ -109,6 +117,7 @@ impl Net {
             searches: 0,
             misbehaved: Vec::new(),
             blocks_sent: 0,
+            sent: Vec::new(),
             messages: 0,
         });
         Peer(self.hosts.len() as u32 - 1)
@@ -163,6 +172,7 @@ impl Net {
     }
 
     fn happen(&mut self, peer: Peer, what: What) {
+        let everyone = (0..self.hosts.len() as u32).map(Peer);
         let host = &mut self.hosts[peer.index()];
         let what = match what {
             What::Fault(fault) => {
@@ -196,6 +206,13 @@ impl Net {
                 let operation = host.transfer.fetch(root, &sources, &mut cx);
                 host.transfer.skip_unavailable(operation);
             }
+            What::Command(Command::Fetch { root, sources }) if self.swarms => {
+                let operation = host.transfer.fetch(root, &sources, &mut cx);
+                host.transfer.rarest_first(operation);
+                let meets = |it: &Peer| !self.isolated.iter().any(|one| [peer, *it].contains(one));
+                let neighbours = Vec::from_iter(everyone.filter(meets));
+                host.transfer.neighbours(&neighbours, &mut cx);
+            }
             What::Command(command) => host.transfer.on_command(command, &mut cx),
             What::Unreachable(other) => host.transfer.on_unreachable(other, &mut cx),
             What::Receiving(from) => host.transfer.on_receiving(from, &mut cx),
@@ -223,6 +240,7 @@ impl Net {
         let sender = &mut self.hosts[from.index()];
         sender.messages += 1;
         sender.blocks_sent += message.blocks.len() as u32;
+        sender.sent.extend(message.blocks.iter().map(|it| it.cid));
         let lost = match sender.fault {
             Fault::Mute => true,
             Fault::Lossy(share) => sender.rng.chance(share),
@@ -232,6 +250,11 @@ impl Net {
                     .iter_mut()
                     .for_each(|block| block.cid = leaf(1_000_000 + block.size));
                 false
+            }
+            Fault::Boastful => {
+                message.presences.iter_mut().for_each(|it| it.have = true);
+                message.pending_bytes = crate::message::BUSY;
+                bytes > 0
             }
             _ => false,
         };

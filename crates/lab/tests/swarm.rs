@@ -1,0 +1,203 @@
+//! Swarms come close to the lower bound of their completion time, whatever some members do.
+
+use std::path::Path;
+
+use peerglass_core::Peer;
+use peerglass_lab::{Run, Scenario};
+use peerglass_trace::Off;
+use test_support::sized;
+
+const MIB: f64 = (1 << 20) as f64;
+
+/// One seeder, which is peer 0, and its receivers. Rates are in Mbit/s.
+#[derive(Clone, Debug)]
+struct Swarm {
+    receivers: u32,
+    mib: f64,
+    up: f64,
+    down: f64,
+    round_trip_ms: f64,
+    seconds_apart: f64,
+    meet: bool,
+    order: &'static str,
+    faults: String,
+}
+
+#[derive(Debug)]
+struct Outcome {
+    whole: u32,
+    /// The longest download, as a multiple of the time for one copy on an uplink.
+    longest: f64,
+    seeder_copies: f64,
+    /// Bytes of blocks beyond one copy for each receiver, and other Bitswap bytes, as fractions.
+    duplicates: f64,
+    control: f64,
+    /// The most peers with which a receiver has exchanged blocks.
+    partners: usize,
+}
+
+impl Swarm {
+    fn of(receivers: u32) -> Self {
+        Self {
+            receivers,
+            mib: 32.0,
+            up: 20.0,
+            down: 1000.0,
+            round_trip_ms: 1.0,
+            seconds_apart: 0.0,
+            meet: true,
+            order: "rarest-first",
+            faults: String::new(),
+        }
+    }
+
+    /// Adds a fault of the peers in `range` that begins `after` seconds of the downloads.
+    fn with(mut self, range: &str, after: f64, fault: &str) -> Self {
+        let at = 20.0 + after;
+        self.faults +=
+            &format!("[[fault]]\nwho = {{ range = '{range}' }}\nat = '{at} s'\n{fault}\n");
+        self
+    }
+
+    fn run(&self, seed: u64) -> Outcome {
+        let (receivers, bytes) = (f64::from(self.receivers), self.mib * MIB);
+        let one_copy = 8.0 * bytes / self.up / 1e6;
+        let within = self.seconds_apart * receivers;
+        let text = format!(
+            r#"title = "swarm"
+            peers = {peers}
+            duration = "{duration:.0} s"
+            [network]
+            transport = "quic"
+            latency = {{ kind = "constant", mean = "{latency} ms" }}
+            up = "{up} Mbit/s"
+            down = "{down} Mbit/s"
+            [[content]]
+            name = "file"
+            size = "{bytes:.0} B"
+            publishers = 1
+            publishers_from = {{ range = "0..1" }}
+            publish_at = "15 s"
+            fetchers = {receivers}
+            fetch_at = "20 s"
+            fetch_within = "{within} s"
+            swarm = {meet}
+            order = "{order}"
+            {faults}"#,
+            peers = self.receivers + 1,
+            duration = 100.0 + within + one_copy * 1.2 * receivers.min(30.0),
+            latency = self.round_trip_ms / 2.0,
+            up = self.up,
+            down = self.down,
+            meet = self.meet,
+            order = self.order,
+            faults = self.faults,
+        );
+        let scenario = Scenario::parse(&text, Path::new("swarm.toml")).expect("it is valid");
+        let mut run = Run::new(scenario, seed, Off).expect("it can be run");
+        run.run(|_| ());
+        let summary = run.summary();
+        let ledger = |peer| Some(run.simulation().peer(Peer(peer))?.transfer()?.ledger());
+        let sent = |types: &[&str]| -> f64 {
+            let all = types.iter().filter_map(|it| summary.messages.get(*it));
+            all.map(|it| it.bytes as f64).sum::<f64>() / bytes / receivers
+        };
+        let content = &summary.contents[0];
+        let partners = (1..=self.receivers).filter_map(ledger);
+        Outcome {
+            whole: content.whole as u32,
+            longest: content
+                .seconds
+                .as_ref()
+                .map_or(f64::NAN, |it| it.max / one_copy),
+            seeder_copies: ledger(0).map_or(f64::NAN, |it| it.total().bytes_sent as f64 / bytes),
+            duplicates: sent(&["BLOCK"]) - 1.0,
+            control: sent(&["WANT_BLOCK", "WANT_HAVE", "HAVE", "DONT_HAVE", "CANCEL"]),
+            partners: partners.map(|it| it.accounts().count()).max().unwrap_or(0),
+        }
+    }
+}
+
+fn throttle(mbit: f64) -> String {
+    format!("kind = 'throttle'\nup = '{mbit} Mbit/s'")
+}
+
+fn byzantine(behaviour: &str) -> String {
+    format!("kind = 'byzantine'\nbehaviour = '{behaviour}'")
+}
+
+#[test]
+fn the_last_receiver_finishes_near_the_bound_with_few_duplicates() {
+    for receivers in sized(vec![4, 12], vec![2, 4, 12, 30]) {
+        for (round_trip_ms, seconds_apart) in [(1.0, 0.0), (50.0, 0.0), (50.0, 1.0)] {
+            let swarm = Swarm {
+                round_trip_ms,
+                seconds_apart,
+                ..Swarm::of(receivers)
+            };
+            let most = if receivers < 30 { 1.5 } else { 1.8 };
+            for it in (0..sized(1, 5)).map(|seed| swarm.run(seed)) {
+                assert_eq!(it.whole, receivers);
+                assert!((1.0..most).contains(&it.longest), "{it:?} {swarm:?}");
+                assert!(it.duplicates < 0.1 && it.control < 0.01, "{it:?} {swarm:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_member_that_is_slow_only_takes_corrupts_or_stalls_costs_the_others_little() {
+    let faults = [
+        (-1.0, throttle(0.5)),
+        (-1.0, byzantine("free-ride")),
+        (-1.0, byzantine("corrupt")),
+        (6.0, byzantine("silent")),
+        (9.0, "kind = 'crash'".to_owned()),
+    ];
+    let swarm = Swarm::of(sized(6, 12));
+    for seed in 0..sized(1, 10) {
+        let usual = swarm.run(seed).longest;
+        for (after, fault) in &faults {
+            let it = swarm.clone().with("1..2", *after, fault).run(seed);
+            let has_left = *after > 0.0;
+            assert_eq!(it.whole, swarm.receivers - u32::from(has_left), "{fault}");
+            assert!(it.longest < 1.3 * usual, "{fault}: {it:?} against {usual}");
+        }
+    }
+}
+
+#[test]
+fn receivers_finish_without_the_seeder_if_and_only_if_it_has_sent_one_copy() {
+    for (seconds, whole) in [(15.5, 6), (13.0, 0)] {
+        let swarm = Swarm::of(6).with("0..1", seconds, "kind = 'crash'");
+        assert_eq!(swarm.run(1).whole, whole);
+    }
+}
+
+#[test]
+fn receivers_that_cannot_meet_lose_no_time_by_waiting_for_their_turn() {
+    let [in_turn, at_once] = ["rarest-first", "sequential"].map(|order| {
+        let swarm = Swarm {
+            meet: false,
+            order,
+            round_trip_ms: 20.0,
+            ..Swarm::of(12)
+        };
+        swarm.run(1)
+    });
+    assert_eq!(in_turn.whole, 12);
+    assert!(in_turn.longest < 1.01 * at_once.longest, "{in_turn:?}");
+    assert!(in_turn.seeder_copies < 12.01, "{in_turn:?}");
+}
+
+#[test]
+fn the_costs_of_a_peer_do_not_grow_with_the_swarm() {
+    let swarm = Swarm {
+        mib: sized(4.0, 64.0),
+        ..Swarm::of(sized(60, 300))
+    };
+    let it = swarm.run(1);
+    assert_eq!(it.whole, swarm.receivers);
+    assert!(it.partners <= 40 && it.control < 0.01, "{it:?}");
+    assert!(it.longest < sized(6.0, 2.0), "{it:?}");
+}

@@ -1,0 +1,113 @@
+//! [`Slots`]: how many bytes an uploader has on offer at once.
+//!
+//! A block is of use to others only when it is complete, so uploads should be few. But they must
+//! fill the uplink, even if each receiver is slow or far away. As in BBR, the limit is the rate at
+//! which blocks are acknowledged, times the shortest time that one has taken:
+//!
+//! | bottleneck | with more uploads | the limit |
+//! |---|---|---|
+//! | this peer's uplink | each takes longer | stays at two blocks |
+//! | latency, or the receivers' downlinks | the rate rises | grows with each round |
+
+use core::time::Duration;
+
+use peerglass_core::Time;
+
+/// The bytes that one receiver is offered at once: a large block, or many small ones.
+pub(super) const SLOT: u64 = 1 << 20;
+/// What exceeds 1 finds free capacity, and covers the round trips between two uploads.
+const GAIN: f64 = 1.7;
+/// The gain until uploads slow each other down.
+const STARTUP_GAIN: f64 = 3.0;
+/// Offers follow each other a little faster than the limit lets blocks leave.
+const SPACING: f64 = 0.8;
+/// Below this time, disks and schedulers decide how long a block takes.
+const SHORTEST: Duration = Duration::from_millis(100);
+/// The timeout of an offer while nothing is measured.
+const FIRST_TIMEOUT: Duration = Duration::from_secs(4);
+/// What timeouts alone can raise it to. Members that stall cause them too.
+const LONGEST_GUESS: Duration = Duration::from_secs(16);
+/// The timeout, as a multiple of the shortest time. A block usually takes twice that time.
+const TIMEOUT: u32 = 4;
+/// After this many rounds, the measurement starts over with one upload, because links change.
+const ROUNDS: u32 = 64;
+
+/// A block that was acknowledged.
+pub(super) struct Sample {
+    pub(super) offered: Time,
+    /// The bytes that all receivers have acknowledged since then, and those of its own receiver.
+    pub(super) of_all: u64,
+    pub(super) of_receiver: u64,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Slots {
+    /// No further offer is made while this many bytes are on offer.
+    pub(super) limit: u64,
+    /// The age at which an offer no longer counts towards the limit.
+    pub(super) timeout: Duration,
+    /// The shortest time from offer to acknowledgement of a [`SLOT`], among offers after `since`.
+    shortest: Duration,
+    since: Time,
+    /// Whether a block has taken clearly longer than that.
+    is_full: bool,
+}
+
+impl Default for Slots {
+    fn default() -> Self {
+        Self {
+            limit: SLOT,
+            timeout: FIRST_TIMEOUT,
+            shortest: Duration::MAX,
+            since: Time::ZERO,
+            is_full: false,
+        }
+    }
+}
+
+impl Slots {
+    pub(super) fn on_acknowledged(&mut self, sample: &Sample, now: Time) {
+        if sample.offered < self.since {
+            return;
+        }
+        let took = now.since(sample.offered).max(Duration::from_micros(1));
+        let of_slot = took.mul_f64(SLOT as f64 / sample.of_receiver.clamp(1, SLOT) as f64);
+        if self.shortest == Duration::MAX {
+            self.since = sample.offered;
+        }
+        self.shortest = self.shortest.min(of_slot.max(SHORTEST));
+        let is_shared = sample.of_all > SLOT;
+        self.is_full |= is_shared && took > self.shortest + self.shortest / 4;
+        let gain = if is_shared && !self.is_full {
+            STARTUP_GAIN
+        } else {
+            GAIN
+        };
+        let limit = gain * sample.of_all as f64 * self.shortest.div_duration_f64(took);
+        self.limit = (limit as u64).max(SLOT + 1);
+        // The time that a few small blocks suggest for a slot is far too long.
+        self.timeout = TIMEOUT * self.shortest.min(took.max(FIRST_TIMEOUT / TIMEOUT));
+        if now.since(self.since) > self.shortest.saturating_mul(ROUNDS) {
+            *self = Self {
+                timeout: self.timeout,
+                since: now,
+                ..Self::default()
+            };
+        }
+    }
+
+    /// Returns how long after an offer of `bytes` the next may follow. Uploads that begin together
+    /// also end together, and leave the uplink idle.
+    pub(super) fn spacing(&self, bytes: u64) -> Duration {
+        let round = match self.shortest {
+            Duration::MAX => Duration::ZERO,
+            shortest => shortest.min(self.timeout / TIMEOUT),
+        };
+        round.mul_f64(SPACING * bytes as f64 / self.limit as f64)
+    }
+
+    /// Offers have timed out. If the uplink is that slow, more uploads would make it worse.
+    pub(super) fn on_timeout(&mut self) {
+        self.timeout = self.timeout.max(LONGEST_GUESS.min(2 * self.timeout));
+    }
+}

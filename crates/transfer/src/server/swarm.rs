@@ -1,0 +1,139 @@
+//! The uploader's side of a swarm: it decides who gets which block.
+//!
+//! Receivers that chose for themselves would ask a seeder for the same blocks, and all at once.
+//! But their wantlists tell an uploader what each of them lacks, and it knows when its uplink is
+//! free. So it answers the want-haves of [members](crate::Want::is_of_member) one by one:
+//!
+//! ```text
+//!   member ── want-have a b c … ──▶ uploader     all that it lacks and is not yet receiving
+//!          ◀────── HAVE b ────────               an offer, as soon as a slot is free
+//!          ───── want-block b ────▶              and a cancel to its other sources
+//!          ◀────── block b ───────
+//!          ─────── cancel b ──────▶              the acknowledgement, which frees the slot
+//! ```
+//!
+//! A member's want-block without an offer gets a DONT_HAVE and becomes a want-have. That answer and
+//! offers travel in [busy](crate::Message::is_busy) messages. All of this needs two members: a
+//! single one is served as it asks, like every other client.
+
+use core::cmp::Reverse;
+
+use peerglass_core::{Cx, Peer, Time};
+use peerglass_store::Cid;
+
+use super::Server;
+use super::offers::Member;
+use super::slots::SLOT;
+use crate::outbox::Outbox;
+use crate::{Block, Config, Presence, Timer, Transfer, Want, WantKind};
+
+/// For this many turns of all members, it counts against one that it has kept its last block.
+const RECENT_ROUNDS: u64 = 2;
+
+impl Server {
+    pub(crate) fn members(&self) -> impl Iterator<Item = Peer> {
+        self.offers.members()
+    }
+
+    /// Returns whether a message to `peer` would wait behind a block.
+    pub(crate) fn is_uploading(&self, peer: Peer) -> bool {
+        self.offers.is_uploading(peer)
+    }
+
+    /// Makes members wait for an offer of the blocks that they have asked for without one.
+    pub(super) fn defer_queued(&mut self, peer: Peer, config: &Config, out: &mut Outbox) {
+        let Some(list) = self.clients.get_mut(&peer) else {
+            return;
+        };
+        let is_early = |want: &Want| want.is_of_member() && !self.offers.contains(peer, &want.cid);
+        for want in list.withdraw_queued(is_early) {
+            self.offers.forgive(peer);
+            let (cid, kind) = (want.cid, WantKind::Have);
+            self.put(peer, &Want { kind, ..want }, config);
+            out.presence(peer, Presence { cid, have: false }, true, config);
+        }
+    }
+
+    /// Offers blocks while slots are free. A peer `is_sending` if we wait for a block from it.
+    pub(crate) fn offer(
+        &mut self,
+        is_sending: impl Fn(Peer) -> bool,
+        out: &mut Outbox,
+        cx: &mut Cx<'_, Transfer>,
+    ) {
+        let (now, config) = (cx.now(), cx.config());
+        self.offers.expire(now);
+        while let Some(peer) = self.next(&is_sending, now, config) {
+            let (blocks, is_busy) = (self.choose(peer), self.offers.is_crowded());
+            self.offers.set_waiting(peer, !blocks.is_empty());
+            for block @ Block { cid, .. } in blocks {
+                if is_busy {
+                    self.offers.add(peer, block, now);
+                }
+                out.presence(peer, Presence { cid, have: true }, is_busy, config);
+                self.take_line(peer, &cid);
+            }
+            self.forget_idle(peer);
+        }
+        if let Some((at, peer)) = self.offers.deadline()
+            && at > now
+            && (self.armed <= now || at < self.armed)
+        {
+            self.armed = at;
+            cx.wake_in(at.since(now), Timer::Answer(peer));
+        }
+    }
+
+    /// Returns the member whose turn it is: the one that has waited longest, weighted by the
+    /// number of blocks that it lacks, so that latecomers catch up. A member comes last if
+    ///
+    /// - it has an offer already;
+    /// - it `is_sending` a block to us, behind which its answer would wait;
+    /// - most members still want a block that it got lately, so it is slow or only takes.
+    fn next(&self, is_sending: impl Fn(Peer) -> bool, now: Time, config: &Config) -> Option<Peer> {
+        let members = self.offers.members().len();
+        let rank = |(peer, member): &(Peer, &Member)| {
+            let (turns, block) = self.offers.since_turn(member);
+            let is_recent = turns < RECENT_ROUNDS * members as u64;
+            let has_kept = is_recent && block.is_some_and(|it| self.wanted_by(&it) > members / 2);
+            let need = turns * self.wantlist_len(*peer) as u64;
+            (
+                member.has_offers(),
+                is_sending(*peer),
+                has_kept,
+                Reverse(need),
+            )
+        };
+        let candidates = self.offers.candidates(now, config.wantlist);
+        candidates.min_by_key(rank).map(|(peer, _)| peer)
+    }
+
+    fn wanted_by(&self, cid: &Cid) -> usize {
+        self.wanted.get(cid).map_or(0, |wanted| wanted.by.len())
+    }
+
+    /// Returns the blocks of one slot for `peer`: those that we have uploaded least often, and
+    /// among them the rarest, which the most clients want. Ties keep the order of the file.
+    fn choose(&self, peer: Peer) -> Vec<Block> {
+        let mut blocks = self
+            .clients
+            .get(&peer)
+            .map_or(Vec::new(), |it| it.offerable());
+        blocks.sort_by_cached_key(|(block, priority)| {
+            let uploads = self.offers.uploads(&block.cid);
+            (
+                uploads,
+                Reverse(self.wanted_by(&block.cid)),
+                Reverse(*priority),
+            )
+        });
+        let mut bytes = 0;
+        let fits = |block: &Block| {
+            let has_room = bytes < SLOT;
+            bytes += u64::from(block.size);
+            has_room
+        };
+        let blocks = blocks.into_iter().map(|(block, _)| block);
+        blocks.take_while(fits).collect()
+    }
+}
