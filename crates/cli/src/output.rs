@@ -112,7 +112,12 @@ impl Output {
                 _ => "reading",
             };
             let bar = self.bar(what, Units::Bytes, total);
-            Box::new(move |done, total| bar.set(done, total))
+            Box::new(move |progress| {
+                if progress.sources > 1 {
+                    bar.0.set_message(format!("{} peers", progress.sources));
+                }
+                bar.set(progress.done, progress.total);
+            })
         });
         Files::for_command(named, reporter)
     }

@@ -40,4 +40,5 @@ mod sender;
 mod sharing;
 mod suite;
 mod support;
+mod swarm;
 mod window;

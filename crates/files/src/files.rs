@@ -133,9 +133,9 @@ impl Files {
     #[must_use]
     pub fn with_progress(&self, callback: impl Fn(Progress) + Send + Sync + 'static) -> Self {
         let callback = Arc::new(callback);
-        let begin = move |stage, _| -> Meter {
+        let begin = move |_, _| -> Meter {
             let callback = Arc::clone(&callback);
-            Box::new(move |done, total| callback(Progress { stage, done, total }))
+            Box::new(move |progress| callback(progress))
         };
         let mut files = self.clone();
         files.dir.reporter = files.dir.reporter.with_meters(begin);

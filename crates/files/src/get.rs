@@ -3,15 +3,17 @@
 
 mod present;
 mod remedy;
+mod seeding;
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use peerglass_core::plain::one_line;
-use peerglass_node::reports::{Claim, Reply, Reporting, Stage as Outcome};
-use peerglass_node::{Get, GetError, Node, Shortfall};
+use peerglass_node::reports::{Claim, PeerId, Reply, Reporting, Stage as Outcome};
+use peerglass_node::{Get, GetError, Node, Shortfall, Way};
 use peerglass_store::cid::RAW;
 use peerglass_store::export::Found;
 use peerglass_store::{Cid, DownloadError, StorageError};
@@ -22,13 +24,16 @@ use tokio::sync::Notify;
 use self::present::{flush, size_if_present};
 pub(crate) use self::remedy::output_exists;
 use self::remedy::{CLEAR_READ_ONLY, Omissions, is_read_only, part_exists};
+use self::seeding::Lingering;
+pub use self::seeding::Seeding;
+pub(crate) use self::seeding::finish_uploads;
 use crate::anywhere::when_reachable;
 use crate::data_dir::DataDir;
 use crate::diagnosis::explain_fetch;
 use crate::error::{Code, Error, While};
 use crate::node::{Launcher, Lease};
 use crate::piped::{MAX_TEXT, text_too_long};
-use crate::report::{Emit, Stage};
+use crate::report::{Emit, Progress, Stage};
 use crate::share::outcome::LeftOut;
 use crate::source::Source;
 use crate::status::count_ways;
@@ -37,6 +42,8 @@ use crate::text::name;
 
 /// How long a cancelled fetch may take to flush and release its target.
 const RELEASE_WAIT: Duration = Duration::from_secs(5);
+/// The interval at which a download looks at the connections to its sources.
+const WAYS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A completed fetch.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -93,7 +100,9 @@ pub(crate) struct Fetcher<'a> {
     pub(crate) launcher: &'a Launcher,
     /// Whether existing files may be replaced.
     pub(crate) overwrite: bool,
-    /// The node for all steps, if they must keep its connection to the sender.
+    /// How long the content is served afterwards.
+    pub(crate) seeding: Option<Seeding>,
+    /// The node for all steps, if they must keep its connection to the sender or go on serving.
     pub(crate) node: Option<&'a Node>,
 }
 
@@ -110,6 +119,8 @@ pub(crate) struct Job {
     pub(crate) has_ended: bool,
     /// Whether the ticket came through a code.
     pub(crate) is_by_code: bool,
+    /// Whether no other fetch follows, so that an interruption after this one is no error.
+    pub(crate) is_last: bool,
     /// The size in bytes, if the sender has stated it.
     pub(crate) bytes: Option<u64>,
     /// Whether the content is a text: one file of a limited size, which is not saved.
@@ -130,9 +141,15 @@ impl Job {
             claim: None,
             has_ended: false,
             is_by_code: false,
+            is_last: true,
             bytes: None,
             is_text: false,
         })
+    }
+
+    /// Returns the name of the directory in which it resumes.
+    pub(crate) fn id(&self) -> String {
+        self.what.id()
     }
 
     pub(crate) fn into_text(mut self) -> Self {
@@ -185,15 +202,12 @@ impl Fetcher<'_> {
         out: Option<&Path>,
         emit: Emit<'_, Delivery>,
     ) -> Result<Reply, Error> {
-        let (fetched, reply) = match out {
-            _ if job.is_text => return self.spool(&job, emit).await,
-            Some(out) if out == Path::new("-") => return self.spool(&job, emit).await,
-            Some(out) => self.save(&job, out).await?,
-            None => self.save(&job, &job.what.name()).await?,
-        };
-        emit(job.delivery(fetched.clone(), None))?;
-        let complete = fetched.omissions.check(&fetched.path, self.overwrite);
-        complete.map(|()| reply)
+        match out {
+            _ if job.is_text => self.spool(&job, emit).await,
+            Some(out) if out == Path::new("-") => self.spool(&job, emit).await,
+            Some(out) => self.save(&job, out, emit).await,
+            None => self.save(&job, &job.what.name(), emit).await,
+        }
     }
 
     /// Returns a node for the step `id`. `timeout` is as for [`Launcher::configure`].
@@ -213,10 +227,15 @@ impl Fetcher<'_> {
         lease.run(telling).await
     }
 
-    async fn save(&self, job: &Job, out: &Path) -> Result<(Fetched, Reply), Error> {
+    async fn save(&self, job: &Job, out: &Path, emit: Emit<'_, Delivery>) -> Result<Reply, Error> {
         let (began, what) = (Instant::now(), &job.what);
-        // The CID at a path is only known once a peer was asked.
+        let conclude = &mut |fetched: Fetched| {
+            emit(job.delivery(fetched.clone(), None))?;
+            fetched.omissions.check(&fetched.path, self.overwrite)
+        };
+        // The CID at a path is only known once a peer was asked. A seeder has to index the blocks.
         if what.path.is_empty()
+            && self.seeding.is_none()
             && let Some(bytes) = size_if_present(what.root, out, &self.dir.reporter).await
         {
             let fetched = Fetched {
@@ -231,14 +250,14 @@ impl Fetcher<'_> {
                 true => self.tell(job, job.success).await?,
                 false => Reply::Missing,
             };
-            return Ok((fetched, reply));
+            return conclude(fetched).map(|()| reply);
         }
         // A code has named its item already, so a directory at that path is in the way of a file.
         let to = match job.is_by_code && job.what.path.is_empty() {
             true => To::Exactly(out),
             false => To::Place(out),
         };
-        self.fetch(job, to, &mut |_| Ok(())).await
+        self.fetch(job, to, &mut |_| Ok(()), conclude).await
     }
 
     /// Fetches a file into the data directory, where a repeated command resumes it, and emits it
@@ -253,16 +272,19 @@ impl Fetcher<'_> {
             fs::remove_file(&path).while_doing(doing)?;
             emit(job.delivery(fetched, Some(file)))
         };
-        Ok(self.fetch(job, To::Output(&path), deliver).await?.1)
+        self.fetch(job, To::Output(&path), deliver, &mut |_| Ok(()))
+            .await
     }
 
-    /// Downloads the content, calls `deliver`, and only then reports the outcome.
+    /// Downloads the content, calls `deliver`, reports the outcome, and calls `conclude`. A node
+    /// that then stops waits for the receivers that are fetching from it.
     async fn fetch(
         &self,
         job: &Job,
         to: To<'_>,
         deliver: Emit<'_, Fetched>,
-    ) -> Result<(Fetched, Reply), Error> {
+        conclude: Emit<'_, Fetched>,
+    ) -> Result<Reply, Error> {
         if job.has_ended {
             let why = "it was shared with --once, and the share ended when you received or \
                        declined it: ask the sender for a new code";
@@ -274,7 +296,7 @@ impl Fetcher<'_> {
         }
         let timeout = Some(self.launcher.timeout());
         let lease = self.lease(&job.what.id(), timeout).await?;
-        let node = &lease.node;
+        let (node, mut complete) = (&lease.node, None);
         let fetching = async {
             let reporting = job.report(node);
             let download = Box::pin(self.download(node, job, to, reporting.as_ref()));
@@ -294,9 +316,27 @@ impl Fetcher<'_> {
             {
                 self.dir.reporter.warn(why);
             }
-            fetched.map(|fetched| (fetched, reply))
+            let fetched = fetched?;
+            let (took, size) = (Duration::from_secs_f64(fetched.seconds), fetched.bytes);
+            conclude(fetched)?;
+            complete = Some(reply).filter(|_| job.is_last);
+            if lease.owns_node() && !matches!(to, To::Output(_)) {
+                let (sender, patience) = (job.what.sources().pop(), self.launcher.timeout());
+                let lingering = Lingering {
+                    sender,
+                    is_last: job.is_last,
+                    took,
+                    size,
+                    patience,
+                };
+                lingering.run(node, &self.dir.reporter).await;
+            }
+            Ok(reply)
         };
-        lease.run_fetch(fetching).await
+        match (lease.run_fetch(fetching).await, complete) {
+            (Err(why), Some(reply)) if why.code() == Code::Interrupted => Ok(reply),
+            (result, _) => result,
+        }
     }
 
     /// Returns once the content is verified and flushed to the disk.
@@ -307,7 +347,7 @@ impl Fetcher<'_> {
         to: To<'_>,
         reporting: Option<&Reporting>,
     ) -> Result<Fetched, Error> {
-        let meter = self.dir.reporter.meter(Stage::Fetching, 0);
+        let meter = self.dir.reporter.display(Stage::Fetching, 0);
         let node = job.what.confine(node);
         let get = self.locate(&node, job, to).await?;
         let (root, mut senders, too_long) = (get.root, BTreeMap::new(), Notify::new());
@@ -315,19 +355,21 @@ impl Fetcher<'_> {
             // The received bytes include inner blocks, which the total does not.
             let total = progress.download.total;
             let done = progress.download.bytes.min(total);
-            meter(done, total);
             reporting.inspect(|reporting| reporting.set_progress(done));
             if let Some(peer) = progress.from {
                 *senders.entry(peer).or_default() += 1;
             }
+            meter(Progress::fetching(done, total, senders.len()));
             // A text is fetched without confirmation, whatever size its sender has claimed.
             if job.is_text && total > MAX_TEXT {
                 too_long.notify_one();
             }
         };
+        let mut ways = BTreeMap::new();
         let fetched = tokio::select! {
             fetched = get_when_free(&node, &get, progress, self.dir.service.is_some()) => fetched,
             () = too_long.notified() => return Err(text_too_long()),
+            never = note_ways(&node, &mut ways) => match never {},
         };
         let (fetched, shortfall) = match fetched {
             Ok(fetched) => fetched,
@@ -335,16 +377,15 @@ impl Fetcher<'_> {
         };
         // Blocks that were found in place are not reported one by one.
         let total = fetched.finished.progress.total;
-        meter(total, total);
-        let ways = node.status().await.map(|status| status.ways);
-        let ways = ways.map(|ways| count_ways(&ways, |peer| senders.contains_key(peer)));
+        meter(Progress::fetching(total, total, senders.len()));
+        ways.extend(node.status().await.into_iter().flat_map(|it| it.ways));
         let omissions = Omissions::new(fetched.finished.left_out.clone(), shortfall);
         let blocks = senders
             .iter()
             .map(|(peer, blocks)| (peer.to_string(), *blocks));
         Ok(Fetched {
             blocks_by_peer: blocks.collect(),
-            ways: ways.unwrap_or_default(),
+            ways: count_ways(&ways, |peer| senders.contains_key(peer)),
             ..Fetched::of(root, &fetched, omissions)
         })
     }
@@ -401,6 +442,20 @@ impl Fetcher<'_> {
             error => return job.explain(node, error).await,
         };
         Error::new(Code::Failed, &job.doing, why)
+    }
+}
+
+/// Keeps noting how the sources of `node` are connected: other receivers may leave before the end.
+async fn note_ways(node: &Node, ways: &mut BTreeMap<PeerId, Way>) -> Infallible {
+    loop {
+        tokio::time::sleep(WAYS_INTERVAL).await;
+        if let Ok(status) = node.status().await {
+            let sources = status
+                .accounts
+                .iter()
+                .filter(|(_, it)| it.bytes_received > 0);
+            ways.extend(sources.filter_map(|(id, _)| Some((*id, *status.ways.get(id)?))));
+        }
     }
 }
 

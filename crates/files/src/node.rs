@@ -162,8 +162,12 @@ impl Launcher {
         let peers = self.peers.get_or_try_init(resolve).await?;
         let mut options = self.options.for_node(dir)?;
         [options.relays, options.bootstrap] = peers.clone();
+        let config = options.stack.insert(options.network.stack_config());
+        if self.options.download_only {
+            // Otherwise it would offer the blocks of its downloads, and then fail to read them.
+            config.transfer.clients = 0;
+        }
         if let Some(timeout) = timeout {
-            let config = options.stack.insert(options.network.stack_config());
             config.transfer.patience = timeout;
             // Also without a source: one may appear later, and is found soon after.
             config.transfer.patience_alone = timeout;
@@ -176,7 +180,12 @@ impl Launcher {
     }
 
     async fn start_node(&self, options: Options) -> Result<Node, StartError> {
-        Node::start_as(options, self.options.is_anywhere()).await
+        let node = Node::start_as(options, self.options.is_anywhere()).await?;
+        if let Some(enabled) = self.options.swarm {
+            // A node that has stopped fails the next call.
+            let _ = node.introduce(enabled).await;
+        }
+        Ok(node)
     }
 
     async fn lease(
@@ -223,6 +232,11 @@ impl Lease {
             is_borrowed: true,
             ..Self::new(node.clone(), dir)
         }
+    }
+
+    /// Returns whether the node stops with the lease.
+    pub(crate) fn owns_node(&self) -> bool {
+        !self.is_borrowed
     }
 
     /// Like [`Lease::run`], but keeps the directory if it has a download to resume.

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::codes::issue::Terms;
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
+use crate::get::Seeding;
 use crate::limits::Quota;
 use crate::report::{Message, Reporter};
 use crate::settings::Settings;
@@ -36,6 +37,7 @@ pub struct Options {
     invitation: Option<PathBuf>,
     mdns: Option<bool>,
     pub(crate) download_only: bool,
+    pub(crate) swarm: Option<bool>,
     earlier_shares: bool,
     pub(crate) daemon: bool,
     pub(crate) timeout: Duration,
@@ -54,6 +56,7 @@ impl Default for Options {
             invitation: None,
             mdns: None,
             download_only: false,
+            swarm: None,
             earlier_shares: false,
             daemon: false,
             timeout: Duration::from_secs(90),
@@ -97,6 +100,15 @@ impl Options {
     pub fn anywhere(mut self, enabled: bool) -> Self {
         self.explicit.anywhere = Some(enabled);
         self.with_network()
+    }
+
+    /// Sets whether the node tells the receivers of a share each other's addresses, so that they
+    /// exchange blocks also where mDNS does not reach. Default: yes, but not with
+    /// [`Options::anywhere`].
+    #[must_use]
+    pub fn swarm(mut self, enabled: bool) -> Self {
+        self.swarm = Some(enabled);
+        self
     }
 
     /// Adds an address to listen on. Default: TCP and QUIC on all interfaces, on free ports.
@@ -482,6 +494,7 @@ impl ShareOptions {
 #[derive(Clone, Debug, Default)]
 pub struct GetOptions {
     pub(crate) overwrite: bool,
+    pub(crate) seeding: Option<Seeding>,
 }
 
 impl GetOptions {
@@ -495,6 +508,14 @@ impl GetOptions {
     #[must_use]
     pub fn overwrite(mut self, enabled: bool) -> Self {
         self.overwrite = enabled;
+        self
+    }
+
+    /// Makes the fetch go on serving afterwards. A handle's own node does that anyway.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn seeding(mut self, seeding: Option<Seeding>) -> Self {
+        self.seeding = seeding;
         self
     }
 }

@@ -33,6 +33,19 @@ pub struct Progress {
     pub done: u64,
     /// Bytes in total. It can grow during a fetch.
     pub total: u64,
+    /// The number of peers that have sent blocks of a fetch so far. It is 0 in other stages.
+    pub sources: u32,
+}
+
+impl Progress {
+    pub(crate) fn fetching(done: u64, total: u64, sources: usize) -> Self {
+        Self {
+            stage: Stage::Fetching,
+            done,
+            total,
+            sources: sources as u32,
+        }
+    }
 }
 
 /// A stage of an operation.
@@ -54,8 +67,8 @@ pub enum Stage {
     Sending,
 }
 
-/// Receives the bytes done and the total of one stage. It is dropped when the stage ends.
-pub(crate) type Meter = Box<dyn Fn(u64, u64) + Send + Sync>;
+/// Receives the progress of one stage. It is dropped when the stage ends.
+pub(crate) type Meter = Box<dyn Fn(Progress) + Send + Sync>;
 
 /// The destination of messages and progress. The default discards both.
 #[derive(Clone, Default)]
@@ -115,10 +128,28 @@ impl Reporter {
         }
     }
 
-    pub(crate) fn meter(&self, stage: Stage, total: u64) -> Meter {
+    /// Begins a stage.
+    pub(crate) fn display(&self, stage: Stage, total: u64) -> Meter {
         match &self.meters {
             Some(begin) => begin(stage, total),
-            None => Box::new(|_, _| {}),
+            None => Box::new(|_| {}),
+        }
+    }
+
+    /// Begins a stage without sources. The result receives the bytes done and the total.
+    pub(crate) fn meter(
+        &self,
+        stage: Stage,
+        total: u64,
+    ) -> impl Fn(u64, u64) + Send + Sync + use<> {
+        let (display, sources) = (self.display(stage, total), 0);
+        move |done, total| {
+            display(Progress {
+                stage,
+                done,
+                total,
+                sources,
+            })
         }
     }
 

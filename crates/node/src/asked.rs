@@ -51,6 +51,8 @@ pub(crate) enum Fate {
 #[derive(Debug, Default)]
 struct OfPeer {
     wanted: HashSet<Cid>,
+    /// Wants that it has refused. They stay on its list, and it sends a small block once it has it.
+    refused: HashSet<Cid>,
     late: VecDeque<Cid>,
     given_up: VecDeque<Cid>,
     arrived: VecDeque<Cid>,
@@ -86,12 +88,14 @@ impl Asked {
         let peer = self.peers.entry(to).or_default();
         peer.age = 0;
         if message.full {
+            peer.refused.clear();
             let before = std::mem::take(&mut peer.wanted);
             before
                 .into_iter()
                 .for_each(|cid| peer.take_back(cid, giving_up));
         }
         for want in &message.wants {
+            peer.refused.remove(&want.cid);
             if !want.cancel {
                 peer.wanted.insert(want.cid);
             } else if peer.wanted.remove(&want.cid) {
@@ -102,16 +106,13 @@ impl Asked {
         }
     }
 
-    /// `from` said what it has not: that will not come.
+    /// `from` said what it has not: that is no longer awaited.
     pub(crate) fn answered(&mut self, from: Peer, message: &Message) {
-        if let Some(peer) = self.peers.get_mut(&from) {
-            message
-                .presences
-                .iter()
-                .filter(|presence| !presence.have)
-                .for_each(|presence| {
-                    peer.wanted.remove(&presence.cid);
-                });
+        let Some(peer) = self.peers.get_mut(&from) else {
+            return;
+        };
+        for presence in message.presences.iter().filter(|presence| !presence.have) {
+            peer.refused.extend(peer.wanted.take(&presence.cid));
         }
     }
 
@@ -121,7 +122,7 @@ impl Asked {
             return Fate::Unasked;
         }
         let peer = self.peers.entry(from).or_default();
-        if peer.wanted.remove(cid) {
+        if peer.wanted.remove(cid) || peer.refused.remove(cid) {
             peer.repeats = 0;
             forget(&mut peer.overtaken, cid);
             remember(&mut peer.arrived, *cid);
@@ -185,6 +186,7 @@ impl Asked {
         };
         let wanted = std::mem::take(&mut of_peer.wanted);
         let was_asked = !wanted.is_empty();
+        of_peer.refused.clear();
         wanted
             .into_iter()
             .for_each(|cid| of_peer.take_back(cid, false));
@@ -324,6 +326,7 @@ mod tests {
         };
         asked.answered(PEER, &absent);
         assert!(!asked.is_asked(PEER));
+        assert_eq!(asked.arrived(PEER, &cid(2)), Fate::Wanted, "it has it now");
     }
 
     #[test]

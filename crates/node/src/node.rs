@@ -122,6 +122,19 @@ impl Node {
         self.request(|reply| Request::Status { reply }).await
     }
 
+    /// Returns what other peers take from it.
+    #[doc(hidden)]
+    pub async fn uploads(&self) -> Result<crate::status::Uploads, Stopped> {
+        self.request(|reply| Request::Uploads { reply }).await
+    }
+
+    /// Sets whether it tells the receivers of a share of each other. By default it does, unless it
+    /// [is for codes that work anywhere](Node::is_anywhere).
+    #[doc(hidden)]
+    pub async fn introduce(&self, enabled: bool) -> Result<(), Stopped> {
+        self.send(Request::Introduce(enabled)).await
+    }
+
     /// What was counted since it started.
     pub async fn totals(&self) -> Result<Totals, Stopped> {
         self.request(|reply| Request::Totals { reply }).await

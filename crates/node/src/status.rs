@@ -128,3 +128,14 @@ pub struct ContactInfo {
     /// In which bucket: how many first bits its key shares with the node's.
     pub bucket: usize,
 }
+
+/// What other peers take from a node.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Uploads {
+    /// The bytes of all blocks that it has begun to send.
+    pub bytes: u64,
+    /// The number of connected members of swarms that want blocks from it.
+    pub takers: usize,
+}

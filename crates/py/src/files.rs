@@ -362,6 +362,7 @@ pub(crate) struct OpenArguments {
     relay: Vec<String>,
     upnp: Option<bool>,
     anywhere: Option<bool>,
+    swarm: Option<bool>,
     relaying: bool,
     mdns: Option<bool>,
     invitation: Option<PathBuf>,
@@ -386,6 +387,7 @@ impl OpenArguments {
         options = network.into_iter().fold(options, Options::network);
         options = self.upnp.into_iter().fold(options, Options::upnp);
         options = self.anywhere.into_iter().fold(options, Options::anywhere);
+        options = self.swarm.into_iter().fold(options, Options::swarm);
         options = self.listen.into_iter().fold(options, Options::listen);
         options = self.announce.into_iter().fold(options, Options::announce);
         options = self.bootstrap.into_iter().fold(options, Options::bootstrap);

@@ -22,6 +22,7 @@ def open(
     settings: Settings | None = None,
     network: Literal["lan", "private", "ipfs"] | None = None,
     anywhere: bool | None = None,
+    swarm: bool | None = None,
     listen: str | Iterable[str] = (),
     announce: str | Iterable[str] = (),
     bootstrap: str | Iterable[str] = (),
@@ -44,6 +45,8 @@ def open(
         network: The network to join; by default `lan`, or `private` with `relay` or `upnp`.
         anywhere: Whether codes work across the Internet, through the public IPFS DHT and its
             relays, in place of a `network`; by default not. A receiver does not need it.
+        swarm: Whether the receivers of a share learn each other's addresses, to exchange blocks; by
+            default they do, but not with `anywhere`.
         listen: Multiaddrs to listen on; by default TCP and QUIC on all interfaces.
         announce: Further multiaddrs to advertise, such as a forwarded port.
         bootstrap: Peers to join through, as `host:port` or multiaddrs.
@@ -61,6 +64,7 @@ def open(
         "settings": settings and settings._file,
         "network": network,
         "anywhere": anywhere,
+        "swarm": swarm,
         "listen": _listed(listen),
         "announce": _listed(announce),
         "bootstrap": _listed(bootstrap),

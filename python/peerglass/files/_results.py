@@ -24,6 +24,8 @@ class Progress:
     """Bytes processed."""
     total: int
     """Bytes to process, as far as known."""
+    sources: int = 0
+    """Peers that have sent blocks of a download so far."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -327,6 +329,8 @@ class Transfer:
     done: int
     """Bytes that the receiver has reported as verified; if `unconfirmed`, bytes sent."""
     total: int
+    sent: int = 0
+    """Bytes that this node has sent to the receiver. The rest came from other peers."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -35,6 +35,10 @@ pub(crate) struct ShareArgs {
     /// public IPFS DHT and its relays, which learn no CID, and requests a port mapping
     #[arg(long, conflicts_with_all = ["network", "invited", "listed", "publish", "findable"])]
     pub(crate) anywhere: bool,
+    /// With --anywhere, tell the receivers each other's addresses, so that they exchange blocks.
+    /// Other shares do that by default
+    #[arg(long, conflicts_with = "keep")]
+    pub(crate) swarm: bool,
     /// Hash function for blocks. Default: blake3, or sha256 with --network ipfs
     #[arg(long, value_enum)]
     pub(crate) hash: Option<Hash>,
@@ -103,9 +107,26 @@ pub(crate) struct GetArgs {
     /// Fetch the content of a code without asking for confirmation
     #[arg(long)]
     pub(crate) yes: bool,
+    /// After the download, go on serving it to other receivers until Ctrl-C
+    #[arg(long)]
+    pub(crate) seed: bool,
+    /// Like --seed, for at most this long
+    #[arg(long, value_name = "SECONDS")]
+    pub(crate) seed_time: Option<u64>,
+    /// Like --seed, until this many copies are uploaded, such as 1.5
+    #[arg(long, value_name = "COPIES", value_parser = ratio)]
+    pub(crate) seed_ratio: Option<f64>,
     /// Fetch a ticket of `share --anywhere`. Its code needs no flag
     #[arg(long, conflicts_with_all = ["network", "invited"])]
     pub(crate) anywhere: bool,
     #[command(flatten)]
     pub(crate) node: NodeArgs,
+}
+
+fn ratio(text: &str) -> Result<f64, &'static str> {
+    let ratio = text
+        .parse()
+        .ok()
+        .filter(|it| (0.0..f64::INFINITY).contains(it));
+    ratio.ok_or("give a number of copies, such as 1 or 1.5")
 }

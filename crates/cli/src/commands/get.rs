@@ -4,12 +4,13 @@ use std::fmt::Display;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, IsTerminal, Stdin, Write};
 use std::sync::{LazyLock, Mutex, PoisonError};
+use std::time::Duration;
 
 use indicatif::HumanBytes;
 use peerglass_core::pasted;
 use peerglass_core::plain::{lines, one_line};
 use peerglass_core::text::Decoder;
-use peerglass_files::internal::{Accept, Delivery, Query, read_text};
+use peerglass_files::internal::{Accept, Delivery, Query, Seeding, read_text};
 use peerglass_files::{Fetched, GetOptions, Offer};
 use peerglass_node::ticket::{Ticket, TicketError};
 use serde_json::json;
@@ -30,6 +31,7 @@ const CONFIRMING: &str = "fetch without confirmation";
 
 /// Runs the command.
 pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
+    let seeding = seeding(args)?;
     let what = match &args.what {
         Some(what) => what.clone(),
         None => ask_for_code().await?,
@@ -46,8 +48,23 @@ pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
         None => output.result(&it.fetched, text(&it.fetched)),
     };
     let out = args.out.as_deref();
-    let options = GetOptions::new().overwrite(args.overwrite);
+    let options = GetOptions::new().overwrite(args.overwrite).seeding(seeding);
     files.get_each(query, out, options, accept, print).await
+}
+
+/// Returns how long to serve after the download, if at all.
+fn seeding(args: &GetArgs) -> Result<Option<Seeding>, Failure> {
+    if !args.seed && args.seed_time.is_none() && args.seed_ratio.is_none() {
+        return Ok(None);
+    }
+    if args.out.as_deref().is_some_and(piped::is_meant) {
+        let why = "standard output cannot be read again: give -o a path, or leave out --seed";
+        return Err(Failure::new(Code::Usage, "seed", why));
+    }
+    let mut seeding = Seeding::default();
+    seeding.time = args.seed_time.map(Duration::from_secs);
+    seeding.ratio = args.seed_ratio;
+    Ok(Some(seeding))
 }
 
 /// Returns the code from the environment, or else from standard input.

@@ -48,7 +48,10 @@ pub(crate) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
             *name = Path::new(args.name.as_deref().unwrap_or(piped_name));
         }
     }
-    let adapt = |options| settings::anywhere_if(args.anywhere, options);
+    let adapt = |options| match settings::anywhere_if(args.anywhere, options) {
+        options if args.swarm => options.swarm(true),
+        options => options,
+    };
     let (files, nodes) = Nodes::open(&args.node, &adapt, output)?;
     let mut plan = files.plan(&paths, options(args))?;
     if args.text.is_some() {
@@ -178,6 +181,10 @@ async fn hand_over(
         return Ok(false);
     };
     let (output, mut awaited) = (nodes.output, None);
+    if args.swarm && nodes.peers.anywhere {
+        output
+            .warn("the daemon takes this share, and ignores --swarm: to use it, `peerglass stop`");
+    }
     limits::hand_over(args.node.limits, files, output)?;
     let shares = files.submit(plan, daemon, &mut |step| {
         print_step(&step, args, nodes)?;

@@ -51,16 +51,16 @@ impl Fetcher<'_> {
                     Accept::Text => Job::new(&what)?.into_text(),
                     _ => Job::new(&what)?,
                 };
-                return self.run(job, out, emit).await.map(drop);
+                let visit = Visit::for_seeding(self, &job.id()).await?;
+                let fetcher = visit.fetcher(self);
+                let get = async { fetcher.run(job, out, emit).await.map(drop) };
+                return visit.run_and_seed(self, Box::pin(get)).await;
             }
         };
         let visit = Visit::begin(self, &code).await?;
         let fetcher = visit.fetcher(self);
-        visit
-            .run(Box::pin(
-                fetcher.get_by_code(&code, &path, out, accept, emit),
-            ))
-            .await
+        let get = fetcher.get_by_code(&code, &path, out, accept, emit);
+        visit.run_and_seed(self, Box::pin(get)).await
     }
 
     async fn get_by_code(
@@ -155,6 +155,7 @@ impl Redeemed {
         job.claim = token.map(|token| Claim::new(token, item));
         job.has_ended = self.known.ended;
         job.is_by_code = true;
+        job.is_last = item + 1 >= self.offers().len();
         let whole = self.offers().get(item).filter(|offer| offer.ticket == what);
         job.bytes = whole.map(|offer| offer.bytes);
         Ok(job)

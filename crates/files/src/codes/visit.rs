@@ -1,17 +1,17 @@
-//! The receiver's node for a code that works anywhere.
+//! One node for all steps of a receiver, where others start a node for each.
 //!
-//! Other codes start a node for each step. Here a connection costs a DHT lookup, a circuit and a
-//! hole punch, so one node lasts from the search to the last receipt.
+//! With a code that works anywhere, a connection costs a DHT lookup, a circuit and a hole punch. And
+//! a receiver that seeds serves all that it has fetched.
 
 use peerglass_node::codes::Code;
 
 use super::note::id;
-use crate::error::Error;
-use crate::get::Fetcher;
+use crate::error::{self, Error};
+use crate::get::{Fetcher, finish_uploads};
 use crate::node::Lease;
 use crate::tasks::Pending;
 
-/// That node, or none if the code needs none or the user has chosen another network.
+/// That node, if one is needed.
 pub(crate) struct Visit(Option<Lease>);
 
 impl Visit {
@@ -21,13 +21,22 @@ impl Visit {
         let is_needed = code.is_anywhere() && !own.as_ref().is_some_and(|it| it.node.is_anywhere());
         let options = launcher.options.for_anywhere_code(own.is_some());
         let Some(options) = options.filter(|_| is_needed) else {
-            return Ok(Self(None));
+            return Self::for_seeding(fetcher, &id(code)).await;
         };
         dir.reporter
             .info("this code works anywhere: connecting to the public IPFS network");
         let (launcher, dir) = (launcher.with(options), dir.for_fetch(&id(code)));
         let lease = launcher.launch(&dir, Some(launcher.timeout())).await?;
         Ok(Self(Some(lease)))
+    }
+
+    /// Begins a visit that has a node only if it seeds. `id` is as for [`Fetcher::lease`].
+    pub(crate) async fn for_seeding(fetcher: &Fetcher<'_>, id: &str) -> Result<Self, Error> {
+        let timeout = Some(fetcher.launcher.timeout());
+        Ok(Self(match fetcher.seeding {
+            Some(_) => Some(fetcher.lease(id, timeout).await?),
+            None => None,
+        }))
     }
 
     /// Returns a fetcher that uses the node.
@@ -41,6 +50,32 @@ impl Visit {
         match &self.0 {
             Some(lease) => lease.run_fetch(work).await,
             None => work.await,
+        }
+    }
+
+    /// Runs a fetch, and then serves its content for as long as `fetcher` says. An interruption of
+    /// that is no error.
+    pub(crate) async fn run_and_seed(
+        &self,
+        fetcher: &Fetcher<'_>,
+        fetch: Pending<'_, Result<(), Error>>,
+    ) -> Result<(), Error> {
+        let Some(Lease { node, dir, .. }) = &self.0 else {
+            return fetch.await;
+        };
+        let mut is_complete = false;
+        let work = async {
+            fetch.await?;
+            is_complete = true;
+            match fetcher.seeding {
+                Some(seeding) => seeding.run(node, &dir.reporter).await,
+                None => finish_uploads(node).await,
+            }
+            Ok(())
+        };
+        match self.run(Box::pin(work)).await {
+            Err(why) if is_complete && why.code() == error::Code::Interrupted => Ok(()),
+            result => result,
         }
     }
 }

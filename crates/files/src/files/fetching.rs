@@ -85,7 +85,10 @@ impl Files {
         // Boxed, because the nesting of futures counts towards the caller's `recursion_limit`.
         Box::pin(async move {
             let (files, _guard) = self.operation()?;
-            let fetcher = files.fetcher(options.overwrite);
+            let fetcher = Fetcher {
+                seeding: options.seeding,
+                ..files.fetcher(options.overwrite)
+            };
             fetcher.get(query, out, accept, emit).await
         })
     }
@@ -128,6 +131,7 @@ impl Files {
             dir: &self.dir,
             launcher: &self.launcher,
             overwrite,
+            seeding: None,
             node: None,
         }
     }

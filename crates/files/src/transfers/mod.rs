@@ -39,6 +39,10 @@ pub struct Transfer {
     pub done: u64,
     /// The size of the shares in bytes.
     pub total: u64,
+    /// The bytes that this node has sent to the receiver. The rest came from other peers, or was
+    /// there already.
+    #[serde(default)]
+    pub sent: u64,
 }
 
 /// The state of a receiver's download.

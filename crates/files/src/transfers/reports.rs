@@ -52,6 +52,11 @@ impl Service {
             return;
         };
         loop {
+            if report.stage != Stage::Fetching
+                && let Ok(status) = self.node.status().await
+            {
+                self.note_sent(&status);
+            }
             self.update(|table| table.report(stream, &report));
             if report.stage != Stage::Fetching {
                 let ends_share = self.transfers.borrow().ends_with(stream);

@@ -2,13 +2,13 @@
 //!
 //! It performs no I/O, and is kept in memory only.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use peerglass_node::Ticket;
 use peerglass_node::codes::Code;
 use peerglass_node::reports::{PeerId, Report, Stage};
+use peerglass_node::{Status, Ticket};
 use peerglass_store::Cid;
 use serde::{Deserialize, Serialize};
 
@@ -70,6 +70,8 @@ struct Receiver {
     peer: PeerId,
     address: Option<String>,
     items: Vec<Item>,
+    /// The bytes sent to each peer that has reported for it: with a code, one for each fetch.
+    sent: BTreeMap<PeerId, u64>,
     /// When its last stream ended.
     silent_since: Option<Instant>,
 }
@@ -173,6 +175,9 @@ impl Table {
             item.stage.take_if(|stage| *stage == Stage::Declined);
         }
         receiver.items[item].stream = Some(stream);
+        if receiver.sent.len() < MAX_ROWS {
+            receiver.sent.entry(peer).or_default();
+        }
         Some(stream)
     }
 
@@ -190,8 +195,9 @@ impl Table {
         if self.by_ticket.len() >= MAX_ROWS {
             self.by_ticket.pop_front();
         }
-        self.by_ticket
-            .push_back(Receiver::new(peer, address, vec![item]));
+        let mut receiver = Receiver::new(peer, address, vec![item]);
+        receiver.sent.insert(peer, 0);
+        self.by_ticket.push_back(receiver);
         stream
     }
 
@@ -208,6 +214,19 @@ impl Table {
                 Stage::Received => item.bytes,
                 _ => report.done.min(item.bytes),
             };
+        }
+    }
+
+    /// Copies the bytes sent from the node's ledger, for the receivers that are reporting.
+    pub(super) fn note_sent(&mut self, status: &Status) {
+        let by_code = self.codes.iter_mut().flat_map(|it| &mut it.receivers);
+        let receivers = by_code.chain(&mut self.by_ticket);
+        for receiver in receivers.filter(|it| it.has_stream()) {
+            for (peer, account) in &status.accounts {
+                if let Some(sent) = receiver.sent.get_mut(peer) {
+                    *sent = account.bytes_sent.max(*sent);
+                }
+            }
         }
     }
 
@@ -321,6 +340,7 @@ impl Receiver {
             peer,
             address,
             items,
+            sent: BTreeMap::new(),
             silent_since: None,
         }
     }
@@ -336,6 +356,7 @@ impl Receiver {
             state: self.state(now),
             done: items.clone().map(|item| item.done).sum(),
             total: items.map(|item| item.bytes).sum(),
+            sent: self.sent.values().sum(),
         }
     }
 

@@ -15,7 +15,7 @@ use super::proofs::Fetch;
 use super::requests::{Answer, Ask, Request, Wanted};
 use super::watchers::Watched;
 use crate::error::{Ended, RunError};
-use crate::status::{ConnectionInfo, ContactInfo, PeerInfo, Status};
+use crate::status::{ConnectionInfo, ContactInfo, PeerInfo, Status, Uploads};
 use crate::swarm::OpenError;
 
 impl Driver {
@@ -67,6 +67,11 @@ impl Driver {
                 self.reports = Some(queue);
                 self.serve();
             }
+            Request::Introduce(is_enabled) => {
+                self.introductions.is_enabled = is_enabled;
+                self.serve();
+            }
+            Request::Uploads { reply } => drop(reply.send(self.uploads())),
             // The loop sees to it.
             Request::Shutdown => {}
         }
@@ -95,6 +100,8 @@ impl Driver {
             },
             Ask::Fetch(wanted) => {
                 self.proofs.begin(tag, Fetch::of_dag(&wanted, privacy));
+                self.introductions
+                    .begin(tag, wanted.share.unwrap_or(wanted.cid));
                 peers = self.dialer.introduce_all(&mut self.env, &wanted.sources);
                 let (root, sources) = (wanted.cid, peers.clone());
                 Command::Fetch { tag, root, sources }
@@ -128,7 +135,11 @@ impl Driver {
             Ask::GetValue { key } => Command::GetValue { tag, key },
         };
         self.waiters.add(tag, answers, is_fetch, peers);
+        let is_download = matches!(command, Command::Fetch { .. });
         self.command_with(command, privacy, Cause::NONE);
+        if is_download {
+            self.command(Command::RarestFirst { tag }, Cause::NONE);
+        }
         if is_fetch {
             self.ask_neighbours(self.dialer.connections().peers());
         }
@@ -232,6 +243,17 @@ impl Driver {
             totals: log.totals().clone(),
             recording: log.recording(),
             running_for: log.clock().uptime(),
+        }
+    }
+
+    fn uploads(&self) -> Uploads {
+        let Some(transfer) = self.stack.transfer() else {
+            return Uploads::default();
+        };
+        let is_connected = |peer: &Peer| self.dialer.connections().is_connected(*peer);
+        Uploads {
+            bytes: transfer.ledger().total().bytes_sent,
+            takers: transfer.takers().filter(is_connected).count(),
         }
     }
 

@@ -407,6 +407,11 @@ impl Connections {
         !self.of(peer).is_empty()
     }
 
+    /// Whether `peer` is connected, but only through relays.
+    pub(crate) fn is_relayed(&self, peer: Peer) -> bool {
+        self.of(peer).iter().map(|it| it.way).min() == Some(Way::Relayed)
+    }
+
     /// Returns the connected peers.
     pub(crate) fn peers(&self) -> Vec<Peer> {
         self.connected_peers().map(|(peer, _)| peer).collect()

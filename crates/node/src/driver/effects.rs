@@ -71,6 +71,9 @@ impl Driver {
             }
             Event::Misbehaved { peer, why } => self.shut_out(peer, why),
             Event::Arrived { tag, from, .. } => {
+                let is_direct = !self.dialer.connections().is_relayed(from);
+                self.introductions
+                    .on_block(&mut self.env, tag, from, is_direct);
                 let from = self.env.book.id_of(from);
                 self.waiters.answer(tag, Answer::Arrived { from });
             }
@@ -126,6 +129,9 @@ impl Driver {
         ];
         if self.stack.kad().mode() == peerglass_kad::Mode::Server {
             protocols.push(self.network.kad_protocol());
+        }
+        if self.introductions.is_enabled {
+            protocols.push(crate::streams::members::PROTOCOL);
         }
         protocols.extend(self.reports.as_ref().map(|_| crate::reports::PROTOCOL));
         protocols.extend(self.guests.protocols());

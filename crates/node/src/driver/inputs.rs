@@ -61,6 +61,18 @@ pub(crate) enum Input {
     Proved { id: PeerId, cid: Cid },
     /// A request for a proof has ended, with or without one.
     ProofEnded { peer: Peer, unreachable: bool },
+    /// A peer that has proved that it knows `cid` asks for the other members of its swarm.
+    Enrol {
+        id: PeerId,
+        cid: Cid,
+        reply: oneshot::Sender<Vec<u8>>,
+    },
+    /// A source has named members of the swarm of `cid`, for the download with this tag.
+    Members {
+        tag: peerglass_stack::Tag,
+        cid: Cid,
+        answer: Vec<u8>,
+    },
     /// A frame for a guest.
     Guest {
         of: &'static str,

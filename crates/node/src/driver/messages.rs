@@ -67,6 +67,16 @@ impl Driver {
                     self.search_for(peer, Cause::NONE);
                 }
             }
+            Input::Enrol { id, cid, reply } => {
+                let connections = self.dialer.connections();
+                drop(reply.send(self.introductions.enrol(env, connections, id, cid)));
+            }
+            Input::Members { tag, cid, answer } => {
+                let connections = self.dialer.connections();
+                for (peer, id) in self.introductions.on_answer(env, connections, tag, &answer) {
+                    self.proofs.request(env, peer, id, cid);
+                }
+            }
             Input::Guest { of, peer, frame } => self.befall(of, Occasion::Frame(peer, frame)),
             Input::GuestLost { of, peer, why } => {
                 let detail = format_args!("{of} cannot reach {peer}: {why}");
@@ -250,6 +260,13 @@ impl Driver {
         let Some(peer) = self.env.book.find(&id) else {
             return;
         };
+        // Relays are a last resort. The peer is asked again on a new connection, and after a stall.
+        let (stall, now) = (self.config.transfer.patience / 3, self.env.log.now());
+        if self.dialer.connections().is_relayed(peer)
+            && self.introductions.has_direct_source(&cid, stall, now)
+        {
+            return;
+        }
         for tag in self.proofs.admit(id, cid, self.config.transfer.sources) {
             let log = &mut self.env.log;
             let cause = log.event(log.now(), Cause::NONE, &Admitted { tag, peer });

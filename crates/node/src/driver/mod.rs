@@ -31,6 +31,7 @@
 //! | `kad`, `sending` | the queues of Kademlia and of block exchange |
 //! | `guests` | hosted protocols that run beside the stack |
 //! | `proofs`, `surveys` | which peers may learn the CIDs of a fetch; which blocks peers have |
+//! | `introductions` | the receivers of a share, which learn of each other |
 //! | `concealment` | what a node for codes that work anywhere keeps from the DHT |
 //! | `searches`, `offences` | peers that were lost; peers that misbehave |
 //! | `reaching`, `gateway` | reachability; port forwarding on the local router |
@@ -54,6 +55,7 @@ mod gateway;
 mod guard;
 pub(crate) mod guests;
 pub(crate) mod inputs;
+mod introductions;
 mod joins;
 mod kad;
 mod messages;
@@ -102,6 +104,7 @@ use env::Env;
 use gateway::Gateway;
 use guests::{Guests, Occasion};
 use inputs::{INPUTS, Input};
+use introductions::Introductions;
 use kad::KadStreams;
 use offences::Offences;
 use proofs::Proofs;
@@ -166,6 +169,7 @@ pub(crate) struct Driver {
     sending: Sending,
     guests: Guests,
     proofs: Proofs,
+    introductions: Introductions,
     concealment: Option<Concealment>,
     surveys: Surveys,
     searches: Searches,
@@ -208,6 +212,7 @@ impl Driver {
             sending: Sending::new(Arc::clone(&disk)),
             guests: Guests::default(),
             proofs: Proofs::default(),
+            introductions: Introductions::new(!parts.anywhere),
             concealment: parts.anywhere.then(Concealment::default),
             surveys: Surveys::default(),
             searches: Searches::default(),
@@ -271,6 +276,7 @@ impl Driver {
         // Whose records these are, for whoever puts runs of several nodes together.
         log.note(cause, |words| What::Event(words.describe(&Identity { id })));
         self.feed(cause, |stack, cx| stack.start(cx));
+        self.serve();
         self.own_addresses();
         for event in early {
             self.on_swarm(event);
@@ -349,6 +355,7 @@ impl Driver {
             self.dialer.relays().tell_settled(router, is_joining);
         }
         self.proofs.retain(|tag| self.waiters.waits_for(tag));
+        self.introductions.retain(|tag| self.waiters.waits_for(tag));
         self.surveys.retain(|tag| self.waiters.waits_for(tag));
         if let Some(why) = self.env.log.news() {
             self.tell(Notice::RecordingEnded { why });

@@ -16,7 +16,7 @@ use crate::nat::exchange;
 use crate::notice::Notice;
 use crate::profile::BITSWAP;
 use crate::reports::{self, Incoming};
-use crate::streams::{bitswap_in, guest, kad_in, proof};
+use crate::streams::{bitswap_in, guest, kad_in, members, proof};
 use crate::swarm::failure::innermost;
 use crate::swarm::{BaseEvent, StreamEvent, Substream};
 use crate::way::Way;
@@ -167,7 +167,7 @@ impl Driver {
             let (connection, all) = (stream.connection(), self.dialer.connections().of(peer));
             self.sending.expect_wants(env, peer, connection, all);
             env.tasks.spawn(bitswap_in::receive(stream, link, disk));
-        } else if *stream.protocol() == proof::PROTOCOL {
+        } else if [proof::PROTOCOL, members::PROTOCOL].contains(stream.protocol()) {
             self.proofs.serve(env, disk, peer, id, stream);
         } else if *stream.protocol() == exchange::PROTOCOL {
             let links = self.dialer.connections().of(peer).to_vec();

@@ -20,7 +20,7 @@ use super::env::Env;
 use super::requests::Wanted;
 use crate::disk::Disk;
 use crate::proof::Ends;
-use crate::streams::proof;
+use crate::streams::{members, proof};
 use crate::swarm::Substream;
 
 /// The maximum number of peers remembered for having wanted one announced root.
@@ -144,7 +144,8 @@ impl Proofs {
         }
     }
 
-    /// Answers a request for a proof. Fetches count, so that receivers help each other.
+    /// Answers a request for a proof, or for members. Fetches count, so that receivers help each
+    /// other.
     pub(super) fn serve(
         &self,
         env: &mut Env,
@@ -155,8 +156,15 @@ impl Proofs {
     ) {
         let fetches = self.fetches.values();
         let fetching = fetches.flat_map(|fetch| &fetch.roots).copied().collect();
-        let task = proof::serve(stream, env.link(peer), ends(env, id), fetching, disk);
-        env.tasks.spawn(task);
+        let (link, ends) = (env.link(peer), ends(env, id));
+        match *stream.protocol() == members::PROTOCOL {
+            true => env
+                .tasks
+                .spawn(members::serve(stream, link, ends, fetching, disk)),
+            false => env
+                .tasks
+                .spawn(proof::serve(stream, link, ends, fetching, disk)),
+        };
     }
 
     /// Admits a peer that knows `cid` to the confined fetches of that content that have fewer than
@@ -187,7 +195,7 @@ fn send_request(env: &mut Env, peer: Peer, id: PeerId, cid: Cid) {
     env.tasks.spawn(request);
 }
 
-fn ends(env: &Env, remote: PeerId) -> Ends {
+pub(super) fn ends(env: &Env, remote: PeerId) -> Ends {
     let local = env.id;
     Ends { local, remote }
 }

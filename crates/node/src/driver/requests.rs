@@ -21,7 +21,7 @@ use crate::error::RunError;
 use crate::node::Found;
 use crate::profile::Network;
 use crate::reports::Incoming;
-use crate::status::{ContactInfo, JoinReport, PeerInfo, Status};
+use crate::status::{ContactInfo, JoinReport, PeerInfo, Status, Uploads};
 
 /// Something that the API asks.
 #[derive(Debug)]
@@ -101,6 +101,10 @@ pub(crate) enum Request {
     Open { peer: PeerInfo, opening: Opening },
     /// Passes inbound streams of reports to this queue.
     AcceptReports(mpsc::Sender<Incoming>),
+    /// Sets whether the receivers of a share are told of each other.
+    Introduce(bool),
+    /// What other peers take from this node.
+    Uploads { reply: oneshot::Sender<Uploads> },
     /// Stop.
     Shutdown,
 }

@@ -88,7 +88,9 @@ impl Sending {
         cause: Cause,
     ) -> bool {
         // This hint would cost a frame of its own beside each block.
-        message.pending_bytes = 0;
+        if !message.blocks.is_empty() {
+            message.pending_bytes = 0;
+        }
         let kept = if env.log.watches_wire() {
             wire::head(&message)
         } else {

@@ -29,6 +29,7 @@ pub(crate) mod guest;
 pub(crate) mod kad_in;
 pub(crate) mod kad_out;
 pub(crate) mod link;
+pub(crate) mod members;
 mod piece;
 pub(crate) mod proof;
 mod unanswered;

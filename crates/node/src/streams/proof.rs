@@ -25,7 +25,7 @@ use crate::swarm::{OpenError, Substream};
 /// The protocol id of these streams.
 pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/peerglass/proof/1.0.0");
 /// The maximum time for one exchange.
-const TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Asks the peer to prove that it knows `cid`, and reports the outcome to the driver.
 pub(crate) async fn request(link: Link, ends: Ends, cid: Cid) {
@@ -55,14 +55,7 @@ pub(crate) async fn serve(
     disk: Arc<Disk>,
 ) {
     let exchange = async {
-        let proof = read(&mut stream).await?;
-        let at = Arc::clone(&disk);
-        let find = move || {
-            let matches = |cid: &Cid| ends.verify(cid, &proof);
-            let served = || at.offer().roots(at.store()).ok()?.into_iter().find(matches);
-            fetching.into_iter().find(matches).or_else(served)
-        };
-        let cid = disk.blocking(find).await.ok()??;
+        let cid = accept(&mut stream, ends, fetching, disk).await?;
         let id = ends.remote;
         link.send(Input::Proved { id, cid }).await.ok()?;
         write(&mut stream, &ends.prove(&cid)).await
@@ -72,13 +65,30 @@ pub(crate) async fn serve(
     let _ = timeout(TIMEOUT, stream.close()).await;
 }
 
+/// Reads a proof, and returns its CID if this node is `fetching` or serves that.
+pub(super) async fn accept(
+    stream: &mut Substream,
+    ends: Ends,
+    fetching: Vec<Cid>,
+    disk: Arc<Disk>,
+) -> Option<Cid> {
+    let proof = read(stream).await?;
+    let at = Arc::clone(&disk);
+    let find = move || {
+        let matches = |cid: &Cid| ends.verify(cid, &proof);
+        let served = || at.offer().roots(at.store()).ok()?.into_iter().find(matches);
+        fetching.into_iter().find(matches).or_else(served)
+    };
+    disk.blocking(find).await.ok()?
+}
+
 async fn read(stream: &mut Substream) -> Option<Proof> {
     let mut proof = Proof::default();
     stream.read_exact(&mut proof).await.ok()?;
     Some(proof)
 }
 
-async fn write(stream: &mut Substream, proof: &Proof) -> Option<()> {
+pub(super) async fn write(stream: &mut Substream, proof: &Proof) -> Option<()> {
     stream.write_all(proof).await.ok()?;
     stream.flush().await.ok()
 }

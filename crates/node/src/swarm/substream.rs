@@ -45,7 +45,7 @@ pub struct Substream {
     protocol: StreamProtocol,
     connection: Shared,
     /// The end of the connection, for a reader and for a writer, which may be different tasks.
-    ends: [Option<End>; 2],
+    ends: Box<[Option<End>; 2]>,
     _place: Option<Place>,
 }
 
@@ -60,7 +60,7 @@ impl Substream {
             stream,
             protocol,
             connection,
-            ends: [None, None],
+            ends: Box::default(),
             _place: place,
         }
     }

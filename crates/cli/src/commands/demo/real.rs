@@ -1,5 +1,5 @@
 //! The demo's real world: nodes on loopback, joined through the first, two of them sharing a file,
-//! one fetching it by CID alone.
+//! and the others fetching it together, by CID alone.
 
 use std::fs::{self, File};
 use std::io::{BufWriter, Read};
@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use peerglass_lab::summary::{MessageSummary, messages};
 use peerglass_node::options::BoxedRecorder;
-use peerglass_node::{Get, Network, Node, Options};
+use peerglass_node::{Fetched, Get, Network, Node, Options, Progress};
 use peerglass_store::{Cid, ImportOptions};
 use peerglass_trace::{Csv, JsonLines, RunHeader, Tee, Totals};
 use serde::Serialize;
@@ -22,8 +22,9 @@ use crate::signals::{self, Interruption};
 pub(crate) const NODES: usize = 5;
 /// Which of them share the file.
 const SHARERS: [usize; 2] = [1, 2];
-/// Which fetches it.
-const FETCHER: usize = 4;
+/// Which fetch it. The summary describes the first.
+const FETCHERS: [usize; 3] = [4, 3, 0];
+const FETCHER: usize = FETCHERS[0];
 
 /// What came of it.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -33,6 +34,9 @@ pub(crate) struct Summary {
     pub(crate) bytes: u64,
     pub(crate) blocks: u64,
     pub(crate) sources: u32,
+    pub(crate) fetchers: usize,
+    /// What the sharers have sent together, in copies of the file.
+    pub(crate) copies_from_sharers: f64,
     pub(crate) providers_found: usize,
     pub(crate) lookup_hops: u32,
     pub(crate) join_seconds: f64,
@@ -72,6 +76,7 @@ async fn story(
 ) -> Result<Summary, Failure> {
     let mut summary = Summary {
         nodes: NODES,
+        fetchers: FETCHERS.len(),
         ..Summary::default()
     };
     let began = Instant::now();
@@ -109,7 +114,30 @@ async fn story(
         "   node {FETCHER}, knowing only the CID, finds {} providers through the DHT",
         found.peers.len()
     ));
-    fetch(fetcher, cid, file, dir, &mut summary, output).await?;
+    let copy = |node: usize| homes.0.join(format!("copy-{node}"));
+    let also = |node: usize| fetch(&nodes[node], cid, file, copy(node), |_| {});
+    let (bar, began) = (
+        output.bar("fetching", Units::Bytes, summary.bytes),
+        Instant::now(),
+    );
+    let draw = move |it: Progress| bar.set(it.download.bytes, it.download.total);
+    let shown = fetch(fetcher, cid, file, dir.join("fetched"), draw);
+    let all = tokio::try_join!(shown, also(FETCHERS[1]), also(FETCHERS[2]));
+    let fetched = all?.0.summary;
+    summary.fetch_seconds = began.elapsed().as_secs_f64();
+    (summary.blocks, summary.sources, summary.verified) = (fetched.blocks, fetched.sources, true);
+    for sharer in SHARERS {
+        let uploads = nodes[sharer].uploads().await;
+        let sent = uploads
+            .while_doing(|| "count what was sent".to_owned())?
+            .bytes;
+        summary.copies_from_sharers += sent as f64 / summary.bytes as f64;
+    }
+    output.say(format_args!(
+        "   nodes 0, 3 and 4 fetch it together in {:.2} s, identical byte for byte: {:.1} copies \
+         come from the sharers, and the rest from each other",
+        summary.fetch_seconds, summary.copies_from_sharers
+    ));
     summary.messages = count(nodes).await?;
     Ok(summary)
 }
@@ -164,44 +192,28 @@ fn recorder(dir: &Path, node: usize) -> std::io::Result<BoxedRecorder> {
     )))
 }
 
+/// Fetches `cid` to `copy`, and compares that with `file`.
 async fn fetch(
     node: &Node,
     cid: Cid,
     file: &Path,
-    dir: &Path,
-    summary: &mut Summary,
-    output: Output,
-) -> Result<(), Failure> {
-    let copy = dir.join("fetched");
-    let bar = output.bar("fetching", Units::Bytes, summary.bytes);
-    let began = Instant::now();
+    copy: PathBuf,
+    progress: impl FnMut(Progress),
+) -> Result<Fetched, Failure> {
     let get = Get {
         overwrite: true,
         ..Get::new(cid, &copy)
     };
-    let fetched = node
-        .get(get, |progress| {
-            bar.set(progress.download.bytes, progress.download.total)
-        })
-        .await
-        .while_doing(|| "fetch the file".to_owned())?;
-    drop(bar);
-    summary.fetch_seconds = began.elapsed().as_secs_f64();
-    (summary.blocks, summary.sources) = (fetched.summary.blocks, fetched.summary.sources);
-    summary.verified = same(file, &copy).while_doing(|| "compare the two files".to_owned())?;
-    if !summary.verified {
+    let fetched = node.get(get, progress).await;
+    let fetched = fetched.while_doing(|| "fetch the file".to_owned())?;
+    if !same(file, &copy).while_doing(|| "compare the two files".to_owned())? {
         return Err(Failure::new(
             Code::Failed,
             "verify the fetched file",
             format!("{} differs from {}", copy.display(), file.display()),
         ));
     }
-    let speed = summary.bytes as f64 / summary.fetch_seconds / f64::from(1 << 20);
-    output.say(format_args!(
-        "   fetched from {} peers in {:.2} s ({speed:.0} MiB/s), identical byte for byte",
-        summary.sources, summary.fetch_seconds
-    ));
-    Ok(())
+    Ok(fetched)
 }
 
 /// Messages of all nodes together.

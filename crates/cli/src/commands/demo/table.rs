@@ -51,11 +51,7 @@ pub(crate) fn side_by_side(real: &real::Summary, simulated: &Summary) -> String 
         ),
         row(
             "whole fetches",
-            if real.verified {
-                "1 of 1, identical"
-            } else {
-                "0 of 1"
-            },
+            &format!("{0} of {0}, identical", real.fetchers),
             &fetches,
         ),
         row(

@@ -186,14 +186,18 @@ pub(crate) fn describe(transfer: &Transfer) -> String {
         [name] => name.clone(),
         names => count(names.len() as u64, "item"),
     };
+    let own = match transfer.sent < transfer.done {
+        true => format!("; {} of it sent from here", HumanBytes(transfer.sent)),
+        false => String::new(),
+    };
     let details = match transfer.state {
         TransferState::Waiting | TransferState::Declined => what,
-        TransferState::Received => format!("{what}, {total}"),
+        TransferState::Received => format!("{what}, {total}{own}"),
         TransferState::Unconfirmed => format!(
             "{done} sent; earlier releases, other IPFS programs, and fetches by CID or by another \
              peer's ticket send no receipt"
         ),
-        _ => format!("{what}, {done} of {total}"),
+        _ => format!("{what}, {done} of {total}{own}"),
     };
     let who = match &transfer.address {
         Some(address) => format!("{address} (peer …{})", short_id(transfer)),

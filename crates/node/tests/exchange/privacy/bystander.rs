@@ -23,6 +23,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use crate::common::{TCP, soon};
 
 pub(super) const PROOF: StreamProtocol = StreamProtocol::new("/peerglass/proof/1.0.0");
+pub(super) const MEMBERS: StreamProtocol = StreamProtocol::new("/peerglass/members/1.0.0");
 pub(super) const CODE: StreamProtocol = StreamProtocol::new("/peerglass/run/code/1");
 const IDENTIFY: StreamProtocol = StreamProtocol::new("/ipfs/id/1.0.0");
 
@@ -66,6 +67,7 @@ impl Bystander {
             served: vec![
                 BITSWAP,
                 PROOF,
+                MEMBERS,
                 CODE,
                 HOP_PROTOCOL_NAME,
                 network.kad_protocol(),
@@ -147,7 +149,7 @@ impl Bystander {
     async fn serve(self, from: PeerId, mut stream: Substream) -> Option<()> {
         let protocol = stream.protocol().clone();
         let tap = self.tap(from, protocol.clone());
-        if protocol == BITSWAP || protocol == CODE {
+        if [BITSWAP, CODE, MEMBERS].contains(&protocol) {
             tap.copy(stream, futures::io::sink()).await
         } else if protocol == PROOF {
             let (reader, writer) = stream.split();

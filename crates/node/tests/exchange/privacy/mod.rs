@@ -20,7 +20,7 @@ use peerglass_transfer::wire::{Version, encode};
 
 use crate::common::raw::wants;
 use crate::common::*;
-use bystander::{Bystander, PROOF, Received};
+use bystander::{Bystander, MEMBERS, PROOF, Received};
 
 /// The size of each file in a share.
 const FILE: usize = 20_000;
@@ -243,6 +243,61 @@ async fn a_proof_is_answered_only_from_its_prover_and_only_for_what_is_shared() 
     );
     soon(sharer.node.unshare(root)).await.unwrap();
     assert_eq!(answer(sharer_id, &own).await, [0u8; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_peer_that_proves_that_it_knows_a_share_learns_of_its_receivers() {
+    let world = World::new(Network::Private).await;
+    let (sharer, bystander) = (world.node().await, &world.bystander);
+    let share = share(&sharer).await;
+    soon(sharer.node.shutdown()).await.unwrap();
+    // The receivers stay, because they lack a block.
+    let blocks = Without(sharer.node.store().clone(), share.files().last().unwrap());
+    let (root, blocks) = (share.ticket.cid, Arc::new(blocks));
+    let source = world.node_with(|it| it.source = Some(blocks)).await;
+    let ticket = soon(source.node.ticket(root)).await.unwrap();
+    let other = source.share("other", FILE, 9).await.cid;
+    soon(
+        source
+            .node
+            .share(&sharer.path("tax"), Default::default(), |_| {}),
+    )
+    .await
+    .unwrap();
+    let (first, second) = (world.node().await, world.node().await);
+    let ids = [first.node.id(), second.node.id()];
+    let answer = async |proof: Vec<u8>| {
+        let mut stream = bystander.open(source.node.id(), MEMBERS).await;
+        stream.write_all(&proof).await.unwrap();
+        stream.flush().await.unwrap();
+        let mut answer = Vec::new();
+        soon(stream.read_to_end(&mut answer)).await.unwrap();
+        ids.map(|id| answer.windows(38).any(|it| it == id.to_bytes()))
+    };
+    let asking = async {
+        while !soon(first.node.status())
+            .await
+            .unwrap()
+            .ways
+            .contains_key(&ids[1])
+        {
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
+        let (own, to) = (bystander.id, source.node.id());
+        for wrong in [
+            proof(&root, ids[0], to),
+            proof(&other, own, to),
+            vec![0; 32],
+        ] {
+            assert_eq!(answer(wrong).await, [false; 2]);
+        }
+        world.assert_unknown(&share);
+        assert_eq!(answer(proof(&root, own, to)).await, [true; 2]);
+    };
+    tokio::select! {
+        () = soon(asking) => {}
+        _ = async { tokio::join!(first.fetch(&ticket), second.fetch(&ticket)) } => panic!("it ended"),
+    }
 }
 
 /// Asks whether `home` has `cid`, as another IPFS program would, and waits for the answer.

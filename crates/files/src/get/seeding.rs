@@ -1,0 +1,155 @@
+//! Serving other receivers after a download, on a node that would otherwise stop.
+
+use std::convert::Infallible;
+use std::time::{Duration, Instant};
+
+use peerglass_node::{Node, PeerInfo};
+use peerglass_store::disk::RootKind;
+use tokio::time::{sleep, timeout};
+
+use crate::report::Reporter;
+
+/// The interval between looks at the uploads.
+const POLL: Duration = Duration::from_millis(50);
+/// While the sender is there, a download stays for this part of its duration, within these bounds.
+const LINGER_DIVISOR: u32 = 4;
+const LINGER: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(5)];
+/// How long a block may still be in the transport's buffers.
+const DRAIN: Duration = Duration::from_secs(2);
+/// The longest stay before the next download of a code.
+const BETWEEN: Duration = Duration::from_millis(500);
+/// How long a sender that is still there takes to answer, even on a full link.
+const ANSWER: Duration = Duration::from_secs(5);
+/// Without the sender, it uploads at most this many further copies.
+const LINGER_COPIES: u64 = 3;
+/// The interval at which a seeder uses its connection to the sender, which then keeps naming it.
+const KEEP_ALIVE: Duration = Duration::from_secs(20);
+
+/// When seeding ends, besides by an interruption: as soon as one limit is reached.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Seeding {
+    /// The time since the download was complete.
+    pub time: Option<Duration>,
+    /// All bytes uploaded, as a multiple of the size of the content.
+    pub ratio: Option<f64>,
+}
+
+/// The wait of a complete download for the receivers that are fetching from its node.
+pub(super) struct Lingering {
+    pub(super) sender: Option<PeerInfo>,
+    /// Whether no other download follows.
+    pub(super) is_last: bool,
+    /// The duration of the download, and its bytes.
+    pub(super) took: Duration,
+    pub(super) size: u64,
+    /// How long the node stays without uploading anything.
+    pub(super) patience: Duration,
+}
+
+impl Lingering {
+    /// The wait is short while the sender answers. Without one, this node may have the only
+    /// copy of a block.
+    pub(super) async fn run(self, node: &Node, reporter: &Reporter) {
+        let longest = if self.is_last { LINGER[1] } else { BETWEEN };
+        let short = (self.took / LINGER_DIVISOR).clamp(LINGER[0], longest);
+        if are_served_within(node, short).await {
+            return;
+        }
+        // The connection to a sender that was killed looks alive for some seconds.
+        let Some(sender) = self.sender else { return };
+        if timeout(ANSWER, node.connect(sender)).await == Ok(true) {
+            return;
+        }
+        reporter.info("the sender does not answer: serving the other receivers until they are done; Ctrl-C ends that");
+        let uploaded = async || node.uploads().await.map_or(0, |it| it.bytes);
+        let mut last = (uploaded().await, Instant::now());
+        let most = last
+            .0
+            .saturating_add(self.size.saturating_mul(LINGER_COPIES));
+        while last.0 < most
+            && last.1.elapsed() < self.patience
+            && !are_served_within(node, LINGER[1]).await
+        {
+            let bytes = uploaded().await;
+            if bytes != last.0 {
+                last = (bytes, Instant::now());
+            }
+        }
+    }
+}
+
+/// Waits until no receiver is fetching from `node`, and its last block has had the time to leave.
+/// Returns whether none is fetching after at most `time`.
+async fn are_served_within(node: &Node, time: Duration) -> bool {
+    let (began, mut drained, mut bytes) = (Instant::now(), Instant::now(), 0);
+    while let Ok(uploads) = node.uploads().await {
+        if uploads.bytes > std::mem::replace(&mut bytes, uploads.bytes) {
+            drained = Instant::now() + DRAIN;
+        }
+        if began.elapsed() >= time || uploads.takers == 0 && Instant::now() >= drained {
+            return uploads.takers == 0;
+        }
+        sleep(POLL).await;
+    }
+    true
+}
+
+/// Gives the receivers that are fetching from `node` a few seconds to finish.
+pub(crate) async fn finish_uploads(node: &Node) {
+    are_served_within(node, LINGER[1]).await;
+}
+
+impl Seeding {
+    /// Serves what `node` has downloaded until a limit is reached.
+    pub(crate) async fn run(self, node: &Node, reporter: &Reporter) {
+        let mut roots = node.store().roots().unwrap_or_default();
+        roots.retain(|root| root.kind == RootKind::Downloaded && node.gives(&root.cid));
+        if roots.is_empty() {
+            return reporter.warn("nothing is seeded, because no file was saved");
+        }
+        let size: u64 = roots.iter().map(|root| root.size).sum();
+        let enough = self.ratio.map(|ratio| (ratio * size as f64) as u64);
+        let limits = [
+            self.time.map(|it| format!("for {} s, or ", it.as_secs())),
+            (self.ratio).map(|it| format!("until the upload ratio is {it}, or ")),
+        ];
+        let limits: String = limits.into_iter().flatten().collect();
+        reporter.info(format_args!("seeding {limits}until Ctrl-C"));
+        let uploading = async {
+            while (node.uploads().await)
+                .is_ok_and(|it| enough.is_none_or(|enough| it.bytes < enough))
+            {
+                sleep(POLL).await;
+            }
+            // The blocks that count as uploaded may still be on their way.
+            finish_uploads(node).await;
+        };
+        let findable = async {
+            for root in &roots {
+                // Without a record it is still found by mDNS and through the sender.
+                let _ = node.announce(root.cid).await;
+            }
+            stay_connected(node).await
+        };
+        tokio::select! {
+            _ = timeout(self.time.unwrap_or(Duration::MAX), uploading) => {}
+            never = findable => match never {},
+        }
+    }
+}
+
+/// Keeps the connections to the senders of what `node` has downloaded, while they answer.
+async fn stay_connected(node: &Node) -> Infallible {
+    let accounts = node.status().await.map(|it| it.accounts);
+    let sources = accounts.into_iter().flatten();
+    let sources = sources.filter(|(_, account)| account.bytes_received > 0);
+    let mut ids = Vec::from_iter(sources.map(|(id, _)| id));
+    loop {
+        for id in std::mem::take(&mut ids) {
+            let addresses = Vec::new();
+            ids.extend(node.connect(PeerInfo { id, addresses }).await.then_some(id));
+        }
+        sleep(KEEP_ALIVE).await;
+    }
+}

@@ -1,0 +1,139 @@
+//! [`Introductions`]: how the receivers of a share meet without mDNS.
+//!
+//! A download asks the source of its first block for [other receivers](crate::streams::members),
+//! and dials them. They then prove to each other that they know the share, as any connected peers
+//! do. A source names only peers that have asked it the same, and are still connected.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use libp2p::PeerId;
+use peerglass_core::{Peer, Time};
+use peerglass_stack::{INTRODUCTIONS, Tag};
+use peerglass_store::Cid;
+use tokio::task::AbortHandle;
+
+use super::connections::Connections;
+use super::env::Env;
+use super::proofs::ends;
+use crate::streams::members;
+
+/// The maximum number of receivers that are remembered, of all shares together.
+const ENROLLED: usize = 4096;
+
+#[derive(Debug)]
+pub(super) struct Introductions {
+    /// Whether this node tells receivers of each other.
+    pub(super) is_enabled: bool,
+    /// The peers that have asked for the members of a swarm, the latest last.
+    enrolled: VecDeque<(Cid, PeerId)>,
+    downloads: BTreeMap<Tag, Download>,
+}
+
+#[derive(Debug)]
+struct Download {
+    share: Cid,
+    /// The task that asks a source, and the sources that have had one.
+    task: Option<AbortHandle>,
+    asked: BTreeSet<PeerId>,
+    /// The members that it has dialled or found connected.
+    met: BTreeSet<PeerId>,
+    /// When a block last came on a direct connection.
+    last_direct: Option<Time>,
+}
+
+impl Drop for Download {
+    fn drop(&mut self) {
+        self.task.iter().for_each(AbortHandle::abort);
+    }
+}
+
+impl Introductions {
+    pub(super) fn new(is_enabled: bool) -> Self {
+        Self {
+            is_enabled,
+            enrolled: VecDeque::new(),
+            downloads: BTreeMap::new(),
+        }
+    }
+
+    /// A download of `share`, or of a part of it, begins.
+    pub(super) fn begin(&mut self, tag: Tag, share: Cid) {
+        let download = Download {
+            share,
+            task: None,
+            asked: BTreeSet::new(),
+            met: BTreeSet::new(),
+            last_direct: None,
+        };
+        self.downloads.insert(tag, download);
+    }
+
+    /// Forgets the downloads that have ended.
+    pub(super) fn retain(&mut self, is_running: impl Fn(Tag) -> bool) {
+        self.downloads.retain(|tag, _| is_running(*tag));
+    }
+
+    /// A block has come from `peer`, which is asked for members unless another source answers that.
+    pub(super) fn on_block(&mut self, env: &mut Env, tag: Tag, peer: Peer, is_direct: bool) {
+        let (Some(download), Some(id)) = (self.downloads.get_mut(&tag), env.remote_id(peer)) else {
+            return;
+        };
+        if is_direct {
+            download.last_direct = Some(env.log.now());
+        }
+        if download.task.as_ref().is_none_or(AbortHandle::is_finished) && download.asked.insert(id)
+        {
+            let task = members::request(env.link(peer), ends(env, id), tag, download.share);
+            download.task = Some(env.tasks.spawn(task));
+        }
+    }
+
+    /// Returns whether a download of `share` has got a block without a relay, `within` this time.
+    pub(super) fn has_direct_source(&self, share: &Cid, within: Duration, now: Time) -> bool {
+        let downloads = self.downloads.values().filter(|it| it.share == *share);
+        let mut times = downloads.filter_map(|it| it.last_direct);
+        times.any(|at| now.since(at) < within)
+    }
+
+    /// Enrols a peer that has proved that it knows `cid`, and returns the answer for it.
+    pub(super) fn enrol(
+        &mut self,
+        env: &mut Env,
+        connections: &Connections,
+        id: PeerId,
+        cid: Cid,
+    ) -> Vec<u8> {
+        self.enrolled.retain(|it| *it != (cid, id));
+        let others = self.enrolled.iter().filter(|(share, _)| *share == cid);
+        let mut peers = Vec::from_iter(others.filter_map(|(_, id)| env.book.find(id)));
+        peers.retain(|peer| connections.is_connected(*peer));
+        env.next_rng().shuffle(&mut peers);
+        peers.truncate(INTRODUCTIONS);
+        if self.enrolled.len() >= ENROLLED {
+            self.enrolled.pop_front();
+        }
+        self.enrolled.push_back((cid, id));
+        members::encode(&peers, &env.book)
+    }
+
+    /// Returns the peers of an answer to meet, so that a download has [`INTRODUCTIONS`] connected.
+    pub(super) fn on_answer(
+        &mut self,
+        env: &mut Env,
+        connections: &Connections,
+        tag: Tag,
+        answer: &[u8],
+    ) -> Vec<(Peer, PeerId)> {
+        let Some(Download { met, .. }) = self.downloads.get_mut(&tag) else {
+            return Vec::new();
+        };
+        met.retain(|id| (env.book.find(id)).is_some_and(|it| connections.is_connected(it)));
+        let named = members::decode(answer, &mut env.book).unwrap_or_default();
+        let named = named.into_iter();
+        named
+            .filter_map(|peer| Some((peer, env.remote_id(peer)?)))
+            .filter(|(_, id)| met.len() < INTRODUCTIONS && met.insert(*id))
+            .collect()
+    }
+}

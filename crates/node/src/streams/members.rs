@@ -1,0 +1,117 @@
+//! Asks a source of a share for its other receivers, on one stream for each request.
+//!
+//! ```text
+//!   receiver ── its proof, 32 bytes ──▶ source
+//!            ◀── ids and addresses ───           of up to twelve peers that have asked the same
+//! ```
+//!
+//! The source closes the stream unless the [proof](crate::proof) is for a CID that it serves or
+//! fetches. The answer is a frame of protobuf fields: each field 1 is a peer, whose own fields are
+//! its id (1) and its addresses (2).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::AsyncWriteExt;
+use libp2p::StreamProtocol;
+use peerglass_core::wire::{Directory, FieldReader, WireError, put_bytes_field, put_frame};
+use peerglass_core::{Peer, backoff};
+use peerglass_stack::{INTRODUCTIONS, Tag};
+use peerglass_store::Cid;
+use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
+
+use super::frame::FrameReader;
+use super::link::Link;
+use super::proof::{self, TIMEOUT};
+use crate::disk::Disk;
+use crate::driver::inputs::Input;
+use crate::proof::Ends;
+use crate::swarm::{OpenError, Substream};
+
+/// The protocol id of these streams.
+pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/peerglass/members/1.0.0");
+/// The maximum length of an answer in bytes.
+const MAX_LENGTH: usize = 128 << 10;
+/// The pauses between requests. Members leave, and those behind a NAT get their addresses late.
+const FIRST_PAUSE: Duration = Duration::from_secs(2);
+const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+/// A source is given up when this many requests in a row have failed.
+const TRIES: u32 = 3;
+
+/// Asks for the members of the swarm of `cid` again and again, until the source does not answer.
+pub(crate) async fn request(link: Link, ends: Ends, tag: Tag, cid: Cid) {
+    let mut failures = 0;
+    for round in 0.. {
+        let opened = link.open(PROTOCOL).await;
+        let is_unsupported = matches!(opened, Err(OpenError::Unsupported));
+        let exchange = async {
+            let mut stream = opened.ok()?;
+            proof::write(&mut stream, &ends.prove(&cid)).await?;
+            let mut reader = FrameReader::new(stream, MAX_LENGTH, link.budget.clone());
+            let answer = reader.next(TIMEOUT).await.ok()??.body.to_vec();
+            link.send(Input::Members { tag, cid, answer }).await.ok()
+        };
+        failures = exchange.await.map_or(failures + 1, |()| 0);
+        if is_unsupported || failures == TRIES {
+            return;
+        }
+        sleep(backoff::delay(FIRST_PAUSE, round, LONGEST_PAUSE)).await;
+    }
+}
+
+/// Answers a request, if its proof is for one of the CIDs that this node is `fetching` or serves.
+pub(crate) async fn serve(
+    mut stream: Substream,
+    link: Link,
+    ends: Ends,
+    fetching: Vec<Cid>,
+    disk: Arc<Disk>,
+) {
+    let exchange = async {
+        let cid = proof::accept(&mut stream, ends, fetching, disk).await?;
+        let (id, (reply, answer)) = (ends.remote, oneshot::channel());
+        link.send(Input::Enrol { id, cid, reply }).await.ok()?;
+        let mut frame = Vec::new();
+        put_frame(&mut frame, &answer.await.ok()?);
+        stream.write_all(&frame).await.ok()
+    };
+    // Without an answer, the other peer asks its next source.
+    let _ = timeout(TIMEOUT, exchange).await;
+    let _ = timeout(TIMEOUT, stream.close()).await;
+}
+
+/// Returns an answer that names `peers`.
+pub(crate) fn encode(peers: &[Peer], book: &dyn Directory) -> Vec<u8> {
+    let mut answer = Vec::new();
+    for peer in peers {
+        let mut fields = Vec::new();
+        put_bytes_field(&mut fields, 1, book.id(*peer));
+        for address in book.addresses(*peer) {
+            put_bytes_field(&mut fields, 2, &address);
+        }
+        put_bytes_field(&mut answer, 1, &fields);
+    }
+    answer
+}
+
+/// Enters the peers of an answer into the book, and returns them.
+pub(crate) fn decode(answer: &[u8], book: &mut dyn Directory) -> Result<Vec<Peer>, WireError> {
+    let mut peers = Vec::new();
+    for peer in values(answer, 1)?.into_iter().take(INTRODUCTIONS) {
+        let (ids, addresses) = (values(peer, 1)?, values(peer, 2)?);
+        peers.extend(ids.first().and_then(|id| book.intern(id, &addresses)));
+    }
+    Ok(peers)
+}
+
+/// Returns the bytes of all fields with this number.
+fn values(message: &[u8], wanted: u32) -> Result<Vec<&[u8]>, WireError> {
+    let (mut fields, mut values) = (FieldReader::new(message), Vec::new());
+    while let Some((number, value)) = fields.next()? {
+        if number == wanted {
+            values.push(value.bytes()?);
+        }
+    }
+    Ok(values)
+}
