@@ -1,8 +1,8 @@
 """Runs a case of predict.py on real nodes, over QUIC on a private network.
 
 Seeders are daemons (`node`, then `share --keep`). Receivers run `get CID`, which starts a node of
-its own even beside a daemon. That node is a DHT client and announces nothing, so receivers meet
-only because each is given the addresses of the hosts before it. It exits when it has the content.
+its own even beside a daemon. That node is a DHT client, which is given the addresses of the hosts
+before it. It exits when it has the content.
 """
 
 import filecmp

@@ -71,7 +71,8 @@ def transfer(case: Case, content: Path) -> list[str]:
         publish_at = "{PUBLISH_AT} s"
         fetchers = {len(case.receivers)}
         fetch_at = "{FETCH_AT + 1e-6} s"
-        swarm = {json.dumps(len(case.receivers) > 1)}
+        swarm = true
+        order = "rarest-first"
         """
     ]
     # `get` starts with no connection, contact or provider record. A scenario cannot make peers join

@@ -7,6 +7,8 @@ use crate::tools::{self, Failure};
 
 /// The croc that `links` compares with, as conda-forge names it.
 const CROC: &str = "croc=10.4.4";
+/// The libtorrent that `swarm` compares with, as PyPI names it.
+const LIBTORRENT: &str = "libtorrent==2.1.1";
 
 struct Bench {
     name: &'static str,
@@ -15,7 +17,7 @@ struct Bench {
     command: fn() -> Result<Command, Failure>,
 }
 
-const BENCHES: [Bench; 5] = [
+const BENCHES: [Bench; 6] = [
     Bench {
         name: "sim",
         measures: "messages a second and bytes a peer of the simulator",
@@ -35,6 +37,11 @@ const BENCHES: [Bench; 5] = [
         name: "links",
         measures: "seconds for a file over long and lossy links, beside croc and plain TCP",
         command: links,
+    },
+    Bench {
+        name: "swarm",
+        measures: "seconds until up to 30 receivers have a file, beside libtorrent",
+        command: swarm,
     },
     Bench {
         name: "predict",
@@ -88,6 +95,17 @@ fn links() -> Result<Command, Failure> {
     }
     let mut command = script("links.py")?;
     command.arg(croc);
+    Ok(command)
+}
+
+/// Installs libtorrent below the target folder.
+fn swarm() -> Result<Command, Failure> {
+    let folder = tools::target_dir().join("libtorrent");
+    let python = tools::python_in(&folder);
+    tools::quiet(Command::new("python3").args(["-m", "venv"]).arg(&folder))?;
+    tools::quiet(Command::new(&python).args(["-m", "pip", "install", "--quiet", LIBTORRENT]))?;
+    let mut command = script("swarm.py")?;
+    command.arg(python);
     Ok(command)
 }
 
