@@ -71,12 +71,7 @@ impl Driver {
                 let connections = self.dialer.connections();
                 drop(reply.send(self.introductions.enrol(env, connections, id, cid)));
             }
-            Input::Members { tag, cid, answer } => {
-                let connections = self.dialer.connections();
-                for (peer, id) in self.introductions.on_answer(env, connections, tag, &answer) {
-                    self.proofs.request(env, peer, id, cid);
-                }
-            }
+            Input::Members { tag, cid, answer } => self.on_members(tag, cid, &answer),
             Input::Guest { of, peer, frame } => self.befall(of, Occasion::Frame(peer, frame)),
             Input::GuestLost { of, peer, why } => {
                 let detail = format_args!("{of} cannot reach {peer}: {why}");
@@ -238,6 +233,14 @@ impl Driver {
                 false if self.concealment.is_some() => {}
                 false => self.proofs.request(&mut self.env, peer, id, cid),
             }
+        }
+    }
+
+    /// Meets the members of the swarm of `cid` that a source has named.
+    fn on_members(&mut self, tag: Tag, cid: Cid, answer: &[u8]) {
+        let (env, connections) = (&mut self.env, self.dialer.connections());
+        for (peer, id) in self.introductions.on_answer(env, connections, tag, answer) {
+            self.proofs.request(env, peer, id, cid);
         }
     }
 
