@@ -27,6 +27,9 @@ use crate::tasks::{Pending, blocking};
 const SEARCH_AGAIN: Duration = Duration::from_secs(5);
 /// How long the ports of a node may stay in use after it has ended: QUIC still closes connections.
 const PORT_WAIT: Duration = Duration::from_secs(5);
+/// How long a fetch waits for an earlier one of the same content, which may be complete and only
+/// serve other receivers or repeat its receipt.
+const LINGER_WAIT: Duration = Duration::from_secs(15);
 
 /// What a command adds to the nodes of its handle.
 pub trait Hooks: Send + Sync {
@@ -139,6 +142,10 @@ impl Launcher {
                     tokio::time::sleep(Duration::from_millis(50)).await;
                 }
                 Err(StartError::Store(OpenError::InUse(_))) if fetches && dir.is_temporary() => {
+                    if began.elapsed() < LINGER_WAIT {
+                        tokio::time::sleep(Duration::from_millis(50)).await;
+                        continue;
+                    }
                     let why = "another command of yours fetches the same: wait until it is done, \
                                or end it";
                     return Err(Error::new(Code::Failed, "begin", why));
