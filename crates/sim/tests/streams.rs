@@ -33,7 +33,7 @@ fn flows_share_a_link_and_small_messages_pass_them() {
     let mut sim = world(1, 3, network());
     send(&mut sim, ms(0), 0, 1, MEGABYTE);
     send(&mut sim, ms(500), 0, 2, MEGABYTE);
-    // Ten bytes wait for nobody: 10 µs on each link.
+    // Ten bytes meet no queue: 10 µs on each link.
     send(&mut sim, ms(600), 0, 2, 10);
     assert_eq!(sim.run_until_idle(100), Stop::Idle);
     let packet = Duration::from_micros(10);
