@@ -40,6 +40,7 @@ pub(crate) struct Summary {
     pub(crate) providers_found: usize,
     pub(crate) lookup_hops: u32,
     pub(crate) join_seconds: f64,
+    /// The duration of the longest fetch.
     pub(crate) fetch_seconds: f64,
     pub(crate) verified: bool,
     pub(crate) messages: BTreeMap<String, MessageSummary>,
@@ -114,17 +115,20 @@ async fn story(
         "   node {FETCHER}, knowing only the CID, finds {} providers through the DHT",
         found.peers.len()
     ));
-    let copy = |node: usize| homes.0.join(format!("copy-{node}"));
-    let also = |node: usize| fetch(&nodes[node], cid, file, copy(node), |_| {});
+    let copies = FETCHERS.map(|node| match node {
+        FETCHER => dir.join("fetched"),
+        _ => homes.0.join(format!("copy-{node}")),
+    });
+    let also = |at: usize| fetch(&nodes[FETCHERS[at]], cid, &copies[at], |_| {});
     let (bar, began) = (
         output.bar("fetching", Units::Bytes, summary.bytes),
         Instant::now(),
     );
     let draw = move |it: Progress| bar.set(it.download.bytes, it.download.total);
-    let shown = fetch(fetcher, cid, file, dir.join("fetched"), draw);
-    let all = tokio::try_join!(shown, also(FETCHERS[1]), also(FETCHERS[2]));
-    let fetched = all?.0.summary;
+    let shown = fetch(fetcher, cid, &copies[0], draw);
+    let fetched = tokio::try_join!(shown, also(1), also(2))?.0.summary;
     summary.fetch_seconds = began.elapsed().as_secs_f64();
+    copies.iter().try_for_each(|copy| compare(file, copy))?;
     (summary.blocks, summary.sources, summary.verified) = (fetched.blocks, fetched.sources, true);
     for sharer in SHARERS {
         let uploads = nodes[sharer].uploads().await;
@@ -192,28 +196,28 @@ fn recorder(dir: &Path, node: usize) -> std::io::Result<BoxedRecorder> {
     )))
 }
 
-/// Fetches `cid` to `copy`, and compares that with `file`.
+/// Fetches `cid` to `copy`.
 async fn fetch(
     node: &Node,
     cid: Cid,
-    file: &Path,
-    copy: PathBuf,
+    copy: &Path,
     progress: impl FnMut(Progress),
 ) -> Result<Fetched, Failure> {
     let get = Get {
         overwrite: true,
-        ..Get::new(cid, &copy)
+        ..Get::new(cid, copy)
     };
     let fetched = node.get(get, progress).await;
-    let fetched = fetched.while_doing(|| "fetch the file".to_owned())?;
-    if !same(file, &copy).while_doing(|| "compare the two files".to_owned())? {
-        return Err(Failure::new(
-            Code::Failed,
-            "verify the fetched file",
-            format!("{} differs from {}", copy.display(), file.display()),
-        ));
+    fetched.while_doing(|| "fetch the file".to_owned())
+}
+
+/// Fails if `copy` differs from `file`.
+fn compare(file: &Path, copy: &Path) -> Result<(), Failure> {
+    if same(file, copy).while_doing(|| "compare the two files".to_owned())? {
+        return Ok(());
     }
-    Ok(fetched)
+    let why = format!("{} differs from {}", copy.display(), file.display());
+    Err(Failure::new(Code::Failed, "verify the fetched file", why))
 }
 
 /// Messages of all nodes together.
