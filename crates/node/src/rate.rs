@@ -42,7 +42,7 @@ pub enum RateError {
     /// Nothing would arrive.
     #[error(
         "the rate is too slow: peers time out when a block takes more than a minute. Use 20K or \
-         more, or stop sharing with `peerglass stop`"
+         more"
     )]
     TooSlow,
 }

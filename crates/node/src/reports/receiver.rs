@@ -28,8 +28,11 @@ const RETRY: Duration = Duration::from_millis(500);
 /// How long the stream of the progress reports may take to acknowledge the outcome. Its connection
 /// may be dead, and replaced already.
 const STALE: Duration = Duration::from_secs(3);
-/// How long an outcome is repeated.
+/// How long an outcome is repeated, which may include finding and dialling the sender.
 const TIMEOUT: Duration = Duration::from_secs(15);
+/// The same for a sender that the progress reports have reached. If it was killed, its connection
+/// looks alive for longer than that.
+const REACHED_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The sender's reply to an outcome. Of the replies about the items of a code, the greatest counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,6 +70,7 @@ impl Node {
             },
             done: Arc::clone(&done),
             stream: None,
+            was_reached: false,
         };
         Reporting {
             done,
@@ -96,6 +100,8 @@ struct Task {
     report: Report,
     done: Arc<AtomicU64>,
     stream: Option<(Substream, OwnedSemaphorePermit)>,
+    /// Whether a report has been written.
+    was_reached: bool,
 }
 
 impl Task {
@@ -110,10 +116,10 @@ impl Task {
         };
         self.report.stage = outcome;
         // A silent sender is a likely cause of a failure, and the user has waited long enough.
-        let limit = if outcome == Stage::Failed {
-            STALE
-        } else {
-            TIMEOUT
+        let limit = match outcome {
+            Stage::Failed => STALE,
+            _ if self.was_reached => REACHED_TIMEOUT,
+            _ => TIMEOUT,
         };
         timeout(limit, self.send_outcome())
             .await
@@ -166,7 +172,7 @@ impl Task {
             .await
             .map_err(closed)?;
         stream.flush().await.map_err(closed)?;
-        self.stream = Some((stream, permit));
+        (self.stream, self.was_reached) = (Some((stream, permit)), true);
         Ok(())
     }
 
