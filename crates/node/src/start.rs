@@ -40,7 +40,7 @@ use crate::streams::proof;
 use crate::swarm::failure::{innermost, io_kind};
 use crate::swarm::security::knows_the_day;
 use crate::swarm::transport::{AGENT, build_with};
-use crate::swarm::{BaseEvent, Composition, Driven};
+use crate::swarm::{BaseEvent, Composition, Driven, Shutdown};
 
 /// Requests that may wait for the driver.
 const REQUESTS: usize = 64;
@@ -330,7 +330,9 @@ fn compose(key: &Keypair, options: &Options, nat: &Nat) -> Result<Swarm<Driven>,
         idle: options.limits.idle,
         ..Composition::default()
     };
-    let mut swarm: Swarm<Driven> = build_with(key.clone(), &composition, nat)?;
+    let shutdown = Shutdown::default();
+    let mut swarm: Swarm<Driven> = build_with(key.clone(), &composition, nat, shutdown.clone())?;
+    swarm.behaviour_mut().shutdown = shutdown;
     swarm.behaviour_mut().mdns6 = composition.mdns.then(|| crate::swarm::Mdns6::new(id));
     Ok(swarm)
 }

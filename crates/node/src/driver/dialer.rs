@@ -644,6 +644,7 @@ impl Dialer {
 
     /// Closes all connections, and waits until they are gone.
     pub(super) async fn close(&mut self) {
+        self.swarm.behaviour().shutdown.begin();
         let peers: Vec<_> = self.swarm.connected_peers().copied().collect();
         for peer in peers {
             // It may have gone by itself in between.

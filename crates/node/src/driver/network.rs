@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use libp2p::core::ConnectedPoint;
-use libp2p::swarm::{ConnectionId, SwarmEvent};
+use libp2p::swarm::{ConnectionError, ConnectionId, SwarmEvent};
 use libp2p::{PeerId, StreamProtocol, identify, mdns, relay};
 use peerglass_core::Peer;
 use peerglass_stack::Command;
@@ -18,7 +18,7 @@ use crate::profile::BITSWAP;
 use crate::reports::{self, Incoming};
 use crate::streams::{bitswap_in, guest, kad_in, members, proof};
 use crate::swarm::failure::innermost;
-use crate::swarm::{BaseEvent, StreamEvent, Substream};
+use crate::swarm::{BaseEvent, Shutdown, StreamEvent, Substream};
 use crate::way::Way;
 
 /// For how long peers are shut out.
@@ -44,7 +44,7 @@ impl Driver {
                 connection_id,
                 cause,
                 ..
-            } => self.closed(peer_id, connection_id, cause.map(|cause| cause.to_string())),
+            } => self.closed(peer_id, connection_id, cause),
             SwarmEvent::OutgoingConnectionError {
                 connection_id,
                 peer_id,
@@ -107,11 +107,12 @@ impl Driver {
         self.tell(Notice::Connected { peer: id });
     }
 
-    fn closed(&mut self, id: PeerId, connection: ConnectionId, why: Option<String>) {
+    fn closed(&mut self, id: PeerId, connection: ConnectionId, why: Option<ConnectionError>) {
         let Some(peer) = self.env.book.find(&id) else {
             return;
         };
-        let detail = why.unwrap_or_else(|| "closed".to_owned());
+        let has_left = why.as_ref().is_some_and(Shutdown::is_cause_of);
+        let detail = why.map_or_else(|| "closed".to_owned(), |why| why.to_string());
         let cause = self.env.log.note(Cause::NONE, |_| What::LinkDown {
             peer,
             detail: detail.into(),
@@ -121,8 +122,10 @@ impl Driver {
             self.offences.disconnected(peer);
             // A connection that went because it was idle took nothing with it; then the peer is not
             // unreachable, only not connected. And as long as there is a task that sends to it, that
-            // one connects again, and asks again for what is still to come.
-            if !self.sending.is_open(peer) && self.disk.asked().is_asked(peer) {
+            // one connects again, and asks again for what is still to come, unless the peer has left.
+            let owes = self.disk.asked().is_asked(peer);
+            let wants = (self.stack.transfer()).is_some_and(|it| it.wantlist_len(peer) > 0);
+            if has_left && (owes || wants) || owes && !self.sending.is_open(peer) {
                 self.unreachable(peer, cause);
             }
             self.tell(Notice::Disconnected { peer: id });

@@ -20,7 +20,7 @@ use crate::nat::Nat;
 use crate::scope::Scope;
 use crate::swarm::failure::innermost;
 use crate::swarm::transport::build_with;
-use crate::swarm::{Composition, Driven};
+use crate::swarm::{Composition, Driven, Shutdown};
 use crate::way::is_relayed;
 
 /// How long QUIC may still answer after TCP has. Hole punching works better if the relay sees the
@@ -73,7 +73,8 @@ impl HostPort {
     pub async fn probe(&self, timeout: Duration) -> Result<(String, [Multiaddr; 2]), String> {
         let (key, nat) = (Keypair::generate_ed25519(), Nat::default());
         let mut swarm: Swarm<Driven> =
-            build_with(key, &Composition::default(), &nat).map_err(|why| why.to_string())?;
+            build_with(key, &Composition::default(), &nat, Shutdown::default())
+                .map_err(|why| why.to_string())?;
         let [quic, tcp] = self.addresses();
         let dials = [&quic, &tcp].map(|address| swarm.dial(address.clone()));
         let mut pending = dials.iter().flatten().count();

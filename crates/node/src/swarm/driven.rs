@@ -21,13 +21,15 @@ use libp2p::swarm::{
 };
 use libp2p::{Multiaddr, PeerId, relay};
 
-use super::{Base, BaseEvent, Mdns6, RouterEvent};
+use super::{Base, BaseEvent, Mdns6, RouterEvent, Shutdown};
 
 /// [`Base`], with the events of its relay client.
 pub(crate) struct Driven {
     base: Base,
     /// Present if [`Base`] runs mDNS.
     pub(crate) mdns6: Option<Mdns6>,
+    /// Shared with the QUIC transport.
+    pub(crate) shutdown: Shutdown,
     /// Each is announced by a [`RouterEvent::Other`], on which the driver takes it.
     pub(crate) relay_events: VecDeque<relay::client::Event>,
     /// The open connections that run through a relay.
@@ -54,6 +56,7 @@ impl From<Base> for Driven {
         Self {
             base,
             mdns6: None,
+            shutdown: Shutdown::default(),
             relay_events: VecDeque::new(),
             relayed: HashSet::new(),
         }
@@ -190,7 +193,8 @@ mod tests {
             ..Composition::default()
         };
         let key = Keypair::generate_ed25519();
-        let mut swarm = build_with::<Driven>(key, &composition, &Nat::default()).unwrap();
+        let mut swarm =
+            build_with::<Driven>(key, &composition, &Nat::default(), Shutdown::default()).unwrap();
         let driven = swarm.behaviour_mut();
         let (id, peer) = (ConnectionId::new_unchecked(1), PeerId::random());
         let address: Multiaddr = address.parse().unwrap();

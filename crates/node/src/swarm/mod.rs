@@ -63,6 +63,7 @@ pub(crate) use driven::Driven;
 pub use handler::{OpenError, Refusal};
 pub(crate) use mdns6::Mdns6;
 #[doc(hidden)]
+pub(crate) use quic::Shutdown;
 pub use quic::loopback_addresses;
 pub use routers::RouterEvent;
 pub use security::Clock;

@@ -28,7 +28,7 @@ use super::frames::PIECE;
 use super::handler::Limits;
 use super::metered::Metered;
 use super::muxer::Yamux;
-use super::quic::Quic;
+use super::quic::{Quic, Shutdown};
 use super::routers::{RouterEvent, Routers};
 use super::security::{Clock, Security};
 use crate::nat::{Nat, RelayBudget};
@@ -147,7 +147,7 @@ pub enum BuildError {
 
 /// A swarm that listens nowhere yet.
 pub fn build(key: Keypair, composition: &Composition) -> Result<Swarm<Base>, BuildError> {
-    build_with(key, composition, &Nat::default())
+    build_with(key, composition, &Nat::default(), Shutdown::default())
 }
 
 /// Builds a swarm around [`Base`] that charges what it relays to the budget of `nat`.
@@ -155,11 +155,12 @@ pub(crate) fn build_with<B: NetworkBehaviour + From<Base>>(
     key: Keypair,
     composition: &Composition,
     nat: &Nat,
+    shutdown: Shutdown,
 ) -> Result<Swarm<B>, BuildError> {
     let (relayed, client) = relay::client::new(key.public().to_peer_id());
     let base = B::from(compose(&key, client, composition, &nat.budget)?);
     let idle = composition.idle;
-    let door = door(&key, relayed, composition.clock, nat)?;
+    let door = door(&key, relayed, composition.clock, nat, shutdown)?;
     let Ok(builder) = SwarmBuilder::with_existing_identity(key)
         .with_tokio()
         .with_other_transport(|_| door);
@@ -189,6 +190,7 @@ fn door(
     relayed: relay::client::Transport,
     clock: Clock,
     nat: &Nat,
+    shutdown: Shutdown,
 ) -> Result<Door, BuildError> {
     let (of_tcp, of_quic) = (nat.budget.clone(), nat.budget.clone());
     let security = Security::new(key, clock)?;
@@ -206,6 +208,7 @@ fn door(
         .multiplex(Yamux::default())
         .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(Metered::new(muxer, of_tcp))));
     let quic = Quic::new(key, Arc::clone(&nat.puncher))?
+        .map(|(peer, muxer), _| (peer, muxer.announcing(shutdown)))
         .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(Metered::new(muxer, of_quic))));
     let direct = quic.or_transport(tcp).map(|ready, _| ready.into_inner());
     let either = relayed.or_transport(direct);

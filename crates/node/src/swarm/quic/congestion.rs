@@ -32,6 +32,7 @@ mod tests;
 
 use std::any::Any;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use quinn::congestion::{Controller, ControllerFactory};
@@ -62,6 +63,8 @@ const RANDOM_LOSS: f64 = 0.05;
 const CHANCE_PACKETS: u64 = 3;
 /// What a loss leaves of the Reno window. Cubic's factor: with a half, Cubic would crowd us out.
 const BETA: f64 = 0.7;
+/// A window that never blocks, and for which quinn does not pace.
+const UNLIMITED: u64 = 1 << 32;
 
 /// Makes a [`Compound`] for each connection.
 pub(super) struct Factory;
@@ -70,6 +73,18 @@ impl ControllerFactory for Factory {
     fn build(self: Arc<Self>, now: Instant, mtu: u16) -> Box<dyn Controller> {
         Box::new(Compound::new(now, mtu.into(), INITIAL_PACKETS))
     }
+}
+
+/// Removes the window of a closed connection. Returns whether it has bulk data in flight.
+///
+/// quinn 0.11 holds CONNECTION_CLOSE back while stream data waits for the window. A closed
+/// connection ignores acknowledgements, so a full window never opens again.
+pub(super) fn lift_window(closed: &quinn::Connection) -> bool {
+    let state = closed.congestion_state().into_any().downcast::<Compound>();
+    state.is_ok_and(|state| {
+        state.is_closed.store(true, Ordering::Relaxed);
+        state.in_flight > 2 * state.mtu
+    })
 }
 
 /// The state of one connection. Windows are in bytes.
@@ -82,6 +97,10 @@ struct Compound {
     reno_window: f64,
     /// When the Reno window was last reduced. Packets sent before that do not change it again.
     recovery: Instant,
+    /// The bytes in flight, without short packets since the last acknowledgement.
+    in_flight: u64,
+    /// Shared with the copies, which are all that quinn hands out.
+    is_closed: Arc<AtomicBool>,
 }
 
 #[derive(Clone, Copy)]
@@ -102,6 +121,8 @@ impl Compound {
             model_window: packets * mtu,
             reno_window: 0.0,
             recovery: now,
+            in_flight: 0,
+            is_closed: Arc::default(),
         }
     }
 
@@ -149,6 +170,13 @@ impl Compound {
 }
 
 impl Controller for Compound {
+    fn on_sent(&mut self, _: Instant, bytes: u64, _: u64) {
+        // A short packet may be an acknowledgement, which is never acknowledged itself.
+        if bytes >= self.mtu {
+            self.in_flight += bytes;
+        }
+    }
+
     fn on_ack(
         &mut self,
         _: Instant,
@@ -167,7 +195,8 @@ impl Controller for Compound {
         self.model_window += bytes;
     }
 
-    fn on_end_acks(&mut self, now: Instant, _: u64, _: bool, _: Option<u64>) {
+    fn on_end_acks(&mut self, now: Instant, in_flight: u64, _: bool, _: Option<u64>) {
+        self.in_flight = in_flight;
         if let Some(round) = self.path.on_end_acks(now) {
             self.end_round(&round);
         }
@@ -197,6 +226,9 @@ impl Controller for Compound {
     }
 
     fn window(&self) -> u64 {
+        if self.is_closed.load(Ordering::Relaxed) {
+            return UNLIMITED;
+        }
         let larger = self.model_window.max(self.reno_window as u64);
         larger.max(MIN_PACKETS * self.mtu)
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, Fuse, FusedFuture};
 use futures::{AsyncRead, AsyncWrite, FutureExt};
 use libp2p::PeerId;
 use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};
@@ -16,6 +16,7 @@ use quinn::{Connecting, ConnectionError, RecvStream, SendStream};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
+use super::closing::{Shutdown, close};
 use super::config::CONNECTION_WINDOW;
 use super::window::Window;
 use crate::swarm::tls;
@@ -48,6 +49,8 @@ pub(super) async fn handshake(
         window: Arc::new(Window::new(large_windows)),
         inbound: None,
         outbound: None,
+        closing: None,
+        shutdown: Shutdown::default(),
     };
     Ok((peer, connection))
 }
@@ -64,6 +67,15 @@ pub(in crate::swarm) struct Connection {
     window: Arc<Window>,
     inbound: Option<NextStream>,
     outbound: Option<NextStream>,
+    closing: Option<Fuse<BoxFuture<'static, ()>>>,
+    shutdown: Shutdown,
+}
+
+impl Connection {
+    /// Makes its close tell the peer of a `shutdown`.
+    pub(in crate::swarm) fn announcing(self, shutdown: Shutdown) -> Self {
+        Self { shutdown, ..self }
+    }
 }
 
 impl StreamMuxer for Connection {
@@ -100,13 +112,19 @@ impl StreamMuxer for Connection {
         })
     }
 
-    /// Does not wait: quinn's own task tells the peer.
-    fn poll_close(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Result<(), ConnectionError>> {
-        self.quic.close(0u32.into(), &[]);
-        Poll::Ready(match self.quic.close_reason() {
-            None | Some(ConnectionError::LocallyClosed) => Ok(()),
-            Some(error) => Err(error),
-        })
+    fn poll_close(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<(), ConnectionError>> {
+        let Self {
+            quic,
+            closing,
+            shutdown,
+            ..
+        } = self.get_mut();
+        let closing =
+            closing.get_or_insert_with(|| close(quic.clone(), shutdown.clone()).boxed().fuse());
+        if !closing.is_terminated() {
+            ready!(closing.poll_unpin(cx));
+        }
+        Poll::Ready(Ok(()))
     }
 
     /// The only event is a change of address, and connections do not migrate.

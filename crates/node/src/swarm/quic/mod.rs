@@ -13,9 +13,11 @@
 //! | `config` | TLS, flow control windows, timeouts |
 //! | `listener` | a listening socket and the addresses it has |
 //! | `connection` | the handshake, and streams as libp2p polls them |
+//! | `closing` | telling the peer of a close, and of a shutdown |
 //! | `window` | the budget for large receive windows |
 //! | `congestion` | the congestion controller |
 
+mod closing;
 mod config;
 mod congestion;
 mod connection;
@@ -42,6 +44,7 @@ use quinn::{Endpoint, Incoming, ServerConfig, TokioRuntime};
 use socket2::{Domain, SockRef, Socket, Type};
 use tokio::sync::Semaphore;
 
+pub(crate) use self::closing::Shutdown;
 use self::config::Config;
 use self::connection::{Connection, Handshake};
 use self::listener::Listener;

@@ -219,6 +219,22 @@ async fn a_new_connection_buffers_little_and_a_full_buffer_takes_short_messages(
     assert_eq!(ping.write(&[0; 32]).now_or_never().unwrap().unwrap(), 32);
 }
 
+#[tokio::test]
+async fn a_close_arrives_although_the_congestion_window_is_full() {
+    let (mut here, mut there) = (Peer::new(), Peer::new());
+    let (_, address) = there.listen(LOOPBACK).await;
+    let (mut outbound, mut inbound, _) = here.connect(&mut there, &address, PortUse::Reuse).await;
+    let mut bulk = open(&mut outbound).await;
+    bulk.write_all(&vec![0; 200 << 10]).await.unwrap();
+    // The first packets have arrived, and most of the data waits for their acknowledgement.
+    let _stream = poll_fn(|cx| inbound.poll_inbound_unpin(cx)).await.unwrap();
+    outbound.close().await.unwrap();
+    let ended = poll_fn(|cx| inbound.poll_inbound_unpin(cx)).now_or_never();
+    let why = ended.and_then(Result::err);
+    let is_closed = matches!(why, Some(quinn::ConnectionError::ApplicationClosed(_)));
+    assert!(is_closed, "{why:?}");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_silent_port_times_out_and_cannot_be_listened_on() {
     let silent = UdpSocket::bind("127.0.0.1:0").unwrap();
