@@ -12,6 +12,7 @@
 use std::fmt::Display;
 use std::io::{self, IsTerminal, StdoutLock, Write};
 use std::path::Path;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use peerglass_core::plain::{is_obeyed, lines, one_line};
@@ -112,9 +113,11 @@ impl Output {
                 _ => "reading",
             };
             let bar = self.bar(what, Units::Bytes, total);
+            let shown = AtomicU32::new(1);
             Box::new(move |progress| {
-                if progress.sources > 1 {
-                    bar.0.set_message(format!("{} peers", progress.sources));
+                let sources = progress.sources;
+                if shown.fetch_max(sources, Ordering::Relaxed) < sources {
+                    bar.0.set_message(format!("{sources} peers"));
                 }
                 bar.set(progress.done, progress.total);
             })

@@ -50,7 +50,7 @@ pub(crate) async fn availability(
             let why = format!("it has more than {MAX_BLOCKS} blocks: name a part of it with /PATH");
             return Err(Error::new(Code::Usage, doing(), why));
         }
-        Err(error) => return Err(explain_fetch(&node, doing(), error).await),
+        Err(error) => return Err(explain_fetch(&node, doing(), false, error).await),
     };
     let providers = providers(&node, what.root).await?;
     let held = node.survey((root, blocks.clone()), &sources, providers, quiet);

@@ -10,7 +10,12 @@ use crate::error::{Code, Error, Lines};
 use crate::text::count;
 
 /// Converts the error of a fetch, and adds the connection attempts and their outcomes.
-pub(crate) async fn explain_fetch(node: &Node, what: String, error: GetError) -> Error {
+pub(crate) async fn explain_fetch(
+    node: &Node,
+    what: String,
+    is_by_code: bool,
+    error: GetError,
+) -> Error {
     let code = match &error {
         GetError::Path { .. } => Code::NotFound,
         GetError::Fetch(FetchError::NoSources | FetchError::AllSourcesFailed { .. }) => {
@@ -60,7 +65,7 @@ pub(crate) async fn explain_fetch(node: &Node, what: String, error: GetError) ->
             .map(|relay| format!("\n  {}", one_line(relay))),
     );
     for attempt in &attempts {
-        text.push_str(&line(attempt));
+        text.push_str(&line(attempt, is_by_code));
     }
     // Writing to a string cannot fail.
     let _ = write!(
@@ -77,24 +82,25 @@ pub(crate) async fn explain_fetch(node: &Node, what: String, error: GetError) ->
     Error::new(code, what, Lines(text))
 }
 
-/// Explains a search that reached no peer, if no --relay or --bootstrap peer is connected either.
+/// Explains a search for a code that reached no peer, if no --relay or --bootstrap peer is connected either.
 pub(crate) async fn unreachable_entry_points(node: &Node) -> Option<Lines> {
     let attempts = node.attempts().await.ok()?;
     let is_connected = |attempt: &Attempt| attempt.outcome == Outcome::Connected;
     if attempts.is_empty() || attempts.iter().any(is_connected) {
         return None;
     }
-    let lines: String = attempts.iter().map(line).collect();
+    let lines: String = attempts.iter().map(|it| line(it, true)).collect();
     Some(Lines(format!(
         "no peer could be asked, so the code may well be right: check that the peers below run and \
          that their addresses are right{lines}"
     )))
 }
 
-fn line(attempt: &Attempt) -> String {
+fn line(attempt: &Attempt, is_by_code: bool) -> String {
     let id = attempt.peer.id;
     let role = match attempt.role {
         Role::Bootstrap => "--bootstrap",
+        Role::Source if is_by_code => "the sender",
         Role::Source => "the ticket's peer",
         Role::Relay => "--relay",
     };

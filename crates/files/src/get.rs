@@ -6,14 +6,13 @@ mod remedy;
 mod seeding;
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use peerglass_core::plain::one_line;
-use peerglass_node::reports::{Claim, PeerId, Reply, Reporting, Stage as Outcome};
-use peerglass_node::{Get, GetError, Node, Shortfall, Way};
+use peerglass_node::reports::{Claim, Reply, Reporting, Stage as Outcome};
+use peerglass_node::{Available, Get, GetError, Node};
 use peerglass_store::cid::RAW;
 use peerglass_store::export::Found;
 use peerglass_store::{Cid, DownloadError, StorageError};
@@ -42,8 +41,6 @@ use crate::text::name;
 
 /// How long a cancelled fetch may take to flush and release its target.
 const RELEASE_WAIT: Duration = Duration::from_secs(5);
-/// The interval at which a download looks at the connections to its sources.
-const WAYS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A completed fetch.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -118,7 +115,7 @@ pub(crate) struct Job {
     /// Whether the sender has ended the share, so that only a local copy can satisfy the fetch.
     pub(crate) has_ended: bool,
     /// Whether the ticket came through a code.
-    pub(crate) is_by_code: bool,
+    is_by_code: bool,
     /// Whether no other fetch follows, so that an interruption after this one is no error.
     pub(crate) is_last: bool,
     /// The size in bytes, if the sender has stated it.
@@ -152,6 +149,12 @@ impl Job {
         self.what.id()
     }
 
+    /// Marks the ticket as one that the user has never seen, because it came through a code.
+    pub(crate) fn by_code(mut self) -> Self {
+        (self.is_by_code, self.doing) = (true, "fetch by the code".to_owned());
+        self
+    }
+
     pub(crate) fn into_text(mut self) -> Self {
         self.is_text = true;
         self
@@ -164,7 +167,7 @@ impl Job {
             GetError::Fetch(FetchError::AllSourcesFailed { without, .. }) => *without == 0,
             error => matches!(error, GetError::Fetch(FetchError::TimedOut { .. })),
         };
-        let error = explain_fetch(node, self.doing.clone(), error).await;
+        let error = explain_fetch(node, self.doing.clone(), self.is_by_code, error).await;
         match (is_unreached && self.what.ticket.is_some(), self.is_by_code) {
             (false, _) => error,
             (true, true) => error.with_line(
@@ -296,7 +299,7 @@ impl Fetcher<'_> {
         }
         let timeout = Some(self.launcher.timeout());
         let lease = self.lease(&job.what.id(), timeout).await?;
-        let (node, mut complete) = (&lease.node, None);
+        let node = &lease.node;
         let fetching = async {
             let reporting = job.report(node);
             let download = Box::pin(self.download(node, job, to, reporting.as_ref()));
@@ -319,24 +322,22 @@ impl Fetcher<'_> {
             let fetched = fetched?;
             let (took, size) = (Duration::from_secs_f64(fetched.seconds), fetched.bytes);
             conclude(fetched)?;
-            complete = Some(reply).filter(|_| job.is_last);
-            if lease.owns_node() && !matches!(to, To::Output(_)) {
-                let (sender, patience) = (job.what.sources().pop(), self.launcher.timeout());
-                let lingering = Lingering {
-                    sender,
-                    is_last: job.is_last,
-                    took,
-                    size,
-                    patience,
-                };
-                lingering.run(node, &self.dir.reporter).await;
-            }
-            Ok(reply)
+            let lingers = lease.owns_node() && !matches!(to, To::Output(_));
+            let lingering = Lingering {
+                sender: job.what.sources().pop(),
+                is_last: job.is_last,
+                took,
+                size,
+                patience: self.launcher.timeout(),
+            };
+            let serving = async move {
+                if lingers {
+                    lingering.run(node, &self.dir.reporter).await;
+                }
+            };
+            Ok((reply, serving))
         };
-        match (lease.run_fetch(fetching).await, complete) {
-            (Err(why), Some(reply)) if why.code() == Code::Interrupted => Ok(reply),
-            (result, _) => result,
-        }
+        lease.fetch_and_serve(fetching, job.is_last).await
     }
 
     /// Returns once the content is verified and flushed to the disk.
@@ -365,19 +366,26 @@ impl Fetcher<'_> {
                 too_long.notify_one();
             }
         };
-        let mut ways = BTreeMap::new();
-        let fetched = tokio::select! {
-            fetched = get_when_free(&node, &get, progress, self.dir.service.is_some()) => fetched,
+        let (is_in_order, outlives) = (matches!(to, To::Output(_)), self.dir.service.is_some());
+        let available = tokio::select! {
+            available = get_when_free(&node, &get, is_in_order, progress, outlives) => available,
             () = too_long.notified() => return Err(text_too_long()),
-            never = note_ways(&node, &mut ways) => match never {},
         };
-        let (fetched, shortfall) = match fetched {
-            Ok(fetched) => fetched,
+        let Available {
+            fetched,
+            shortfall,
+            ways,
+            ..
+        } = match available {
+            Ok(available) => available,
             Err(error) => return Err(self.explain(&node, job, &get, error).await),
         };
         // Blocks that were found in place are not reported one by one.
         let total = fetched.finished.progress.total;
         meter(Progress::fetching(total, total, senders.len()));
+        // A source that is still there may have a better connection by now.
+        let mut ways =
+            BTreeMap::from_iter(ways.iter().filter_map(|(id, way)| Some((*id, (*way)?))));
         ways.extend(node.status().await.into_iter().flat_map(|it| it.ways));
         let omissions = Omissions::new(fetched.finished.left_out.clone(), shortfall);
         let blocks = senders
@@ -445,20 +453,6 @@ impl Fetcher<'_> {
     }
 }
 
-/// Keeps noting how the sources of `node` are connected: other receivers may leave before the end.
-async fn note_ways(node: &Node, ways: &mut BTreeMap<PeerId, Way>) -> Infallible {
-    loop {
-        tokio::time::sleep(WAYS_INTERVAL).await;
-        if let Ok(status) = node.status().await {
-            let sources = status
-                .accounts
-                .iter()
-                .filter(|(_, it)| it.bytes_received > 0);
-            ways.extend(sources.filter_map(|(id, _)| Some((*id, *status.ways.get(id)?))));
-        }
-    }
-}
-
 /// Sends the outcome, if there is a sender.
 async fn finish(reporting: Option<Reporting>, outcome: Outcome) -> Reply {
     match reporting {
@@ -484,12 +478,16 @@ async fn forget_spooled(node: &Node, path: &Path) -> Result<(), Error> {
 async fn get_when_free(
     node: &Node,
     get: &Get,
+    is_in_order: bool,
     mut progress: impl FnMut(peerglass_node::Progress) + Send,
     outlives: bool,
-) -> Result<(peerglass_node::Fetched, Option<Shortfall>), GetError> {
+) -> Result<Available, GetError> {
     let began = Instant::now();
     loop {
-        match node.get_available(get.clone(), &mut progress).await {
+        match node
+            .get_available(get.clone(), is_in_order, &mut progress)
+            .await
+        {
             Err(GetError::Download(DownloadError::Busy(_)))
                 if outlives && began.elapsed() < RELEASE_WAIT =>
             {

@@ -246,6 +246,26 @@ impl Lease {
         !self.is_borrowed
     }
 
+    /// Like [`Lease::run_fetch`], and then runs the serving that `fetch` returns. If the fetch
+    /// `is_last`, an interruption of the serving is no error.
+    pub(crate) async fn fetch_and_serve<T: Copy>(
+        &self,
+        fetch: impl Future<Output = Result<(T, impl Future<Output = ()>), Error>>,
+        is_last: bool,
+    ) -> Result<T, Error> {
+        let (fetch, mut complete) = (Box::pin(fetch), None);
+        let work = async {
+            let (value, serving) = fetch.await?;
+            complete = is_last.then_some(value);
+            serving.await;
+            Ok(value)
+        };
+        match (self.run_fetch(work).await, complete) {
+            (Err(why), Some(value)) if why.code() == Code::Interrupted => Ok(value),
+            (result, _) => result,
+        }
+    }
+
     /// Like [`Lease::run`], but keeps the directory if it has a download to resume.
     pub(crate) async fn run_fetch<T>(
         &self,

@@ -104,7 +104,7 @@ impl Options {
 
     /// Sets whether the node tells the receivers of a share each other's addresses, so that they
     /// exchange blocks also where mDNS does not reach. Default: yes, but not with
-    /// [`Options::anywhere`].
+    /// [`Options::anywhere`]. A handle that is attached to a daemon sets this for its own shares.
     #[must_use]
     pub fn swarm(mut self, enabled: bool) -> Self {
         self.swarm = Some(enabled);

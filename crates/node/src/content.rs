@@ -1,6 +1,6 @@
 //! Sharing and fetching: where the store, the stack and the user's files meet.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -21,6 +21,7 @@ use crate::driver::requests::{Answer, Ask, Request, Wanted};
 use crate::error::{GetError, ShareError, Stopped};
 use crate::node::{Node, PeerInfo};
 use crate::ticket::Ticket;
+use crate::way::Way;
 use crate::within::RAW;
 
 /// How often a fetch goes back for what another program has changed in its output meanwhile.
@@ -105,6 +106,26 @@ pub struct Shortfall {
     pub missing: Vec<PathBuf>,
     /// How the fetch ended.
     pub reason: FetchError,
+}
+
+/// The result of [`Node::get_available`].
+#[doc(hidden)]
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Available {
+    /// What was fetched.
+    pub fetched: Fetched,
+    /// What was not.
+    pub shortfall: Option<Shortfall>,
+    /// The sources, and how each was connected when its last block arrived.
+    pub ways: BTreeMap<PeerId, Option<Way>>,
+}
+
+/// How a download runs: see [`Node::get_available`].
+#[derive(Clone, Copy, Default)]
+struct Manner {
+    may_fall_short: bool,
+    is_in_order: bool,
 }
 
 impl Node {
@@ -199,38 +220,45 @@ impl Node {
     /// `progress` is told of every block. Dropping the future stops the fetch; what has arrived is
     /// kept.
     pub async fn get(&self, get: Get, progress: impl FnMut(Progress)) -> Result<Fetched, GetError> {
-        let (fetched, _) = self.download(get, false, progress).await?;
-        Ok(fetched)
+        let available = self.download(get, Manner::default(), progress).await?;
+        Ok(available.fetched)
     }
 
     /// As [`Node::get`]. If the sources lack some files of a directory, the others still get their
-    /// final names.
+    /// final names. A download that `is_in_order` asks for its blocks in the order of the content.
     #[doc(hidden)]
     pub async fn get_available(
         &self,
         get: Get,
+        is_in_order: bool,
         progress: impl FnMut(Progress),
-    ) -> Result<(Fetched, Option<Shortfall>), GetError> {
-        self.download(get, true, progress).await
+    ) -> Result<Available, GetError> {
+        let manner = Manner {
+            may_fall_short: true,
+            is_in_order,
+        };
+        self.download(get, manner, progress).await
     }
 
     async fn download(
         &self,
         get: Get,
-        may_fall_short: bool,
+        manner: Manner,
         mut progress: impl FnMut(Progress),
-    ) -> Result<(Fetched, Option<Shortfall>), GetError> {
+    ) -> Result<Available, GetError> {
         let (root, node) = (get.root, self.for_fetching(get.root, &get.sources));
         let running = self.inner.disk.begin(node.begin_download(&get).await?);
         let (mut tally, mut summary) = (Tally::new(), FetchSummary::default());
         let mut rounds = 0..ROUNDS;
         let (finished, shortfall) = loop {
-            let part = node.fetch(root, &get.sources, &running, &mut tally, &mut progress);
+            let mut wanted = node.wanted(root, &get.sources);
+            wanted.is_in_order = manner.is_in_order;
+            let part = node.fetch(wanted, &running, &mut tally, &mut progress);
             match part.await {
                 Ok(part) => summary = together(summary, part),
                 Err(GetError::Fetch(
                     reason @ FetchError::AllSourcesFailed { without: 1.., .. },
-                )) if may_fall_short => {
+                )) if manner.may_fall_short => {
                     summary = tally.summary(running.active().download.progress());
                     break match self.finish(&running, Download::finish_available).await? {
                         Ok((finished, missing)) if missing.is_empty() => (finished, None),
@@ -252,7 +280,11 @@ impl Node {
             arrived: tally.blocks,
             from: None,
         });
-        Ok((Fetched { finished, summary }, shortfall))
+        Ok(Available {
+            fetched: Fetched { finished, summary },
+            shortfall,
+            ways: tally.senders,
+        })
     }
 
     /// Begins a download. Only the content's inner nodes tell whether an existing directory or
@@ -301,13 +333,12 @@ impl Node {
     /// Fetches what the download lacks.
     async fn fetch(
         &self,
-        root: Cid,
-        sources: &[PeerInfo],
+        wanted: Wanted,
         running: &Running,
         tally: &mut Tally,
         progress: &mut impl FnMut(Progress),
     ) -> Result<FetchSummary, GetError> {
-        let mut operation = self.ask(Ask::Fetch(self.wanted(root, sources))).await?;
+        let mut operation = self.ask(Ask::Fetch(wanted)).await?;
         loop {
             let answer = tokio::select! {
                 biased;
@@ -315,9 +346,12 @@ impl Node {
                 answer = operation.next() => answer?,
             };
             match answer {
-                Answer::Arrived { from, .. } => {
+                Answer::Arrived { from, way } => {
                     tally.blocks += 1;
-                    tally.senders.extend(from);
+                    if let Some(from) = from {
+                        let last = tally.senders.entry(from).or_default();
+                        *last = way.or(*last);
+                    }
                     progress(Progress {
                         download: running.active().download.progress(),
                         arrived: tally.blocks,
@@ -337,6 +371,7 @@ impl Node {
             cid,
             sources: sources.to_vec(),
             share: self.share.as_deref().copied(),
+            is_in_order: false,
         }
     }
 
@@ -415,7 +450,7 @@ impl Node {
 /// What has arrived for a download. A fetch that fails reports no summary of its own.
 struct Tally {
     blocks: u64,
-    senders: BTreeSet<PeerId>,
+    senders: BTreeMap<PeerId, Option<Way>>,
     began: Instant,
 }
 
@@ -423,7 +458,7 @@ impl Tally {
     fn new() -> Self {
         Self {
             blocks: 0,
-            senders: BTreeSet::new(),
+            senders: BTreeMap::new(),
             began: Instant::now(),
         }
     }

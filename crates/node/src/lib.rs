@@ -84,7 +84,7 @@ pub mod words;
 pub use blocking::blocking;
 pub use codes::{Codes, Taken};
 #[doc(hidden)]
-pub use content::Shortfall;
+pub use content::{Available, Shortfall};
 pub use content::{Fetched, Get, Progress, Shared};
 pub use control::Control;
 pub use driver::attempts::{Attempt, Outcome, Role};

@@ -135,6 +135,12 @@ impl Node {
         self.send(Request::Introduce(enabled)).await
     }
 
+    /// Overrides [`Node::introduce`] for `share` until that is withdrawn. `None` ends the override.
+    #[doc(hidden)]
+    pub async fn introduce_for(&self, share: Cid, enabled: Option<bool>) -> Result<(), Stopped> {
+        self.send(Request::IntroduceFor(share, enabled)).await
+    }
+
     /// What was counted since it started.
     pub async fn totals(&self) -> Result<Totals, Stopped> {
         self.request(|reply| Request::Totals { reply }).await

@@ -14,7 +14,7 @@ use libp2p::core::transport::TransportError;
 use libp2p::identity::Keypair;
 use libp2p::multiaddr::Protocol;
 use libp2p::swarm::SwarmEvent;
-use libp2p::{Multiaddr, PeerId, Swarm};
+use libp2p::{Multiaddr, PeerId, StreamProtocol, Swarm};
 use peerglass_core::{Key, backoff};
 use peerglass_store::DiskStore;
 use tokio::sync::{Semaphore, broadcast, mpsc, oneshot, watch};
@@ -296,6 +296,10 @@ fn stack_config(options: &mut Options) -> peerglass_stack::Config {
         .take()
         .unwrap_or_else(|| options.network.stack_config());
     config.kad.mode = mode(options);
+    // A caller's configuration may have no limit. Blocks would then wait in the queues of the
+    // tasks, where no cancel reaches them.
+    let limit = &mut config.transfer.outstanding_bytes;
+    *limit = limit.or(peerglass_transfer::Config::for_streams().outstanding_bytes);
     config
 }
 
@@ -314,15 +318,11 @@ fn adapts(options: &Options) -> bool {
 }
 
 fn compose(key: &Keypair, options: &Options, nat: &Nat) -> Result<Swarm<Driven>, StartError> {
-    let mut served = vec![BITSWAP, proof::PROTOCOL, exchange::PROTOCOL];
-    if mode(options) == peerglass_kad::Mode::Server {
-        served.push(options.network.kad_protocol());
-    }
     let id = key.public().to_peer_id();
     let invitation = options.invitation.as_ref();
     let composition = Composition {
         agent: invitation.map_or_else(|| AGENT.to_owned(), |ours| ours.sign(AGENT, id)),
-        served,
+        served: options.network.protocols(mode(options)),
         network: options.network.identify_version().to_owned(),
         mdns: options.mdns.unwrap_or(options.network.mdns()),
         helps: options.network == Network::Private && options.helps,
@@ -483,6 +483,15 @@ fn seed(key: &Keypair) -> u64 {
 
 /// Parameters of a network's protocols.
 impl Network {
+    /// Returns the protocols that every node serves while its Kademlia is in `mode`.
+    pub(crate) fn protocols(self, mode: peerglass_kad::Mode) -> Vec<StreamProtocol> {
+        let mut protocols = vec![BITSWAP, proof::PROTOCOL, exchange::PROTOCOL];
+        if mode == peerglass_kad::Mode::Server {
+            protocols.push(self.kad_protocol());
+        }
+        protocols
+    }
+
     /// What the stack runs with on this network.
     #[must_use]
     pub fn stack_config(self) -> peerglass_stack::Config {

@@ -46,7 +46,8 @@ def open(
         anywhere: Whether codes work across the Internet, through the public IPFS DHT and its
             relays, in place of a `network`; by default not. A receiver does not need it.
         swarm: Whether the receivers of a share learn each other's addresses, to exchange blocks; by
-            default they do, but not with `anywhere`.
+            default they do, but not with `anywhere`. Attached to a daemon, it applies to this
+            handle's shares.
         listen: Multiaddrs to listen on; by default TCP and QUIC on all interfaces.
         announce: Further multiaddrs to advertise, such as a forwarded port.
         bootstrap: Peers to join through, as `host:port` or multiaddrs.

@@ -37,7 +37,7 @@ pub(crate) struct ShareArgs {
     pub(crate) anywhere: bool,
     /// With --anywhere, tell the receivers each other's addresses, so that they exchange blocks.
     /// Other shares do that by default
-    #[arg(long, conflicts_with = "keep")]
+    #[arg(long)]
     pub(crate) swarm: bool,
     /// Hash function for blocks. Default: blake3, or sha256 with --network ipfs
     #[arg(long, value_enum)]

@@ -181,10 +181,6 @@ async fn hand_over(
         return Ok(false);
     };
     let (output, mut awaited) = (nodes.output, None);
-    if args.swarm && nodes.peers.anywhere {
-        output
-            .warn("the daemon takes this share, and ignores --swarm: to use it, `peerglass stop`");
-    }
     limits::hand_over(args.node.limits, files, output)?;
     let shares = files.submit(plan, daemon, &mut |step| {
         print_step(&step, args, nodes)?;

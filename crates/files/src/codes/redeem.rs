@@ -150,11 +150,10 @@ impl Redeemed {
     }
 
     fn job(&self, item: usize, what: &str) -> Result<Job, Error> {
-        let mut job = Job::new(what)?;
+        let mut job = Job::new(what)?.by_code();
         let token = self.known.token.clone();
         job.claim = token.map(|token| Claim::new(token, item));
         job.has_ended = self.known.ended;
-        job.is_by_code = true;
         job.is_last = item + 1 >= self.offers().len();
         let whole = self.offers().get(item).filter(|offer| offer.ticket == what);
         job.bytes = whole.map(|offer| offer.bytes);

@@ -6,7 +6,7 @@
 use peerglass_node::codes::Code;
 
 use super::note::id;
-use crate::error::{self, Error};
+use crate::error::Error;
 use crate::get::{Fetcher, finish_uploads};
 use crate::node::Lease;
 use crate::tasks::Pending;
@@ -60,22 +60,16 @@ impl Visit {
         fetcher: &Fetcher<'_>,
         fetch: Pending<'_, Result<(), Error>>,
     ) -> Result<(), Error> {
-        let Some(Lease { node, dir, .. }) = &self.0 else {
+        let Some(lease) = &self.0 else {
             return fetch.await;
         };
-        let mut is_complete = false;
-        let work = async {
-            fetch.await?;
-            is_complete = true;
+        let serving = async {
             match fetcher.seeding {
-                Some(seeding) => seeding.run(node, &dir.reporter).await,
-                None => finish_uploads(node).await,
+                Some(seeding) => seeding.run(&lease.node, &lease.dir.reporter).await,
+                None => finish_uploads(&lease.node).await,
             }
-            Ok(())
         };
-        match self.run(Box::pin(work)).await {
-            Err(why) if is_complete && why.code() == error::Code::Interrupted => Ok(()),
-            result => result,
-        }
+        let fetch = async { Ok((fetch.await?, serving)) };
+        lease.fetch_and_serve(fetch, true).await
     }
 }

@@ -95,6 +95,9 @@ pub(crate) struct ShareRequest {
     /// The code with which the share ends.
     #[serde(default)]
     pub(crate) once: Option<String>,
+    /// Whether its receivers learn of each other. By default, the node decides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) swarm: Option<bool>,
 }
 
 /// A path as bytes, because it need not be UTF-8.

@@ -12,7 +12,7 @@ use peerglass_store::{HashKind, ImportOptions, parse_cid, unixfs};
 
 use crate::codes::Offer;
 use crate::error::{Error, While};
-use crate::options::{Hash, ShareOptions};
+use crate::options::{Hash, Options, ShareOptions};
 use crate::report::{Reporter, Stage};
 use crate::requests::{RawPath, ShareRequest};
 use crate::service::Service;
@@ -22,7 +22,7 @@ use crate::tasks::blocking;
 
 impl ShareRequest {
     /// Measures `path`, so that a mistyped one is reported before anything is served.
-    fn new(path: &Path, options: &ShareOptions, network: Network) -> Result<Self, Error> {
+    fn new(path: &Path, options: &ShareOptions, node: &Options) -> Result<Self, Error> {
         let request = Self {
             path: RawPath::here(path),
             hash: options.hash,
@@ -31,8 +31,9 @@ impl ShareRequest {
             times: options.times,
             bytes: 0,
             once: None,
+            swarm: node.swarm,
         };
-        let bytes = measure(path, &request.import_options(network)).blaming_input(sharing)?;
+        let bytes = measure(path, &request.import_options(node.network)).blaming_input(sharing)?;
         Ok(Self { bytes, ..request })
     }
 
@@ -76,6 +77,8 @@ pub(crate) async fn import_share(
         .share_as(path, options, request.once.is_some(), progress)
         .await
         .while_doing(sharing)?;
+    let introduced = node.introduce_for(shared.ticket.cid, request.swarm);
+    introduced.await.while_doing(sharing)?;
     let share = Share::of(path, &shared, node.store()).while_doing(sharing)?;
     Ok((share, shared.ticket))
 }

@@ -77,10 +77,7 @@ impl Plan {
         }
         let mut requests = Vec::new();
         for path in paths {
-            requests.push((
-                path.to_path_buf(),
-                ShareRequest::new(path, &options, node.network)?,
-            ));
+            requests.push((path.to_path_buf(), ShareRequest::new(path, &options, node)?));
         }
         warn_of_damage(dir, paths)?;
         reconcile(dir, paths, node.group()?.as_deref(), options.listed);

@@ -3,6 +3,7 @@
 use peerglass_core::{Peer, Shown};
 use peerglass_kad::Target;
 use peerglass_stack::{Command, Privacy, Rejection, Tag};
+use peerglass_store::Cid;
 use peerglass_trace::{Capture, Cause};
 use peerglass_transfer::{Ledger, Transfer};
 use peerglass_wired::AnyPeer;
@@ -29,6 +30,7 @@ impl Driver {
             }
             Request::Unshare { root } => {
                 self.proofs.withdrawn(&root);
+                self.introduce_for(root, None);
                 self.command(Command::Unshare { root }, Cause::NONE);
             }
             Request::LeavePlace(root) => {
@@ -71,14 +73,21 @@ impl Driver {
                 self.introductions.is_enabled = is_enabled;
                 self.serve();
             }
+            Request::IntroduceFor(share, choice) => self.introduce_for(share, choice),
             Request::Uploads { reply } => drop(reply.send(self.uploads())),
             // The loop sees to it.
             Request::Shutdown => {}
         }
     }
 
+    fn introduce_for(&mut self, share: Cid, choice: Option<bool>) {
+        self.introductions.choose(share, choice);
+        self.serve();
+    }
+
     fn ask(&mut self, tag: Tag, ask: Ask, answers: mpsc::UnboundedSender<Answer>) {
         let is_fetch = matches!(ask, Ask::Fetch(_) | Ask::FetchBlock(_));
+        let swarms = matches!(&ask, Ask::Fetch(wanted) if !wanted.is_in_order);
         let privacy = match &mut self.concealment {
             Some(concealment) => concealment.admit(&ask),
             None => Some(ask.privacy(self.network)),
@@ -135,9 +144,8 @@ impl Driver {
             Ask::GetValue { key } => Command::GetValue { tag, key },
         };
         self.waiters.add(tag, answers, is_fetch, peers);
-        let is_download = matches!(command, Command::Fetch { .. });
         self.command_with(command, privacy, Cause::NONE);
-        if is_download {
+        if swarms {
             self.command(Command::RarestFirst { tag }, Cause::NONE);
         }
         if is_fetch {

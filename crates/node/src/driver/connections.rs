@@ -409,7 +409,12 @@ impl Connections {
 
     /// Whether `peer` is connected, but only through relays.
     pub(crate) fn is_relayed(&self, peer: Peer) -> bool {
-        self.of(peer).iter().map(|it| it.way).min() == Some(Way::Relayed)
+        self.way(peer) == Some(Way::Relayed)
+    }
+
+    /// Returns the type of the best connection to `peer`.
+    pub(crate) fn way(&self, peer: Peer) -> Option<Way> {
+        self.of(peer).iter().map(|it| it.way).min()
     }
 
     /// Returns the connected peers.

@@ -9,6 +9,7 @@ use super::Driver;
 use super::requests::Answer;
 use crate::node::Found;
 use crate::notice::Notice;
+use crate::way::Way;
 
 impl Driver {
     pub(super) fn apply(&mut self, effect: Effect<Stack>, now: Time, cause: Cause) {
@@ -71,11 +72,12 @@ impl Driver {
             }
             Event::Misbehaved { peer, why } => self.shut_out(peer, why),
             Event::Arrived { tag, from, .. } => {
-                let is_direct = !self.dialer.connections().is_relayed(from);
+                let way = self.dialer.connections().way(from);
+                let is_direct = way != Some(Way::Relayed);
                 self.introductions
                     .on_block(&mut self.env, tag, from, is_direct);
                 let from = self.env.book.id_of(from);
-                self.waiters.answer(tag, Answer::Arrived { from });
+                self.waiters.answer(tag, Answer::Arrived { from, way });
             }
             Event::Shared { tag, replicas } | Event::Stored { tag, replicas } => {
                 self.waiters.last(tag, Answer::Stored { replicas });
@@ -122,15 +124,8 @@ impl Driver {
 
     /// The protocols that peers may open streams of, as the mode wants it.
     pub(super) fn serve(&mut self) {
-        let mut protocols = vec![
-            crate::profile::BITSWAP,
-            crate::streams::proof::PROTOCOL,
-            crate::nat::exchange::PROTOCOL,
-        ];
-        if self.stack.kad().mode() == peerglass_kad::Mode::Server {
-            protocols.push(self.network.kad_protocol());
-        }
-        if self.introductions.is_enabled {
+        let mut protocols = self.network.protocols(self.stack.kad().mode());
+        if self.introductions.is_served() {
             protocols.push(crate::streams::members::PROTOCOL);
         }
         protocols.extend(self.reports.as_ref().map(|_| crate::reports::PROTOCOL));

@@ -25,6 +25,8 @@ const ENROLLED: usize = 4096;
 pub(super) struct Introductions {
     /// Whether this node tells receivers of each other.
     pub(super) is_enabled: bool,
+    /// The shares for which their sender has decided that.
+    choices: BTreeMap<Cid, bool>,
     /// The peers that have asked for the members of a swarm, the latest last.
     enrolled: VecDeque<(Cid, PeerId)>,
     downloads: BTreeMap<Tag, Download>,
@@ -52,9 +54,23 @@ impl Introductions {
     pub(super) fn new(is_enabled: bool) -> Self {
         Self {
             is_enabled,
+            choices: BTreeMap::new(),
             enrolled: VecDeque::new(),
             downloads: BTreeMap::new(),
         }
+    }
+
+    /// Sets whether the receivers of `share` learn of each other, or returns it to the default.
+    pub(super) fn choose(&mut self, share: Cid, choice: Option<bool>) {
+        match choice {
+            Some(is_enabled) => self.choices.insert(share, is_enabled),
+            None => self.choices.remove(&share),
+        };
+    }
+
+    /// Returns whether the receivers of any share learn of each other.
+    pub(super) fn is_served(&self) -> bool {
+        self.is_enabled || self.choices.values().any(|is_enabled| *is_enabled)
     }
 
     /// A download of `share`, or of a part of it, begins.
@@ -96,7 +112,8 @@ impl Introductions {
         times.any(|at| now.since(at) < within)
     }
 
-    /// Enrols a peer that has proved that it knows `cid`, and returns the answer for it.
+    /// Enrols a peer that has proved that it knows `cid`, and returns the answer for it. That
+    /// names no peer unless the receivers of `cid` may learn of each other.
     pub(super) fn enrol(
         &mut self,
         env: &mut Env,
@@ -104,6 +121,9 @@ impl Introductions {
         id: PeerId,
         cid: Cid,
     ) -> Vec<u8> {
+        if !*self.choices.get(&cid).unwrap_or(&self.is_enabled) {
+            return Vec::new();
+        }
         self.enrolled.retain(|it| *it != (cid, id));
         let others = self.enrolled.iter().filter(|(share, _)| *share == cid);
         let mut peers = Vec::from_iter(others.filter_map(|(_, id)| env.book.find(id)));

@@ -181,14 +181,8 @@ pub(crate) struct Driver {
 
 impl Driver {
     /// Starts the task, which takes the recorder out of `options`.
-    pub(crate) fn spawn(
-        mut parts: Parts,
-        options: &mut Options,
-    ) -> JoinHandle<std::io::Result<()>> {
+    pub(crate) fn spawn(parts: Parts, options: &mut Options) -> JoinHandle<std::io::Result<()>> {
         let (network, disk, nat) = (options.network, parts.disk, parts.nat);
-        // Without a limit, blocks would wait in the queues of the tasks, where no cancel reaches them.
-        let limit = &mut parts.config.transfer.outstanding_bytes;
-        *limit = limit.or(peerglass_transfer::Config::for_streams().outstanding_bytes);
         let (sender, inputs) = mpsc::channel(INPUTS);
         let id = *parts.swarm.local_peer_id();
         let mut env = Env::new(options, id, parts.seed, sender.clone());

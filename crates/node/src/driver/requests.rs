@@ -22,6 +22,7 @@ use crate::node::Found;
 use crate::profile::Network;
 use crate::reports::Incoming;
 use crate::status::{ContactInfo, JoinReport, PeerInfo, Status, Uploads};
+use crate::way::Way;
 
 /// Something that the API asks.
 #[derive(Debug)]
@@ -103,6 +104,8 @@ pub(crate) enum Request {
     AcceptReports(mpsc::Sender<Incoming>),
     /// Sets whether the receivers of a share are told of each other.
     Introduce(bool),
+    /// Overrides that for one share, until it ends.
+    IntroduceFor(Cid, Option<bool>),
     /// What other peers take from this node.
     Uploads { reply: oneshot::Sender<Uploads> },
     /// Stop.
@@ -167,6 +170,8 @@ pub(crate) struct Wanted {
     pub(crate) sources: Vec<PeerInfo>,
     /// The share that `cid` is or belongs to. Without one, any peer may learn `cid`.
     pub(crate) share: Option<Cid>,
+    /// Whether a download asks for its blocks in the order of the file, and not rarest first.
+    pub(crate) is_in_order: bool,
 }
 
 /// What comes back. The channel is not bounded, but what goes through it is: a progress per block
@@ -175,6 +180,7 @@ pub(crate) struct Wanted {
 pub(crate) enum Answer {
     Arrived {
         from: Option<PeerId>,
+        way: Option<Way>,
     },
     Presence {
         id: PeerId,
