@@ -4,7 +4,10 @@
 
 use serde_json::Value;
 
-use crate::support::{ALONE, Home, Running, field};
+use crate::codes;
+use crate::support::{ALONE, Home, Running, field, tree, until};
+
+mod anywhere;
 
 const MIB: usize = 1 << 20;
 
@@ -19,6 +22,66 @@ fn sent_for_receipt(sender: &mut Running) -> usize {
         let transfer = &serde_json::from_str::<Value>(line).unwrap()["transfer"];
         (transfer["state"] == "received").then(|| transfer["sent"].as_u64().unwrap() as usize)
     })
+}
+
+/// Returns what a node has recorded in `log.jsonl`.
+fn records(home: &Home) -> Vec<Value> {
+    let log = home.text("log.jsonl");
+    Vec::from_iter(log.lines().map(|it| serde_json::from_str(it).unwrap()))
+}
+
+/// Returns the bytes of all blocks that the node of `home` has sent.
+fn given(home: &Home) -> usize {
+    let status = home.json(&["status", "--json"]);
+    let accounts = status["accounts"].as_array().unwrap().iter();
+    accounts
+        .map(|it| it["given"].as_u64().unwrap() as usize)
+        .sum()
+}
+
+/// Has `homes` fetch the share `name` of `here` as `what`, and returns the sender's copies.
+fn copies_for(homes: [Home; 6], here: &Home, name: &str, what: &str, address: &str) -> f64 {
+    let get = ["get", what, "--yes", "-o", "copy", "--bootstrap", address];
+    let gets = homes
+        .each_ref()
+        .map(|it| it.start(&[&get[..], &ALONE].concat()));
+    let original = tree(&here.path(name));
+    for (get, home) in gets.into_iter().zip(&homes) {
+        get.end().fine();
+        assert!(tree(&home.path("copy")) == original);
+    }
+    let size: usize = original.iter().map(|(_, bytes)| bytes.len()).sum();
+    given(here) as f64 / size as f64
+}
+
+#[test]
+fn the_receivers_of_a_code_for_a_folder_swarm() {
+    let here = Home::new();
+    for name in ["folder/a", "folder/b", "folder/in/c", "folder/in/d"] {
+        here.file(name, 3 * MIB);
+    }
+    let (_sender, shared, address) = codes::share(&here, &["folder", "--people=6", "--up=4M"]);
+    let (code, homes) = (field(&shared, "code"), [(); 6].map(|()| Home::new()));
+    // Receivers take turns at redeeming a code, and would not start together.
+    for home in &homes {
+        codes::run(home, &address, &["get", code]).fails(2, &["--yes"]);
+    }
+    let copies = copies_for(homes, &here, "folder", code, &address);
+    assert!((1.0..=3.0).contains(&copies), "{copies}");
+}
+
+#[test]
+fn the_receivers_of_a_cid_from_a_daemon_swarm() {
+    let here = Home::new();
+    here.file("file", 12 * MIB);
+    let mut daemon = here.start(&[&["node", "--up=4M"], &ALONE[..]].concat());
+    daemon.err("serving");
+    let shared = here.json(&["share", "file", "--json", "--network=private"]);
+    let ticket: peerglass_node::Ticket = field(&shared, "ticket").parse().unwrap();
+    let address = format!("{}/p2p/{}", ticket.addresses[0], ticket.peer);
+    let homes = [(); 6].map(|()| Home::new());
+    let copies = copies_for(homes, &here, "file", field(&shared, "cid"), &address);
+    assert!((1.0..=3.0).contains(&copies), "{copies}");
 }
 
 #[test]
@@ -52,6 +115,89 @@ fn a_seeder_serves_later_receivers_until_its_ratio_is_reached() {
     assert!(late.read("copy") == content);
     assert!(sent_for_receipt(&mut sender) < content.len() / 2);
     seeder.end().fine();
+}
+
+#[test]
+fn a_seeder_keeps_to_its_upload_limit() {
+    let (here, early, late) = (Home::new(), Home::new(), Home::new());
+    let content = here.file("file", 8 * MIB);
+    let (mut sender, shared) = here.share(&["file"]);
+    let mut seeder = get(&early, &shared, &["--seed", "--up", "20K"]);
+    seeder.json();
+    sent_for_receipt(&mut sender);
+    // Without its limit the seeder would send most blocks. With it, one takes 50 s.
+    here.run(&["limit", "--up", "8M"]).fine();
+    assert_eq!(get(&late, &shared, &[]).end().fine().json()["sources"], 1);
+    assert!(late.read("copy") == content);
+    assert!(sent_for_receipt(&mut sender) >= content.len());
+}
+
+#[test]
+fn a_seeder_with_time_left_outlives_the_sender() {
+    let (here, early, late) = (Home::new(), Home::new(), Home::new());
+    let content = here.file("file", 8 * MIB);
+    let (sender, shared) = here.share(&["file"]);
+    let mut seeder = get(&early, &shared, &["--seed-time", "600"]);
+    seeder.json();
+    here.run(&["limit", "--up", "20K"]).fine();
+    let receiver = get(&late, &shared, &["--down", "4M"]);
+    until("the receiver has a block of the seeder", || {
+        let status = here.json(&["status", "--json"]);
+        let transfers = status["transfers"].as_array().unwrap().iter();
+        transfers
+            .filter(|it| it["done"].as_u64() >= Some(MIB as u64))
+            .count()
+            == 2
+    });
+    sender.kill();
+    receiver.end().fine();
+    assert!(late.read("copy") == content);
+    seeder.interrupt().fine();
+}
+
+#[test]
+fn a_complete_receiver_stays_for_another_if_the_sender_has_gone() {
+    let (here, fast, slow) = (Home::new(), Home::new(), Home::new());
+    let content = here.file("file", 8 * MIB);
+    let (mut sender, shared) = here.share(&["file", "--up", "4M"]);
+    let second = get(&slow, &shared, &["--down", "1800K"]);
+    let first = get(&fast, &shared, &[]);
+    sent_for_receipt(&mut sender);
+    sender.kill();
+    let said = first.end().fine().err;
+    second.end().fine();
+    assert!(slow.read("copy") == content, "{said}");
+}
+
+#[test]
+fn a_source_that_exits_during_an_upload_is_not_waited_for() {
+    let (here, there) = (Home::new(), Home::new());
+    here.file("file", 8 * MIB);
+    let quic = ["--network=private", "--listen=/ip4/127.0.0.1/udp/0/quic-v1"];
+    let mut sender = here.start(&[&["share", "file", "--json", "--up=1M"], &quic[..]].concat());
+    let shared = sender.json();
+    let receiver = get(&there, &shared, &["--patience=3", "--record=log.jsonl"]);
+    sender.out(|line| line.contains(r#""fetching""#).then_some(()));
+    sender.interrupt().fine();
+    assert_ne!(receiver.end().code, Some(0));
+    let records = records(&there);
+    let first = |kind: &str| records.iter().find(|it| it["kind"] == kind).unwrap();
+    assert_eq!(first("unreachable")["cause"], first("link_down")["seq"]);
+}
+
+#[test]
+fn errors_name_neither_a_ticket_nor_a_daemon_that_the_user_has_not_seen() {
+    let (here, there) = (Home::new(), Home::new());
+    here.file("file", MIB);
+    let (sender, shared, address) = codes::share(&here, &["file"]);
+    let get = ["get", field(&shared, "code"), "--patience=1"];
+    codes::run(&there, &address, &get).fails(2, &["--yes"]);
+    sender.kill();
+    let failed = there.run(&[&get[..], &["--yes"], &ALONE].concat());
+    let said = failed.fails(3, &["by the code", "the sender /ip4/"]).err;
+    assert!(!said.contains("ticket") && !said.contains("pg1"), "{said}");
+    let slow = there.run(&[&get[..], &["--up=5K"]].concat());
+    assert!(!slow.fails(2, &["20K"]).err.contains("stop"));
 }
 
 #[test]
