@@ -322,12 +322,13 @@ impl Client {
             self.walk(number, env);
             next = number + 1;
         }
-        self.assign(env);
+        let usual = Usual::of(&self.links, env.cx.now(), env.config());
+        self.assign(&usual, env);
         self.post_waiting(env);
         self.probe(env);
-        self.hurry(env);
-        self.relocate(env);
-        self.arm(env);
+        self.hurry(&usual, env);
+        self.relocate(&usual, env);
+        self.arm(&usual, env);
     }
 
     /// Lets a fetch look ahead as far as its sources' windows and its bounds allow. It is done when
@@ -519,7 +520,7 @@ impl Client {
 
     /// One timer for each link that owes an answer, and one for each fetch, for the first of its
     /// deadlines.
-    fn arm(&mut self, env: &mut Env<'_, '_>) {
+    fn arm(&mut self, usual: &Usual<'_>, env: &mut Env<'_, '_>) {
         let (now, config) = (env.cx.now(), env.config());
         for session in self.sessions.values() {
             let alone = session.active_sources().nth(1).is_none();
@@ -530,14 +531,11 @@ impl Client {
             }
         }
         // At the end, what is overdue is looked at before it is late.
-        let usual = (self.wants.ready() == 0).then(|| Usual::of(&self.links, now, config));
+        let is_end = self.wants.ready() == 0;
         for (peer, link) in &mut self.links {
             let deadline = link.unarmed_deadline(config);
-            let overdue = usual
-                .as_ref()
-                .filter(|_| !link.alone)
-                .and_then(|usual| link.next_overdue(usual));
-            let Some(at) = overdue.into_iter().chain(deadline).min() else {
+            let overdue = (is_end && !link.alone).then(|| link.next_overdue(usual));
+            let Some(at) = overdue.flatten().into_iter().chain(deadline).min() else {
                 continue;
             };
             if link.armed.is_none_or(|armed| at < armed) {

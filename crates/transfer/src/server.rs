@@ -32,7 +32,7 @@ use self::offers::Offers;
 use crate::ledger::Ledger;
 use crate::lookups::Lookups;
 use crate::outbox::Outbox;
-use crate::wantlist::{Stock, Wantlist};
+use crate::wantlist::{Line, Stock, Wantlist};
 use crate::{Block, Config, Presence, Transfer, Want, WantKind};
 
 #[derive(Clone, Debug, Default)]
@@ -101,7 +101,7 @@ impl Server {
                 out.presence(from, Presence { cid, have }, is_busy, config);
             }
         }
-        self.forget_idle(from);
+        self.review(from);
     }
 
     /// Puts a want on its client's list and in the backlog of lookups. Says whether there was room.
@@ -137,10 +137,6 @@ impl Server {
     fn cancel(&mut self, from: Peer, cid: &Cid) {
         if let Some(list) = self.clients.get_mut(&from) {
             list.withdraw_queued(|want| want.cid == *cid);
-            // The line may have held up offers while it was looked up.
-            if list.get(cid).is_some_and(|it| it.stock == Stock::Unknown) {
-                self.offers.set_waiting(from, true);
-            }
         }
         self.take_line(from, cid);
     }
@@ -181,8 +177,13 @@ impl Server {
         }
     }
 
-    fn forget_idle(&mut self, peer: Peer) {
-        if self.clients.get(&peer).is_some_and(Wantlist::is_idle) && !self.offers.has_any(peer) {
+    /// Notes whether a client whose list has changed waits for an offer, and forgets it if idle.
+    fn review(&mut self, peer: Peer) {
+        let Some(list) = self.clients.get(&peer) else {
+            return;
+        };
+        self.offers.set_waiting(peer, list.is_offerable());
+        if list.is_idle() && !self.offers.has_any(peer) {
             self.offers.leave(peer);
             self.clients.remove(&peer);
         }
@@ -235,6 +236,7 @@ impl Server {
                 Some(size) => self.give(peer, Block { cid: *cid, size }, config, out),
                 None => self.refuse(peer, cid, config, out),
             }
+            self.review(peer);
         }
     }
 
@@ -243,16 +245,13 @@ impl Server {
         let Some(list) = self.clients.get_mut(&peer) else {
             return;
         };
-        let Some(line) = list.get(&cid) else {
+        let Some(Line { want, .. }) = list.get(&cid) else {
             return;
         };
-        let (want, was) = (line.want, line.stock);
-        let waits = want.kind == WantKind::Have && want.is_of_member();
-        if waits || was == Stock::Unknown {
-            self.offers.set_waiting(peer, true);
-        }
         match want.kind {
-            _ if waits => return line.stock = Stock::Here(block.size),
+            WantKind::Have if want.is_of_member() => {
+                return list.set(want, Stock::Here(block.size));
+            }
             WantKind::Have if block.size > config.small_block => {
                 out.presence(peer, Presence { cid, have: true }, false, config);
             }
@@ -262,21 +261,21 @@ impl Server {
             }
         }
         self.take_line(peer, &cid);
-        self.forget_idle(peer);
     }
 
     /// DONT_HAVE is said once for each time it is asked for; the want stays.
     fn refuse(&mut self, peer: Peer, &cid: &Cid, config: &Config, out: &mut Outbox) {
-        let line = self.clients.get_mut(&peer).and_then(|it| it.get(&cid));
-        // A block that has arrived may overtake the answer to an earlier lookup.
-        let Some(line) = line.filter(|it| it.stock == Stock::Unknown) else {
+        let Some(list) = self.clients.get_mut(&peer) else {
             return;
         };
-        line.stock = Stock::Missing;
+        // A block that has arrived may overtake the answer to an earlier lookup.
+        let Some(line) = list.get(&cid).filter(|it| it.stock == Stock::Unknown) else {
+            return;
+        };
+        list.set(line.want, Stock::Missing);
         if line.want.send_dont_have {
             out.presence(peer, Presence { cid, have: false }, false, config);
         }
-        self.offers.set_waiting(peer, true);
     }
 
     /// Sends what is queued, as far as the bound on outstanding bytes allows.
@@ -302,7 +301,7 @@ impl Server {
                 out.block(peer, block, config);
             }
             out.pending(peer, list.queued_bytes());
-            self.forget_idle(peer);
+            self.review(peer);
         }
     }
 

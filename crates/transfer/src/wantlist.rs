@@ -40,6 +40,9 @@ type Queue = BTreeMap<(Reverse<i32>, u64), (Block, Want)>;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Wantlist {
     lines: BTreeMap<Cid, Line>,
+    /// The number of lines that are being looked up, and of those that wait for an offer.
+    unknown: usize,
+    here: usize,
     queue: Queue,
     queued_bytes: u64,
     outstanding: u64,
@@ -55,40 +58,53 @@ impl Wantlist {
         if self.lines.len().max(self.queue.len()) >= limit && !self.lines.contains_key(&want.cid) {
             return false;
         }
-        let line = Line {
-            want: *want,
-            stock: Stock::Unknown,
-        };
-        self.lines.insert(want.cid, line);
+        self.set(*want, Stock::Unknown);
         true
     }
 
-    pub(crate) fn get(&mut self, cid: &Cid) -> Option<&mut Line> {
-        self.lines.get_mut(cid)
+    pub(crate) fn set(&mut self, want: Want, stock: Stock) {
+        self.count(stock, 1);
+        if let Some(old) = self.lines.insert(want.cid, Line { want, stock }) {
+            self.count(old.stock, -1);
+        }
     }
 
-    /// Returns the blocks that wait for an offer, with their priorities. While lookups are pending
-    /// it returns none, because a better one may follow.
-    pub(crate) fn offerable(&self) -> Vec<(Block, i32)> {
-        let mut blocks = Vec::new();
-        for (&cid, line) in &self.lines {
-            match line.stock {
-                Stock::Unknown => return Vec::new(),
-                Stock::Missing => {}
-                Stock::Here(size) => blocks.push((Block { cid, size }, line.want.priority)),
-            }
-        }
-        blocks
+    pub(crate) fn get(&self, cid: &Cid) -> Option<Line> {
+        self.lines.get(cid).copied()
     }
 
     pub(crate) fn take(&mut self, cid: &Cid) -> Option<Line> {
-        self.lines.remove(cid)
+        let line = self.lines.remove(cid)?;
+        self.count(line.stock, -1);
+        Some(line)
+    }
+
+    fn count(&mut self, stock: Stock, change: isize) {
+        let count = match stock {
+            Stock::Unknown => &mut self.unknown,
+            Stock::Missing => return,
+            Stock::Here(_) => &mut self.here,
+        };
+        *count = count.wrapping_add_signed(change);
+    }
+
+    /// Returns whether a block can be offered now. A pending lookup may find a better one.
+    pub(crate) fn is_offerable(&self) -> bool {
+        self.here > 0 && self.unknown == 0
+    }
+
+    /// Returns the blocks that wait for an offer, with their priorities.
+    pub(crate) fn offerable(&self) -> impl Iterator<Item = (Block, i32)> {
+        (self.lines.iter()).filter_map(|(&cid, line)| match line.stock {
+            Stock::Here(size) => Some((Block { cid, size }, line.want.priority)),
+            _ => None,
+        })
     }
 
     /// Takes everything off the list, and gives the names that were on it.
     pub(crate) fn clear(&mut self) -> Vec<Cid> {
         self.queue.clear();
-        self.queued_bytes = 0;
+        (self.queued_bytes, self.unknown, self.here) = (0, 0, 0);
         core::mem::take(&mut self.lines).into_keys().collect()
     }
 

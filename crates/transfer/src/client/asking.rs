@@ -26,9 +26,8 @@ impl Client {
     /// Gives ready wants to sources with room, in DAG order. A source gets as many in a row as its
     /// answer has room for: one message each way then carries them, where dealing them out one by
     /// one would take a message for each.
-    pub(super) fn assign(&mut self, env: &mut Env<'_, '_>) {
+    pub(super) fn assign(&mut self, usual: &Usual<'_>, env: &mut Env<'_, '_>) {
         let backlog = self.backlog();
-        let usual = Usual::of(&self.links, env.cx.now(), env.config());
         let mut room = self.links.values().filter(|link| link.is_free()).count();
         let mut cursor = 0;
         let mut passed = 0;
@@ -40,7 +39,7 @@ impl Client {
             let Some(want) = self.wants.get(&cid) else {
                 continue;
             };
-            let mut candidates = self.candidates(want, backlog, &usual);
+            let mut candidates = self.candidates(want, backlog, usual);
             let session = self.sessions.get(&want.fetches[0]);
             let may_wait = want.is_offered
                 && session.is_some_and(|it| !it.is_starved(usual.now, env.config()));
@@ -53,7 +52,7 @@ impl Client {
                 .find(|candidate| candidate.free && self.is_begun(candidate.peer, env));
             match begun.map_or_else(|| pick(&candidates), |same| Choice::Ask(same.peer)) {
                 Choice::Ask(peer) => {
-                    self.ask(cid, peer, "first to deliver", &usual, env);
+                    self.ask(cid, peer, "first to deliver", usual, env);
                     room -= usize::from(self.links.get(&peer).is_some_and(|link| !link.is_free()));
                 }
                 Choice::Wait if room == 0 => return,
@@ -252,22 +251,21 @@ impl Client {
 
     /// At the end, when nothing is left to ask for, moves wants from sources that are slow, or seem
     /// to have lost them, to others that are idle.
-    pub(super) fn relocate(&mut self, env: &mut Env<'_, '_>) {
+    pub(super) fn relocate(&mut self, usual: &Usual<'_>, env: &mut Env<'_, '_>) {
         while self.links.len() > 1
             && self.wants.ready() == 0
             && self.sessions.values().all(|session| session.looking == 0)
         {
-            let usual = Usual::of(&self.links, env.cx.now(), env.config());
             let Some(Move {
                 cid,
                 from,
                 to,
                 overdue,
-            }) = self.best_move(&usual, env)
+            }) = self.best_move(usual, env)
             else {
                 return;
             };
-            self.move_want(cid, (from, to), overdue, &usual, env);
+            self.move_want(cid, (from, to), overdue, usual, env);
         }
     }
 

@@ -22,11 +22,10 @@ const WATCHED: usize = 8;
 impl Client {
     /// Looks for other uploaders of the leaves that hold up a fetch, and declines offers of the
     /// leaves that arrive in time.
-    pub(super) fn hurry(&mut self, env: &mut Env<'_, '_>) {
+    pub(super) fn hurry(&mut self, usual: &Usual<'_>, env: &mut Env<'_, '_>) {
         if !self.sessions.values().any(Session::is_swarming) {
             return;
         }
-        let usual = Usual::of(&self.links, env.cx.now(), env.config());
         let mut acts = Vec::new();
         for (from, link) in &self.links {
             let earlier = link.asks().take_while(|it| it.at < usual.now);
@@ -34,9 +33,9 @@ impl Client {
                 let Some(want) = self.wants.get(&ask.cid).filter(|it| it.is_offered) else {
                     continue;
                 };
-                let left = self.delay(want, (link, index), &usual, env);
+                let left = self.delay(want, (link, index), usual, env);
                 if left.is_some() || want.told.len() > 1 {
-                    acts.push((ask.cid, *from, left, link.is_overdue(index, &usual)));
+                    acts.push((ask.cid, *from, left, link.is_overdue(index, usual)));
                 }
             }
         }
@@ -47,7 +46,7 @@ impl Client {
             };
             // A block that does not move may never come.
             let left = if is_overdue { Duration::MAX } else { left };
-            match self.faster_source(&cid, left, &usual) {
+            match self.faster_source(&cid, left, usual) {
                 Some(to) => {
                     let fetch = self.wants.get(&cid).map(|want| want.fetches[0]);
                     if let Some(session) = fetch.and_then(|it| self.sessions.get_mut(&it)) {
@@ -56,7 +55,7 @@ impl Client {
                     if is_overdue {
                         self.links.entry(from).and_modify(Link::punish);
                     }
-                    self.move_want(cid, (from, to), is_overdue, &usual, env);
+                    self.move_want(cid, (from, to), is_overdue, usual, env);
                 }
                 None => self.post(cid, env),
             }

@@ -15,7 +15,7 @@ const COUNTED: usize = 4096;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Offers {
     members: BTreeMap<Peer, Member>,
-    /// The members that may want a block that is here.
+    /// The members that can be offered a block.
     waiting: BTreeSet<Peer>,
     /// The offers that count towards the limit, oldest first, and their bytes.
     open: BTreeMap<u64, (Peer, Cid)>,

@@ -25,6 +25,7 @@ use super::Server;
 use super::offers::Member;
 use super::slots::SLOT;
 use crate::outbox::Outbox;
+use crate::wantlist::Wantlist;
 use crate::{Block, Config, Presence, Timer, Transfer, Want, WantKind};
 
 /// For this many turns of all members, it counts against one that it has kept its last block.
@@ -65,7 +66,6 @@ impl Server {
         self.offers.expire(now);
         while let Some(peer) = self.next(&is_sending, now, config) {
             let (blocks, is_busy) = (self.choose(peer), self.offers.is_crowded());
-            self.offers.set_waiting(peer, !blocks.is_empty());
             for block @ Block { cid, .. } in blocks {
                 if is_busy {
                     self.offers.add(peer, block, now);
@@ -73,7 +73,7 @@ impl Server {
                 out.presence(peer, Presence { cid, have: true }, is_busy, config);
                 self.take_line(peer, &cid);
             }
-            self.forget_idle(peer);
+            self.review(peer);
         }
         if let Some((at, peer)) = self.offers.deadline()
             && at > now
@@ -115,10 +115,8 @@ impl Server {
     /// Returns the blocks of one slot for `peer`: those that we have uploaded least often, and
     /// among them the rarest, which the most clients want. Ties keep the order of the file.
     fn choose(&self, peer: Peer) -> Vec<Block> {
-        let mut blocks = self
-            .clients
-            .get(&peer)
-            .map_or(Vec::new(), |it| it.offerable());
+        let list = self.clients.get(&peer).into_iter();
+        let mut blocks = Vec::from_iter(list.flat_map(Wantlist::offerable));
         blocks.sort_by_cached_key(|(block, priority)| {
             let uploads = self.offers.uploads(&block.cid);
             (
