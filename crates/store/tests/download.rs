@@ -491,6 +491,15 @@ fn a_sharded_directory_fills_an_empty_one_and_is_completed_unless_other_things_l
 }
 
 #[test]
+fn a_block_with_links_is_passed_on_before_the_download_ends() {
+    let world = World::new();
+    let download = world.begin(world.import(&noise("node", 2500))).unwrap();
+    let root = world.block(*download.root());
+    download.accept(&root).unwrap();
+    assert_eq!(download.read(root.cid()).as_ref(), Some(root.data()));
+}
+
+#[test]
 fn a_leaf_is_passed_on_as_soon_as_it_is_written_and_not_after_it_was_changed() {
     let world = World::new();
     let bytes = noise("passed on", 2500);

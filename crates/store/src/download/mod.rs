@@ -283,10 +283,14 @@ impl Download {
         Ok(Some(local))
     }
 
-    /// The bytes of a leaf that is in place, for others who want it too.
+    /// The bytes of a block that has arrived and that the store may not know yet, for others who
+    /// want it too.
     #[must_use]
     pub fn read(&self, cid: &Cid) -> Option<Bytes> {
         let mut state = self.lock();
+        if let Some(node) = state.recent.get(cid) {
+            return Some(node.clone());
+        }
         let block = state.plan.find(cid)?;
         let home = state.plan.home(block)?;
         let file = state.output.file(home.file).ok()??;
