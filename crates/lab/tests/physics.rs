@@ -214,22 +214,29 @@ fn under_faults_no_link_is_overloaded_and_no_byte_leaves_a_peer_that_is_down() {
     assert!(interrupted > 0, "no crash has met a block");
 }
 
-#[test]
-fn a_link_on_which_a_block_takes_ten_minutes_delivers_it_once() {
-    let text = r#"title = "a slow link"
+fn one_download(size: &str, up: &str, duration: &str) -> Run<Vec<Record>> {
+    let text = format!(
+        r#"title = "one download"
         peers = 4
-        duration = "30 min"
-        network = { up = "14 kbit/s" }
+        duration = "{duration}"
+        network = {{ up = "{up}" }}
         [[content]]
         name = "file"
-        size = "2 MiB"
+        size = "{size}"
         publishers = 1
         publish_at = "15 s"
         fetchers = 1
-        fetch_at = "20 s""#;
-    let scenario = Scenario::parse(text, Path::new("slow.toml")).expect("it is valid");
+        fetch_at = "20 s""#
+    );
+    let scenario = Scenario::parse(&text, Path::new("one.toml")).expect("it is valid");
     let mut run = Run::new(scenario, 1, Vec::new()).expect("it can be run");
     run.run(|_| ());
+    run
+}
+
+#[test]
+fn a_link_on_which_a_block_takes_ten_minutes_delivers_it_once() {
+    let run = one_download("2 MiB", "14 kbit/s", "30 min");
     let summary = run.summary();
     assert_eq!(summary.contents[0].whole, 1);
     assert!((summary.messages["BLOCK"].bytes as f64) < 2.1 * MIB);
@@ -247,20 +254,7 @@ fn a_misspelt_transport_is_named() {
 
 #[test]
 fn blocks_that_waited_for_their_stream_are_matched_with_their_wants() {
-    let text = r#"title = "one download"
-        peers = 4
-        duration = "60 s"
-        network = { up = "8 Mbit/s" }
-        [[content]]
-        name = "file"
-        size = "24 MiB"
-        publishers = 1
-        publish_at = "15 s"
-        fetchers = 1
-        fetch_at = "20 s""#;
-    let scenario = Scenario::parse(text, Path::new("one.toml")).expect("it is valid");
-    let mut run = Run::new(scenario, 1, Vec::new()).expect("it can be run");
-    run.run(|_| ());
+    let run = one_download("24 MiB", "8 Mbit/s", "60 s");
     let (mut pairs, mut exchanges) = (Pairs::default(), Vec::new());
     let mut anomalies = Anomalies::new(Source::Sim, HORIZON);
     let records: Vec<Record> = run.into_recorder().expect("a list takes all");

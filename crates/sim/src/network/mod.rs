@@ -115,7 +115,7 @@ pub struct Packet {
     pub from: Peer,
     /// Its receiver.
     pub to: Peer,
-    /// The sender's counter for it: its dice.
+    /// The sender's counter for it, which seeds its RNG.
     pub order: u64,
 }
 
@@ -137,7 +137,7 @@ pub enum Verdict {
     Lost(DropCause),
 }
 
-/// Sets the dice of packets apart from those of handlers.
+/// Separates the RNGs of packets from those of handlers.
 const PACKETS: u64 = 0x7061_636b_6574_7321;
 const RETURNS: u64 = 0x7265_7475_726e_7321;
 const DISTANCES: u64 = 0x6469_7374_616e_6365;
@@ -195,11 +195,11 @@ impl Network {
         packet: &Packet,
         bad: Option<&mut bool>,
     ) -> Verdict {
-        let mut dice = Rng::for_step(seed ^ PACKETS, packet.from, packet.order);
-        if bad.is_some_and(|bad| self.loss.lose(bad, &mut dice)) {
+        let mut rng = Rng::for_step(seed ^ PACKETS, packet.from, packet.order);
+        if bad.is_some_and(|bad| self.loss.lose(bad, &mut rng)) {
             return Verdict::Lost(DropCause::Loss);
         }
-        let after = self.transit(curve, seed, packet, &mut dice);
+        let after = self.transit(curve, seed, packet, &mut rng);
         if self.impairment.is_none() {
             Verdict::Arrives {
                 after,
@@ -207,7 +207,7 @@ impl Network {
                 corrupt: false,
             }
         } else {
-            self.impaired(curve, seed, packet, after, &mut dice)
+            self.impaired(curve, seed, packet, after, &mut rng)
         }
     }
 
@@ -220,11 +220,11 @@ impl Network {
         packet: &Packet,
         bad: &mut bool,
     ) -> Option<Duration> {
-        let mut dice = Rng::for_step(seed ^ PACKETS, packet.from, packet.order);
-        if self.loss.lose(bad, &mut dice) {
+        let mut rng = Rng::for_step(seed ^ PACKETS, packet.from, packet.order);
+        if self.loss.lose(bad, &mut rng) {
             None
         } else {
-            Some(self.transit(curve, seed, packet, &mut dice))
+            Some(self.transit(curve, seed, packet, &mut rng))
         }
     }
 
@@ -242,32 +242,32 @@ impl Network {
         seed: u64,
         packet: &Packet,
         after: Duration,
-        dice: &mut Rng,
+        rng: &mut Rng,
     ) -> Verdict {
-        let after = after.saturating_add(self.impairment.hold(dice));
-        let copy = self.impairment.duplicates(dice).then(|| {
-            self.transit(curve, seed, packet, dice)
-                .saturating_add(self.impairment.hold(dice))
+        let after = after.saturating_add(self.impairment.hold(rng));
+        let copy = self.impairment.duplicates(rng).then(|| {
+            self.transit(curve, seed, packet, rng)
+                .saturating_add(self.impairment.hold(rng))
         });
         Verdict::Arrives {
             after,
             copy,
-            corrupt: self.impairment.corrupts(dice),
+            corrupt: self.impairment.corrupts(rng),
         }
     }
 
-    /// How long a packet with these dice is on its way.
+    /// How long a packet with this RNG is on its way.
     #[inline]
     fn transit(
         &self,
         curve: Option<&Curve>,
         seed: u64,
         packet: &Packet,
-        dice: &mut Rng,
+        rng: &mut Rng,
     ) -> Duration {
         self.spread
-            .draw(&self.latency, curve, seed, packet, dice)
-            .saturating_add(self.jitter.draw(dice))
+            .draw(&self.latency, curve, seed, packet, rng)
+            .saturating_add(self.jitter.draw(rng))
     }
 
     /// How long a packet from one peer to another is on its way when nothing holds it up.
@@ -279,9 +279,9 @@ impl Network {
         to: Peer,
     ) -> Duration {
         let packet = Packet { from, to, order: 0 };
-        let mut dice = Rng::for_step(seed ^ DISTANCES, from, u64::from(to.0));
+        let mut rng = Rng::for_step(seed ^ DISTANCES, from, u64::from(to.0));
         self.spread
-            .draw(&self.latency, curve, seed, &packet, &mut dice)
+            .draw(&self.latency, curve, seed, &packet, &mut rng)
     }
 
     /// How long after `packet` arrived in vain its sender hears of it. `None` for never.
@@ -301,8 +301,8 @@ impl Network {
             Detection::Never => None,
             Detection::After(delay) => Some(delay),
             Detection::RoundTrip => {
-                let mut dice = Rng::for_step(seed ^ RETURNS, packet.from, packet.order);
-                Some(self.transit(curve, seed, packet, &mut dice))
+                let mut rng = Rng::for_step(seed ^ RETURNS, packet.from, packet.order);
+                Some(self.transit(curve, seed, packet, &mut rng))
             }
         }
     }
