@@ -253,14 +253,21 @@ impl Client {
             return;
         };
         want::add(&mut want.tried, from);
+        let had_promised = want.haves.contains(&from);
         want.haves.retain(|have| *have != from);
         let was_asked = want.asked == Some(from);
         let fetches = want.fetches.clone();
         if was_asked {
-            // Left as a want-block, it would be served later, after another source was asked.
             if let Some(link) = self.links.get_mut(&from) {
-                env.out
-                    .watch(from, cid, link.next_priority(want.is_offered));
+                if had_promised {
+                    // It would say HAVE again at once, and keep the want from other sources.
+                    want.told.retain(|told| *told != from);
+                    env.out.cancel(from, cid);
+                } else {
+                    // Left as a want-block, it would be served after another source was asked.
+                    let priority = link.next_priority(want.is_offered);
+                    env.out.watch(from, cid, priority);
+                }
                 link.withdraw(&cid, env.config());
             }
             self.wants.make_ready(&cid);

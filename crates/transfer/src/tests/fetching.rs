@@ -212,6 +212,18 @@ fn dont_have_moves_the_want_to_the_next_source() {
 }
 
 #[test]
+fn a_source_that_refuses_a_block_after_its_have_is_not_believed_again() {
+    let mut bench = Bench::new();
+    bench.fetch(node(0), &[A]);
+    bench.presence(A, node(0), false);
+    bench.presence(A, node(0), true);
+    bench.presence(A, node(0), false);
+    assert_eq!(bench.wants(), [(A, 'C', node(0))]);
+    bench.presence(A, node(0), true);
+    assert_eq!(bench.wants(), []);
+}
+
+#[test]
 fn a_late_answer_moves_the_want_and_is_still_welcome() {
     let mut bench = Bench::new();
     bench.fetch(node(0), &[A, B]);
