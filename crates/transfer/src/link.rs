@@ -156,10 +156,14 @@ impl Link {
         self.filling && self.asks.len() < self.window as usize
     }
 
-    /// Whether it is known to answer, and nothing that it owes is in doubt: then wants of others
-    /// may be moved to it.
+    /// Whether it is available and known to answer: then wants of others may be moved to it.
     pub(crate) fn is_sound(&self, usual: &Usual<'_>) -> bool {
-        self.is_free() && self.doubts == 0 && self.latency.is_some() && !self.is_overdue(0, usual)
+        self.latency.is_some() && self.is_available(usual)
+    }
+
+    /// Whether it has room for a want, and nothing that it owes is in doubt.
+    pub(crate) fn is_available(&self, usual: &Usual<'_>) -> bool {
+        self.is_free() && self.doubts == 0 && !self.is_overdue(0, usual)
     }
 
     /// When one more block is expected, if it is asked for now. A source that was never asked looks

@@ -84,7 +84,7 @@ impl Client {
     fn faster_source(&self, cid: &Cid, left: Duration, usual: &Usual<'_>) -> Option<Peer> {
         let want = self.wants.get(cid)?;
         let is_faster = |peer: &&Peer| {
-            let link = self.links.get(peer).filter(|link| link.is_free());
+            let link = self.links.get(peer).filter(|link| link.is_available(usual));
             link.is_some_and(|link| 2 * self.time_of(link, usual) < left)
         };
         let mut others = want.haves.iter().filter(|it| want.asked != Some(**it));
