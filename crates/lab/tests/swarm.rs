@@ -146,6 +146,21 @@ fn the_last_receiver_finishes_near_the_bound_with_few_duplicates() {
 }
 
 #[test]
+fn new_blocks_do_not_wait_at_members_with_slow_uplinks() {
+    for receivers in sized(vec![4, 12], vec![4, 12, 30]) {
+        let (half, all) = (1 + receivers / 2, 1 + receivers);
+        let swarm = Swarm::of(receivers)
+            .with(&format!("1..{half}"), -1.0, &throttle(5.0))
+            .with(&format!("{half}..{all}"), -1.0, &throttle(40.0));
+        let most = if receivers < 30 { 1.4 } else { 1.7 };
+        for it in (0..sized(1, 5)).map(|seed| swarm.run(seed)) {
+            assert_eq!(it.whole, receivers);
+            assert!(it.longest < most && it.duplicates < 0.1, "{it:?}");
+        }
+    }
+}
+
+#[test]
 fn a_member_that_is_slow_only_takes_corrupts_or_stalls_costs_the_others_little() {
     let faults = [
         (-1.0, throttle(0.5)),

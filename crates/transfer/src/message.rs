@@ -4,16 +4,20 @@
 //! *delta*, or occasionally the *full* list), and the other side sends blocks and presences
 //! whenever it has them. One message may carry all of these.
 //!
-//! Swarms need two signals that Bitswap lacks. Both are values of existing fields, to which other
-//! implementations attach no meaning: a band of priorities, and the largest `pendingBytes`.
+//! Swarms need three signals that Bitswap lacks. All are values of existing fields, to which other
+//! implementations attach no meaning: a band of priorities, the priority of a cancel, and the
+//! largest `pendingBytes`.
 
 use core::ops::Range;
+use core::time::Duration;
 
 use peerglass_core::{Describe, Fields, Value};
 use peerglass_store::Cid;
 
 /// The priorities of a member's wants. Kubo counts down from 2^31, and Helia uses 1.
 pub(crate) const MEMBER_PRIORITIES: Range<i32> = 1 << 29..1 << 30;
+/// The priorities with which a member's cancel reports its upload time, in milliseconds.
+pub(crate) const UPLOAD_TIMES: Range<i32> = 1..MEMBER_PRIORITIES.start;
 /// The `pending_bytes` of a busy message.
 pub(crate) const BUSY: u32 = i32::MAX.unsigned_abs();
 
@@ -80,6 +84,12 @@ impl Want {
     /// cancel then says that the block has arrived from the receiver.
     pub(crate) fn is_of_member(&self) -> bool {
         MEMBER_PRIORITIES.contains(&self.priority)
+    }
+
+    /// Returns how long a member takes to upload 1 MiB, if this is a cancel that reports it.
+    pub(crate) fn upload_time(&self) -> Option<Duration> {
+        let is_reported = self.cancel && UPLOAD_TIMES.contains(&self.priority);
+        is_reported.then(|| Duration::from_millis(self.priority.unsigned_abs().into()))
     }
 }
 

@@ -14,12 +14,13 @@
 //!                                    held      held      held      none under way
 //! ```
 
+use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::{Cx, Peer};
 use peerglass_store::Cid;
 
-use crate::message::{BUSY, MEMBER_PRIORITIES};
+use crate::message::{BUSY, MEMBER_PRIORITIES, UPLOAD_TIMES};
 use crate::{Block, Config, Message, Presence, Transfer, Want, WantKind};
 
 /// About how many bytes a presence takes on the wire, and a want, and what a block takes beyond its
@@ -80,6 +81,13 @@ impl Outbox {
 
     pub(crate) fn cancel(&mut self, peer: Peer, cid: Cid) {
         self.cancel_with(peer, cid, 0);
+    }
+
+    /// Cancels a want at a member of a swarm, and reports our [upload time](Want::upload_time).
+    pub(crate) fn unpost(&mut self, peer: Peer, cid: Cid, upload_time: Option<Duration>) {
+        let millis = upload_time.and_then(|it| i32::try_from(it.as_millis()).ok());
+        let priority = millis.filter(|it| UPLOAD_TIMES.contains(it));
+        self.cancel_with(peer, cid, priority.unwrap_or(0));
     }
 
     /// Tells a member of a swarm that its block has arrived.

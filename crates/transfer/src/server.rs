@@ -92,6 +92,9 @@ impl Server {
                 let acknowledged = (want.cancel && want.is_of_member()).then(|| cx.now());
                 self.offers.end(from, &want.cid, acknowledged);
             }
+            if let Some(time) = want.upload_time() {
+                self.offers.set_upload_time(from, time);
+            }
             if want.cancel {
                 self.cancel(from, &want.cid);
             } else if !self.put(from, want, config) && want.send_dont_have {

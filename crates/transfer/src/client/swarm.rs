@@ -171,6 +171,8 @@ impl Client {
                 peers.retain(|peer| !others.contains(peer));
             }
         }
-        others.iter().for_each(|peer| env.out.cancel(*peer, cid));
+        for peer in others {
+            env.out.unpost(peer, cid, env.server.upload_time());
+        }
     }
 }

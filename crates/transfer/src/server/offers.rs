@@ -1,6 +1,7 @@
 //! [`Offers`]: the blocks that an uploader has offered to the members of a swarm, and that are not
 //! yet acknowledged. [`swarm`](super::swarm) describes the exchange.
 
+use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use peerglass_core::{Peer, Time};
@@ -39,6 +40,8 @@ pub(super) struct Member {
     /// The number and the block of its latest offer.
     latest: Option<(u64, Cid)>,
     acknowledged: u64,
+    /// How long it says that it takes to upload a [`SLOT`].
+    upload_time: Option<Duration>,
 }
 
 impl Member {
@@ -87,6 +90,20 @@ impl Offers {
     pub(super) fn since_turn(&self, member: &Member) -> (u64, Option<Cid>) {
         let (number, block) = member.latest.unzip();
         (1 + self.made - number.unwrap_or(0), block)
+    }
+
+    pub(super) fn upload_time(&self) -> Option<Duration> {
+        self.slots.upload_time()
+    }
+
+    pub(super) fn set_upload_time(&mut self, peer: Peer, time: Duration) {
+        (self.members.entry(peer)).and_modify(|it| it.upload_time = Some(time));
+    }
+
+    /// Returns whether `member` uploads at less than half our rate. It is not compared with other
+    /// members, so that one that lies cannot make the others look slow.
+    pub(super) fn is_slow(&self, member: &Member) -> bool {
+        (member.upload_time.zip(self.upload_time())).is_some_and(|(its, ours)| its > 2 * ours)
     }
 
     pub(super) fn has_any(&self, peer: Peer) -> bool {

@@ -96,13 +96,15 @@ impl Slots {
         }
     }
 
+    /// Returns how long a [`SLOT`] takes if it has the uplink to itself, once that is measured.
+    pub(super) fn upload_time(&self) -> Option<Duration> {
+        (self.shortest < Duration::MAX).then(|| self.shortest.min(self.timeout / TIMEOUT))
+    }
+
     /// Returns how long after an offer of `bytes` the next may follow. Uploads that begin together
     /// also end together, and leave the uplink idle.
     pub(super) fn spacing(&self, bytes: u64) -> Duration {
-        let round = match self.shortest {
-            Duration::MAX => Duration::ZERO,
-            shortest => shortest.min(self.timeout / TIMEOUT),
-        };
+        let round = self.upload_time().unwrap_or_default();
         round.mul_f64(SPACING * bytes as f64 / self.limit as f64)
     }
 

@@ -16,24 +16,33 @@
 //! offers travel in [busy](crate::Message::is_busy) messages. All of this needs two members: a
 //! single one is served as it asks, like every other client.
 
+use core::cell::LazyCell;
 use core::cmp::Reverse;
+use core::time::Duration;
 
 use peerglass_core::{Cx, Peer, Time};
 use peerglass_store::Cid;
 
-use super::Server;
 use super::offers::Member;
 use super::slots::SLOT;
+use super::{Server, Wanted};
 use crate::outbox::Outbox;
 use crate::wantlist::Wantlist;
 use crate::{Block, Config, Presence, Timer, Transfer, Want, WantKind};
 
 /// For this many turns of all members, it counts against one that it has kept its last block.
 const RECENT_ROUNDS: u64 = 2;
+/// A block that most members want goes to fast ones until we have uploaded it this often.
+const FIRST_UPLOADS: u32 = 3;
 
 impl Server {
     pub(crate) fn members(&self) -> impl Iterator<Item = Peer> {
         self.offers.members()
+    }
+
+    /// Returns how long it takes us to upload 1 MiB to a member, once that is measured.
+    pub(crate) fn upload_time(&self) -> Option<Duration> {
+        self.offers.upload_time()
     }
 
     /// Returns whether a message to `peer` would wait behind a block.
@@ -87,17 +96,20 @@ impl Server {
     /// Returns the member whose turn it is: the one that has waited longest, weighted by the
     /// number of blocks that it lacks, so that latecomers catch up. A member comes last if
     ///
+    /// - it is slow to upload, while we have a block that has yet to spread;
     /// - it has an offer already;
     /// - it `is_sending` a block to us, behind which its answer would wait;
     /// - most members still want a block that it got lately, so it is slow or only takes.
     fn next(&self, is_sending: impl Fn(Peer) -> bool, now: Time, config: &Config) -> Option<Peer> {
         let members = self.offers.members().len();
+        let has_new = LazyCell::new(|| self.wanted.iter().any(|it| self.is_new(it)));
         let rank = |(peer, member): &(Peer, &Member)| {
             let (turns, block) = self.offers.since_turn(member);
             let is_recent = turns < RECENT_ROUNDS * members as u64;
             let has_kept = is_recent && block.is_some_and(|it| self.wanted_by(&it) > members / 2);
             let need = turns * self.wantlist_len(*peer) as u64;
             (
+                self.offers.is_slow(member) && *has_new,
                 member.has_offers(),
                 is_sending(*peer),
                 has_kept,
@@ -106,6 +118,12 @@ impl Server {
         };
         let candidates = self.offers.candidates(now, config.wantlist);
         candidates.min_by_key(rank).map(|(peer, _)| peer)
+    }
+
+    fn is_new(&self, (cid, wanted): (&Cid, &Wanted)) -> bool {
+        wanted.is_here
+            && wanted.by.len() > self.offers.members().len() / 2
+            && self.offers.uploads(cid) < FIRST_UPLOADS
     }
 
     fn wanted_by(&self, cid: &Cid) -> usize {
