@@ -26,7 +26,8 @@
 //! later than that by four mean deviations of the latency (RFC 6298) it may be asked of another
 //! ([`Link::is_overdue`]). Less would be impatience: every want that is moved although its answer
 //! is on the way is a block sent twice. A stream loses nothing and reports its progress, so there a
-//! want is overdue only if two reports have failed to come.
+//! want is overdue only if two reports have failed to come. If a block stops midway for [`STALL`],
+//! all wants are overdue, however long they would have taken.
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -55,6 +56,10 @@ const NEXT_BYTES_ALONE: Duration = Duration::from_secs(30);
 const LONGEST_BLOCK: Duration = Duration::from_secs(180);
 /// A block that has grown by this many bytes a second may take longer: many peers share a slow link.
 const SLOWEST: u64 = 500;
+/// A block that does not grow for this long, plus the time of a [`FRAME`], has stalled.
+const STALL: Duration = PROGRESS_INTERVAL.saturating_mul(4);
+/// Encrypted TCP hands on this many bytes at once.
+const FRAME: u64 = 64 << 10;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ask {
@@ -261,13 +266,16 @@ impl Link {
         } else {
             usual.latency / 4
         };
-        let mut expected = self.expected(index, ask, usual);
-        if usual.config.has_streams() {
-            let reached = ask.at + self.latency.unwrap_or(usual.latency);
-            let alive = self.partial.map_or(self.heard, |it| it.at.max(self.heard));
-            expected = expected.max(alive.max(reached) + 2 * PROGRESS_INTERVAL);
+        let margin = deviation.max(usual.config.move_gain);
+        let expected = self.expected(index, ask, usual);
+        if !usual.config.has_streams() {
+            return Some(expected + margin);
         }
-        Some(expected + deviation.max(usual.config.move_gain))
+        let reached = ask.at + self.latency.unwrap_or(usual.latency);
+        let alive = self.partial.map_or(self.heard, |it| it.at.max(self.heard));
+        let overdue = expected.max(alive.max(reached) + 2 * PROGRESS_INTERVAL) + margin;
+        let stalled = (self.partial).map(|it| alive.max(ask.at) + STALL + span(FRAME, it.rate));
+        Some(overdue.min(stalled.unwrap_or(Time::MAX)))
     }
 
     fn expected(&self, index: usize, ask: &Ask, usual: &Usual<'_>) -> Time {

@@ -89,3 +89,19 @@ fn a_block_that_trickles_in_is_not_late_until_it_stops_or_never_ends() {
     assert_eq!(link.deadline(&config), Some(end));
     assert_eq!(link.late(end, &config), (vec![leaf(0)], true));
 }
+
+#[test]
+fn a_slow_block_is_overdue_soon_after_it_stops_growing() {
+    let config = Config::for_streams();
+    let (mut link, mut now, _) = busy(100 << 10, Duration::from_millis(50), 10);
+    let is_overdue = |link: &Link, now| {
+        let links = Links::from([(Peer(1), link.clone())]);
+        link.is_overdue(0, &Usual::of(&links, now, &config))
+    };
+    for report in 1..4 {
+        now += PROGRESS_INTERVAL;
+        assert!(link.receiving(report * (50 << 10), now));
+    }
+    assert!(!is_overdue(&link, now + Duration::from_secs(2)));
+    assert!(is_overdue(&link, now + Duration::from_secs(3)));
+}
