@@ -94,6 +94,8 @@ pub(crate) struct Link {
     /// Whether the window is being filled: from when a message's worth of room is there until there
     /// is none.
     filling: bool,
+    /// When the window was last full. It grows with the answers to the wants up to then.
+    filled: Option<Time>,
     pace: Pace,
     partial: Option<Partial>,
     latency: Option<Duration>,
@@ -126,6 +128,7 @@ impl Link {
             sent: 0,
             window: config.window_start.max(1),
             filling: true,
+            filled: None,
             pace: Pace::default(),
             partial: None,
             latency: None,
@@ -311,7 +314,9 @@ impl Link {
             ahead,
             overtaken: None,
         });
-        self.filling &= self.asks.len() < self.window as usize;
+        if self.asks.len() >= self.window as usize {
+            (self.filling, self.filled) = (false, Some(now));
+        }
     }
 
     /// The want is no longer outstanding; an answer may still come.
@@ -413,8 +418,8 @@ impl Link {
         let Some(index) = self.asks.iter().position(|ask| ask.cid == *cid) else {
             return false;
         };
-        let was_full = !self.is_free();
         if let Some(ask) = self.asks.remove(index) {
+            let was_full = self.filled >= Some(ask.at);
             self.pace.delivered(size, ask.at, self.base, now);
             self.steer(now.since(ask.at), ask.ahead, was_full, config);
             for earlier in self

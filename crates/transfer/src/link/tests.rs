@@ -105,3 +105,21 @@ fn a_slow_block_is_overdue_soon_after_it_stops_growing() {
     assert!(!is_overdue(&link, now + Duration::from_secs(2)));
     assert!(is_overdue(&link, now + Duration::from_secs(3)));
 }
+
+#[test]
+fn the_window_doubles_each_round_trip_even_if_all_its_blocks_come_at_once() {
+    let config = Config::for_streams();
+    let mut link = Link::new(Time::ZERO, &config);
+    let mut next = 0;
+    for (round, window) in (1..).zip([16, 32, 64]) {
+        let asked = next;
+        while link.is_free() {
+            link.ask(leaf(next), Time::from_millis(100 * (round - 1)), &config);
+            next += 1;
+        }
+        for number in asked..next {
+            link.delivered(&leaf(number), 2000, Time::from_millis(100 * round), &config);
+        }
+        assert_eq!(link.window(), window);
+    }
+}
