@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use peerglass_core::{Peer, Time};
 use peerglass_store::Cid;
 
-use super::slots::{SLOT, Sample, Slots};
+use super::slots::{SLOT, Sample, Slots, weight};
 use crate::Block;
 
 /// The number of blocks whose uploads are counted. It exceeds what a fetch looks ahead.
@@ -144,7 +144,7 @@ impl Offers {
         self.made += 1;
         let offer = Offer {
             number: self.made,
-            size: block.size.into(),
+            size: weight(block),
             at: now,
             is_sent: false,
             acknowledged: [self.acknowledged, member.acknowledged],

@@ -13,8 +13,13 @@ use core::time::Duration;
 
 use peerglass_core::Time;
 
+use crate::Block;
+
 /// The bytes that one receiver is offered at once: a large block, or many small ones.
 pub(super) const SLOT: u64 = 1 << 20;
+/// The most blocks in a slot. A fetch looks only 512 ahead, and if all of those are on offer, the
+/// seeder can only repeat them.
+const BLOCKS_PER_SLOT: u64 = 32;
 /// What exceeds 1 finds free capacity, and covers the round trips between two uploads.
 const GAIN: f64 = 1.7;
 /// The gain until uploads slow each other down.
@@ -31,6 +36,11 @@ const LONGEST_GUESS: Duration = Duration::from_secs(16);
 const TIMEOUT: u32 = 4;
 /// After this many rounds, the measurement starts over with one upload, because links change.
 const ROUNDS: u32 = 64;
+
+/// Returns the bytes of a slot that a block takes.
+pub(super) fn weight(block: Block) -> u64 {
+    u64::from(block.size).max(SLOT / BLOCKS_PER_SLOT)
+}
 
 /// A block that was acknowledged.
 pub(super) struct Sample {

@@ -24,7 +24,7 @@ use peerglass_core::{Cx, Peer, Time};
 use peerglass_store::Cid;
 
 use super::offers::Member;
-use super::slots::SLOT;
+use super::slots::{SLOT, weight};
 use super::{Server, Wanted};
 use crate::outbox::Outbox;
 use crate::wantlist::Wantlist;
@@ -146,7 +146,7 @@ impl Server {
         let mut bytes = 0;
         let fits = |block: &Block| {
             let has_room = bytes < SLOT;
-            bytes += u64::from(block.size);
+            bytes += weight(*block);
             has_room
         };
         let blocks = blocks.into_iter().map(|(block, _)| block);

@@ -101,6 +101,15 @@ fn members_of_a_swarm_of_small_files_take_a_part_of_the_load() {
 }
 
 #[test]
+fn four_receivers_of_tiny_files_cost_the_seeder_under_two_copies() {
+    let mut net = swarm(&Dag::file(1500, 4000, 1500), &[Fault::None; 4]);
+    net.run(Duration::from_secs(600));
+    assert!(net.hosts[1..].iter().all(|it| it.done.len() == 1));
+    let copies = f64::from(net.hosts[0].blocks_sent) / 1500.0;
+    assert!(copies < 2.0, "{copies}");
+}
+
+#[test]
 fn a_tiny_first_block_does_not_make_an_uploader_take_its_link_for_slow() {
     let [usual, mixed] = [1 << 20, 100].map(|first| {
         let mut dag = Dag::file(24, 1 << 20, 100);
