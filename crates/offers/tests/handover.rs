@@ -309,6 +309,18 @@ fn who_has_had_it_may_ask_again_and_nobody_else() {
 }
 
 #[test]
+fn a_class_that_enters_a_code_at_once_takes_a_round_trip_or_two_each() {
+    let mut world = World::new(31, 9);
+    world.give(0, CODE, 30);
+    world.fill(0, 417);
+    (1..=30).for_each(|taker| world.take(taker, CODE));
+    world.run(6);
+    for taker in 1..=30 {
+        assert_eq!(world.told(taker), [taken(0)], "{taker}");
+    }
+}
+
+#[test]
 fn who_has_to_wait_for_others_is_told_so() {
     let config = Config {
         pause: Duration::from_secs(60),

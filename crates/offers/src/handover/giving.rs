@@ -14,6 +14,7 @@
 //! Who was served once may come again, as somebody does whose program was ended before it noted what it
 //! was told. That uses no place up.
 
+use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::{Cx, Peer, Time};
@@ -21,6 +22,9 @@ use peerglass_core::{Cx, Peer, Time};
 use super::{Event, Handover, Message, Seed, Timer};
 use crate::proof::{Exchange, Proofs, Side, secret_of};
 use crate::{Code, Parcel};
+
+/// The shortest wait for another visitor.
+const SOON: Duration = Duration::from_millis(20);
 
 /// A code that is open here.
 #[derive(Clone, Debug)]
@@ -47,6 +51,7 @@ pub(super) struct Offer {
 #[derive(Clone, Debug)]
 struct Visitor {
     peer: Peer,
+    since: Time,
     exchange: u32,
     proofs: Proofs,
 }
@@ -140,8 +145,13 @@ impl Handover {
         // A guest that begins again has lost the thread, and its place with it.
         offer.guests.remove(&from);
         let places = offer.times.max(1).min(config.guests) as usize;
-        if offer.visitor.is_some() || offer.guests.len() >= places || now < offer.free {
+        if offer.guests.len() >= places || now < offer.free {
             let wait = offer.free.since(now).max(config.pause);
+            return cx.send(from, Message::Busy { number, wait });
+        }
+        if let Some(visitor) = &offer.visitor {
+            // An exchange takes one round trip, and a whole class may be waiting.
+            let wait = now.since(visitor.since).max(SOON).min(config.pause);
             return cx.send(from, Message::Busy { number, wait });
         }
         offer.exchanges += 1;
@@ -161,6 +171,7 @@ impl Handover {
         let exchange = offer.exchanges;
         offer.visitor = Some(Visitor {
             peer: from,
+            since: now,
             exchange,
             proofs,
         });
