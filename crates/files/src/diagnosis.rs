@@ -82,7 +82,8 @@ pub(crate) async fn explain_fetch(
     Error::new(code, what, Lines(text))
 }
 
-/// Explains a search for a code that reached no peer, if no --relay or --bootstrap peer is connected either.
+/// Explains a search for a code that reached no peer, if no --relay or --bootstrap peer is
+/// connected either.
 pub(crate) async fn unreachable_entry_points(node: &Node) -> Option<Lines> {
     let attempts = node.attempts().await.ok()?;
     let is_connected = |attempt: &Attempt| attempt.outcome == Outcome::Connected;

@@ -62,8 +62,8 @@ pub use behaviour::{StreamEvent, Streams, Token};
 pub(crate) use driven::Driven;
 pub use handler::{OpenError, Refusal};
 pub(crate) use mdns6::Mdns6;
-#[doc(hidden)]
 pub(crate) use quic::Shutdown;
+#[doc(hidden)]
 pub use quic::loopback_addresses;
 pub use routers::RouterEvent;
 pub use security::Clock;
