@@ -41,8 +41,8 @@ class Case(NamedTuple):
         return f"{self.receivers}-{self.rtt_ms}ms-{start}-{'equal' if self.is_equal else 'unequal'}"
 
     def uplinks(self) -> list[float]:
-        """In Mbit/s, the sender's first. The rates are low enough for two processor cores."""
-        mbit = 20 if self.receivers <= 12 else 8
+        """In Mbit/s, the sender's first. At higher rates, two processor cores are the limit."""
+        mbit = 20 if self.receivers <= 12 else 4
         others = [mbit] if self.is_equal else [mbit / 4, mbit * 2]
         return [mbit, *itertools.islice(itertools.cycle(others), self.receivers)]
 

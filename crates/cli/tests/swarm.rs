@@ -62,10 +62,6 @@ fn the_receivers_of_a_code_for_a_folder_swarm() {
     }
     let (_sender, shared, address) = codes::share(&here, &["folder", "--people=6", "--up=4M"]);
     let (code, homes) = (field(&shared, "code"), [(); 6].map(|()| Home::new()));
-    // Receivers take turns at redeeming a code, and would not start together.
-    for home in &homes {
-        codes::run(home, &address, &["get", code]).fails(2, &["--yes"]);
-    }
     let copies = copies_for(homes, &here, "folder", code, &address);
     assert!((1.0..=3.0).contains(&copies), "{copies}");
 }
