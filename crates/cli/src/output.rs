@@ -12,9 +12,10 @@
 use std::fmt::Display;
 use std::io::{self, IsTerminal, StdoutLock, Write};
 use std::path::Path;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use peerglass_core::plain::{is_obeyed, lines, one_line};
 use peerglass_core::redact;
 use peerglass_files::internal::Reporter;
@@ -24,6 +25,12 @@ use serde::Serialize;
 
 use crate::failure::{Code, Failure};
 use crate::hint::complete;
+
+/// The maximum number of entries that a list of problems names for people.
+pub(crate) const MAX_NAMED: usize = 20;
+
+/// All progress bars. A process has one standard error, and any thread may print a line to it.
+static BARS: LazyLock<MultiProgress> = LazyLock::new(MultiProgress::new);
 
 /// How results are printed.
 #[derive(Clone, Copy, Debug)]
@@ -50,15 +57,11 @@ impl Output {
     ///
     /// When it cannot be written; and, to end the command without a word, when nobody reads it.
     pub(crate) fn item(self, value: &impl Serialize, text: impl Display) -> Result<(), Failure> {
-        let mut out = io::stdout().lock();
-        let written = if self.json {
-            serde_json::to_string(value)
-                .map_err(io::Error::from)
-                .and_then(|json| writeln!(out, "{}", escaped(json)))
-        } else {
-            writeln!(out, "{}", lines(complete(text)))
+        let text = match self.json {
+            true => escaped(serde_json::to_string(value).map_err(|why| failure(why.into()))?),
+            false => lines(complete(text)).to_string(),
         };
-        heard(written.and_then(|()| out.flush()))
+        heard(print_above_bars(io::stdout(), &text))
     }
 
     /// Prints one result of many as a line, in the form that it has of itself.
@@ -82,7 +85,7 @@ impl Output {
     /// Says something to the person who watches; scripts do not hear it.
     pub(crate) fn say(self, text: impl Display) {
         if !self.json {
-            let _ = writeln!(io::stderr(), "{}", lines(complete(text)));
+            let _ = print_above_bars(io::stderr(), &lines(complete(text)).to_string());
         }
     }
 
@@ -125,14 +128,18 @@ impl Output {
         Files::for_command(named, reporter)
     }
 
+    /// Returns the set to which bars are added, or `None` if no bars are drawn.
+    pub(crate) fn bars(self) -> Option<&'static MultiProgress> {
+        (!self.json && !BARS.is_hidden()).then(|| &*BARS)
+    }
+
     /// A bar for work of so many units. It draws on standard error, only when that is a terminal,
     /// and vanishes when dropped.
     pub(crate) fn bar(self, what: impl Display, units: Units, length: u64) -> Bar {
-        let bar = if self.json {
-            ProgressBar::hidden()
-        } else {
-            ProgressBar::with_draw_target(Some(length), ProgressDrawTarget::stderr())
-        };
+        let mut bar = ProgressBar::with_draw_target(Some(length), ProgressDrawTarget::hidden());
+        if let Some(bars) = self.bars() {
+            bar = bars.add(bar);
+        }
         let template = match units {
             Units::Bytes => "{msg} [{bar:30}] {bytes}/{total_bytes} {bytes_per_sec} {eta}",
             Units::Percent => "{msg} [{bar:30}] {percent} %",
@@ -191,7 +198,18 @@ pub(crate) fn arguments() -> Vec<String> {
 fn report(level: &str, text: impl Display) {
     let text = redact::quoting(lines(complete(text)), &arguments().join(" "));
     // There is nowhere else to say it.
-    let _ = writeln!(io::stderr(), "{level}: {text}");
+    let _ = print_above_bars(io::stderr(), &format!("{level}: {text}"));
+}
+
+/// Prints a line. In a terminal, the bars are erased first and drawn again below it.
+fn print_above_bars(mut out: impl Write + IsTerminal, line: &str) -> io::Result<()> {
+    // A full pipe must not block the bars, and `suspend` panics if their terminal has hung up.
+    let shares_terminal = out.is_terminal() && io::stderr().is_terminal();
+    let mut print = || writeln!(out, "{line}").and_then(|()| out.flush());
+    match shares_terminal {
+        true => BARS.suspend(print),
+        false => print(),
+    }
 }
 
 /// What it means that results could or could not be written.

@@ -135,3 +135,26 @@ fn a_folder_with_the_name_of_a_file_does_not_take_that_file_in() {
     run(&there, &address, &command).fails(1, &["exists already"]);
     assert_eq!(fs::read_dir(there.path("into/x")).unwrap().count(), 0);
 }
+
+#[test]
+fn a_folder_of_which_no_file_arrives_has_no_size_and_a_short_list_after_the_cause() {
+    let (here, there) = (Home::new(), Home::new());
+    let mut names = Vec::from_iter((10..40).map(|number| format!("d/small{number}")));
+    for name in &names {
+        here.file(name, 2000);
+    }
+    // The size of a file of several blocks is known without its data.
+    here.file("d/large", 3 * MIB);
+    names.push("d/large".to_owned());
+    let (_sender, shared) = here.share(&["d"]);
+    for name in &names {
+        fs::remove_file(here.path(name)).unwrap();
+    }
+    let command = get(&[field(&shared, "ticket"), "-o", "copy", "--patience=3"]);
+    let words = ["31 entries are left out, and no file", "and 11 more"];
+    let ended = there.run(&command).fails(3, &words);
+    assert!(ended.out.contains(": 0 bytes, not whole"), "{ended:#?}");
+    assert_eq!(ended.err.matches(" is left out").count(), 20);
+    let place = |words| ended.err.find(words).unwrap();
+    assert!(place("shared again") < place(" is left out"));
+}

@@ -201,7 +201,8 @@ fn seeding_ends_in_time_or_by_an_interruption_and_needs_a_file() {
     let (here, there) = (Home::new(), Home::new());
     here.file("file", 1000);
     let (_sender, shared) = here.share(&["file"]);
-    get(&there, &shared, &["--seed-time", "0"]).end().fine();
+    let said = get(&there, &shared, &["--seed-time", "0"]).end().fine().err;
+    assert!(!said.contains("seeding"), "{said}");
     // The copy is there already.
     let mut seeder = get(&there, &shared, &["--seed"]);
     assert_eq!(seeder.json()["bytes"], 1000);
@@ -210,4 +211,63 @@ fn seeding_ends_in_time_or_by_an_interruption_and_needs_a_file() {
     there.run(&piped).fails(2, &["give -o a path"]);
     let negative = get(&there, &shared, &["--seed-ratio=-1"]);
     negative.end().fails(2, &["number of copies"]);
+}
+
+#[test]
+fn a_seeder_warns_once_of_a_moved_download_and_reports_its_uploads() {
+    let (here, early, late) = (Home::new(), Home::new(), Home::new());
+    for name in ["folder/a", "folder/b", "folder/c"] {
+        here.file(name, 2000);
+    }
+    let (sender, shared) = here.share(&["folder"]);
+    let seed = ["get", field(&shared, "ticket"), "-o", "copy", "--seed"];
+    let mut seeder = early.start(&[&seed[..], &ALONE].concat());
+    seeder.err("seeding until");
+    std::fs::rename(early.path("copy"), early.path("moved")).unwrap();
+    // Without the sender's files, a receiver has to ask the seeder.
+    std::fs::remove_dir_all(here.path("folder")).unwrap();
+    get(&late, &shared, &["--patience=3"]).end().fails(3, &[]);
+    seeder.err("was moved or changed");
+    let said = seeder.interrupt().fine().err;
+    assert_eq!(said.matches("warning").count(), 1, "{said}");
+    assert_eq!(said.matches("seeding ended: ").count(), 1, "{said}");
+    assert!(!said.contains("unshare"), "{said}");
+    drop(sender);
+}
+
+#[test]
+fn the_sender_erases_its_bars_before_it_prints_that_a_code_was_typed() {
+    let here = Home::new();
+    here.file("file", 64 * MIB);
+    let mut sender = here.shell(&format!(
+        "export TERM=xterm; exec python3 -c 'import pty, sys; pty.spawn(sys.argv[1:])' '{}' \
+         share file --people=3 --up=100K {}",
+        env!("CARGO_BIN_EXE_peerglass"),
+        ALONE.join(" ")
+    ));
+    let mut word_after = |words: &str| {
+        sender.out(|line| {
+            Some(
+                line.split_once(words)?
+                    .1
+                    .split_whitespace()
+                    .next()?
+                    .to_owned(),
+            )
+        })
+    };
+    let (ticket, code) = (word_after("  ticket "), word_after("peerglass get "));
+    let ticket: peerglass_node::Ticket = ticket.parse().unwrap();
+    let address = format!("{}/p2p/{}", ticket.addresses[0], ticket.peer);
+    let get = ["get", &code, "--yes", "--bootstrap", &address];
+    let (homes, mut receivers) = ([(); 3].map(|()| Home::new()), Vec::new());
+    // The first bar is drawn before the line about the second receiver is printed.
+    for (home, awaited) in homes.iter().zip([": fetching", ": fetching", "used up"]) {
+        receivers.push(home.start(&[&get[..], &ALONE].concat()));
+        let before = sender.out(|line| Some(line.split_once(awaited)?.0.to_owned()));
+        if awaited == "used up" {
+            let (_, visible) = before.rsplit_once("\x1b[2K").expect(&before);
+            assert!(!visible.contains("MiB"), "{before:?}");
+        }
+    }
 }

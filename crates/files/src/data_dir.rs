@@ -18,6 +18,8 @@ use crate::text::name;
 
 /// The subdirectory with the stores of other processes that share.
 const SHARING: &str = "share";
+/// The subdirectory with the state of fetches.
+const FETCHES: &str = "get";
 
 /// A directory with a node's key and store, and the reporter of the operation that uses it.
 #[derive(Clone)]
@@ -98,7 +100,15 @@ impl DataDir {
 
     /// Returns the subdirectory with the state of fetches.
     pub(crate) fn fetches(&self) -> PathBuf {
-        self.path.join("get")
+        self.path.join(FETCHES)
+    }
+
+    /// Returns whether `file` is directly in the [`DataDir::fetches`] of `dir` or of a directory
+    /// above it. A fetch usually runs in a directory below the one that buffers its output.
+    pub(crate) fn is_fetch_state(dir: &Path, file: &Path) -> bool {
+        let dir = std::path::absolute(dir).unwrap_or_default();
+        dir.ancestors()
+            .any(|it| file.parent() == Some(&it.join(FETCHES)))
     }
 
     /// Returns the parent of the stores of `share -`. They are one level below those of

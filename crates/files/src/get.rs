@@ -25,7 +25,7 @@ pub(crate) use self::remedy::output_exists;
 use self::remedy::{CLEAR_READ_ONLY, Omissions, is_read_only, part_exists};
 use self::seeding::Lingering;
 pub use self::seeding::Seeding;
-pub(crate) use self::seeding::finish_uploads;
+pub(crate) use self::seeding::{finish_uploads, report_uploads};
 use crate::anywhere::when_reachable;
 use crate::data_dir::DataDir;
 use crate::diagnosis::explain_fetch;
@@ -50,7 +50,7 @@ pub struct Fetched {
     pub cid: String,
     /// The path that was written.
     pub path: String,
-    /// The size of the content in bytes.
+    /// The size of the content in bytes, without the entries that are left out.
     pub bytes: u64,
     /// Bytes received from peers.
     pub bytes_received: u64,
@@ -99,6 +99,8 @@ pub(crate) struct Fetcher<'a> {
     pub(crate) overwrite: bool,
     /// How long the content is served afterwards.
     pub(crate) seeding: Option<Seeding>,
+    /// The maximum number of missing entries that an error names.
+    pub(crate) max_named: Option<usize>,
     /// The node for all steps, if they must keep its connection to the sender or go on serving.
     pub(crate) node: Option<&'a Node>,
 }
@@ -234,7 +236,7 @@ impl Fetcher<'_> {
         let (began, what) = (Instant::now(), &job.what);
         let conclude = &mut |fetched: Fetched| {
             emit(job.delivery(fetched.clone(), None))?;
-            fetched.omissions.check(&fetched.path, self.overwrite)
+            fetched.check_complete(self.overwrite, self.max_named)
         };
         // The CID at a path is only known once a peer was asked. A seeder has to index the blocks.
         if what.path.is_empty()

@@ -56,6 +56,7 @@ pub mod internal;
 mod limits;
 mod nearby;
 mod node;
+mod notices;
 mod options;
 mod piped;
 mod repair;

@@ -3,24 +3,22 @@
 //! An operation that needs the network takes a [`Lease`] from the [`Launcher`]: on the handle's own
 //! node if it has one, otherwise on a node that is started for the operation.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use peerglass_core::plain::one_line;
-use peerglass_node::{Multiaddr, Node, Notice, Options, StartError};
+use peerglass_node::{Multiaddr, Node, Options, StartError};
 use peerglass_store::disk::RootKind;
 use peerglass_store::{DiskStore, OpenError};
 use tokio::sync::OnceCell;
-use tokio::sync::broadcast::{Receiver, error::RecvError};
 
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
+use crate::get::report_uploads;
+use crate::notices::report_notices;
 use crate::piped::{forget_piped, remove_leftovers};
-use crate::report::Reporter;
 use crate::tasks::{Pending, blocking};
 
 /// The maximum interval between searches for the sources of a fetch.
@@ -220,6 +218,8 @@ pub(crate) struct Lease {
     pub(crate) node: Node,
     pub(crate) dir: DataDir,
     pub(crate) observer: Option<Box<dyn Observer>>,
+    /// The size of the content, once the node seeds it.
+    pub(crate) seeded_bytes: OnceLock<u64>,
     is_borrowed: bool,
 }
 
@@ -229,6 +229,7 @@ impl Lease {
             node,
             dir: dir.clone(),
             observer: None,
+            seeded_bytes: OnceLock::new(),
             is_borrowed: false,
         }
     }
@@ -293,12 +294,16 @@ impl Lease {
         &self,
         work: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Error> {
-        let notices = report_notices(self.node.notices(), self.dir.reporter.clone());
+        let notices = report_notices(self, self.dir.reporter.clone());
         let result = tokio::select! {
             result = work => result,
             error = self.interrupted() => Err(error),
             error = notices, if self.observer.is_some() => Err(error),
         };
+        // Not part of `work`, which an interruption drops.
+        if let Some(size) = self.seeded_bytes.get() {
+            report_uploads(&self.node, *size, &self.dir.reporter).await;
+        }
         let stopped = self.stop().await;
         result.and_then(|value| stopped.map(|()| value))
     }
@@ -333,45 +338,6 @@ async fn remove_piped(dir: &DataDir) -> Result<(), Error> {
         _ => Ok(()),
     })
     .await
-}
-
-/// Reports the problems that a node notices, until it stops.
-pub(crate) async fn report_notices(mut notices: Receiver<Notice>, reporter: Reporter) -> Error {
-    let mut told = BTreeSet::new();
-    loop {
-        match notices.recv().await {
-            // Once per file, not per block.
-            Ok(Notice::Unreadable {
-                file: Some(file),
-                why,
-                ..
-            }) => {
-                if told.insert(file) {
-                    reporter.warn(one_line(why));
-                }
-            }
-            Ok(Notice::Unreadable { why, .. } | Notice::Unstorable { why, .. }) => {
-                reporter.warn(one_line(why))
-            }
-            Ok(Notice::ShutOut { peer, why }) => {
-                reporter.warn(format_args!("peer {peer} is cut off: {}", one_line(why)))
-            }
-            Ok(Notice::RecordingEnded { why }) => {
-                reporter.warn(format_args!(
-                    "nothing more is recorded ({}): make room, or record elsewhere with \
-                     --record; what was recorded can be read",
-                    one_line(why)
-                ));
-            }
-            Ok(Notice::ListenerClosed { why, .. }) => {
-                reporter.warn(format_args!("not listening any more: {}", one_line(why)))
-            }
-            Ok(_) | Err(RecvError::Lagged(_)) => {}
-            Err(RecvError::Closed) => {
-                return Error::new(Code::Failed, "go on", peerglass_node::Stopped);
-            }
-        }
-    }
 }
 
 /// Returns the seconds since the Unix epoch.

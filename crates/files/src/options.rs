@@ -495,6 +495,7 @@ impl ShareOptions {
 pub struct GetOptions {
     pub(crate) overwrite: bool,
     pub(crate) seeding: Option<Seeding>,
+    pub(crate) max_named: Option<usize>,
 }
 
 impl GetOptions {
@@ -516,6 +517,14 @@ impl GetOptions {
     #[must_use]
     pub fn seeding(mut self, seeding: Option<Seeding>) -> Self {
         self.seeding = seeding;
+        self
+    }
+
+    /// Sets the maximum number of missing entries that an error names. Default: all.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn max_named(mut self, entries: Option<usize>) -> Self {
+        self.max_named = entries;
         self
     }
 }

@@ -1,8 +1,10 @@
 //! The arguments of `share` and `get`.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, ValueEnum, value_parser};
+use peerglass_lab::units::Span;
 
 use super::{NodeArgs, Parity};
 
@@ -110,9 +112,9 @@ pub(crate) struct GetArgs {
     /// After the download, go on serving it to other receivers until Ctrl-C
     #[arg(long)]
     pub(crate) seed: bool,
-    /// Like --seed, for at most this long
-    #[arg(long, value_name = "SECONDS")]
-    pub(crate) seed_time: Option<u64>,
+    /// Like --seed, for at most this long: seconds, or with a unit, such as 10min
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    pub(crate) seed_time: Option<Duration>,
     /// Like --seed, until this many copies are uploaded, such as 1.5
     #[arg(long, value_name = "COPIES", value_parser = ratio)]
     pub(crate) seed_ratio: Option<f64>,
@@ -123,10 +125,40 @@ pub(crate) struct GetArgs {
     pub(crate) node: NodeArgs,
 }
 
+/// Parses a number of seconds, or a time with a unit.
+fn duration(text: &str) -> Result<Duration, &'static str> {
+    let whole = text.parse().ok().map(Duration::from_secs);
+    whole
+        .or_else(|| Duration::try_from_secs_f64(text.parse().ok()?).ok())
+        .or_else(|| text.parse().ok().map(|Span(time)| time))
+        .ok_or("give a number of seconds, or a time with a unit, such as 90s, 10min or 2h")
+}
+
 fn ratio(text: &str) -> Result<f64, &'static str> {
     let ratio = text
         .parse()
         .ok()
         .filter(|it| (0.0..f64::INFINITY).contains(it));
     ratio.ok_or("give a number of copies, such as 1 or 1.5")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_seed_time_is_in_seconds_or_has_a_unit() {
+        for (text, seconds) in [
+            ("600", 600.0),
+            ("1.5", 1.5),
+            ("90s", 90.0),
+            ("10min", 600.0),
+            ("2h", 7200.0),
+        ] {
+            assert_eq!(duration(text), Ok(Duration::from_secs_f64(seconds)));
+        }
+        for text in ["", "-1", "inf", "NaN", "soon"] {
+            assert!(duration(text).unwrap_err().contains("10min"), "{text}");
+        }
+    }
 }

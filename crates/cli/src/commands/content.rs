@@ -15,7 +15,7 @@ use crate::commands::piped;
 use crate::failure::{Code, Failure};
 use crate::hint::{Hint, here};
 use crate::left_out::are_all_taken;
-use crate::output::{Output, count};
+use crate::output::{MAX_NAMED, Output, count};
 use crate::running::block_on;
 
 #[derive(Debug, Args)]
@@ -127,15 +127,24 @@ pub(crate) fn retrieve(args: &RetrieveArgs, output: Output) -> Result<(), Failur
     let left = given.left_out.len() as u64;
     let whole = if left == 0 { "verified" } else { "not whole" };
     output.result(&given, format_args!("{path}: {bytes}, {whole}"))?;
-    for left in &given.left_out {
+    let named = if output.json { usize::MAX } else { MAX_NAMED };
+    for left in given.left_out.iter().take(named) {
         output.warn(format_args!("{} is left out", one_line(left)));
+    }
+    if let Some(more @ 1..) = given.left_out.len().checked_sub(named) {
+        output.warn(format_args!("and {more} more (--json names all)"));
     }
     if left > 0 {
         let exists = Reason::Exists.to_string();
         let has_obstacle = given.left_out.iter().any(|left| left.ends_with(&exists));
         let why = format!(
-            "{} left out, and the rest is there: give another place with -o{}",
+            "{} left out{}: give another place with -o{}",
             count(left, "name"),
+            if given.bytes > 0 {
+                ", and the rest is there"
+            } else {
+                ""
+            },
             match args.overwrite || !has_obstacle {
                 true => "",
                 false => ", or replace the existing entries with --overwrite",

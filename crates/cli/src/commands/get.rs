@@ -4,7 +4,6 @@ use std::fmt::Display;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, IsTerminal, Stdin, Write};
 use std::sync::{LazyLock, Mutex, PoisonError};
-use std::time::Duration;
 
 use indicatif::HumanBytes;
 use peerglass_core::pasted;
@@ -18,7 +17,7 @@ use serde_json::json;
 use crate::args::GetArgs;
 use crate::commands::piped;
 use crate::failure::{Code, Failure, While};
-use crate::output::{Output, count};
+use crate::output::{MAX_NAMED, Output, count};
 use crate::routers::in_words;
 use crate::running::client_with;
 use crate::signals;
@@ -49,6 +48,7 @@ pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
     };
     let out = args.out.as_deref();
     let options = GetOptions::new().overwrite(args.overwrite).seeding(seeding);
+    let options = options.max_named((!output.json).then_some(MAX_NAMED));
     files.get_each(query, out, options, accept, print).await
 }
 
@@ -62,7 +62,7 @@ fn seeding(args: &GetArgs) -> Result<Option<Seeding>, Failure> {
         return Err(Failure::new(Code::Usage, "seed", why));
     }
     let mut seeding = Seeding::default();
-    seeding.time = args.seed_time.map(Duration::from_secs);
+    seeding.time = args.seed_time;
     seeding.ratio = args.seed_ratio;
     Ok(Some(seeding))
 }

@@ -19,12 +19,10 @@ use crate::commands::{parity, piped};
 use crate::failure::{Code, Failure};
 use crate::hint::{self, Hint};
 use crate::left_out::are_all_taken;
-use crate::output::{Output, count};
+use crate::output::{MAX_NAMED, Output, count};
 use crate::running::{Nodes, serve};
 use crate::{args, limits, reach, settings, signals};
 
-/// Reasons that are spelled out, with a path each. There may be as many as files.
-const MAX_NAMED: usize = 20;
 /// How long the last lines may wait for a reader.
 const LAST_LINES: Duration = Duration::from_secs(5);
 

@@ -65,7 +65,7 @@ impl Visit {
         };
         let serving = async {
             match fetcher.seeding {
-                Some(seeding) => seeding.run(&lease.node, &lease.dir.reporter).await,
+                Some(seeding) => seeding.run(lease).await,
                 None => finish_uploads(&lease.node).await,
             }
         };

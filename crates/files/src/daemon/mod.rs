@@ -7,7 +7,8 @@ mod server;
 
 use std::time::Duration;
 
-use crate::node::{Lease, report_notices};
+use crate::node::Lease;
+use crate::notices::report_notices;
 use crate::options::Options;
 use crate::service::Service;
 use crate::tasks::AbortOnDrop;
@@ -23,7 +24,7 @@ pub(crate) fn start(
     scrub_interval: Duration,
 ) -> (Service, Background) {
     let service = Service::new(lease, options, Service::execute_blocking);
-    let notices = report_notices(lease.node.notices(), service.reporter.clone());
+    let notices = report_notices(lease, service.reporter.clone());
     let sender = service.clone();
     let mut background: Background = vec![Box::new(AbortOnDrop(tokio::spawn(async move {
         tokio::join!(notices, sender.read_reports(), sender.end_shares_when_due());

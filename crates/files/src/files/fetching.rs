@@ -87,6 +87,7 @@ impl Files {
             let (files, _guard) = self.operation()?;
             let fetcher = Fetcher {
                 seeding: options.seeding,
+                max_named: options.max_named,
                 ..files.fetcher(options.overwrite)
             };
             fetcher.get(query, out, accept, emit).await
@@ -132,6 +133,7 @@ impl Files {
             launcher: &self.launcher,
             overwrite,
             seeding: None,
+            max_named: None,
             node: None,
         }
     }

@@ -7,6 +7,7 @@ use peerglass_node::{Get, Shortfall};
 use peerglass_store::DiskStore;
 use peerglass_store::download::{self, Reason};
 
+use super::Fetched;
 use crate::error::{Code, Error, Lines};
 use crate::share::outcome::LeftOut;
 
@@ -42,31 +43,44 @@ impl Omissions {
         let unwritten = unwritten.map(|it| entry(&it.path, it.why.to_string()));
         unfetched.chain(unwritten).collect()
     }
+}
 
-    /// Fails if anything is missing in the directory `out`. The error names each entry.
-    pub(super) fn check(&self, out: &str, overwrite: bool) -> Result<(), Error> {
-        let entries = self.entries();
+impl Fetched {
+    /// Fails if anything is missing. The error gives the causes and remedies, and then the entries.
+    pub(super) fn check_complete(
+        &self,
+        overwrite: bool,
+        max_named: Option<usize>,
+    ) -> Result<(), Error> {
+        let (entries, omissions) = (&self.left_out, &self.omissions);
         let count = match entries.len() {
             0 => return Ok(()),
             1 => "1 entry is".to_owned(),
             number => format!("{number} entries are"),
         };
-        let mut lines = vec![format!("{count} left out, and the rest is there")];
-        let line =
-            |it: &LeftOut| one_line(format!("{} is left out: {}", it.path, it.why)).to_string();
-        lines.extend(entries.iter().map(line));
-        lines.extend(self.unfetched.iter().map(|it| it.reason.to_string()));
-        for entry in &self.unwritten {
+        let mut lines = vec![match self.bytes {
+            0 => format!("{count} left out, and no file with content is in place"),
+            _ => format!("{count} left out, and the rest is there"),
+        }];
+        lines.extend(omissions.unfetched.iter().map(|it| it.reason.to_string()));
+        for entry in &omissions.unwritten {
             let remedy = remedy(entry, overwrite);
-            if !lines[entries.len()..].iter().any(|line| line == remedy) {
+            if !lines.iter().any(|line| line == remedy) {
                 lines.push(remedy.to_owned());
             }
         }
-        let code = match self.unfetched {
+        let line =
+            |it: &LeftOut| one_line(format!("{} is left out: {}", it.path, it.why)).to_string();
+        let named = max_named.unwrap_or(usize::MAX);
+        lines.extend(entries.iter().take(named).map(line));
+        if let Some(more @ 1..) = entries.len().checked_sub(named) {
+            lines.push(format!("and {more} more (--json names all)"));
+        }
+        let code = match omissions.unfetched {
             Some(_) => Code::NotFound,
             None => Code::Failed,
         };
-        let doing = format!("put all of it into {out}");
+        let doing = format!("put all of it into {}", self.path);
         Err(Error::new(code, doing, Lines(lines.join("\n  "))))
     }
 }

@@ -7,7 +7,9 @@ use peerglass_node::{Node, PeerInfo};
 use peerglass_store::disk::RootKind;
 use tokio::time::{sleep, timeout};
 
+use crate::node::Lease;
 use crate::report::Reporter;
+use crate::text::count;
 
 /// The interval between looks at the uploads.
 const POLL: Duration = Duration::from_millis(50);
@@ -101,17 +103,20 @@ pub(crate) async fn finish_uploads(node: &Node) {
 }
 
 impl Seeding {
-    /// Serves what `node` has downloaded until a limit is reached.
-    pub(crate) async fn run(self, node: &Node, reporter: &Reporter) {
+    /// Serves what the node has downloaded until a limit is reached.
+    pub(crate) async fn run(self, lease: &Lease) {
+        let (node, reporter) = (&lease.node, &lease.dir.reporter);
         let mut roots = node.store().roots().unwrap_or_default();
         roots.retain(|root| root.kind == RootKind::Downloaded && node.gives(&root.cid));
         if roots.is_empty() {
             return reporter.warn("nothing is seeded, because no file was saved");
         }
         let size: u64 = roots.iter().map(|root| root.size).sum();
+        lease.seeded_bytes.get_or_init(|| size);
         let enough = self.ratio.map(|ratio| (ratio * size as f64) as u64);
         let limits = [
-            self.time.map(|it| format!("for {} s, or ", it.as_secs())),
+            self.time
+                .map(|it| format!("for {} s, or ", it.as_secs_f64())),
             (self.ratio).map(|it| format!("until the upload ratio is {it}, or ")),
         ];
         let limits: String = limits.into_iter().flatten().collect();
@@ -136,6 +141,17 @@ impl Seeding {
             _ = timeout(self.time.unwrap_or(Duration::MAX), uploading) => {}
             never = findable => match never {},
         }
+    }
+}
+
+/// Reports what `node` has uploaded, as a seeder of `size` bytes.
+pub(crate) async fn report_uploads(node: &Node, size: u64, reporter: &Reporter) {
+    if let Ok(uploads) = node.uploads().await {
+        let ratio = uploads.bytes as f64 / size.max(1) as f64;
+        let bytes = count(uploads.bytes, "byte");
+        reporter.info(format_args!(
+            "seeding ended: {bytes} uploaded (ratio {ratio:.2})"
+        ));
     }
 }
 

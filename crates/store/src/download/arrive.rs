@@ -103,9 +103,10 @@ impl Output {
         Ok(ops)
     }
 
-    /// Bytes of all files.
+    /// Returns the bytes of all files that are not left out.
     pub(super) fn bytes(&self) -> u64 {
-        self.files.iter().map(OutFile::size).sum()
+        let there = self.files.iter().filter(|it| it.place != Place::Nowhere);
+        there.map(OutFile::size).sum()
     }
 
     /// What is not there as it was shared.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use indicatif::{HumanBytes, MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{HumanBytes, MultiProgress, ProgressBar, ProgressStyle};
 use peerglass_core::plain::one_line;
 use peerglass_files::internal::{self, Snapshot, Watch};
 use peerglass_files::{Transfer, TransferState};
@@ -28,7 +28,6 @@ pub(super) struct Receivers(Arc<Mutex<Rows>>);
 
 struct Rows {
     output: Output,
-    bars: MultiProgress,
     rows: BTreeMap<Key, Row>,
 }
 
@@ -46,13 +45,8 @@ struct Row {
 
 impl Receivers {
     pub(super) fn new(output: Output) -> Self {
-        let target = match output.json {
-            true => ProgressDrawTarget::hidden(),
-            false => ProgressDrawTarget::stderr(),
-        };
         Self(Arc::new(Mutex::new(Rows {
             output,
-            bars: MultiProgress::with_draw_target(target),
             rows: BTreeMap::new(),
         })))
     }
@@ -99,9 +93,10 @@ impl Receivers {
 impl Rows {
     fn show(&mut self, transfers: &[Transfer], is_last: bool) -> Result<(), Failure> {
         let (mut earlier, now) = (std::mem::take(&mut self.rows), Instant::now());
+        let bars = self.output.bars();
         let interval = match self.output.json {
             true => Some(JSON_INTERVAL),
-            false => self.bars.is_hidden().then_some(LOG_INTERVAL),
+            false => bars.is_none().then_some(LOG_INTERVAL),
         };
         for transfer in transfers {
             let row = earlier.remove(&key(transfer));
@@ -124,10 +119,10 @@ impl Rows {
                 _ => !is_held_back,
             };
             if is_due {
-                self.bars.suspend(|| print(transfer, self.output))?;
+                print(transfer, self.output)?;
                 row.printed = Some((transfer.state, transfer.done, now));
             }
-            row.draw(transfer, (is_moving && !is_held_back).then_some(&self.bars));
+            row.draw(transfer, bars.filter(|_| is_moving && !is_held_back));
             self.rows.insert(key(transfer), row);
         }
         Ok(())
