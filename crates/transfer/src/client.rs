@@ -13,7 +13,7 @@ mod swarm;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use peerglass_core::{Cx, Operation, Peer};
+use peerglass_core::{Cx, Operation, Peer, Time};
 use peerglass_store::Cid;
 
 use crate::ledger::Ledger;
@@ -37,6 +37,8 @@ pub(crate) struct Client {
     links: Links,
     banned: VecDeque<Peer>,
     last: u32,
+    /// When it last did what had become possible.
+    pub(crate) settled: Time,
 }
 
 /// What the rest of the peer lends to the client for one call.
@@ -317,6 +319,7 @@ impl Client {
         if self.sessions.is_empty() {
             return;
         }
+        self.settled = env.cx.now();
         let mut next = 0;
         while let Some((&number, _)) = self.sessions.range(next..).next() {
             self.walk(number, env);

@@ -4,6 +4,7 @@
 //! Every handler ends in the same way: it does the work that has become possible (`settle`), and
 //! batches the output for each peer into as few messages as possible (`outbox`).
 
+use peerglass_core::protocol::PROGRESS_INTERVAL;
 use peerglass_core::{Cx, Operation, Peer, Protocol, Show};
 use peerglass_store::Cid;
 
@@ -317,9 +318,12 @@ impl Protocol for Transfer {
     }
 
     fn on_arriving(&mut self, from: Peer, bytes: u64, cx: &mut Cx<'_, Self>) {
-        self.run(cx, |client, env| {
-            client.on_arriving(from, bytes, env.cx.now())
-        });
+        self.client.on_arriving(from, bytes, cx.now());
+        // Twenty sources report forty times a second, and reports only change estimates. This saves
+        // a quarter of the time of `labs/first-look.toml` with a file of 46 MiB.
+        if cx.now() >= self.client.settled + PROGRESS_INTERVAL / 2 {
+            self.run(cx, |_, _| ());
+        }
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
