@@ -6,6 +6,7 @@
 
 use std::error::Error;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use libp2p::identity::Keypair;
@@ -40,9 +41,9 @@ pub(super) struct Config {
 }
 
 impl Config {
-    /// Settings with certificates that prove `key`.
-    pub(super) fn new(key: &Keypair) -> Result<Self, Box<dyn Error>> {
-        let transport = Arc::new(transport());
+    /// Settings with certificates that prove `key`. `read` counts the bytes that all connections read.
+    pub(super) fn new(key: &Keypair, read: Arc<AtomicU64>) -> Result<Self, Box<dyn Error>> {
+        let transport = Arc::new(transport(read));
         let tls = Tls::new(key)?;
         let client = QuicClientConfig::try_from(tls.client)?;
         let mut client = ClientConfig::new(Arc::new(client));
@@ -55,10 +56,10 @@ impl Config {
     }
 }
 
-pub(super) fn transport() -> TransportConfig {
+pub(super) fn transport(read: Arc<AtomicU64>) -> TransportConfig {
     let mut transport = TransportConfig::default();
     transport
-        .congestion_controller_factory(Arc::new(congestion::Factory))
+        .congestion_controller_factory(Arc::new(congestion::Factory { read }))
         .initial_rtt(INITIAL_RTT)
         .stream_receive_window(STREAM_WINDOW.into())
         .receive_window(INITIAL_WINDOW.into())

@@ -22,6 +22,9 @@
 //! Each return to 0.8 drains our part of the queue. That relieves a short queue, and lets a flow
 //! that started behind a full one measure the true minimum round-trip time.
 //!
+//! A node that downloads keeps its queues short, as LEDBAT does (RFC 6817): the acknowledgements
+//! of its download wait behind its uploads, and on an ADSL line that costs more than they give.
+//!
 //! There is no pacing rate, because quinn derives that from the window.
 
 #[cfg(test)]
@@ -32,8 +35,8 @@ mod tests;
 
 use std::any::Any;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use quinn::congestion::{Controller, ControllerFactory};
 use quinn_proto::RttEstimator;
@@ -63,15 +66,24 @@ const RANDOM_LOSS: f64 = 0.05;
 const CHANCE_PACKETS: u64 = 3;
 /// What a loss leaves of the Reno window. Cubic's factor: with a half, Cubic would crowd us out.
 const BETA: f64 = 0.7;
+/// The queueing delay above which the uploads of a node that downloads yield. LEDBAT's target.
+const LONGEST_QUEUE: Duration = Duration::from_millis(100);
+/// A node downloads if it reads more than this part of what a connection sends. Wants are less.
+const DOWNLOADING: u64 = 4;
 /// A window that never blocks, and for which quinn does not pace.
 const UNLIMITED: u64 = 1 << 32;
 
 /// Makes a [`Compound`] for each connection.
-pub(super) struct Factory;
+#[derive(Default)]
+pub(super) struct Factory {
+    /// The bytes that all connections of the node have read.
+    pub(super) read: Arc<AtomicU64>,
+}
 
 impl ControllerFactory for Factory {
     fn build(self: Arc<Self>, now: Instant, mtu: u16) -> Box<dyn Controller> {
-        Box::new(Compound::new(now, mtu.into(), INITIAL_PACKETS))
+        let read = Arc::clone(&self.read);
+        Box::new(Compound::new(now, mtu.into(), INITIAL_PACKETS, read))
     }
 }
 
@@ -101,6 +113,9 @@ struct Compound {
     in_flight: u64,
     /// Shared with the copies, which are all that quinn hands out.
     is_closed: Arc<AtomicBool>,
+    /// [`Factory::read`], and its value when this round began.
+    read: Arc<AtomicU64>,
+    read_before: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -110,7 +125,7 @@ enum Phase {
 }
 
 impl Compound {
-    fn new(now: Instant, mtu: u64, packets: u64) -> Self {
+    fn new(now: Instant, mtu: u64, packets: u64, read: Arc<AtomicU64>) -> Self {
         Self {
             mtu,
             path: Path::new(now),
@@ -123,6 +138,8 @@ impl Compound {
             recovery: now,
             in_flight: 0,
             is_closed: Arc::default(),
+            read_before: read.load(Ordering::Relaxed),
+            read,
         }
     }
 
@@ -143,6 +160,16 @@ impl Compound {
             }
             Phase::Steady { rounds } if *rounds < ROUNDS_BETWEEN_DRAINS => *rounds += 1,
             Phase::Steady { .. } => self.drain(),
+        }
+    }
+
+    /// Shortens the queue if a download of this node suffers from it.
+    fn yield_to_downloads(&mut self, round: &Round) {
+        let before = std::mem::replace(&mut self.read_before, self.read.load(Ordering::Relaxed));
+        let is_downloading = self.read_before - before > round.acked / DOWNLOADING;
+        if is_downloading && !round.is_app_limited() && self.path.delay() > LONGEST_QUEUE {
+            self.drain();
+            self.reno_window /= 2.0;
         }
     }
 
@@ -199,13 +226,14 @@ impl Controller for Compound {
         self.in_flight = in_flight;
         if let Some(round) = self.path.on_end_acks(now) {
             self.end_round(&round);
+            self.yield_to_downloads(&round);
         }
         self.model_window = self.model_window.min(self.target());
     }
 
     fn on_congestion_event(&mut self, now: Instant, sent: Instant, is_persistent: bool, lost: u64) {
         if is_persistent {
-            *self = Self::new(now, self.mtu, MIN_PACKETS);
+            *self = Self::new(now, self.mtu, MIN_PACKETS, Arc::clone(&self.read));
             return;
         }
         // A router's ECN mark comes without lost bytes, and is never random.

@@ -13,12 +13,11 @@ use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};
 use peerglass_core::protocol::SEND_BUFFER;
 use quinn::rustls::pki_types::CertificateDer;
 use quinn::{Connecting, ConnectionError, RecvStream, SendStream};
-use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::closing::{Shutdown, close};
 use super::config::CONNECTION_WINDOW;
-use super::window::Window;
+use super::window::{Inbound, Window};
 use crate::swarm::tls;
 
 /// How long a handshake may take.
@@ -36,7 +35,7 @@ type NextStream = BoxFuture<'static, Result<(SendStream, RecvStream), Connection
 /// Completes a handshake, and returns who is at the other end.
 pub(super) async fn handshake(
     connecting: Connecting,
-    large_windows: Arc<Semaphore>,
+    inbound: Inbound,
 ) -> io::Result<(PeerId, Connection)> {
     let Ok(result) = timeout(HANDSHAKE, connecting).await else {
         let why = "the QUIC handshake timed out";
@@ -46,7 +45,7 @@ pub(super) async fn handshake(
     let peer = peer_id(&quic).ok_or_else(|| io::Error::other("the peer proved no identity"))?;
     let connection = Connection {
         quic,
-        window: Arc::new(Window::new(large_windows)),
+        window: Arc::new(Window::new(inbound)),
         inbound: None,
         outbound: None,
         closing: None,

@@ -11,8 +11,9 @@ use if_watch::IfEvent;
 use if_watch::tokio::IfWatcher;
 use libp2p::core::transport::{ListenerId, TransportEvent};
 use quinn::{Endpoint, Incoming, ServerConfig};
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::oneshot;
 
+use super::window::Inbound;
 use super::{Event, connection, endpoint_on, multiaddr};
 
 pub(super) struct Listener {
@@ -25,7 +26,7 @@ pub(super) struct Listener {
     local: SocketAddr,
     addresses: Addresses,
     incoming: BoxStream<'static, Incoming>,
-    large_windows: Arc<Semaphore>,
+    inbound: Inbound,
 }
 
 /// The addresses that are still to be reported.
@@ -41,7 +42,7 @@ impl Listener {
         id: ListenerId,
         socket: UdpSocket,
         server: ServerConfig,
-        large_windows: Arc<Semaphore>,
+        inbound: Inbound,
     ) -> io::Result<Self> {
         socket.set_nonblocking(true)?;
         let endpoint = endpoint_on(socket.try_clone()?, Some(server))?;
@@ -62,7 +63,7 @@ impl Listener {
             local,
             addresses,
             incoming: incoming.boxed(),
-            large_windows,
+            inbound,
         })
     }
 
@@ -157,7 +158,7 @@ impl Listener {
                 listener_id,
                 local_addr: multiaddr(self.local),
                 send_back_addr: multiaddr(connecting.remote_address()),
-                upgrade: connection::handshake(connecting, Arc::clone(&self.large_windows)).boxed(),
+                upgrade: connection::handshake(connecting, self.inbound.clone()).boxed(),
             },
             Err(error) => TransportEvent::ListenerError {
                 listener_id,

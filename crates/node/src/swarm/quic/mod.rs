@@ -42,12 +42,12 @@ use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, PeerId};
 use quinn::{Endpoint, Incoming, ServerConfig, TokioRuntime};
 use socket2::{Domain, SockRef, Socket, Type};
-use tokio::sync::Semaphore;
 
 pub(crate) use self::closing::Shutdown;
 use self::config::Config;
 use self::connection::{Connection, Handshake};
 use self::listener::Listener;
+use self::window::Inbound;
 use super::transport::BuildError;
 use crate::nat::Puncher;
 
@@ -64,7 +64,7 @@ type Event = TransportEvent<Handshake, io::Error>;
 pub(super) struct Quic {
     config: Config,
     puncher: Arc<Puncher>,
-    large_windows: Arc<Semaphore>,
+    inbound: Inbound,
     listeners: Vec<Listener>,
     /// The sockets for IPv4 and IPv6 that dials share when no listener suits them.
     dialers: [Option<Endpoint>; 2],
@@ -75,9 +75,11 @@ pub(super) struct Quic {
 
 impl Quic {
     pub(super) fn new(key: &Keypair, puncher: Arc<Puncher>) -> Result<Self, BuildError> {
+        let inbound = Inbound::default();
+        let config = Config::new(key, Arc::clone(&inbound.read));
         Ok(Self {
-            config: Config::new(key).map_err(|error| BuildError::Security(error.to_string()))?,
-            large_windows: Arc::new(Semaphore::new(window::LARGE_WINDOWS)),
+            config: config.map_err(|error| BuildError::Security(error.to_string()))?,
+            inbound,
             puncher,
             listeners: Vec::new(),
             dialers: [None, None],
@@ -153,9 +155,9 @@ impl Transport for Quic {
         let Some(local) = socket_address(&address) else {
             return Err(TransportError::MultiaddrNotSupported(address));
         };
-        let (server, windows) = (self.config.server.clone(), Arc::clone(&self.large_windows));
+        let (server, inbound) = (self.config.server.clone(), self.inbound.clone());
         let listener = bind(local)
-            .and_then(|socket| Listener::new(id, socket, server, windows))
+            .and_then(|socket| Listener::new(id, socket, server, inbound))
             .map_err(TransportError::Other)?;
         self.listeners.push(listener);
         // Its socket closes with its last connection.
@@ -186,7 +188,7 @@ impl Transport for Quic {
         };
         let endpoint = self.endpoint_for(remote, options.port_use);
         let endpoint = endpoint.map_err(TransportError::Other)?;
-        let (config, windows) = (self.config.client.clone(), Arc::clone(&self.large_windows));
+        let (config, inbound) = (self.config.client.clone(), self.inbound.clone());
         let is_server = options.role.is_listener();
         let client = is_server.then(|| self.await_client(remote)).flatten();
         // Nothing is sent before the first poll: the swarm staggers the dials of one peer.
@@ -194,10 +196,10 @@ impl Transport for Quic {
             if let Some(client) = client
                 && let Some(incoming) = client.await
             {
-                return connection::handshake(incoming.accept()?, windows).await;
+                return connection::handshake(incoming.accept()?, inbound).await;
             }
             let connecting = endpoint.connect_with(config, remote, config::SERVER_NAME);
-            connection::handshake(connecting.map_err(io::Error::other)?, windows).await
+            connection::handshake(connecting.map_err(io::Error::other)?, inbound).await
         }
         .boxed())
     }

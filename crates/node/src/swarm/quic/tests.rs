@@ -188,7 +188,8 @@ async fn only_a_connection_that_delivers_bulk_data_holds_a_large_window() {
     let (mut here, mut there) = (Peer::new(), Peer::new());
     let (_, address) = there.listen(LOOPBACK).await;
     let (mut outbound, mut inbound, _) = here.connect(&mut there, &address, PortUse::Reuse).await;
-    let taken = |peer: &Peer| window::LARGE_WINDOWS - peer.quic.large_windows.available_permits();
+    let taken =
+        |peer: &Peer| window::LARGE_WINDOWS - peer.quic.inbound.large_windows.available_permits();
     let (mut sending, mut data) = (open(&mut outbound).await, vec![0; 2 << 20]);
     sending.write_all(&[0; 100]).await.unwrap();
     let mut receiving = poll_fn(|cx| inbound.poll_inbound_unpin(cx)).await.unwrap();

@@ -77,8 +77,9 @@ impl Bottleneck {
 
     /// Starts a flow with the product's settings and this controller.
     pub(super) fn start(&mut self, controller: impl ControllerFactory + Send + Sync + 'static) {
-        let Config { mut client, server } = Config::new(&Keypair::generate_ed25519()).unwrap();
-        let mut transport = config::transport();
+        let Config { mut client, server } =
+            Config::new(&Keypair::generate_ed25519(), Arc::default()).unwrap();
+        let mut transport = config::transport(Arc::default());
         transport.congestion_controller_factory(Arc::new(controller));
         client.transport_config(Arc::new(transport));
         let mut hosts = [Host::new(None), Host::new(Some(server))];
@@ -101,6 +102,11 @@ impl Bottleneck {
         let capacity = self.link.mbit * 1e6 / 8.0 * seconds;
         let share = |flow: &mut Flow| std::mem::take(&mut flow.received) as f64 / capacity;
         self.flows.iter_mut().map(share).collect()
+    }
+
+    /// How long a packet that is sent now waits in the queue.
+    pub(super) fn queueing_delay(&self) -> Duration {
+        self.busy_until.saturating_duration_since(self.now)
     }
 
     /// The part of its packets that a flow has lost.

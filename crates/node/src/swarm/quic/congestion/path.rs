@@ -53,7 +53,7 @@ struct Peak {
 /// The bytes of one round.
 #[derive(Clone, Default)]
 pub(super) struct Round {
-    acked: u64,
+    pub(super) acked: u64,
     /// The part of `acked` that arrived while there was nothing to send.
     app_limited: u64,
     lost: u64,
@@ -108,6 +108,12 @@ impl Path {
         let recent = &self.peaks[..QUEUE_ROUNDS];
         let recent_rtt = recent.iter().filter_map(|peak| peak.min_rtt).min();
         (self.rate() * recent_rtt.unwrap_or_default().as_secs_f64() - self.bdp()).max(0.0)
+    }
+
+    /// The least queueing delay in this round.
+    pub(super) fn delay(&self) -> Duration {
+        let rtt = self.peaks[0].min_rtt.unwrap_or_default();
+        rtt.saturating_sub(self.min_rtt.unwrap_or_default())
     }
 
     /// Drops the allowance for bursts, because the queue has no room for them.

@@ -1,6 +1,8 @@
 //! The controller in real QUIC connections over a simulated link. quinn's Reno and Cubic stand in
 //! for TCP. Figures are parts of the link's capacity in virtual time.
 
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quinn::congestion::{CubicConfig, NewRenoConfig};
@@ -23,7 +25,7 @@ fn link(rtt_ms: u64, mbit: f64) -> Link {
 /// Our flow alone on `link`, after twenty round trips.
 fn started(link: Link) -> Bottleneck {
     let mut bottleneck = Bottleneck::new(link);
-    bottleneck.start(Factory);
+    bottleneck.start(Factory::default());
     bottleneck.run(20.0 * link.rtt.as_secs_f64());
     bottleneck
 }
@@ -75,13 +77,13 @@ fn a_flow_that_was_there_first_keeps_a_quarter_and_so_do_we() {
     let competitors: [fn(&mut Bottleneck); 3] = [
         |shared| shared.start(NewRenoConfig::default()),
         |shared| shared.start(CubicConfig::default()),
-        |shared| shared.start(Factory),
+        |shared| shared.start(Factory::default()),
     ];
     for start in competitors {
         let mut shared = Bottleneck::new(link(40, 10.0));
         start(&mut shared);
         shared.run(1.0);
-        shared.start(Factory);
+        shared.start(Factory::default());
         let shares = shared.run(6.0);
         assert!(shares.iter().all(|share| *share > 0.25), "{shares:?}");
     }
@@ -106,4 +108,26 @@ fn it_follows_a_lossy_link_down_to_128_kbit_through_an_outage_and_up_again() {
     changing.run(5.0);
     let share = changing.run(1.0)[0];
     assert!(share > 0.8, "{share}");
+}
+
+#[test]
+fn a_node_that_downloads_leaves_a_long_queue_empty_and_still_fills_its_link() {
+    let adsl = Link {
+        queue: Duration::from_secs(1),
+        ..link(20, 1.0)
+    };
+    let [seeding, downloading] = [0, 50_000].map(|bytes| {
+        let (mut bottleneck, factory) = (Bottleneck::new(adsl), Factory::default());
+        let read = Arc::clone(&factory.read);
+        bottleneck.start(factory);
+        let mut share = 0.0;
+        for _ in 0..200 {
+            read.fetch_add(bytes, Ordering::Relaxed);
+            share += bottleneck.run(0.1)[0] / 200.0;
+        }
+        assert!(share > 0.85, "{share}");
+        bottleneck.queueing_delay()
+    });
+    assert!(seeding > Duration::from_millis(400), "{seeding:?}");
+    assert!(downloading < Duration::from_millis(150), "{downloading:?}");
 }
