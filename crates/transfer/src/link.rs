@@ -105,6 +105,8 @@ pub(crate) struct Link {
     /// The sizes that blocks with links, and leaves, are taken to have.
     sizes: [u64; 2],
     heard: Time,
+    /// When the driver last reported a block of it as under way.
+    reported: Time,
     /// When a block last came that it was asked for, even one that was cancelled or came twice.
     gave: Time,
     /// Until when nothing is late, because a block is arriving.
@@ -136,6 +138,7 @@ impl Link {
             base: None,
             sizes: [0; 2],
             heard: now,
+            reported: now,
             gave: now,
             excused: Time::ZERO,
             doubts: 0,
@@ -275,7 +278,7 @@ impl Link {
             return Some(expected + margin);
         }
         let reached = ask.at + self.latency.unwrap_or(usual.latency);
-        let alive = self.partial.map_or(self.heard, |it| it.at.max(self.heard));
+        let alive = self.heard.max(self.reported);
         let overdue = expected.max(alive.max(reached) + 2 * PROGRESS_INTERVAL) + margin;
         let stalled = (self.partial).map(|it| alive.max(ask.at) + STALL + span(FRAME, it.rate));
         Some(overdue.min(stalled.unwrap_or(Time::MAX)))
@@ -393,6 +396,7 @@ impl Link {
         let longest = LONGEST_BLOCK + span(bytes, SLOWEST);
         let counts = began.is_some_and(|began| now.since(began) < longest);
         if counts {
+            self.reported = now;
             self.partial = (bytes > 0).then(|| Partial::after(self.partial, bytes, now));
             self.excused = now
                 + if self.alone {

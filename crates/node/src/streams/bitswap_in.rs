@@ -21,11 +21,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::{AsyncRead, StreamExt, stream};
 use peerglass_core::Peer;
+use peerglass_core::protocol::PROGRESS_INTERVAL;
 use peerglass_core::wire::WireError;
 use peerglass_store::Block;
 use peerglass_transfer::wire::{FRAME_LIMIT, WireBlock, WireMessage};
 use peerglass_transfer::{Block as Named, Message};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::time::timeout;
 
 use super::TOGETHER;
 use super::frame::{Budget, Frame, FrameError, FrameReader};
@@ -78,7 +80,11 @@ async fn read<S: AsyncRead + Unpin>(
                 let size = frame.body.len() as u64;
                 if size >= MOSTLY_BLOCK {
                     // As long as nothing is read, the remote's window closes.
-                    link.rates.down.take(size).await;
+                    let mut limited = pin!(link.rates.down.take(size));
+                    // The source must not seem silent, or its blocks would be fetched twice.
+                    while timeout(PROGRESS_INTERVAL, &mut limited).await.is_err() {
+                        trickles(0);
+                    }
                 }
                 let room = room.take(frame.body.len().min(TOGETHER)).await;
                 if queue.send((frame, room)).await.is_err() {

@@ -123,3 +123,15 @@ fn the_window_doubles_each_round_trip_even_if_all_its_blocks_come_at_once() {
         assert_eq!(link.window(), window);
     }
 }
+
+#[test]
+fn a_block_that_waits_for_the_download_limit_is_not_overdue() {
+    let config = Config::for_streams();
+    let (mut link, mut now, _) = busy(10 << 20, Duration::from_millis(1), 10);
+    for _ in 0..40 {
+        now += PROGRESS_INTERVAL;
+        let links = Links::from([(Peer(1), link.clone())]);
+        assert!(!link.is_overdue(0, &Usual::of(&links, now, &config)));
+        assert!(link.receiving(0, now));
+    }
+}
