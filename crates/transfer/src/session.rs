@@ -68,7 +68,7 @@ pub(crate) struct Source {
     misses: u32,
     good: u32,
     gave: bool,
-    /// Whether it has answered since it was last lost.
+    /// Whether it has answered since it was last lost, or asked whether it is still busy.
     pub(crate) is_heard: bool,
     /// Whether it has asked us for blocks of the same DAG.
     pub(crate) is_fetching: bool,
@@ -431,7 +431,7 @@ impl Session {
         }
         for source in &mut self.sources {
             source.revive();
-            source.is_busy = false;
+            source.is_heard &= !core::mem::take(&mut source.is_busy);
             source.has_list &= !is_starved;
         }
     }

@@ -136,19 +136,22 @@ fn a_receiver_that_meets_no_other_still_gets_its_turns() {
 
 #[test]
 fn receivers_whose_seeder_has_gone_blame_it_and_not_each_other() {
-    let mut net = swarm(&Dag::file(40, 1 << 20, 100), &[Fault::None; 3]);
-    net.fault_at(net.now + Duration::from_secs(5), SEEDER, Fault::Down);
-    net.run(Duration::from_secs(600));
-    for host in &net.hosts[1..] {
-        let is_blamed = matches!(
-            host.failed[0].1,
-            FetchError::AllSourcesFailed {
-                sources: 1,
-                without: 0,
-                ..
-            }
-        );
-        assert!(is_blamed, "{:?}", host.failed);
+    for fault in [Fault::Down, Fault::Mute] {
+        let mut net = swarm(&Dag::file(40, 1 << 20, 100), &[Fault::None; 3]);
+        net.fault_at(net.now + Duration::from_secs(5), SEEDER, fault);
+        net.config.patience = Duration::from_secs(10);
+        net.run(Duration::from_secs(600));
+        for host in &net.hosts[1..] {
+            let is_blamed = matches!(
+                host.failed[0].1,
+                FetchError::AllSourcesFailed {
+                    sources: 1,
+                    without: 0,
+                    ..
+                }
+            );
+            assert!(is_blamed, "{:?}", host.failed);
+        }
     }
 }
 
