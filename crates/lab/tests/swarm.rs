@@ -161,6 +161,17 @@ fn new_blocks_do_not_wait_at_members_with_slow_uplinks() {
 }
 
 #[test]
+fn a_short_download_does_not_wait_for_members_with_very_slow_uplinks() {
+    let swarm = Swarm {
+        mib: 8.0,
+        ..Swarm::of(4)
+    };
+    // The seeder alone needs 4.2 times one copy, with headers.
+    let it = swarm.with("1..5", -1.0, &throttle(0.5)).run(1);
+    assert!(it.whole == 4 && it.longest < 4.5, "{it:?}");
+}
+
+#[test]
 fn a_member_that_is_slow_only_takes_corrupts_or_stalls_costs_the_others_little() {
     let faults = [
         (-1.0, throttle(0.5)),

@@ -35,6 +35,10 @@ use crate::{Config, FetchError, FetchSummary};
 const TRUST: u32 = 16;
 /// A busy source can make a fetch wait for this many times [`Config::patience`].
 const QUEUED: u32 = 10;
+/// A block that will certainly come twice must save the time that the fetch takes for this many.
+const DUPLICATE_COST: u64 = 4;
+/// In a short fetch from a swarm, this part of its whole time is enough.
+const SHORT_FETCH_PART: u64 = 4;
 /// A swarm spends at most one block in so many on duplicates that gain little.
 const BLOCKS_PER_DUPLICATE: u64 = 15;
 
@@ -294,9 +298,16 @@ impl Session {
     }
 
     /// Returns how long `bytes` take at the mean rate of the fetch so far.
-    pub(crate) fn time_for(&self, bytes: u64, now: Time) -> Duration {
+    fn time_for(&self, bytes: u64, now: Time) -> Duration {
         let elapsed = now.since(self.started).as_secs_f64();
         span(bytes, (self.summary.bytes as f64 / elapsed) as u64)
+    }
+
+    /// Returns the time that a second copy of a block of `size` bytes has to save.
+    pub(crate) fn duplicate_cost(&self, size: u64, now: Time) -> Duration {
+        let whole = self.summary.bytes + self.open as u64 * size;
+        let part = self.is_swarming().then_some(whole / SHORT_FETCH_PART);
+        self.time_for(part.unwrap_or(u64::MAX).min(DUPLICATE_COST * size), now)
     }
 
     /// A block of it came or was found.

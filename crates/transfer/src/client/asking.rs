@@ -19,8 +19,6 @@ use crate::{RAW, WantKind};
 const CONSIDERED: usize = 128;
 /// How many waiting wants are asked about ahead of time.
 const PROBED: usize = 64;
-/// A block that will certainly come twice must save the time that the fetch takes for this many.
-pub(super) const DUPLICATE_COST: u64 = 4;
 
 impl Client {
     /// Gives ready wants to sources with room, in DAG order. A source gets as many in a row as its
@@ -360,10 +358,9 @@ impl Client {
         if !env.config().has_streams() || link.is_overdue(index, usual) {
             worth_moving(left, eta, gain)
         } else if link.is_committed(index, usual) {
-            let bytes = DUPLICATE_COST * link.expected_size(usual);
+            let cost = |it: &Session| it.duplicate_cost(link.expected_size(usual), usual.now);
             let session = self.sessions.get(&want.fetches[0]);
-            session
-                .is_some_and(|it| worth_moving(left, eta, gain + it.time_for(bytes, env.cx.now())))
+            session.is_some_and(|it| worth_moving(left, eta, gain + cost(it)))
         } else {
             // The cancel comes in time, so the margin only has to cover the error of the estimates.
             left > eta + eta / 4 + gain

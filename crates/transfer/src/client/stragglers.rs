@@ -9,7 +9,6 @@ use core::time::Duration;
 use peerglass_core::Peer;
 use peerglass_store::Cid;
 
-use super::asking::DUPLICATE_COST;
 use super::{Client, Env};
 use crate::link::{Link, Usual};
 use crate::pace::span;
@@ -76,7 +75,7 @@ impl Client {
         let is_cheap = !link.is_committed(index, usual) || session.can_afford_duplicate();
         let is_late = link.is_overdue(index, usual)
             || session.would_wait(left, size, usual.now)
-                && (is_cheap || left > session.time_for(DUPLICATE_COST * size, usual.now));
+                && (is_cheap || left > session.duplicate_cost(size, usual.now));
         (is_late && want.moves < env.config().moves).then_some(left)
     }
 
