@@ -238,28 +238,16 @@ fn a_seeder_warns_once_of_a_moved_download_and_reports_its_uploads() {
 #[test]
 fn the_sender_erases_its_bars_before_it_prints_that_a_code_was_typed() {
     let here = Home::new();
-    here.file("file", 64 * MIB);
+    here.file("file", 16 * MIB);
     let mut sender = here.shell(&format!(
         "export TERM=xterm; exec python3 -c 'import pty, sys; pty.spawn(sys.argv[1:])' '{}' \
-         share file --people=3 --up=100K {}",
+         share file --once --people=3 --up=100K {}",
         env!("CARGO_BIN_EXE_peerglass"),
         ALONE.join(" ")
     ));
-    let mut word_after = |words: &str| {
-        sender.out(|line| {
-            Some(
-                line.split_once(words)?
-                    .1
-                    .split_whitespace()
-                    .next()?
-                    .to_owned(),
-            )
-        })
-    };
-    let (ticket, code) = (word_after("  ticket "), word_after("peerglass get "));
-    let ticket: peerglass_node::Ticket = ticket.parse().unwrap();
-    let address = format!("{}/p2p/{}", ticket.addresses[0], ticket.peer);
-    let get = ["get", &code, "--yes", "--bootstrap", &address];
+    let command = sender.out(|line| Some(line.split_once("peerglass get ")?.1.to_owned()));
+    let words = Vec::from_iter(command.split_whitespace());
+    let get = ["get", words[0], "--yes", "--bootstrap", words[2]];
     let (homes, mut receivers) = ([(); 3].map(|()| Home::new()), Vec::new());
     // The first bar is drawn before the line about the second receiver is printed.
     for (home, awaited) in homes.iter().zip([": fetching", ": fetching", "used up"]) {
