@@ -72,7 +72,7 @@ pub(crate) struct Source {
     misses: u32,
     good: u32,
     gave: bool,
-    /// Whether it has answered since it was last lost, or asked whether it is still busy.
+    /// Whether it has answered since it was last lost, or as a member asked outright again.
     pub(crate) is_heard: bool,
     /// Whether it has asked us for blocks of the same DAG.
     pub(crate) is_fetching: bool,
@@ -442,7 +442,8 @@ impl Session {
         }
         for source in &mut self.sources {
             source.revive();
-            source.is_heard &= !core::mem::take(&mut source.is_busy);
+            source.is_busy = false;
+            source.is_heard &= !(source.is_member && source.is_certain(true));
             source.has_list &= !is_starved;
         }
     }
