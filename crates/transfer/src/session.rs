@@ -37,7 +37,7 @@ const TRUST: u32 = 16;
 const QUEUED: u32 = 10;
 /// A block that will certainly come twice must save the time that the fetch takes for this many.
 const DUPLICATE_COST: u64 = 4;
-/// In a short fetch from a swarm, this part of its whole time is enough.
+/// In a short fetch from a swarm, this part of its whole time is enough, down to half that cost.
 const SHORT_FETCH_PART: u64 = 4;
 /// A swarm spends at most one block in so many on duplicates that gain little.
 const BLOCKS_PER_DUPLICATE: u64 = 15;
@@ -306,8 +306,11 @@ impl Session {
     /// Returns the time that a second copy of a block of `size` bytes has to save.
     pub(crate) fn duplicate_cost(&self, size: u64, now: Time) -> Duration {
         let whole = self.summary.bytes + self.open as u64 * size;
-        let part = self.is_swarming().then_some(whole / SHORT_FETCH_PART);
-        self.time_for(part.unwrap_or(u64::MAX).min(DUPLICATE_COST * size), now)
+        let cost = DUPLICATE_COST * size;
+        match self.is_swarming() {
+            true => self.time_for((whole / SHORT_FETCH_PART).clamp(cost / 2, cost), now),
+            false => self.time_for(cost, now),
+        }
     }
 
     /// A block of it came or was found.
