@@ -142,7 +142,7 @@ impl Outbox {
             .push(presence);
     }
 
-    /// The open message to `peer`, [busy](Message::is_busy) or not, with room for so many bytes more.
+    /// The open message to `peer`, [busy](Message::is_busy) or not, with room for `bytes` more.
     fn room(&mut self, peer: Peer, bytes: usize, is_busy: bool, config: &Config) -> &mut Message {
         let letter = self.open.entry(peer).or_default();
         let is_unfit =

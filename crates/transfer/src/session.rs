@@ -39,7 +39,7 @@ const QUEUED: u32 = 10;
 const DUPLICATE_COST: u64 = 4;
 /// In a short fetch from a swarm, this part of its whole time is enough, down to half that cost.
 const SHORT_FETCH_PART: u64 = 4;
-/// A swarm spends at most one block in so many on duplicates that gain little.
+/// The number of blocks in a swarm's fetch for each duplicate that may gain little.
 const BLOCKS_PER_DUPLICATE: u64 = 15;
 
 /// Why a source is not asked.

@@ -121,7 +121,7 @@ impl Offers {
         };
     }
 
-    /// Returns the waiting members that may get an offer now, of which each holds at `most` so many.
+    /// Returns the waiting members that may get an offer now. `most` limits the offers of each.
     pub(super) fn candidates(
         &self,
         now: Time,
