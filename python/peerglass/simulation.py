@@ -375,7 +375,9 @@ class Simulation:
             raise PeerglassError(f"cannot {call} {key!r}: pass {what}")
         number = peer.peer.number
         if number in self._joins and peer.up and self._scenario._runs_kademlia:
-            peer.joining.wait()
+            # A join that fails must not fail all later calls: the peer may find contacts after it.
+            joining = peer.joining
+            self._run_while(lambda: not joining.done, "change")
         encoded = key.encode() if isinstance(key, str) else key
         self._take("request", (number, (call, encoded, value, size)))
         tag = self._tag

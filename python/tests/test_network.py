@@ -178,6 +178,15 @@ def test_a_misspelt_decision_is_refused() -> None:
 
 
 @both
+def test_a_newcomer_whose_join_failed_takes_calls_once_it_is_reachable(lab: pg.Scenario) -> None:
+    sim = started(lab)
+    sim.inject(pg.loss(1, until=40))
+    newcomer = sim.add_peer()
+    sim.run_for(150)
+    assert newcomer.put("colour", b"blue").wait() == 12
+
+
+@both
 def test_calls_are_repeated_and_forked_with_the_same_records(lab: pg.Scenario) -> None:
     sim = started(lab.but(duration=30))
     sim.add_peer().put("colour", b"blue").wait()
