@@ -156,8 +156,7 @@ class Kademlia(Protocol):
             self.forget(peer)
             if peer not in self.bootstrap:  # the way back in, if we are the one that is cut off
                 self.bootstrap = [*self.bootstrap[1 - self.k :], peer]
-            self.trace(lookup, "timeout", cx, peer=peer)
-            self.advance(lookup, cx)
+            self.advance(lookup, "timeout", cx, peer=peer)
 
     # The routing table.
 
@@ -187,8 +186,7 @@ class Kademlia(Protocol):
         lookup = self.lookups[self.operations] = Lookup(self.operations, job, key, ask, value)
         for peer in self.keys or self.bootstrap:
             self.consider(lookup, peer, 1, cx)
-        self.trace(lookup, "begin", cx, job=job, key=key)
-        self.advance(lookup, cx)
+        self.advance(lookup, "begin", cx, job=job, key=key)
 
     def consider(self, lookup: Lookup, peer: Peer, hops: int, cx: Context) -> None:
         if peer not in lookup.states and peer != cx.me:
@@ -201,8 +199,7 @@ class Kademlia(Protocol):
             self.consider(lookup, peer, lookup.hops[sender] + 1, cx)
         if lookup.job == "get" and answer.value:
             lookup.value = max(answer.value, lookup.value or answer.value)
-        self.trace(lookup, "answer", cx, peer=sender)
-        self.advance(lookup, cx)
+        self.advance(lookup, "answer", cx, peer=sender)
 
     def closest(self, lookup: Lookup) -> list[Peer]:
         alive = [peer for peer, state in lookup.states.items() if state != FAILED]
@@ -210,9 +207,10 @@ class Kademlia(Protocol):
         width = min(self.alpha, self.k) if lookup.job == "refresh" else self.k
         return sorted(alive, key=lookup.distances.__getitem__)[:width]
 
-    def advance(self, lookup: Lookup, cx: Context) -> None:
-        """Sends queries until `alpha` are in flight. It ends when the `k` closest have answered."""
+    def advance(self, lookup: Lookup, step: str, cx: Context, **fields: Any) -> None:
+        """Records `step`, and keeps `alpha` queries in flight until the closest have answered."""
         closest, states = self.closest(lookup), lookup.states
+        self.trace(lookup, step, closest, cx, **fields)
         while list(states.values()).count(WAITING) < self.alpha:
             if not (candidates := [peer for peer in closest if states[peer] == HEARD]):
                 break
@@ -237,7 +235,7 @@ class Kademlia(Protocol):
     def end(self, lookup: Lookup, closest: list[Peer], cx: Context) -> None:
         del self.lookups[lookup.number]
         hops = lookup.hops[closest[0]] if closest else 0
-        self.trace(lookup, "done", cx, job=lookup.job, hops=hops, requests=lookup.queries)
+        self.trace(lookup, "done", closest, cx, job=lookup.job, hops=hops, requests=lookup.queries)
         if lookup.job == "join":
             cx.emit("joined", contacts=len(self.keys))
             for bits in range(max(self.buckets, default=0)):  # those beyond the closest contact
@@ -248,8 +246,9 @@ class Kademlia(Protocol):
 
     # What records and replays show.
 
-    def trace(self, lookup: Lookup, step: str, cx: Context, **fields: Any) -> None:
-        shortlist = self.closest(lookup)
+    def trace(
+        self, lookup: Lookup, step: str, shortlist: list[Peer], cx: Context, **fields: Any
+    ) -> None:
         states = "".join(map(lookup.states.__getitem__, shortlist))
         cx.trace(lookup.number, step, **fields, shortlist=shortlist, states=states)
 

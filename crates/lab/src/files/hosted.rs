@@ -37,9 +37,9 @@ pub enum Call {
     Put(Key, Time, Vec<u8>),
     /// Finds the newest version of a value.
     Get(Key),
-    /// Shares a content of so many bytes.
+    /// Shares the content with this key and size.
     Share(Key, u64),
-    /// Downloads a content of so many bytes.
+    /// Downloads the content with this key and size.
     Fetch(Key, u64),
 }
 

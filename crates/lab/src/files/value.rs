@@ -34,8 +34,12 @@ pub(crate) fn name(items: u32, size: Size, number: usize) -> Option<Name> {
 
 /// The value that is put under `name` at `at`.
 pub(crate) fn value(name: &Name, at: Time, size: Size) -> Vec<u8> {
-    let filling = vec![0; (size.0 as usize).saturating_sub(HEAD)];
-    sealed(name.bytes(), at, &filling)
+    sealed(name.bytes(), at, &filling(size))
+}
+
+/// Returns the bytes that make a sealed value `size` long.
+pub(crate) fn filling(size: Size) -> Vec<u8> {
+    vec![0; (size.0 as usize).saturating_sub(HEAD)]
 }
 
 /// Returns `bytes` as the value that is put under `key` at `at`.

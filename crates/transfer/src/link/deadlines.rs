@@ -32,8 +32,8 @@ use super::{Ask, Link, Usual};
 use crate::Config;
 use crate::pace::{Partial, span};
 
-/// A source that is the only one gets this many times longer: there is nobody to fall back to, and
-/// asking twice would only make it send twice.
+/// The factor on the deadlines of an only source: there is no other to fall back to, and asking
+/// twice would only make it send twice.
 const ALONE: u32 = 8;
 /// How long the next bytes of a block that has begun to arrive may take.
 const NEXT_BYTES: Duration = Duration::from_secs(10);

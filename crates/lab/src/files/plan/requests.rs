@@ -39,7 +39,7 @@ pub enum Request {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Reply {
-    /// So many peers have stored a value or a provider record.
+    /// The number of peers that have stored a value or a provider record.
     Replicas(usize),
     /// The closest peers, the hops to the first of them, and the number of queries.
     Closest(Vec<Peer>, u32, u32),

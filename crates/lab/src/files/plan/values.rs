@@ -67,8 +67,7 @@ impl Asking<'_, '_> {
             ) else {
                 continue;
             };
-            let filling = vec![0; (values.size.0 as usize).saturating_sub(value::HEAD)];
-            self.put(name, &filling, peer, at);
+            self.put(name, &value::filling(values.size), peer, at);
         }
     }
 
