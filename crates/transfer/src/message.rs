@@ -16,8 +16,9 @@ use peerglass_store::Cid;
 
 /// The priorities of a member's wants. Kubo counts down from 2^31, and Helia uses 1.
 pub(crate) const MEMBER_PRIORITIES: Range<i32> = 1 << 29..1 << 30;
-/// The priorities with which a member's cancel reports its upload time, in milliseconds.
-pub(crate) const UPLOAD_TIMES: Range<i32> = 1..MEMBER_PRIORITIES.start;
+/// The priorities with which a member's cancel reports its upload time, in milliseconds. On the
+/// wire, a cancel that reports none has the default priority, 1.
+pub(crate) const UPLOAD_TIMES: Range<i32> = 2..MEMBER_PRIORITIES.start;
 /// The `pending_bytes` of a busy message.
 pub(crate) const BUSY: u32 = i32::MAX.unsigned_abs();
 

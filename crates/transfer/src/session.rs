@@ -35,6 +35,8 @@ use crate::{Config, FetchError, FetchSummary};
 const TRUST: u32 = 16;
 /// A busy source can make a fetch wait for this many times [`Config::patience`].
 const QUEUED: u32 = 10;
+/// A member runs two uploads at once, and the last leaves of a fetch come twice as fast as the mean.
+const LATE_FACTOR: u32 = 4;
 /// A block that will certainly come twice must save the time that the fetch takes for this many.
 const DUPLICATE_COST: u64 = 4;
 /// In a short fetch from a swarm, this part of its whole time is enough, down to half that cost.
@@ -330,6 +332,16 @@ impl Session {
         self.leaf_time.is_some_and(|usual| time > 2 * usual)
             && self.walk.is_done()
             && time > self.time_for(others, now)
+    }
+
+    /// Whether the rest of the fetch would probably end before a leaf from a member that takes
+    /// `upload_time` for a MiB. Its leaves are too few to be measured, so its own report counts.
+    pub(crate) fn outruns(&self, upload_time: Duration, now: Time) -> bool {
+        let size = self.summary.bytes / self.summary.blocks.max(1);
+        let time = upload_time.mul_f64(size as f64 / f64::from(1 << 20));
+        self.is_moving(now)
+            && self.leaf_time.is_some_and(|usual| time > usual)
+            && self.would_wait(LATE_FACTOR * time, size, now)
     }
 
     /// Whether one more leaf may come twice for a small gain.

@@ -24,6 +24,8 @@ pub(super) struct Offers {
     /// The number of offers so far, and the bytes acknowledged so far.
     made: u64,
     acknowledged: u64,
+    /// When the latest acknowledged offer was made, or the first one since the uplink was idle.
+    last_delivered: Time,
     slots: Slots,
     /// The earliest time for the next offer.
     next_at: Time,
@@ -63,6 +65,8 @@ struct Offer {
     is_sent: bool,
     /// The bytes that all members, and this one, had acknowledged by then.
     acknowledged: [u64; 2],
+    /// The time since [`Offers::last_delivered`].
+    sending: Duration,
 }
 
 impl Offers {
@@ -98,6 +102,10 @@ impl Offers {
 
     pub(super) fn upload_time(&self) -> Option<Duration> {
         self.slots.upload_time()
+    }
+
+    pub(super) fn upload_time_of(&self, peer: Peer) -> Option<Duration> {
+        self.members.get(&peer)?.upload_time
     }
 
     pub(super) fn set_upload_time(&mut self, peer: Peer, time: Duration) {
@@ -146,12 +154,16 @@ impl Offers {
             return;
         };
         self.made += 1;
+        if self.open.is_empty() {
+            self.last_delivered = now;
+        }
         let offer = Offer {
             number: self.made,
             size: weight(block),
             at: now,
             is_sent: false,
             acknowledged: [self.acknowledged, member.acknowledged],
+            sending: now.since(self.last_delivered),
         };
         member.latest = Some((offer.number, block.cid));
         self.next_at = self.next_at.max(now) + self.slots.spacing(offer.size);
@@ -175,8 +187,10 @@ impl Offers {
         if let Some(now) = acknowledged {
             self.acknowledged += offer.size;
             member.acknowledged += offer.size;
+            self.last_delivered = self.last_delivered.max(offer.at);
             let sample = Sample {
                 offered: offer.at,
+                sending: offer.sending,
                 size: offer.size,
                 of_all: self.acknowledged - offer.acknowledged[0],
                 of_receiver: member.acknowledged - offer.acknowledged[1],

@@ -9,6 +9,9 @@
 //! | this peer's uplink | each takes longer | stays at two blocks |
 //! | latency, or the receivers' downlinks | the rate rises | grows with each round |
 //!
+//! The shortest time is measured with one upload at a time, and not only by the first, which shares
+//! the uplink with the blocks that were asked for before there was a swarm.
+//!
 //! That limit falls if receivers become slower than they were, as they do when they start to upload
 //! on a slow uplink. So it is at least one slot more than the bytes that the uplink has left unused.
 
@@ -52,6 +55,9 @@ pub(super) fn weight(block: Block) -> u64 {
 /// A block that was acknowledged.
 pub(super) struct Sample {
     pub(super) offered: Time,
+    /// The time over which the blocks of `of_all` were offered. Uploads that share the uplink end
+    /// together, so their acknowledgements alone suggest too high a rate.
+    pub(super) sending: Duration,
     pub(super) size: u64,
     /// The bytes that all receivers have acknowledged since then, and those of its own receiver.
     pub(super) of_all: u64,
@@ -67,6 +73,8 @@ pub(super) struct Slots {
     /// The shortest time from offer to acknowledgement of a [`SLOT`], among offers after `since`.
     shortest: Duration,
     since: Time,
+    /// Whether a block after the first has had the uplink to itself.
+    is_measured: bool,
     /// Whether a block has taken clearly longer than that.
     is_full: bool,
     /// The bytes that the uplink could have sent besides, up to the latest acknowledgement.
@@ -81,6 +89,7 @@ impl Default for Slots {
             timeout: FIRST_TIMEOUT,
             shortest: Duration::MAX,
             since: Time::ZERO,
+            is_measured: false,
             is_full: false,
             unused: 0,
             acknowledged: Time::ZERO,
@@ -97,6 +106,8 @@ impl Slots {
         let of_slot = took.mul_f64(SLOT as f64 / sample.of_receiver.clamp(1, SLOT) as f64);
         if self.shortest == Duration::MAX {
             self.since = sample.offered;
+        } else {
+            self.is_measured |= sample.of_all == sample.of_receiver;
         }
         self.shortest = self.shortest.min(of_slot.max(SHORTEST));
         let is_shared = sample.of_all > SLOT;
@@ -106,11 +117,15 @@ impl Slots {
         } else {
             GAIN
         };
-        let limit = gain * sample.of_all as f64 * self.shortest.div_duration_f64(took);
+        let interval = took.max(sample.sending);
+        let limit = gain * sample.of_all as f64 * self.shortest.div_duration_f64(interval);
         let busy = took.min(now.since(core::mem::replace(&mut self.acknowledged, now)));
         let room = UTILISATION * SLOT as f64 * busy.div_duration_f64(self.shortest);
         self.unused = ((self.unused + room as u64).saturating_sub(sample.size)).min(MOST_UNUSED);
         self.limit = (limit as u64).max(SLOT + 1 + self.unused);
+        if !self.is_measured {
+            (self.limit, self.unused) = (SLOT, 0);
+        }
         // The time that a few small blocks suggest for a slot is far too long.
         self.timeout = TIMEOUT * self.shortest.min(took.max(FIRST_TIMEOUT / TIMEOUT));
         if now.since(self.since) > self.shortest.saturating_mul(ROUNDS) {
@@ -122,15 +137,21 @@ impl Slots {
         }
     }
 
-    /// Returns how long a [`SLOT`] takes if it has the uplink to itself, once that is measured.
+    /// Returns how long a [`SLOT`] takes if it has the uplink to itself. On a slow uplink, the
+    /// first offers time out long before one is acknowledged, and the timeout is the estimate.
     pub(super) fn upload_time(&self) -> Option<Duration> {
+        let has_timed_out = self.since == Time::ZERO && self.timeout > FIRST_TIMEOUT;
+        self.round().or(has_timed_out.then_some(self.timeout))
+    }
+
+    fn round(&self) -> Option<Duration> {
         (self.shortest < Duration::MAX).then(|| self.shortest.min(self.timeout / TIMEOUT))
     }
 
     /// Returns how long after an offer of `bytes` the next may follow. Uploads that begin together
     /// also end together, and leave the uplink idle.
     pub(super) fn spacing(&self, bytes: u64) -> Duration {
-        let round = self.upload_time().unwrap_or_default();
+        let round = self.round().unwrap_or_default();
         round.mul_f64(SPACING * bytes as f64 / self.limit as f64)
     }
 
@@ -145,22 +166,44 @@ mod tests {
     use super::*;
 
     /// Returns the uploads that run at once in the end, on an uplink that sends a slot in a second.
-    /// The first receiver can take that rate, and the later ones `rate` slots a second each.
+    /// The first two receivers can take that rate, and the later ones `rate` slots a second each.
     fn uploads(rate: f64) -> u64 {
         let (mut slots, mut now) = (Slots::default(), Time::ZERO);
         for round in 0..8 {
             let count = slots.limit.div_ceil(SLOT);
-            let seconds = (count as f64).max(if round == 0 { 1.0 } else { 1.0 / rate });
-            let sample = Sample {
-                offered: now,
-                size: SLOT,
-                of_all: count * SLOT,
-                of_receiver: SLOT,
-            };
+            let seconds = (count as f64).max(if round < 2 { 1.0 } else { 1.0 / rate });
+            let sample = sample(now, 0, count);
             now += Duration::from_secs_f64(seconds);
             (0..count).for_each(|_| slots.on_acknowledged(&sample, now));
         }
         slots.limit.div_ceil(SLOT)
+    }
+
+    fn sample(offered: Time, sending_seconds: u64, slots: u64) -> Sample {
+        Sample {
+            offered,
+            sending: Duration::from_secs(sending_seconds),
+            size: SLOT,
+            of_all: slots * SLOT,
+            of_receiver: SLOT,
+        }
+    }
+
+    fn second(number: u64) -> Time {
+        Time::ZERO + Duration::from_secs(number)
+    }
+
+    #[test]
+    fn neither_a_slow_first_block_nor_acknowledgements_in_a_burst_add_uploads() {
+        let mut slots = Slots::default();
+        slots.on_acknowledged(&sample(second(1), 0, 1), second(8));
+        slots.on_acknowledged(&sample(second(5), 4, 2), second(10));
+        assert_eq!(slots.limit, SLOT);
+        slots.on_acknowledged(&sample(second(10), 0, 1), second(12));
+        assert_eq!(slots.upload_time(), Some(Duration::from_secs(2)));
+        // Four earlier uploads end during this one.
+        slots.on_acknowledged(&sample(second(22), 10, 5), second(25));
+        assert_eq!(slots.limit.div_ceil(SLOT), 2);
     }
 
     #[test]

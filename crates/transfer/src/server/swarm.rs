@@ -45,6 +45,11 @@ impl Server {
         self.offers.upload_time()
     }
 
+    /// Returns the same for a member, as it has reported.
+    pub(crate) fn upload_time_of(&self, peer: Peer) -> Option<Duration> {
+        self.offers.upload_time_of(peer)
+    }
+
     /// Returns whether a message to `peer` would wait behind a block.
     pub(crate) fn is_uploading(&self, peer: Peer) -> bool {
         self.offers.is_uploading(peer)

@@ -381,3 +381,17 @@ proptest! {
         let _ = WireMessage::decode(&Bytes::copy_from_slice(&bytes[1.min(bytes.len())..]));
     }
 }
+
+#[test]
+fn a_cancel_reports_an_upload_time_after_decoding_only_if_it_did_before() {
+    for (priority, millis) in [(0, None), (100, Some(100))] {
+        let cancel = want(WantKind::Block, true, false);
+        let message = Message {
+            wants: vec![Want { priority, ..cancel }],
+            ..Message::default()
+        };
+        let frame = WireMessage::decode(&body(&head(&message))).unwrap();
+        let time = frame.into_message([]).wants[0].upload_time();
+        assert_eq!(time.map(|it| it.as_millis()), millis);
+    }
+}
