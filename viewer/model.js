@@ -4,7 +4,8 @@
 import { laneBars, plotSeries } from "./drawings.js";
 import { EVENTS, SECONDS } from "./format.js";
 import { EdgeStyles, cellKey, cellStyles, roleStyles, typeStyles } from "./palette.js";
-import { Table, byStart, endOf, groupBy } from "./table.js";
+import { Staging, stagingAfter } from "./staging.js";
+import { Table, byStart, endOf, groupBy, objects } from "./table.js";
 
 const IN_FRAME = [
   "messages",
@@ -70,6 +71,7 @@ export class Model {
     this.strips = this.#firstFields("cells");
     this.positions = this.#firstFields("position");
     this.trees = this.states.where("kind", "tree");
+    this.staging = new Staging(this, header.staging);
     this.bars = laneBars(this);
     this.plots = plotSeries(this);
     this.pictures = this.#pictures();
@@ -98,6 +100,7 @@ export class Model {
       ...declared,
       ...(this.trees.rows.length > 0 ? ["graph"] : []),
       ...(this.hasShapes ? ["network", "space-time"] : ["space-time", "network"]),
+      ...(this.staging.trees.rows.length > 0 ? ["xor-tree"] : []),
     ];
     const first = all.includes(this.header.picture)
       ? this.header.picture
@@ -150,7 +153,8 @@ export class Model {
     for (const [table, byId] of changed) {
       rows[table] = [...byId.values()].sort(table === "peers" ? (a, b) => a.id - b.id : byStart);
     }
-    return new Model({ ...this.header, end, ...header }, rows);
+    const staging = stagingAfter(this.header.staging, liveRows);
+    return new Model({ ...this.header, end, staging, ...header }, rows);
   }
 
   /** Returns what `Replay::at` returns. */
@@ -190,14 +194,6 @@ export class Model {
   route(row) {
     return `${this.label(row.from)} → ${this.label(row.to)}`;
   }
-}
-
-function objects({ columns, rows } = { columns: [], rows: [] }) {
-  return rows.map((values) => {
-    const row = {};
-    for (let i = 0; i < columns.length; i++) row[columns[i]] = values[i];
-    return row;
-  });
 }
 
 function medianLatency(messages) {

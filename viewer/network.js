@@ -10,7 +10,7 @@ import { between, hull } from "./geometry.js";
 import { around } from "./labels.js";
 import { drawEdges, drawGroups, drawRing, drawRingMarks } from "./overlay.js";
 import { Surface } from "./surface.js";
-import { drawHistory, drawLinks, drawMessages, drawTransfers } from "./traffic.js";
+import { drawHistory, drawLinks, drawMessages, drawTransfers, isSharing } from "./traffic.js";
 
 /** How far back the load of a peer is counted, in median latencies. */
 const LOAD_SPAN = 10;
@@ -29,7 +29,8 @@ export class Network {
     if (view.model.isPlane) drawPlane(surface, view, places);
     const partitions = view.model.partitions.at(view.cursor);
     for (const fault of partitions) drawSides(surface, fault, places, view.model.isCrowd);
-    if (view.model.isCrowd && !view.model.isPlane) drawLoad(surface, view, places);
+    if (view.model.isCrowd && !view.model.isPlane && !isSharing(view))
+      drawLoad(surface, view, places);
     drawGroups(surface, view, places);
     drawLinks(surface, view, places);
     drawEdges(surface, view, places);
@@ -48,10 +49,8 @@ export class Network {
 
   #place(view) {
     const { width, height } = this.surface;
-    const declared = ["place", "ring_place"].flatMap((kind) =>
-      view.model.drawn(kind).at(view.cursor),
-    );
-    if (this.#watch.hasChanged([view.model, view.operation, width, height, ...declared])) {
+    const rows = view.model.staging.rowsAt(view.cursor);
+    if (this.#watch.hasChanged([view.model, view.operation, width, height, ...rows])) {
       this.#places = new (view.model.isPlane ? PlanePlacement : Placement)(view, width, height);
     }
     if (view.model.isPlane) this.#places.move(view);

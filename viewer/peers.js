@@ -46,6 +46,7 @@ export class Crowd {
   draw(surface, view, places) {
     const { model, cursor } = view;
     const roles = model.roles.at(cursor);
+    const strips = blocksAt(view);
     const moment = model.isPlane && cursor.time;
     if (
       this.#watch.hasChanged([
@@ -53,6 +54,7 @@ export class Crowd {
         surface.resizes,
         moment,
         ...roles,
+        ...strips,
         ...model.faults.at(cursor),
       ])
     ) {
@@ -67,10 +69,31 @@ export class Crowd {
           faults,
         });
       }
+      for (const strip of strips) drawHeld(this.#image, model, places, strip, conditions);
     }
     surface.pen.drawImage(this.#image.node, 0, 0, surface.width, surface.height);
-    for (const [peer, point] of places.homes) surface.target({ peer }, 6, point);
+    for (const [peer, point] of places.homes) {
+      surface.target({ peer }, Math.max(6, places.radius), point);
+      const name = model.label(peer);
+      const isNamed = places.radius >= LABELLED && peer !== view.peer && !places.pulled.has(peer);
+      if (isNamed && surface.widthOf(name) <= 2 * places.radius)
+        surface.text(name, point.x, point.y);
+    }
   }
+}
+
+/** Returns each peer's row of blocks, in a run with transfers. */
+function blocksAt({ model, cursor }) {
+  return model.transfers.rows.length > 0 ? model.strips.at(cursor) : [];
+}
+
+/** Fills the part of a peer that it holds of the blocks. A seeder has that colour already. */
+function drawHeld(surface, model, { homes, radius }, { peer, value }, conditions) {
+  const held = value.labels.filter((label, i) => label && value.solid[i]).length;
+  const [share, point] = [held / value.labels.length, homes.get(peer)];
+  if (!(share > 0 && share < 1) || !point || conditions.get(peer)?.includes("down")) return;
+  surface.arc(point, radius, share).pen.lineTo(point.x, point.y);
+  surface.fill(model.styles.roles.colourOf(0, "seeder"));
 }
 
 function valuesByPeer(states) {
@@ -115,11 +138,15 @@ export function drawPeers(surface, view, places) {
       drawCountdown(surface, countdowns.get(peer), cursor.time, look);
       surface.explain(`arc: ${model.countdowns.where("peer", peer).rows[0].field} timer`);
     }
-    if (strips.has(peer) && model.hasShapes) {
+    if (strips.has(peer) && model.hasShapes && model.transfers.rows.length === 0) {
       const box = { x: point.x - radius, y: point.y - radius - 9, width: 2 * radius, height: 6 };
       drawStrip(surface, model, strips.get(peer), box);
     }
   }
+  const blocks = blocksAt(view);
+  if (blocks.length > 0) surface.explain("green sector: the blocks that a peer has");
+  for (const strip of model.isCrowd ? [] : blocks)
+    drawHeld(surface, model, places, strip, conditions);
 }
 
 function explainPeers(surface, model, roles, conditions) {

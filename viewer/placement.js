@@ -1,4 +1,4 @@
-// Puts the peers on the canvas: where the protocol places them, or by the document's layout.
+// Scales the document's places to the canvas, and chooses the size of the peers.
 //
 // In a crowd, peers are dots. The peers of the chosen operation are pulled out as labelled discs
 // and pushed apart, because a lookup ends among neighbours that share a few pixels of the ring.
@@ -7,7 +7,6 @@ import { bounds, clamp } from "./format.js";
 import { Way, angleOf, between, controlPoint, polar } from "./geometry.js";
 import { distanceOf, distanceToSegment } from "./geometry.js";
 import { RingScale } from "./ring.js";
-import { groupBy } from "./table.js";
 
 const LARGEST_RADIUS = 44;
 const PULLED_RADIUS = 20;
@@ -18,38 +17,22 @@ export class Placement {
   homes = new Map();
   /** The scale of the ring, if there is one. */
   ring = null;
-  #hasKeys;
 
   constructor(view, width, height) {
     const { model, cursor } = view;
-    const declared = (kind) =>
-      new Map(
-        model
-          .drawn(kind)
-          .at(cursor)
-          .map((row) => [row.peer, row.value]),
-      );
-    const peers = [...model.peers.values()];
+    const [places, { arrangement }] = [model.staging.placesAt(cursor), model.staging];
     Object.assign(this, {
       width,
       height,
       isCrowd: model.isCrowd,
+      isRound: arrangement === "ring" || arrangement === "circle",
       centre: { x: width / 2, y: height / 2 },
     });
     /** The room beyond the discs, for outlines and labels. */
     this.margin = Math.min(model.draws("group") ? 42 : 26, height / 11);
-    this.#hasKeys = model.draws("ring_mark", "ring_arc");
-    if (model.draws("ring_place")) {
-      this.#onRing(
-        peers,
-        new Map([...declared("ring_place")].map(([peer, { turn }]) => [peer, turn])),
-      );
-    } else if (model.draws("place")) this.#inGrid(gridCells(peers, declared("place")));
-    else if (model.header.layout === "ring")
-      this.#onRing(peers, new Map(peers.map((peer) => [peer.id, turnOf(peer)])));
-    else if (this.#hasKeys) this.#onRing(peers, new Map());
-    else if (model.header.layout === "circle") this.#inCircle(peers);
-    else this.#inGrid(peers);
+    if (arrangement === "ring") this.#onRing(places, model.draws("ring_mark", "ring_arc"));
+    else if (arrangement === "circle") this.#inCircle(places);
+    else if (arrangement === "grid") this.#inGrid(places);
     this.pulled = this.#pull(view, width, height);
   }
 
@@ -57,62 +40,63 @@ export class Placement {
   #round(count, largest) {
     const side = Math.min(this.width, this.height);
     const sine = (count > 24 ? 0.72 : 0.6) * Math.sin(Math.PI / Math.max(count, 5));
-    const radius = this.isCrowd
-      ? side / 16 / Math.sqrt(count)
-      : ((side / 2 - this.margin) * sine) / (1 + sine);
-    this.radius = clamp(radius, 1.6, largest);
+    this.radius = clamp(((side / 2 - this.margin) * sine) / (1 + sine), 1.6, largest);
     this.reach = Math.max(1, side / 2 - this.margin - this.radius);
-    this.isRound = true;
   }
 
-  #inCircle(peers) {
-    this.#round(peers.length, LARGEST_RADIUS);
+  #inCircle(places) {
+    this.#round(places.length, LARGEST_RADIUS);
     // A wide canvas stretches the circle, which leaves more room for messages.
     const stretch = clamp(
       (this.width / 2 - this.radius - 70) / this.reach,
       1,
       this.height < 250 ? 2.2 : 1.3,
     );
-    for (const peer of peers) {
-      const { x, y } = this.#atTurn(turnOf(peer), peers.length > 1 ? this.reach : 0);
-      this.homes.set(peer.id, { x: this.centre.x + (x - this.centre.x) * stretch, y });
-    }
+    const reach = places.length > 1 ? this.reach : 0;
+    this.#scale(places, { x: 0, y: 0 }, reach * stretch, reach);
   }
 
-  #onRing(peers, turns) {
-    this.#round(peers.length, this.#hasKeys ? Math.min(20, this.height / 26) : LARGEST_RADIUS - 6);
-    if (turns.size === 0) this.reach += this.radius;
-    const gap = Math.min(1 / turns.size, (2.6 * this.radius + 12) / (2 * Math.PI * this.reach));
-    this.ring = new RingScale(turns, this.isCrowd ? 0 : gap);
-    for (const [peer, turn] of this.ring.peers)
-      this.homes.set(peer, this.#atTurn(turn, this.reach));
-    const inner = peers.filter((peer) => !turns.has(peer.id));
-    const reach =
-      inner.length > 1
-        ? clamp(inner.length * this.radius * 0.45, 0.36 * this.reach, 0.75 * this.reach)
-        : 0;
-    inner.forEach(({ id }, i) => this.homes.set(id, this.#atTurn(i / inner.length, reach)));
+  #onRing(places, hasKeys) {
+    this.#round(places.length, hasKeys ? Math.min(20, this.height / 26) : LARGEST_RADIUS - 6);
+    this.ring = new RingScale(places.map((place) => place.turns).filter(Boolean));
+    if (this.ring.isEmpty) this.reach += this.radius;
+    this.#scale(places, { x: 0, y: 0 }, this.reach, this.reach);
+    while (this.#isTight(2.2)) this.radius -= 1;
   }
 
-  /** Stretches `cells` over the canvas, with the largest discs that leave room for arrows. */
-  #inGrid(cells) {
+  /** Stretches the cells over the canvas, with the largest discs that leave room for arrows. */
+  #inGrid(places) {
     const side = Math.min(this.width, this.height);
-    const scale = (axis, length) => {
-      const [low, high] = bounds(cells.map((cell) => cell[axis]));
-      const room = length - 2 * (this.radius + this.margin);
-      return (cell) => length / 2 + ((cell[axis] - (low + high) / 2) / (high - low || 1)) * room;
-    };
-    this.isRound = false;
+    const [[left, right], [top, bottom]] = ["x", "y"].map((axis) =>
+      bounds(places.map((place) => place[axis])),
+    );
+    const middle = { x: (left + right) / 2, y: (top + bottom) / 2 };
     this.radius = this.isCrowd
-      ? Math.max(1.6, side / 8 / Math.sqrt(cells.length))
+      ? Math.max(1.6, side / 3.2 / Math.sqrt(places.length))
       : Math.min(LARGEST_RADIUS, side / 7);
     for (; ; this.radius -= 2) {
-      const [x, y] = [scale("x", this.width), scale("y", this.height)];
-      this.homes = new Map(cells.map((cell) => [cell.id, { x: x(cell), y: y(cell) }]));
-      const points = [...this.homes.values()];
-      const isTight = (a) => points.some((b) => a !== b && distanceOf(a, b) < 3 * this.radius);
-      if (this.isCrowd || this.radius < 8 || !points.some(isTight)) break;
+      const room = (length) => length - 2 * (this.radius + this.margin);
+      const [wide, high] = [room(this.width), room(this.height)];
+      this.#scale(places, middle, wide / (right - left || 1), high / (bottom - top || 1));
+      if (!this.#isTight(3)) break;
     }
+  }
+
+  #scale(places, middle, wide, high) {
+    const { x, y } = this.centre;
+    for (const { peer, ...place } of places) {
+      const offset = (axis) => place[axis] - middle[axis];
+      this.homes.set(peer, { x: x + offset("x") * wide, y: y + offset("y") * high });
+    }
+  }
+
+  /** Returns whether two discs that could be smaller are closer than so many `radii`. */
+  #isTight(radii) {
+    if (this.isCrowd || this.radius < 8) return false;
+    const points = [...this.homes.values()];
+    return points.some((a) =>
+      points.some((b) => a !== b && distanceOf(a, b) < radii * this.radius),
+    );
   }
 
   #atTurn(turn, distance) {
@@ -207,29 +191,6 @@ export class Placement {
     const isLeft = turnsIn ? left < right : (to.x - from.x || to.y - from.y) > 0;
     return isLeft ? bend : -bend;
   }
-}
-
-function turnOf({ x, y }) {
-  return (Math.atan2(x - 0.5, 0.5 - y) / (2 * Math.PI) + 1) % 1;
-}
-
-/** Returns the cell of each peer. Those without a place stand in a further row. */
-function gridCells(peers, places) {
-  // Peers with the same place share the height of their row.
-  const sharing = groupBy(
-    peers.filter(({ id }) => places.has(id)).map(({ id }) => ({ id, ...places.get(id) })),
-    ({ column, row }) => `${column} ${row}`,
-  );
-  const cells = [...sharing.values()].flatMap((all) =>
-    all.map(({ id, column, row }, i) => ({ id, x: column, y: row + (i + 0.5) / all.length - 0.5 })),
-  );
-  const [[left, right], [, last]] = ["x", "y"].map((axis) =>
-    bounds(cells.length > 0 ? cells.map((cell) => cell[axis]) : [0]),
-  );
-  const rest = peers.filter((peer) => !places.has(peer.id));
-  const step = (right - left || 1) / rest.length;
-  const x = (i) => (left + right) / 2 + (i - (rest.length - 1) / 2) * step;
-  return [...cells, ...rest.map(({ id }, i) => ({ id, x: x(i), y: last + 1 }))];
 }
 
 function separate(points, distance) {

@@ -6,6 +6,7 @@ import { Lanes } from "./lanes.js";
 import { Network } from "./network.js";
 import { Plot } from "./plot.js";
 import { SpaceTime } from "./spacetime.js";
+import { XorTree } from "./xor-tree.js";
 
 export class Stage {
   large = element("div.stage");
@@ -18,6 +19,7 @@ export class Stage {
     ["graph", new GraphPanel()],
     ["plot", new Plot()],
     ["lanes", new Lanes()],
+    ["xor-tree", new XorTree()],
   ]);
   #buttons = new Map();
   #shown = [];

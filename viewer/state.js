@@ -52,8 +52,8 @@ export class StatePanel extends Panel {
 }
 
 /** Returns the first peer that the caption names, or else the first of the run. */
-function subject({ model, cursor }) {
-  const names = model.captions.at(cursor)[0]?.text.match(/\bp\d+\b/g) ?? [];
+function subject({ model, captions, cursor }) {
+  const names = captions.at(cursor)[0]?.text.match(/\bp\d+\b/g) ?? [];
   const named = names.map((name) => Number(name.slice(1))).find((peer) => model.peers.has(peer));
   return named ?? model.peers.keys().next().value;
 }

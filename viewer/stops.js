@@ -22,7 +22,7 @@ export class Stops {
     }
     this.events = this.events.filter((stop) => stop.isShown);
     this.decisions = this.events.filter((stop) => stop.isDecision);
-    this.captions = view.model.captions.rows.map((row) => ({ time: row.start, record: Infinity }));
+    this.captions = view.captions.rows.map((row) => ({ time: row.start, record: Infinity }));
   }
 
   /** Returns the end of the handler that wrote the record at `cursor`. */

@@ -14,8 +14,8 @@ export class Story {
     this.node = element("div.story", this.#caption, this.#longest.node, buttons);
   }
 
-  draw({ model, cursor }) {
-    const [{ rows }, [now]] = [model.captions, model.captions.at(cursor)];
+  draw({ captions, cursor }) {
+    const [{ rows }, [now]] = [captions, captions.at(cursor)];
     const longer = (known, { text }) => (text.length > known.length ? text : known);
     this.node.hidden = rows.length === 0;
     this.#longest.update([rows], () => rows.reduce(longer, ""));

@@ -39,6 +39,15 @@ export function groupBy(items, keyOf) {
   return groups;
 }
 
+/** Returns the rows of a document's table as objects. */
+export function objects({ columns, rows } = { columns: [], rows: [] }) {
+  return rows.map((values) => {
+    const row = {};
+    for (let i = 0; i < columns.length; i++) row[columns[i]] = values[i];
+    return row;
+  });
+}
+
 export class Table {
   #latestEnds;
   #groups = new Map();

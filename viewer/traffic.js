@@ -11,6 +11,8 @@ export const LOST_AT = 0.6;
 const MOST_LABELS = 12;
 const MOST_TRAILS = 150;
 const MOST_DOTS = 3000;
+/** More would hide the peers. */
+const [MOST_TRANSFERS, MOST_LINKS, MOST_TABLES] = [60, 500, 60];
 
 /** Returns when a message's mark stops. Losses are often recorded at the moment of sending. */
 export function landing(message, model) {
@@ -61,19 +63,23 @@ export function telling(messages) {
   return new Set(batches.flatMap((rows) => (isUniform(rows) ? longest(rows) : rows)));
 }
 
+/** Among file transfers, the arrows tell the story and the single messages would hide it. */
+export function isSharing({ model, operation, cursor }) {
+  return !operation && model.transfers.at(cursor).length > 0;
+}
+
 export function drawMessages(surface, view, places) {
-  const all = flights(view);
+  const isFaded = isSharing(view);
+  const all = isFaded && view.model.isCrowd ? [] : flights(view);
   explainTypes(
     surface,
     view.model,
     all.map((flight) => flight.message),
   );
-  // Among file transfers, the arrows tell the story and the single messages would hide it.
-  const isSharing = !view.operation && view.model.transfers.at(view.cursor).length > 0;
   // In a crowd that moves, large marks would hide the peers.
   const isTight = view.model.isPlane && view.model.isCrowd;
-  if (isTight || all.length > (isSharing ? MOST_LABELS : MOST_TRAILS)) {
-    return surface.faded(isSharing ? 0.4 : 1, () => drawSwarm(surface, view, places, all));
+  if (isTight || all.length > (isFaded ? MOST_LABELS : MOST_TRAILS)) {
+    return surface.faded(isFaded ? 0.4 : 1, () => drawSwarm(surface, view, places, all));
   }
   const named = telling(all.map((flight) => flight.message));
   const size = clamp(
@@ -141,8 +147,10 @@ export function drawHistory(surface, view, places) {
 export function drawTransfers(surface, view, places) {
   const links = view.model.transfers.at(view.cursor);
   const isSelected = (link) => link.from === view.peer || link.to === view.peer;
-  for (const link of links.slice(0, MOST_DOTS)) {
-    const width = 1 + clamp(places.radius / 2.5, 2, 8) * (link.rate / view.model.topRate);
+  const isDrawn = (link) => isSelected(link) || isSampled(link, MOST_TRANSFERS / links.length);
+  const drawn = links.filter(isDrawn);
+  for (const link of drawn) {
+    const width = 1 + clamp(places.radius / 5, 1, 6) * (link.rate / view.model.topRate);
     const way = places.way(link.from, link.to, { shift: width / 2 + 1 });
     const alpha = view.peer === null || isSelected(link) ? 0.55 : 0.12;
     surface.faded(alpha, () => surface.arrow(way.points(), ACCENT, width));
@@ -150,23 +158,18 @@ export function drawTransfers(surface, view, places) {
       if (surface.isLarge) surface.labelWay(rate(link.rate), way);
     }
   }
+  const which = drawn.length < links.length ? "a sample of the transfers" : "transfers";
   if (links.length > 0)
-    surface.explain(`blue arrows: transfers, the widest ${rate(view.model.topRate)}`);
+    surface.explain(`blue arrows: ${which}, the widest ${rate(view.model.topRate)}`);
 }
 
-/** Draws the selected peer's links and table, or without a selection the links of a few peers. */
+/** Draws the selected peer's links and table, or without a selection those of all peers. */
 export function drawLinks(surface, view, places) {
   const { model, cursor, peer } = view;
   // The edges that a protocol declares replace these.
   if (model.draws("edges")) return;
   if (peer === null) {
-    const links = model.isCrowd || view.operation ? [] : model.links.at(cursor);
-    for (const link of links.filter((row) => row.kind !== "transfer")) {
-      surface.faded(0.6, () =>
-        surface.path([places.of(link.from), places.of(link.to)]).stroke(FAINT),
-      );
-      surface.explain("grey lines: links");
-    }
+    if (!view.operation && !model.isPlane) drawAllLinks(surface, view, places);
     return;
   }
   const buckets = model.states.where("peer", peer).where("kind", "buckets").at(cursor);
@@ -176,6 +179,37 @@ export function drawLinks(surface, view, places) {
     surface.faded(0.5, () => surface.path(places.way(from, to).points()).stroke(MUTED, 1, [4, 3]));
     surface.explain(`dashed lines: the peers that ${model.label(peer)} knows`);
   }
+}
+
+/** Draws who has exchanged blocks or, before any, the contacts and connections. */
+function drawAllLinks(surface, view, places) {
+  const { model, cursor } = view;
+  const past = model.transfers.latest(cursor, Infinity);
+  // In a crowd, they would hide the transfers.
+  if (past.length > 0 && model.isCrowd) return;
+  const links = past.length > 0 ? past : contactsAt(view);
+  const ends = ({ from, to }) => [Math.min(from, to), Math.max(from, to)];
+  const pairs = new Map(links.map(ends).map(([a, b]) => [a * model.peers.size + b, [a, b]]));
+  const drawn = [...pairs].filter(([id]) => isSampled({ id }, MOST_LINKS / pairs.size));
+  const lines = drawn.map(([, pair]) => pair.map((peer) => places.of(peer)));
+  surface.faded(0.7, () => surface.paths(lines).stroke(FAINT, surface.hairline));
+  const which = past.length > 0 ? "links that have carried blocks" : "links";
+  const isPart = drawn.length < pairs.size || model.peers.size > MOST_TABLES;
+  if (lines.length > 0) surface.explain(`grey lines: ${isPart ? "a sample of the " : ""}${which}`);
+}
+
+/** Returns the links, and the entries of the routing tables of the peers that are up. */
+function contactsAt({ model, cursor }) {
+  const faults = model.faults.where("kind", "down").at(cursor);
+  const down = new Set(faults.flatMap((fault) => fault.peers));
+  const tables = model.states.where("kind", "buckets").at(cursor);
+  // A crowd's tables have too many entries to list in every frame.
+  const isDrawn = ({ peer, value }) =>
+    value.capacity !== null &&
+    !down.has(peer) &&
+    isSampled({ id: peer }, MOST_TABLES / model.peers.size);
+  const entries = ({ peer, value }) => value.peers.map((to) => ({ from: peer, to }));
+  return [...model.links.at(cursor), ...tables.filter(isDrawn).flatMap(entries)];
 }
 
 export function linksOf({ model, cursor }, peer) {

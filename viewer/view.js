@@ -30,8 +30,14 @@ export class View {
     this.#filter();
   }
 
-  /** Chooses where a replay opens: on a violation, at its `opening`, or on one operation. */
+  /** Opens on a violation, at the `opening`, as the document suggests, or on one operation. */
   open() {
+    const { suggestion } = this.model.staging;
+    if (suggestion) {
+      this.focus(suggestion.operation);
+      this.enlarge(suggestion.picture);
+      return this.seek(suggestion.opening);
+    }
     const violation = this.model.notes.where("kind", "violation").rows[0];
     const { header, isCrowd, isPlane, drawings, operations } = this.model;
     const opening = violation?.start ?? header.opening ?? null;
@@ -112,6 +118,8 @@ export class View {
     this.messages = own(model.messages);
     this.notes = own(model.notes);
     this.progress = model.progress.where("operation", name);
+    const story = model.staging.story.where("operation", name ?? null);
+    this.captions = story.rows.length > 0 ? story : model.captions;
     this.participants = this.operation && participants(this.operation, this.messages.rows);
     this.#stops = null;
     this.changed();
@@ -129,7 +137,9 @@ export class View {
   get extent() {
     const { start, end } = this.model.header;
     if (!this.operation) return { start, end };
-    return { start: this.operation.start, end: this.operation.end ?? end };
+    // A put sends its value as its lookup ends.
+    const last = Math.max(this.operation.end ?? end, this.messages.rows.at(-1)?.end ?? start);
+    return { start: this.operation.start, end: Math.min(last, end) };
   }
 
   /** The interval that the space-time diagram shows. */

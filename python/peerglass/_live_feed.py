@@ -18,7 +18,7 @@ class Feed:
         self._native.take()
         self._rows: dict[tuple[str, int], dict[str, Any]] = {}
         self._simulation = simulation
-        self._has_messages = self._has_transfers = self._has_stopped = False
+        self._has_messages = self._has_transfers = self._is_ring = self._has_stopped = False
 
     def document(self) -> dict[str, Any]:
         """Builds the whole replay."""
@@ -27,6 +27,9 @@ class Feed:
         rate = links["columns"].index("rate")
         self._has_messages = bool(messages["rows"])
         self._has_transfers = any(row[rate] is not None for row in links["rows"])
+        # Live rows would not keep the story and the trees up to date.
+        document["staging"] = {key: document["staging"][key] for key in ("arrangement", "places")}
+        self._is_ring = document["staging"]["arrangement"] == "ring"
         self._has_stopped = self._simulation._stopped_by is not None
         return document
 
@@ -45,11 +48,15 @@ class Feed:
         return None if stops or any(map(self._changes_header, lines)) else lines
 
     def _changes_header(self, line: dict[str, Any]) -> bool:
-        """Peers and transfers decide the layout, and messages name the protocol."""
+        """Peers, transfers and some drawings decide the layout, and messages name the protocol."""
         match line["table"]:
             case "messages":
                 return not self._has_messages
             case "links":
                 return not self._has_transfers and line["row"]["rate"] is not None
+            case "drawings":
+                kind = line["row"]["kind"]
+                is_first_key = kind in ("ring_mark", "ring_arc") and not self._is_ring
+                return is_first_key or kind in ("place", "ring_place")
             case table:
                 return table == "peers"

@@ -249,6 +249,8 @@ class Kademlia(Protocol):
     def trace(
         self, lookup: Lookup, step: str, shortlist: list[Peer], cx: Context, **fields: Any
     ) -> None:
+        if (peer := fields.get("peer")) is not None and peer not in shortlist:
+            shortlist = [*shortlist, peer]  # or a replay would show it waiting for ever
         states = "".join(map(lookup.states.__getitem__, shortlist))
         cx.trace(lookup.number, step, **fields, shortlist=shortlist, states=states)
 

@@ -19,7 +19,7 @@ from peerglass.show import Show, _numbers
 from peerglass.table import Table
 from peerglass.units import Duration, seconds
 
-_PICTURES = ("network", "space-time", "graph", "plot", "lanes")
+_PICTURES = ("network", "space-time", "graph", "plot", "lanes", "xor-tree")
 
 
 class Replay:
@@ -153,11 +153,17 @@ class Replay:
     ) -> Self:
         """Returns a copy with a caption from each of some times on, which opens at `opening`.
 
-        `picture` is the largest one: "network", "space-time", "graph", "plot" or "lanes".
+        `picture` is the largest one: "network", "space-time", "graph", "plot", "lanes" or,
+        with Kademlia lookups, "xor-tree".
         """
         if picture not in (None, *_PICTURES):
             raise PeerglassError(
                 f"a replay has no picture {picture!r}: choose from {', '.join(_PICTURES)}"
+            )
+        if picture == "xor-tree" and not self._document["staging"]["xor_tree"]["rows"]:
+            raise PeerglassError(
+                "the replay has no XOR tree, because it has no Kademlia lookup: choose another "
+                "window or picture"
             )
         timed = None
         if captions is not None:

@@ -81,7 +81,12 @@ class Request(Generic[T]):
 
     def replay(self) -> Replay:
         """Returns the animated replay of its messages so far."""
-        return self._simulation.replay(operation=self.name)
+        if not self._call.startswith("fetch"):
+            return self._simulation.replay(operation=self.name)
+        # An uploader sends most blocks from its queue, so no step of the download causes them.
+        steps, its_own = self.steps, f"peer == {self.peer} || to == {self.peer}"
+        start, end = (int(step["t_ns"]) / 1e9 for step in (steps[0], steps[-1]))
+        return self._simulation.replay(start, end if self.done else None, filter=its_own)
 
     def sequence(self) -> pictures.Picture:
         """Returns the sequence chart of its messages so far."""

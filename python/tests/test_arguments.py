@@ -54,6 +54,7 @@ def test_a_key_that_this_call_does_not_use_is_named(call: Callable[[], object], 
     with pytest.warns(UserWarning, match=f"`{key}` has no effect") as warned:
         call()
     assert warned[0].filename == __file__
+    assert ".toml" not in str(warned[0].message)
 
 
 def test_expectations_are_compared_with_the_run() -> None:

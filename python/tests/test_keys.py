@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import json
 import re
 import shutil
@@ -16,6 +17,7 @@ from typing import Any, Literal, get_args, get_origin
 import numpy
 import peerglass as pg
 import pytest
+import tutorial
 from peerglass import _native, keys, units
 from peerglass._file_form import form_of
 from peerglass._protocol_keys import ProtocolName, ProtocolTables
@@ -229,6 +231,14 @@ pg.freeze(3, at=1)  # wrong
 """
 
 
+def with_mistakes(script: str) -> str:
+    """Returns the script, and its scenario once with a misspelt key and once with a wrong type."""
+    calls = [it for it in ast.walk(ast.parse(script)) if isinstance(it, ast.Call)]
+    [call] = [ast.unparse(it) for it in calls if ast.unparse(it.func) == "pg.Scenario"]
+    wrong = [call.replace("duration=", "duraton="), re.sub(r"peers=(\d+)", r'peers="\1"', call)]
+    return script + "".join(f"{line}  # wrong\n" for line in wrong)
+
+
 @pytest.mark.untraced
 def test_pyright_reports_the_planted_mistakes_and_nothing_else(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -236,12 +246,13 @@ def test_pyright_reports_the_planted_mistakes_and_nothing_else(
     # Without Node on the path, pyright would download one.
     require(shutil.which("node"), "Node")
     monkeypatch.setenv("PYRIGHT_PYTHON_IGNORE_WARNINGS", "1")
-    (tmp_path / "planted.py").write_text(PLANTED)
+    source = PLANTED + "".join(map(with_mistakes, tutorial.scripts("drive-a-network")))
+    (tmp_path / "planted.py").write_text(source)
     settings = {"extraPaths": [str(Path(pg.__file__).parents[1])]}
     (tmp_path / "pyrightconfig.json").write_text(json.dumps(settings))
     command = [sys.executable, "-m", "pyright", "--outputjson", "--pythonpath", sys.executable]
     report = json.loads(subprocess.run(command, cwd=tmp_path, capture_output=True).stdout)
     errors = [it for it in report["generalDiagnostics"] if it["severity"] == "error"]
-    lines = PLANTED.splitlines()
+    lines = source.splitlines()
     reported = {lines[error["range"]["start"]["line"]] for error in errors}
     assert reported == {line for line in lines if line.endswith("# wrong")}

@@ -140,7 +140,7 @@ def test_a_frame_outside_the_replay_is_refused(time: Any, raft: pg.Run) -> None:
 def test_the_still_shows_the_fault_or_the_lookup(raft: pg.Run, lookups: pg.Run) -> None:
     still = raft.replay().still()
     assert still.faults and [still.state(peer)["role"] for peer in range(5)].count("leader") == 2
-    assert "target" in words(drawn(lookups.operation("p7:kad#1")))
+    assert "◆ key" in words(drawn(lookups.operation("p7:kad#1")))
     assert "<pre" in lookups.operation("p7:kad#0")._repr_html_()
     idle = pg.Scenario(PingPong, peers=2).simulate().replay()
     assert idle.still().time == idle.end

@@ -114,6 +114,11 @@ def test_a_live_session_reports_new_output(worker: Worker, pages: Pages) -> None
     assert "compared" in json.loads(worker.sample(sys._getframe()))["printed"]
 
 
+def test_a_subclass_of_the_swarm_runs(worker: Worker, pages: Pages) -> None:
+    solution = (_files.TASKS / "block-picker" / _files.REFERENCE).read_text("utf-8")
+    assert ask(worker, pages["assignment-block-picker"], "test", solution)["verdict"] == "passed"
+
+
 def test_open_tests_fail_for_the_starter_and_pass_for_a_solution(
     worker: Worker, pages: Pages
 ) -> None:

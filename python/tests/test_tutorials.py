@@ -72,10 +72,7 @@ def test_a_tutorial_runs_as_printed(
 
 
 def test_each_scenario_of_the_first_tutorial_has_at_most_15_lines() -> None:
-    page = (ROOT / "docs/tutorials/drive-a-network.md").read_text("utf-8")
-    scripts = [
-        block for _, language, block, _ in tutorial.STEP.findall(page) if language == "python"
-    ]
+    scripts = tutorial.scripts("drive-a-network")
     assert len(scripts) == 5
     assert max(len(script.splitlines()) for script in scripts) <= 15
 

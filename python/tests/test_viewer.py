@@ -262,6 +262,7 @@ def test_a_tree_with_a_cycle_is_drawn(page: Page) -> None:
 
 def test_an_impossible_operation_is_marked(page: Page, lookups: pg.Replay) -> None:
     page.open(lookups)
+    page.press("v")
     page.press("End")
     name, before = page.run("$('select').value"), page.run("look()[2]")
     row = next(row for row in rows(lookups, "operations") if row["name"] == name)

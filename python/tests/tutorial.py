@@ -23,6 +23,12 @@ FILE = re.compile(r"(Save this as|Append this to) `(.+)`:$")
 SHOWN_CODE, CODE = "417-ocean-violin", re.compile(r"(?<=peerglass get )\d+-[a-z]+-[a-z]+")
 
 
+def scripts(name: str) -> list[str]:
+    """Returns the Python blocks of a tutorial."""
+    page = (Path(__file__).parents[2] / f"docs/tutorials/{name}.md").read_text("utf-8")
+    return [block for _, language, block, _ in STEP.findall(page) if language == "python"]
+
+
 class Reader(ExitStack):
     """A reader's terminals. Leaving the `with` block ends what still runs in them."""
 

@@ -188,7 +188,15 @@ pub(crate) fn simulate(
 
 /// Warns of what the scenario configures in vain, and refuses it if it does not fit into memory.
 pub(crate) fn admit(scenario: &Scenario, force: bool) -> PyResult<()> {
-    scenario.warnings().iter().try_for_each(|text| warn(text))?;
+    for text in scenario.warnings() {
+        // A scenario that was made of arguments has no file in which to look the line up.
+        let located = text.strip_prefix("scenario.toml:");
+        warn(
+            located
+                .and_then(|it| it.split_once(": "))
+                .map_or(&text, |it| it.1),
+        )?;
+    }
     if !force {
         memory::check(scenario).map_err(|why| raise("start the simulation", &why))?;
     }

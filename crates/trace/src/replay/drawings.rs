@@ -88,6 +88,7 @@ pub(crate) enum Picture {
     Plot,
     Lanes,
     Graph,
+    XorTree,
 }
 
 impl Shape {

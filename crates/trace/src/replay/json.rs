@@ -5,6 +5,9 @@ use std::io::{self, Write};
 use serde::ser::{Serialize, SerializeMap, SerializeSeq, Serializer};
 
 use super::drawings::{Caption, Drawing};
+use super::staging::places::Place;
+use super::staging::story::Sentence;
+use super::staging::xor_tree::TreeRow;
 use super::tables::{Fault, Link, Message, Note, Operation, Peer, Progress, Row, State, Timer};
 use super::{Frame, Replay};
 
@@ -25,7 +28,7 @@ impl Replay {
         self.to_json_with(None)
     }
 
-    /// The same with only the named tables, if names are given.
+    /// The same with only the named tables, if names are given. `staging` counts as one.
     #[doc(hidden)]
     #[must_use]
     pub fn to_json_with(&self, tables: Option<&[String]>) -> String {
@@ -119,6 +122,9 @@ columns!(Progress, "progress", |row| "operation": row.operation, "hop": row.hop,
 columns!(Drawing, "drawings", |row| "peer": row.peer, "name": row.name, "part": row.part,
     "kind": row.kind, "value": row.value);
 columns!(Caption, "captions", |row| "text": row.text);
+columns!(Place, "places", |row| "peer": row.peer, "x": row.x, "y": row.y, "turns": row.turns);
+columns!(TreeRow, "xor_tree", |row| "operation": row.operation, "mark": row.mark);
+columns!(Sentence, "story", |row| "operation": row.operation, "text": row.text);
 
 impl<T: Columns> Columns for Row<T> {
     const TABLE: &'static str = T::TABLE;
@@ -188,6 +194,9 @@ impl Serialize for Document<'_> {
         map.serialize_entry("opening", &replay.opening)?;
         map.serialize_entry("picture", &replay.picture())?;
         map.serialize_entry("tables", &Tables(replay, self.1))?;
+        if self.1.has("staging") {
+            map.serialize_entry("staging", &Staging(replay))?;
+        }
         map.end()
     }
 }
@@ -208,6 +217,20 @@ impl Serialize for Tables<'_> {
         wanted.table(&mut map, &replay.progress)?;
         wanted.table(&mut map, &replay.drawings)?;
         wanted.table(&mut map, &replay.captions)?;
+        map.end()
+    }
+}
+
+struct Staging<'a>(&'a Replay);
+
+impl Serialize for Staging<'_> {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        let (replay, all, mut map) = (self.0, Wanted(None), out.serialize_map(None)?);
+        map.serialize_entry("arrangement", &replay.arrangement())?;
+        map.serialize_entry("suggestion", &replay.suggestion())?;
+        all.table(&mut map, &replay.places())?;
+        all.table(&mut map, &replay.xor_trees())?;
+        all.table(&mut map, &replay.story())?;
         map.end()
     }
 }

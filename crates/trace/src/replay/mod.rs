@@ -10,6 +10,7 @@ mod history;
 mod html;
 mod json;
 mod picture;
+mod staging;
 pub(crate) mod tables;
 
 use serde::Serialize;
@@ -32,6 +33,9 @@ pub const LAW_BROKEN: &str = "law_broken";
 /// The same for a run whose order of events the model checker found.
 #[doc(hidden)]
 pub const COUNTEREXAMPLE: &str = "counterexample";
+
+/// Above this number, peers are a crowd: they are drawn as dots.
+const FEW_PEERS: usize = 50;
 
 /// How many notes a frame holds.
 const LATEST_NOTES: usize = 5;
@@ -161,4 +165,8 @@ fn begun<T>(rows: &[Row<T>], cursor: Cursor) -> &[Row<T>] {
 fn active<T>(rows: &[Row<T>], cursor: Cursor) -> Vec<&Row<T>> {
     let begun = begun(rows, cursor).iter();
     begun.filter(|row| row.is_active(cursor)).collect()
+}
+
+fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

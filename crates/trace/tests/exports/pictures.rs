@@ -197,11 +197,12 @@ fn a_lookup_among_a_thousand_shows_its_target_and_the_distance_of_each_hop() {
         let name = if hop == 0 { "begin" } else { "answer" };
         run.step((1000 + hop as u64, 0), "kad#1", name, &fields);
     }
-    let svg = frame(&run.0, 2.0);
-    assert_says(
-        &svg,
-        &["target", "p0 asks", "hop 2", &format!("{} h", path[2])],
-    );
+    let closest = format!("{} h", path[2]);
+    assert_says(&frame(&run.0, 2.0), &["◆ key", "p0 looks up", &closest]);
+    let mut on_ring = replay(&run.0);
+    on_ring.present(None, None, Some("network"));
+    let svg = on_ring.frame_svg(Cursor::new(2.0, None));
+    assert_says(&svg, &["target", "p0 asks", "hop 2", &closest]);
     for peer in path {
         let bits = (keys.key(peer).distance(target).high() as f64).log2() + 192.0;
         let is_near = |text: &&str| {

@@ -156,7 +156,7 @@ def lookup_captions(run: pg.Run, lookup: dict[str, Any], rule: str) -> Iterator[
     yield Caption(end, f"The lookup of p{peer} ends: {lookup['result']}.")
 
 
-def _lookups(field: str, rule: str, run: pg.Run) -> pg.Replay:
+def _lookups(field: str, picture: str, rule: str, run: pg.Run) -> pg.Replay:
     """Follows the longest lookup, without the joins and the maintenance that would hide it."""
     shown = "kind == step || type in {ASK, ANSWER, FIND_NODE, NODES}"
     replay = since(run, run.summary["seconds"] - 7, shown)
@@ -179,11 +179,13 @@ def _lookups(field: str, rule: str, run: pg.Run) -> pg.Replay:
             following = hop.fields["peer"]["peer"]
             arrow = partial(pg.Show.edges, name="route", peers=[following])
             replay, peer = replay.with_drawing(arrow, hop.time, end, peer=peer), following
-    return tell(replay, lookup_captions(run, lookup, rule), "network")
+    return tell(replay, lookup_captions(run, lookup, rule), picture)
 
 
-fingers = partial(_lookups, "fingers", "Fingers approach the key, whose successor owns it.")
-buckets = partial(_lookups, "table", "It asks the nodes nearest to the key by XOR.")
+fingers = partial(
+    _lookups, "fingers", "network", "Fingers approach the key, whose successor owns it."
+)
+buckets = partial(_lookups, "table", "xor-tree", "It asks the nodes nearest to the key by XOR.")
 
 
 class KeepsPredecessor(Node):

@@ -93,7 +93,12 @@ impl Links {
         message: &Row<Message>,
         store: &mut Store,
     ) {
-        let is_block = message.r#type == "BLOCK" && outcome.protocol() == Some("transfer");
+        let is_block = match (outcome.protocol(), message.r#type.as_str()) {
+            (Some("transfer"), "BLOCK") => true,
+            // That of `pg.Swarm`. Blockchains have blocks too.
+            (None, "Block") => message.fields.starts_with("file="),
+            _ => false,
+        };
         let (true, Fate::Received, Some(end)) = (is_block, message.fate, message.ends()) else {
             return;
         };

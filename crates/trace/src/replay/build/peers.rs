@@ -13,13 +13,13 @@ use std::f64::consts::TAU;
 use peerglass_core::{Key, KeySeed, Peer, Value};
 
 use super::fields::value;
-use super::selection::{FEW_PEERS, Selection};
+use super::selection::Selection;
 use super::store::Store;
 use crate::Kind;
 use crate::filter::Look;
 use crate::merge::Identities;
 use crate::replay::tables::Position;
-use crate::replay::{Layout, Replay, Source, tables};
+use crate::replay::{FEW_PEERS, Layout, Replay, Source, tables};
 
 /// Up to this many peers of a DHT are placed evenly, because their keys could coincide.
 const SMALL_DHT: usize = 8;
@@ -131,8 +131,10 @@ impl Peers {
             self.ids = involved(replay);
             replay.states.retain(|row| self.ids.contains(&row.peer));
         }
+        // The steps of a Python protocol do not name it.
+        self.is_dht |= !replay.progress.is_empty();
         // In a swarm the transfers matter more than the keys.
-        let is_swarm = replay.links.iter().any(|row| row.rate.is_some());
+        let is_swarm = replay.transfers().next().is_some();
         let evenly_placed = if is_swarm { FEW_PEERS } else { SMALL_DHT };
         replay.layout = match self.len() {
             _ if !self.positions.is_empty() => Layout::Plane,

@@ -9,9 +9,7 @@ use thiserror::Error;
 use super::name::{Name, Names};
 use crate::Filter;
 use crate::filter::{Look, Ranges};
-
-/// Up to this many peers, a replay of one operation has the state and links of all of them.
-pub(super) const FEW_PEERS: usize = 50;
+use crate::replay::FEW_PEERS;
 
 /// The part of a run that a replay shows. The default is the whole run.
 #[derive(Clone, Debug, Default)]
@@ -92,7 +90,8 @@ impl Selection {
         self.owner
     }
 
-    /// Whether the state and links of `peer` are kept, in a run of `peers`.
+    /// Whether the state and links of `peer` are kept, in a run of `peers`. In a crowd, a replay
+    /// of one operation has only those of its own peer.
     pub(super) fn details(&self, peer: Peer, peers: usize) -> bool {
         let filter = self.filter.as_ref();
         filter.is_none_or(|(_, peers)| peers.contains(peer.0.into()))

@@ -4,7 +4,7 @@
 
 use super::scene::Scene;
 use super::svg::{Font, Svg};
-use super::{graph, lanes, network, panel, plot, space_time};
+use super::{graph, lanes, network, panel, plot, space_time, xor_tree};
 use crate::replay::drawings::{Picture, Shape};
 use crate::replay::{Cursor, Replay};
 
@@ -32,6 +32,7 @@ pub(super) fn draw(replay: &Replay, cursor: Cursor) -> String {
             Picture::SpaceTime => space_time::draw_recent(&scene, is_main, &mut part),
             Picture::Graph => graph::draw(&scene, is_main, &mut part),
             Picture::Plot => plot::draw(&scene, is_main, &mut part),
+            Picture::XorTree => xor_tree::draw(&scene, &mut part),
             Picture::Lanes => lanes::draw(&scene, is_main, &mut part),
         };
         svg.append(&part, (0.0, y - TOP), 1.0);
@@ -52,10 +53,16 @@ fn header(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
         &replay.moment(scene.now()),
         font.end(),
     );
-    scene.frame.captions.last().map_or(TOP, |caption| {
+    let (story, alone) = (replay.story(), replay.operations.len() == 1);
+    let mut told = story.iter().filter(|it| it.is_active(scene.frame.cursor));
+    let told = told
+        .rfind(|it| it.operation.is_none() || alone)
+        .map(|it| &it.text);
+    let caption = scene.frame.captions.last().map(|it| &it.text);
+    caption.or(told).map_or(TOP, |caption| {
         let font = Font::new(17.0).within(WIDTH - 80.0);
-        let (_, height) = font.extent(&caption.text);
-        svg.paragraph((20.0, TOP + 4.0 + height / 2.0), &caption.text, font);
+        let (_, height) = font.extent(caption);
+        svg.paragraph((20.0, TOP + 4.0 + height / 2.0), caption, font);
         TOP + height + 12.0
     })
 }
@@ -63,7 +70,9 @@ fn header(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
 /// The main picture, followed by the others that have drawings.
 fn pictures(replay: &Replay) -> Vec<Picture> {
     use Picture::{Graph, Lanes, Network, Plot, SpaceTime};
-    let main = replay.picture();
+    // Of many lookups, the network shows the one that is running.
+    let suggestion = replay.suggestion().filter(|_| replay.operations.len() == 1);
+    let main = suggestion.map_or(replay.picture(), |it| it.picture);
     let is_declared = |it: &Picture| replay.drawings.iter().any(|row| row.value.picture() == *it);
     let others = [Graph, Plot, Lanes, SpaceTime, Network].into_iter();
     let others = others.filter(|it| *it != main && is_declared(it));

@@ -1,21 +1,19 @@
 //! A lookup in a frame: its target and requests on the ring, its shortlist, and the distance to the
 //! target after each hop.
 
-use std::collections::BTreeMap;
-
 use super::panel::{LEFT, Panel, TEXT, WIDTH};
 use super::scene::Scene;
-use super::svg::{Font, Pen, Point, Svg, distance, on_circle, towards};
+use super::svg::{Font, Pen, Point, Svg, distance, towards};
 use crate::colours::{BAD, DATA, FAINT, INK, MUTED, NEUTRAL, light};
 use crate::replay::tables::{Operation, Progress, Row};
-use crate::replay::{Frame, Layout, Replay, begun};
+use crate::replay::{Cursor, Layout, Replay, begun};
 
 const MAX_SHORTLIST: usize = 30;
 const MAX_HOPS: usize = 16;
 const MAX_REQUESTS: usize = 100;
 
 /// The letter of each state of a candidate, its meaning and its colour.
-const STATES: [(char, &str, &str); 5] = [
+pub(super) const STATES: [(char, &str, &str); 5] = [
     ('h', "heard of", NEUTRAL),
     ('w', "waiting", light(1)),
     ('s', "slow", light(3)),
@@ -23,35 +21,26 @@ const STATES: [(char, &str, &str); 5] = [
     ('f', "failed", "#f2a49e"),
 ];
 
+pub(super) fn colour_of(letter: char) -> &'static str {
+    let state = STATES.iter().find(|state| state.0 == letter);
+    state.map_or(NEUTRAL, |state| state.2)
+}
+
 pub(super) struct Lookup<'a> {
     operation: &'a Row<Operation>,
     now: &'a Progress,
-    /// Its steps up to the cursor.
-    steps: Vec<&'a Progress>,
+    /// The last step of each hop so far.
+    hops: Vec<&'a Progress>,
 }
 
 impl<'a> Lookup<'a> {
-    /// Returns the running lookup that has come farthest, or the replay's only one.
-    pub(super) fn at(replay: &'a Replay, frame: &Frame<'a>) -> Option<Self> {
-        let past = begun(&replay.progress, frame.cursor);
-        let is_only = |last: &&Row<Progress>| {
-            replay
-                .progress
-                .iter()
-                .all(|row| row.operation == last.operation)
-        };
-        let farthest = frame.progress.iter().copied().max_by_key(|row| row.hop);
-        let now = farthest.or_else(|| past.last().filter(is_only))?;
-        // A restarted peer numbers its operations from 1 again.
-        let mut operations = begun(&replay.operations, now.begins()).iter();
-        let operation = operations.rfind(|row| row.name == now.operation)?;
-        let is_own =
-            |row: &&Row<Progress>| row.operation == now.operation && row.record >= operation.record;
-        let steps = past.iter().filter(is_own).map(|row| &row.data).collect();
+    pub(super) fn at(replay: &'a Replay, cursor: Cursor) -> Option<Self> {
+        let lookup = replay.lookup_at(cursor)?;
+        let hops = lookup.hops(cursor);
         Some(Self {
-            operation,
-            now,
-            steps,
+            operation: lookup.operation,
+            now: hops.last()?,
+            hops,
         })
     }
 
@@ -92,7 +81,7 @@ impl<'a> Lookup<'a> {
             .target
             .filter(|_| scene.layout == Layout::Ring)
         {
-            let at = |gap: f64| on_circle(scene.centre, scene.reach + radius + gap, target);
+            let at = |gap: f64| scene.on_ring(target, radius + gap);
             svg.arrow(at(26.0), at(2.0), Pen::new(BAD, 3.0));
             let label = (at(44.0).0, at(38.0).1 + 4.0);
             svg.text(label, "target", font.colour(BAD));
@@ -136,7 +125,7 @@ impl<'a> Lookup<'a> {
 
     pub(super) fn draw_progress(&self, panel: &mut Panel<'_>) {
         panel.heading(&format!("{}: {}", self.operation.name, self.operation.call));
-        if self.steps.iter().any(|step| step.distance.is_some()) {
+        if self.hops.iter().any(|step| step.distance.is_some()) {
             panel.heading("log₂ of the distance from the closest known peer to the target");
             self.draw_distances(panel);
         }
@@ -148,26 +137,17 @@ impl<'a> Lookup<'a> {
 
     /// The distance and the closest peer at the end of each hop.
     fn hops(&self) -> Vec<(u64, (f64, Option<u32>))> {
-        let mut hops = BTreeMap::new();
-        for step in &self.steps {
-            hops.extend(
-                step.distance
-                    .map(|distance| (step.hop, (distance, step.shortlist.first().copied()))),
-            );
-        }
-        hops.into_iter().take(MAX_HOPS).collect()
+        let hops = self
+            .hops
+            .iter()
+            .filter_map(|step| Some((step.hop, (step.distance?, step.shortlist.first().copied()))));
+        hops.take(MAX_HOPS).collect()
     }
 
     fn shortlist(&self) -> impl Iterator<Item = (u32, &'static str)> {
-        let colour = |letter| {
-            STATES
-                .iter()
-                .find(|state| state.0 == letter)
-                .map_or(NEUTRAL, |state| state.2)
-        };
         let peers = self.now.shortlist.iter().copied();
         peers
-            .zip(self.now.states.chars().map(colour))
+            .zip(self.now.states.chars().map(colour_of))
             .take(MAX_SHORTLIST)
     }
 

@@ -5,7 +5,7 @@
 //! | `frame` | the layout of a frame's pictures |
 //! | `scene`, `placement` | a frame, arranged by peer |
 //! | `network`, `overlay`, `lookup` | the network, and what is drawn into it |
-//! | `graph`, `plot`, `lanes` | the other pictures of a frame |
+//! | `graph`, `plot`, `lanes`, `xor_tree` | the other pictures of a frame |
 //! | `panel`, `cells` | a frame's state and events |
 //! | `space_time`, `timeline` | the space-time diagram and its rows |
 //! | `vega` | the Vega specification |
@@ -29,12 +29,13 @@ mod space_time;
 mod svg;
 mod timeline;
 mod vega;
+mod xor_tree;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::tables::{Direction, Fault, Message, Row, StateValue};
-use super::{Cursor, Replay, Source};
+use super::{Cursor, Replay, Source, counted};
 use crate::colours;
 
 /// The largest magnitude that can be scaled to pixels without overflow.
@@ -153,10 +154,6 @@ fn range(values: impl Iterator<Item = f64>) -> (f64, f64) {
     values.fold((f64::MAX, f64::MIN), |(low, high), value| {
         (low.min(value), high.max(value))
     })
-}
-
-fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Rewrites the names that records give to requests: "ask 3" becomes "request 3".

@@ -8,13 +8,16 @@ use super::svg::{Font, Pen, Point, Svg, beside, between, towards};
 use super::{counted, distinct, overlay};
 use crate::colours::{self, BAD, BYZANTINE, DATA, FAINT, INK, MUTED, NEUTRAL};
 use crate::replay::Layout;
-use crate::replay::tables::{LinkKind, Message, Row, StateValue};
+use crate::replay::tables::{Message, Row, StateValue};
 
 /// The maximum number of links or messages drawn. More would merge into a disc.
 pub(super) const MAX_LINES: usize = 600;
 
 /// The same for links in a plane, which are short.
 const MAX_SHORT_LINES: usize = 6000;
+
+/// The maximum number of transfers drawn. More would hide the peers.
+const MAX_TRANSFERS: usize = 60;
 
 /// The smallest radius of a disc that holds a role and a value.
 const ROOMY: f64 = 30.0;
@@ -44,8 +47,15 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
         // Outside a plane, links are long and would hide the drawings.
         links(scene, svg, &mut legend);
     }
+    let is_swarm = scene.replay.transfers().next().is_some();
     for figure in scene.peers.values() {
         disc(scene, figure, svg);
+        if let Some(held) = figure.held().filter(|_| is_swarm && !figure.is("down")) {
+            svg.sector(figure.at, scene.radius, held, scene.palette.role("seeder"));
+        }
+    }
+    if is_swarm && scene.peers.values().any(|it| it.held().is_some()) {
+        legend.push((None, "green sector: the blocks that a peer has".to_owned()));
     }
     for message in sample(&scene.messages, MAX_LINES) {
         flight(scene, message, svg, &mut labels);
@@ -137,40 +147,50 @@ fn side_numbers(scene: &Scene<'_>, svg: &mut Svg) {
     }
 }
 
-/// Draws the transfers or, if there are none, the contacts and connections.
+/// Draws who has exchanged blocks and the transfers or, before any, the contacts and connections.
 fn links(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
-    let (transfers, others): (Vec<&Row<_>>, Vec<_>) = scene
-        .frame
-        .links
-        .iter()
-        .partition(|link| link.kind == LinkKind::Transfer);
-    if let Some(fastest) = transfers
-        .iter()
-        .filter_map(|link| link.rate)
-        .reduce(f64::max)
-    {
-        for link in sample(&transfers, MAX_LINES) {
-            let width = 0.6 + 7.0 * link.rate.unwrap_or(0.0) / fastest.max(1.0);
-            if let Some((from, to)) = route(scene, link.from, link.to) {
-                svg.arrow(from, to, Pen::new(DATA, width).faded(0.55));
-            }
+    let cursor = scene.frame.cursor;
+    let past = scene.replay.transfers().filter(|it| it.begins() <= cursor);
+    let pairs = Vec::from_iter(past.map(|it| (it.from.min(it.to), it.from.max(it.to))));
+    if !pairs.is_empty() {
+        if scene.peers.len() <= FEW {
+            lines(scene, pairs, "that have carried blocks", svg, legend);
         }
-        let text = format!(
-            "arrows: {} transfers, the widest {:.0} kB/s",
-            transfers.len(),
-            fastest / 1e3
-        );
-        return legend.push((None, text));
+        return transfers(scene, svg, legend);
     }
-    let mut pairs: Vec<(u32, u32)> = others.iter().map(|link| (link.from, link.to)).collect();
-    for (id, figure) in &scene.peers {
-        pairs.extend(
-            figure
-                .contacts()
-                .filter(|_| !figure.is("down"))
-                .map(|to| (*id, to)),
-        );
+    let mut pairs = Vec::from_iter(scene.frame.links.iter().map(|link| (link.from, link.to)));
+    for (id, figure) in scene.peers.iter().filter(|it| !it.1.is("down")) {
+        pairs.extend(figure.contacts().map(|to| (*id, to)));
     }
+    lines(scene, pairs, "", svg, legend);
+}
+
+fn transfers(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
+    let all = scene.frame.links.iter();
+    let all = Vec::from_iter(all.filter_map(|link| Some((link.from, link.to, link.rate?))));
+    let Some(fastest) = all.iter().map(|it| it.2).reduce(f64::max) else {
+        return;
+    };
+    for &(from, to, rate) in sample(&all, MAX_TRANSFERS) {
+        let width = 0.6 + (scene.radius / 4.0).clamp(1.5, 7.0) * rate / fastest.max(1.0);
+        if let Some((from, to)) = route(scene, from, to) {
+            svg.arrow(from, to, Pen::new(DATA, width).faded(0.55));
+        }
+    }
+    let (count, widest) = (part_of(&all, MAX_TRANSFERS, "transfer"), fastest / 1e3);
+    legend.push((
+        None,
+        format!("arrows: {count}, the widest {widest:.0} kB/s"),
+    ));
+}
+
+fn lines(
+    scene: &Scene<'_>,
+    mut pairs: Vec<(u32, u32)>,
+    which: &str,
+    svg: &mut Svg,
+    legend: &mut Vec<Key>,
+) {
     let (mut max, mut pen) = (MAX_LINES, Pen::new(FAINT, 0.6).faded(0.6));
     if scene.layout == Layout::Plane {
         // Both ends list a radio link.
@@ -189,13 +209,16 @@ fn links(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) {
         }
     }
     if !pairs.is_empty() {
-        let (drawn, all) = (sample(&pairs, max).count(), counted(pairs.len(), "link"));
-        let text = if drawn < pairs.len() {
-            format!("{drawn} of {all}")
-        } else {
-            all
-        };
-        legend.push((None, format!("grey lines: {text}")));
+        let text = format!("grey lines: {} {which}", part_of(&pairs, max, "link"));
+        legend.push((None, text.trim_end().to_owned()));
+    }
+}
+
+/// Returns "3 links", or "600 of 900 links" if a sample of `all` is drawn.
+fn part_of<T>(all: &[T], max: usize, noun: &str) -> String {
+    match sample(all, max).count() {
+        drawn if drawn < all.len() => format!("{drawn} of {}", counted(all.len(), noun)),
+        _ => counted(all.len(), noun),
     }
 }
 

@@ -7,7 +7,7 @@ use super::labels::{Key, SYMBOLS, keys};
 use super::network::{MAX_LINES, sample};
 use super::scene::{FEW, Scene};
 use super::svg::{Font, Pen, Point, Svg, beside, between, distance, on_circle, on_curve, towards};
-use crate::colours::{self, FAINT, INK, MUTED};
+use crate::colours::{self, INK, MUTED};
 use crate::replay::drawings::Shape;
 
 const MAX_GROUPS: usize = 8;
@@ -193,7 +193,7 @@ fn detour(scene: &Scene<'_>, from: Point, to: Point) -> f64 {
 }
 
 pub(super) fn ring(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) -> Vec<Label> {
-    let at = |turn: f64, out: f64| on_circle(scene.centre, scene.reach + out, turn);
+    let at = |turn: f64, out: f64| scene.on_ring(turn, out);
     let (mut arcs, mut marks, mut labels) = (Vec::new(), BTreeMap::new(), Vec::new());
     for row in &scene.frame.drawings {
         let Some(place) = scene.place(row.peer) else {
@@ -206,12 +206,11 @@ pub(super) fn ring(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) -> V
             Shape::RingMark { turn, owned } => {
                 _ = marks.insert(&row.name, (*turn, owned.then_some(row.peer)))
             }
-            Shape::RingPlace { turn, label } if scene.peers.len() <= FEW => {
-                svg.line(&[place, at(*turn, 0.0)], Pen::new(FAINT, 1.0));
+            Shape::RingPlace { label, .. } if scene.peers.len() <= FEW => {
                 labels.push((
                     label.clone(),
                     (place, scene.radius + 2.0),
-                    at(*turn, 99.0),
+                    scene.outside(place),
                     TEXT,
                 ));
             }
@@ -220,7 +219,13 @@ pub(super) fn ring(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) -> V
     }
     for &(peer, start, length) in sample(&arcs, MAX_MARKS) {
         let pen = Pen::new(colours::strong(peer as usize), 9.0).faded(0.5);
-        svg.arc(scene.centre, scene.reach, (start, length), pen);
+        let (from, to) = (scene.drawn(start), scene.drawn(start + length));
+        let drawn = if length < 1.0 {
+            (to - from).rem_euclid(1.0)
+        } else {
+            1.0
+        };
+        svg.arc(scene.centre, scene.reach, (from, drawn), pen);
         svg.line(&[at(start, -8.0), at(start, 8.0)], Pen::new(INK, 1.0));
         let is_end = |turn: f64| distance(at(turn, 0.0), at(start + length, 0.0)) < 1.0;
         let is_named = marks

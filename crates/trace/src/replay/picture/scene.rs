@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::lookup::Lookup;
 use super::svg::{Point, between, distance, on_circle};
 use super::{Palette, placement};
+use crate::replay::staging::places::{Place, drawn_turn};
 use crate::replay::tables::{Fate, LinkKind, Message, NoteKind, Peer, Row, State, StateValue};
 use crate::replay::{Cursor, Frame, Layout, Replay};
 
@@ -36,6 +37,7 @@ pub(super) struct Scene<'a> {
     pub(super) palette: Palette<'a>,
     pub(super) peers: BTreeMap<u32, Figure<'a>>,
     pub(super) layout: Layout,
+    pub(super) places: Vec<Place>,
     pub(super) centre: Point,
     /// The distance from the centre to the lowest peers.
     pub(super) reach: f64,
@@ -65,29 +67,24 @@ impl<'a> Scene<'a> {
     pub(super) fn new(replay: &'a Replay, cursor: Cursor, is_wide: bool) -> Self {
         let (centre, reach) = if is_wide { WIDE } else { NARROW };
         let frame = replay.at(cursor);
-        let is_transferring = frame
-            .links
-            .iter()
-            .any(|link| link.kind == LinkKind::Transfer);
-        let lookup = Lookup::at(replay, &frame).filter(|_| !is_transferring);
+        let is_transferring = frame.links.iter().any(|it| it.kind == LinkKind::Transfer);
+        let lookup = Lookup::at(replay, cursor).filter(|_| !is_transferring);
         let mut messages = frame.messages.clone();
         messages.extend(just_lost(replay, cursor));
         if let Some(lookup) = &lookup {
             messages.retain(|message| lookup.owns(message.operation.as_deref()));
-        } else if is_transferring && messages.len() > BUSY {
+        } else if is_transferring && messages.len() > BUSY / 4 {
             messages.clear();
         }
-        let mut peers = figures(replay, &frame, centre, reach);
-        if replay.layout == Layout::Ring && lookup.is_none() && peers.len() <= FEW {
-            spread(&mut peers, centre, reach);
-        }
+        let peers = figures(replay, &frame, centre, reach);
         let faults = replay
             .notes
             .iter()
             .filter(|note| note.kind == NoteKind::Fault);
         let mut scene = Self {
             replay,
-            layout: replay.layout,
+            layout: replay.arrangement(),
+            places: replay.places_among(&frame.drawings),
             centre,
             reach,
             altered: faults.filter_map(|note| note.cause).collect(),
@@ -111,6 +108,15 @@ impl<'a> Scene<'a> {
     /// A point beyond `at`, seen from the centre.
     pub(super) fn outside(&self, at: Point) -> Point {
         between(self.centre, at, 2.0)
+    }
+
+    /// The point `beyond` pixels outside the ring at the true position `turn`.
+    pub(super) fn on_ring(&self, turn: f64, beyond: f64) -> Point {
+        on_circle(self.centre, self.reach + beyond, self.drawn(turn))
+    }
+
+    pub(super) fn drawn(&self, turn: f64) -> f64 {
+        drawn_turn(&self.places, turn)
     }
 
     pub(super) fn place(&self, peer: u32) -> Option<Point> {
@@ -153,6 +159,20 @@ impl<'a> Figure<'a> {
         })
     }
 
+    /// The part of its first row of cells that is solid.
+    pub(super) fn held(&self) -> Option<f64> {
+        self.states.iter().find_map(|state| match &state.value {
+            StateValue::Cells { labels, solid, .. } => {
+                let held = labels
+                    .iter()
+                    .zip(solid)
+                    .filter(|it| *it.1 && !it.0.is_empty());
+                Some(held.count() as f64 / labels.len().max(1) as f64)
+            }
+            _ => None,
+        })
+    }
+
     /// The peers in its tables.
     pub(super) fn contacts(&self) -> impl Iterator<Item = u32> {
         let tables = self.states.iter().filter_map(|state| match &state.value {
@@ -180,13 +200,8 @@ fn figures<'a>(
     centre: Point,
     reach: f64,
 ) -> BTreeMap<u32, Figure<'a>> {
-    let offset = |peer: &Peer| match replay.layout {
-        Layout::Grid => (peer.x - 0.5).abs().max((peer.y - 0.5).abs()),
-        Layout::Plane => 0.5,
-        _ => distance((peer.x, peer.y), (0.5, 0.5)),
-    };
-    let extent = replay.peers.iter().map(offset).fold(0.0, f64::max);
-    let scale = reach / extent.max(0.1);
+    // Only in a plane do peers stay here: `placement` moves the others.
+    let scale = 2.0 * reach;
     let place = |(x, y): Point| (centre.0 + (x - 0.5) * scale, centre.1 + (y - 0.5) * scale);
     let figure = |peer: &'a Peer| Figure {
         label: &peer.label,
@@ -227,18 +242,6 @@ fn figures<'a>(
     figures
 }
 
-/// Spaces the peers on the ring evenly, in the order of their keys, so that they do not overlap.
-fn spread(peers: &mut BTreeMap<u32, Figure<'_>>, centre: Point, reach: f64) {
-    let places = peers.values_mut().map(|peer| &mut peer.at);
-    let mut places: Vec<&mut Point> = places.filter(|at| distance(**at, centre) > 1.0).collect();
-    let angle = |at: &Point| (centre.0 - at.0).atan2(at.1 - centre.1);
-    places.sort_by(|a, b| angle(a).total_cmp(&angle(b)));
-    let count = places.len() as f64;
-    for (index, at) in places.into_iter().enumerate() {
-        *at = on_circle(centre, reach, index as f64 / count);
-    }
-}
-
 /// The largest radius at which few peers do not overlap; many become dots.
 fn radius(layout: Layout, peers: &BTreeMap<u32, Figure<'_>>) -> f64 {
     if layout == Layout::Plane {
@@ -246,8 +249,8 @@ fn radius(layout: Layout, peers: &BTreeMap<u32, Figure<'_>>) -> f64 {
         return (50.0 / (peers.len() as f64).sqrt()).clamp(1.5, 8.0);
     }
     if peers.len() > FEW {
-        let spread = if layout == Layout::Grid { 120.0 } else { 50.0 };
-        return (spread / (peers.len() as f64).sqrt()).clamp(1.5, 8.0);
+        let spread = if layout == Layout::Grid { 150.0 } else { 50.0 };
+        return (spread / (peers.len() as f64).sqrt()).clamp(1.5, 11.0);
     }
     let places: Vec<Point> = peers.values().map(|peer| peer.at).collect();
     let gaps = places

@@ -331,6 +331,16 @@ impl Svg {
         self.line(&steps.collect::<Vec<_>>(), pen);
     }
 
+    /// Fills `fraction` of a disc, clockwise from the top.
+    pub(super) fn sector(&mut self, centre: Point, radius: f64, fraction: f64, fill: &'static str) {
+        let steps = (fraction * (2.0 * radius).clamp(12.0, 48.0)).ceil();
+        let rim = (0..=steps as u32).map(|it| fraction * f64::from(it) / steps);
+        let rim = rim.map(|turn| on_circle(centre, radius, turn));
+        if fraction > 0.0 {
+            self.polygon(&Vec::from_iter(rim.chain([centre])), fill, Pen::NONE);
+        }
+    }
+
     fn shape(&mut self, shape: &str, fill: &str, pen: Pen) {
         self.elements += &format!("<{shape} fill=\"{fill}\"");
         if pen.width > 0.0 {

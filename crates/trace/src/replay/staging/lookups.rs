@@ -1,0 +1,94 @@
+//! [`Lookup`]: a lookup with its steps, and the choice of those that get a tree and captions.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use crate::replay::tables::{Operation, Progress, Row};
+use crate::replay::{Cursor, Replay, begun};
+
+/// The number of lookups that get a tree and captions.
+const FEATURED: usize = 20;
+
+pub(crate) struct Lookup<'a> {
+    pub(crate) operation: &'a Row<Operation>,
+    /// At least one.
+    pub(crate) steps: Vec<&'a Row<Progress>>,
+}
+
+impl Replay {
+    /// Returns the Kademlia lookups that tell the most, the best first: those that a user has
+    /// started, that have ended, and that take the most hops.
+    pub(crate) fn featured_lookups(&self) -> Vec<Lookup<'_>> {
+        let mut steps = BTreeMap::<&str, Vec<_>>::new();
+        for row in &self.progress {
+            steps.entry(&row.operation).or_default().push(row);
+        }
+        // A restarted peer numbers its operations from 1 again, and a name means the first.
+        let lookups = self.operations.iter().filter_map(|operation| {
+            let mut steps = steps.remove(operation.name.as_str())?;
+            steps.retain(|step| operation.ends().is_none_or(|end| step.begins() <= end));
+            Some(Lookup { operation, steps })
+        });
+        let mut lookups = Vec::from_iter(lookups.filter(|it| it.is_kademlia(self)));
+        lookups.sort_by_key(|it| {
+            let is = |job: &str| it.operation.call.starts_with(job);
+            let is_cut = it.operation.start < self.start || it.operation.end.is_none();
+            let hops = it.steps.last().map(|step| step.hop);
+            let is_upkeep = is("refresh") || is("sweep");
+            (is_upkeep, is("join"), is_cut, Reverse(hops))
+        });
+        lookups.truncate(FEATURED);
+        lookups
+    }
+
+    /// Returns the running lookup that has come farthest, or the replay's only one.
+    pub(crate) fn lookup_at(&self, cursor: Cursor) -> Option<Lookup<'_>> {
+        let past = begun(&self.progress, cursor);
+        let is_only = |last: &&Row<Progress>| {
+            self.progress
+                .iter()
+                .all(|it| it.operation == last.operation)
+        };
+        let running = past.iter().filter(|row| row.is_active(cursor));
+        let farthest = running.max_by_key(|row| row.hop);
+        let now = farthest.or_else(|| past.last().filter(is_only))?;
+        let mut operations = begun(&self.operations, now.begins()).iter();
+        let operation = operations.rfind(|row| row.name == now.operation)?;
+        let is_own =
+            |row: &&Row<Progress>| row.operation == now.operation && row.record >= operation.record;
+        let steps = past.iter().filter(is_own).collect();
+        Some(Lookup { operation, steps })
+    }
+
+    /// Returns the first 32 bits of the key of `peer`.
+    pub(super) fn key(&self, peer: u32) -> Option<u32> {
+        let index = self.peers.binary_search_by_key(&peer, |it| it.id).ok()?;
+        self.peers[index].key.map(bits)
+    }
+}
+
+impl<'a> Lookup<'a> {
+    fn is_kademlia(&self, replay: &Replay) -> bool {
+        let has_peers = self.steps.iter().any(|step| !step.shortlist.is_empty());
+        has_peers
+            && !self.operation.name.contains(":chord#")
+            && self.operation.target.is_some()
+            && replay.key(self.operation.peer).is_some()
+    }
+
+    /// Returns the first 32 bits of its key.
+    pub(super) fn target(&self) -> u32 {
+        self.operation.target.map_or(0, bits)
+    }
+
+    /// Returns the last step of each hop that has begun by `cursor`.
+    pub(crate) fn hops(&self, cursor: Cursor) -> Vec<&'a Progress> {
+        let steps = self.steps.iter().filter(|step| step.begins() <= cursor);
+        let hops = BTreeMap::from_iter(steps.map(|step| (step.hop, &step.data)));
+        hops.into_values().collect()
+    }
+}
+
+fn bits(turn: f64) -> u32 {
+    (turn * 2_f64.powi(32)) as u32
+}

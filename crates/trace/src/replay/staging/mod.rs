@@ -1,0 +1,53 @@
+//! What every renderer would otherwise compute for itself: where things stand, and what to say.
+//!
+//! These tables follow from the others. They are computed when the document or a picture needs
+//! them, so they are right after a drawing or a caption has been added.
+
+pub(super) mod lookups;
+pub(super) mod places;
+pub(super) mod story;
+pub(super) mod xor_tree;
+
+use super::Cursor;
+use super::tables::Row;
+
+/// Turns the lists that hold from each cursor on into rows. A row lasts while its position in the
+/// list keeps its value.
+fn intervals<T: PartialEq>(lists: impl Iterator<Item = (Cursor, Vec<T>)>) -> Vec<Row<T>> {
+    let (mut rows, mut open) = (Vec::<Row<T>>::new(), Vec::<usize>::new());
+    for (cursor, list) in lists {
+        for ended in open.split_off(list.len().min(open.len())) {
+            rows[ended].close(cursor);
+        }
+        for (position, value) in list.into_iter().enumerate() {
+            match open.get_mut(position) {
+                Some(row) if rows[*row].data == value => continue,
+                Some(row) => {
+                    let ended = std::mem::replace(row, rows.len());
+                    rows[ended].close(cursor);
+                }
+                None => open.push(rows.len()),
+            }
+            rows.push(Row::open(cursor, value));
+        }
+    }
+    rows
+}
+
+/// Sorts `rows` as every table is, and gives them their ids.
+fn table<T>(mut rows: Vec<Row<T>>) -> Vec<Row<T>> {
+    rows.sort_by_cached_key(|row| (row.start.to_bits(), row.record));
+    (0..).zip(&mut rows).for_each(|(id, row)| row.id = id);
+    rows
+}
+
+/// Returns the cursor before all records at `time`.
+fn before(time: f64) -> Cursor {
+    Cursor::new(time, Some(0))
+}
+
+/// Rounds a coordinate, which keeps the document short and the same on every platform.
+fn rounded(value: f64) -> f64 {
+    // Adding zero turns -0 into 0.
+    (value * 1e6).round() / 1e6 + 0.0
+}

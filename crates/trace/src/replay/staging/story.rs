@@ -1,0 +1,267 @@
+//! The table `story` and the [`Suggestion`]: captions and an opening for a run of Kademlia or a
+//! swarm that no author has presented.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use super::lookups::Lookup;
+use super::xor_tree::{DEPTH, shared};
+use super::{before, intervals, table};
+use crate::replay::drawings::Picture;
+use crate::replay::tables::{Link, Note, NoteKind, Row, StateValue};
+use crate::replay::{FEW_PEERS, Replay, counted};
+
+/// The most faults that get a caption, and the most peers that a caption names.
+const FAULTS: usize = 3;
+const NAMED: usize = 4;
+
+/// A caption of the whole run, or of one operation.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Sentence {
+    pub(crate) operation: Option<String>,
+    pub(crate) text: String,
+}
+
+/// Where a replay opens.
+#[derive(Serialize)]
+pub(crate) struct Suggestion<'a> {
+    opening: f64,
+    operation: Option<&'a str>,
+    pub(crate) picture: Picture,
+}
+
+impl Replay {
+    /// Suggests the middle of the transfers, or else the moment at which the most telling lookup
+    /// has found its closest peer.
+    pub(crate) fn suggestion(&self) -> Option<Suggestion<'_>> {
+        let is_violation = |note: &Row<Note>| note.kind == NoteKind::Violation;
+        let is_presented = self.opening.is_some() || self.chosen_picture.is_some();
+        if is_presented
+            || !(self.captions.is_empty() && self.drawings.is_empty())
+            || self.notes.iter().any(is_violation)
+        {
+            return None;
+        }
+        let (blocks, mut operation) = (self.blocks(), None);
+        let (start, end) = if let Some(middle) = blocks.get(blocks.len() / 2) {
+            (middle.start, middle.end?)
+        } else {
+            let lookup = self.featured_lookups().into_iter().next()?;
+            if self.operations.len() == 1 || self.peers.len() > FEW_PEERS {
+                operation = Some(lookup.operation.name.as_str());
+            }
+            let closest = lookup.steps.last()?.shortlist.first();
+            let mut steps = lookup
+                .steps
+                .iter()
+                .skip_while(|it| it.shortlist.first() != closest);
+            let lasting =
+                steps.find_map(|it| Some((it.start, it.end.filter(|end| *end > it.start)?)));
+            lasting.unwrap_or((lookup.operation.start, lookup.operation.start))
+        };
+        Some(Suggestion {
+            // Messages are then well on their way, whether they go or return.
+            opening: (start + 0.3 * (end - start)).clamp(self.start, self.end),
+            picture: operation.map_or(Picture::Network, |_| Picture::XorTree),
+            operation,
+        })
+    }
+
+    pub(crate) fn story(&self) -> Vec<Row<Sentence>> {
+        if self.suggestion().is_none() {
+            return Vec::new();
+        }
+        let mut rows = self.sentences(None, self.tell_run());
+        for lookup in self.featured_lookups() {
+            rows.extend(self.sentences(Some(&lookup.operation.name), self.tell_lookup(&lookup)));
+        }
+        table(rows)
+    }
+
+    /// Joins the texts of one instant, and lets each last until the next.
+    fn sentences(
+        &self,
+        operation: Option<&str>,
+        mut texts: Vec<(f64, String)>,
+    ) -> Vec<Row<Sentence>> {
+        texts.retain(|(time, _)| (self.start..=self.end).contains(time));
+        texts.sort_by(|a, b| a.0.total_cmp(&b.0));
+        intervals(texts.chunk_by(|a, b| a.0 == b.0).map(|texts| {
+            let sentence = Sentence {
+                operation: operation.map(str::to_owned),
+                text: Vec::from_iter(texts.iter().map(|it| it.1.as_str())).join(" "),
+            };
+            (before(texts[0].0), vec![sentence])
+        }))
+    }
+
+    fn tell_run(&self) -> Vec<(f64, String)> {
+        let late = self.faults.iter().filter(|it| it.kind == "unstarted");
+        let started = late.filter_map(|it| it.end).fold(self.start, f64::max);
+        let (peers, mut texts) = (counted(self.peers.len(), "peer"), self.tell_swarm());
+        let first = texts.first().map_or(self.end, |it| it.0);
+        let lookups = self.featured_lookups();
+        if !lookups.is_empty() && self.start < first {
+            let text = "a Kademlia network: each keeps some of the others in its routing table.";
+            texts.push((self.start, format!("{peers} form {text}")));
+            if self.start < started && started < first {
+                texts.push((started, format!("All {peers} have started.")));
+            }
+        }
+        if let Some(lookup) = lookups
+            .first()
+            .filter(|_| self.transfers().next().is_none())
+        {
+            texts.extend(
+                [Some(beginning(lookup)), ending(lookup)]
+                    .into_iter()
+                    .flatten(),
+            );
+        }
+        let faults = self.notes.iter().filter(|it| it.kind == NoteKind::Fault);
+        let faults = faults.filter(|it| it.start >= self.start).take(FAULTS);
+        texts.extend(faults.map(|it| {
+            (
+                it.start,
+                format!("Fault: {}.", it.text.trim_end_matches('.')),
+            )
+        }));
+        texts
+    }
+
+    fn tell_swarm(&self) -> Vec<(f64, String)> {
+        let blocks = self.blocks();
+        let Some(first) = blocks.first() else {
+            return Vec::new();
+        };
+        let text = format!("Blocks flow: p{} sends one to p{}.", first.from, first.to);
+        let mut texts = vec![(first.start.max(self.start), text)];
+        let mut receivers = BTreeSet::new();
+        let is_passed_on = |it: &&&Row<Link>| {
+            receivers.insert(it.to);
+            receivers.contains(&it.from)
+        };
+        let passed_on = blocks.iter().find(is_passed_on);
+        let receivers = BTreeSet::from_iter(blocks.iter().map(|it| it.to));
+        let count = counted(receivers.len(), "receiver");
+        let text = format!("{count} fetch blocks, and pass them on to each other.");
+        texts.extend(passed_on.map(|it| (it.start, text)));
+        let is_seeder =
+            |value: &StateValue| matches!(value, StateValue::Role(it) if it == "seeder");
+        let mut states = self.states.iter().filter(|it| it.start > first.start);
+        let done = states.find(|it| is_seeder(&it.value) && receivers.contains(&it.peer));
+        texts.extend(done.map(|it| {
+            (
+                it.start,
+                format!("p{} has all blocks, and is now a seeder.", it.peer),
+            )
+        }));
+        let (last, mut sent) = (blocks.iter().filter_map(|it| it.end), BTreeMap::new());
+        for link in self.transfers() {
+            *sent.entry(link.from).or_insert(0.0) += bytes(link);
+        }
+        let part = 100.0 * sent.get(&first.from).unwrap_or(&0.0) / sent.values().sum::<f64>();
+        let text = format!(
+            "The last block here has arrived. p{} has sent {part:.0} % of the bytes.",
+            first.from
+        );
+        texts.extend(last.reduce(f64::max).map(|time| (time, text)));
+        texts
+    }
+
+    /// Says what the asking peer sends at each instant, and how close it has come.
+    fn tell_lookup(&self, lookup: &Lookup<'_>) -> Vec<(f64, String)> {
+        let operation = lookup.operation;
+        let (me, mut texts) = (operation.peer, vec![beginning(lookup)]);
+        let mut closest = Vec::from_iter(
+            lookup
+                .steps
+                .iter()
+                .filter_map(|it| Some((it.start, *it.shortlist.first()?))),
+        );
+        closest.dedup_by_key(|it| it.1);
+        for (index, (time, peer)) in closest.iter().enumerate() {
+            let is_final = closest.get(index + 1).is_none_or(|next| next.0 > *time);
+            if let Some(key) = self.key(*peer).filter(|_| is_final) {
+                let bits = match shared(key, lookup.target()) {
+                    DEPTH.. => format!("at least {DEPTH} bits"),
+                    bits => counted(bits as usize, "bit"),
+                };
+                texts.push((
+                    *time,
+                    format!(
+                        "The closest that p{me} knows is p{peer}: it shares {bits} with the key."
+                    ),
+                ));
+            }
+        }
+        texts.extend(ending(lookup));
+        let own = self
+            .messages
+            .iter()
+            .filter(|it| it.from == me && !it.duplicate);
+        let own = Vec::from_iter(own.filter(|it| it.operation.as_ref() == Some(&operation.name)));
+        for sent in own.chunk_by(|a, b| (a.start, &a.r#type) == (b.start, &b.r#type)) {
+            let to = listed(&Vec::from_iter(sent.iter().map(|it| it.to)));
+            texts.push((
+                sent[0].start,
+                format!("p{me} sends {} to {to}.", sent[0].r#type),
+            ));
+        }
+        texts
+    }
+
+    pub(crate) fn transfers(&self) -> impl Iterator<Item = &Row<Link>> + Clone {
+        self.links.iter().filter(|link| link.rate.is_some())
+    }
+
+    /// Returns the transfers, without the tiny ones of the blocks that only list others.
+    fn blocks(&self) -> Vec<&Row<Link>> {
+        let least =
+            self.transfers().map(bytes).sum::<f64>() / 4.0 / self.transfers().count() as f64;
+        self.transfers().filter(|it| bytes(it) >= least).collect()
+    }
+}
+
+fn beginning(lookup: &Lookup<'_>) -> (f64, String) {
+    let what = match lookup.operation.call.split(' ').next() {
+        Some("join") => "joins: it looks up its own key",
+        Some("put") => "stores a value: it looks for the peers closest to its key",
+        Some("get") => "reads a value: it looks for the peers closest to its key",
+        _ => "looks for the peers closest to a key",
+    };
+    (
+        lookup.operation.start,
+        format!("p{} {what}.", lookup.operation.peer),
+    )
+}
+
+fn ending(lookup: &Lookup<'_>) -> Option<(f64, String)> {
+    let (me, last) = (lookup.operation.peer, lookup.steps.last()?);
+    let mut states = last.shortlist.iter().zip(last.states.chars());
+    let outcome = match states.find(|it| it.1 == 'a') {
+        Some((peer, _)) => format!("the closest peer that answered is p{peer}"),
+        None => "no peer has answered".to_owned(),
+    };
+    Some((
+        lookup.operation.end?,
+        format!("The lookup of p{me} has ended: {outcome}."),
+    ))
+}
+
+fn bytes(link: &Row<Link>) -> f64 {
+    link.rate.unwrap_or(0.0) * (link.end.unwrap_or(link.start) - link.start)
+}
+
+/// Returns "p1, p2 and p4", or "p1, p2, p4 and 9 others".
+fn listed(peers: &[u32]) -> String {
+    let mut names = Vec::from_iter(peers.iter().take(NAMED).map(|peer| format!("p{peer}")));
+    if peers.len() > NAMED {
+        names[NAMED - 1] = counted(peers.len() + 1 - NAMED, "other");
+    }
+    match names.split_last() {
+        Some((last, others @ [_, ..])) => format!("{} and {last}", others.join(", ")),
+        _ => names.concat(),
+    }
+}

@@ -1,0 +1,196 @@
+"""Places, XOR trees and the story of a replay: as data, in the SVG frame and in the player."""
+
+from __future__ import annotations
+
+import functools
+import json
+import math
+import re
+from itertools import combinations
+from typing import Any
+
+import peerglass as pg
+import pytest
+from player_page import Page
+
+both = pytest.mark.parametrize("protocol", ["files", pg.Kademlia], ids=["built-in", "python"])
+
+
+def rows(replay: pg.Replay, name: str, time: float | None = None) -> list[dict[str, Any]]:
+    table = replay._document["staging"][name]
+    found = [dict(zip(table["columns"], row, strict=True)) for row in table["rows"]]
+    if time is None:
+        return found
+    return [it for it in found if it["start"] <= time < (it["end"] or math.inf)]
+
+
+def marks(replay: pg.Replay, kind: str) -> list[dict[str, Any]]:
+    found = [row["mark"] for row in rows(replay, "xor_tree", replay.end)]
+    return [mark for mark in found if mark["kind"] == kind]
+
+
+@functools.cache
+def operation(protocol: Any, call: str, peers: int = 60) -> pg.Replay:
+    sim = pg.Scenario(protocol=protocol, peers=peers, duration=99, kademlia={"k": 3}).start(seed=1)
+    sim.run_for(20)
+    if call == "join":
+        request = sim.add_peer().joining
+    else:
+        peer = sim.peers[3]
+        request = peer.put("colour", b"blue") if call == "put" else peer.lookup("colour")
+    request.wait()
+    return request.replay()
+
+
+@functools.cache
+def swarm(protocol: Any, peers: int) -> pg.Replay:
+    film = {"name": "film", "size": "4 MiB", "publishers": 1, "publish_at": 12, "swarm": True}
+    film |= {"fetchers": peers - 1, "fetch_at": 15, "order": "rarest-first"}
+    keys = {"network": {"up": "8 Mbit/s"}, "kademlia": {"k": 4}, "content": [film]}
+    return pg.Scenario(protocol=protocol, peers=peers, duration=60, **keys).simulate().replay()
+
+
+def prefix(turn: float) -> str:
+    return f"{int(turn * 2**24):024b}"
+
+
+@both
+@pytest.mark.parametrize("call", ["join", "put", "lookup"])
+def test_the_tree_agrees_with_the_keys_and_the_routing_table(protocol: Any, call: str) -> None:
+    replay = operation(protocol, call)
+    [lookup] = replay.operations
+    keys = {peer["id"]: prefix(peer["key"]) for peer in replay.peers}
+    labels = {it["at"][1]: it["text"] for it in marks(replay, "text") if it["text"][0] != "+"}
+    for key in [*keys.values(), prefix(lookup["target"])]:
+        assert sum(map(key.startswith, labels.values())) == 1
+    assert prefix(lookup["target"]).startswith(labels[marks(replay, "key")[0]["at"][1]])
+
+    table = replay.at(replay.end).state(lookup["peer"])["table"]
+    known = {peer for bucket in table.values() for peer in bucket["peers"]}
+    for mark in marks(replay, "peer"):
+        assert keys[mark["peer"]].startswith(labels[mark["at"][1]])
+        assert mark["is_contact"] == (mark["peer"] in known)
+        assert mark["state"] != "w" or call == "put"
+
+    own, buckets = int(keys.pop(lookup["peer"]), 2), {}
+    for peer, key in keys.items():
+        buckets.setdefault(24 - (int(key, 2) ^ own).bit_length(), set()).add(peer)
+    texts = {f"bucket {bits}: {len(it & known)} of {len(it)}" for bits, it in buckets.items()}
+    drawn = {mark["text"] for mark in marks(replay, "bucket")}
+    assert {it for it in drawn if not it.endswith("0 of 0")} == texts | {
+        f"p{lookup['peer']} looks up"
+    }
+
+    closest = min(keys, key=lambda peer: int(keys[peer], 2) ^ int(prefix(lookup["target"]), 2))
+    heights = {mark["peer"]: mark["at"][1] for mark in marks(replay, "peer")}
+    route = sorted(marks(replay, "hop"), key=lambda mark: mark["number"])
+    assert route[0]["points"][0][1] == heights[lookup["peer"]]
+    assert route[-1]["points"][-1][1] == heights[closest]
+
+
+@both
+def test_a_lookup_opens_on_its_tree_with_a_caption(page: Page, protocol: Any) -> None:
+    replay = operation(protocol, "put")
+    page.open(replay, width=1366, height=768)
+    assert replay.start < page.frame()["time"] < replay.end and page.frame()["messages"]
+    assert "The closest that p3 knows is" in page.text(".caption")
+    assert {"◆ key", "p3 looks up"} <= set(page.written())
+    assert page.flaws() == []
+    page.press("End")
+    assert re.search("(PUT_VALUE|Store) to p", " ".join(it["text"] for it in rows(replay, "story")))
+    assert "p3 looks up" in replay.still().svg
+
+
+@pytest.mark.parametrize(("protocol", "peers"), [("files", 12), (pg.Swarm, 12), ("files", 60)])
+def test_a_swarm_opens_among_its_transfers(page: Page, protocol: Any, peers: int) -> None:
+    page.open(swarm(protocol, peers), width=1366, height=768)
+    assert sum(link["kind"] == "transfer" for link in page.frame()["links"]) > 3
+    assert page.text(".caption")
+    assert all(it in page.text(".legend") for it in ("seeder", "transfers", "green sector"))
+    assert ("have carried blocks" in page.text(".legend")) == (peers == 12)
+    assert f"p{peers - 1}" in page.places()
+
+
+def test_the_story_of_a_swarm_is_true() -> None:
+    replay = swarm("files", 12)
+    story = {row["text"]: row["start"] for row in rows(replay, "story") if not row["operation"]}
+    blocks = [row for row in replay.messages if row["type"] == "BLOCK"]
+    *_, last = story
+    seeder, part = map(int, re.findall(r"\d+", last))
+    sent = sum(row["bytes"] for row in blocks if row["from"] == seeder)
+    assert part == round(100 * sent / sum(row["bytes"] for row in blocks))
+    assert story[last] == max(row["end"] for row in blocks)
+    [(done, time)] = [it for it in story.items() if "now a seeder" in it[0]]
+    seeders = {it["peer"] for it in replay.at(time).states if it["value"] == "seeder"}
+    assert seeders == {seeder, int(done.split()[0][1:])}
+
+
+def test_an_author_replaces_the_story_and_other_protocols_have_none() -> None:
+    raft = pg.Scenario(protocol="raft", peers=3, duration=15).simulate().replay()
+    for replay in (swarm("files", 12).presented(opening=1), raft):
+        assert not rows(replay, "story") and replay._document["staging"]["suggestion"] is None
+    with pytest.raises(pg.PeerglassError, match="no Kademlia lookup"):
+        raft.presented(picture="xor-tree")
+
+
+@pytest.mark.parametrize("protocol", ["files", pg.Swarm], ids=["built-in", "python"])
+def test_the_replay_of_a_fetch_has_all_of_its_blocks(protocol: Any) -> None:
+    sim = pg.Scenario(protocol=protocol, peers=5, duration=99).start(seed=1)
+    sim.run_for(20)
+    fetch = sim.peers[1].fetch(sim.peers[0].share("film", size="8 MiB").wait())
+    fetch.wait()
+    assert sum(row["bytes"] >= 1 << 20 for row in fetch.replay().messages) == 8
+
+
+class Placed(pg.Protocol):
+    """Three peers crowd on the ring, and one of them moves away after a second."""
+
+    turn = None
+
+    def start(self, cx: pg.Context) -> None:
+        self.turn = [0.999, 0.001, 0.002, 0.5, None][int(cx.me)]
+        if cx.me == 2:
+            cx.wake_in(1, "move")
+
+    def on_timer(self, timer: str, cx: pg.Context) -> None:
+        self.turn = 0.25
+
+    @pg.shows
+    def show(self, show: pg.Show) -> None:
+        if self.turn is not None:
+            show.ring_place(self.turn)
+
+
+def angles(points: dict[str, Any]) -> list[float]:
+    """Returns the direction between each two peers, which no scale or shift changes."""
+    pairs = combinations([points[f"p{peer}"] for peer in range(5)], 2)
+    return [math.atan2(b[1] - a[1], b[0] - a[0]) for a, b in pairs]
+
+
+@pytest.mark.parametrize("time", [0.5, 1])
+def test_the_player_and_the_frame_put_peers_where_the_document_says(
+    page: Page, time: float
+) -> None:
+    replay = pg.Scenario(Placed, peers=5).simulate().replay()
+    stated = {f"p{it['peer']}": (it["x"], it["y"]) for it in rows(replay, "places", time)}
+    assert min(math.dist(a, b) for a, b in combinations(stated.values(), 2)) > 0.4
+    assert (stated["p2"] == (1, 0)) == (time == 1)
+    texts = re.findall(r'<text x="(\S+)" y="(\S+)"[^>]*>(p\d)<', replay.at(time).svg)
+    in_frame = {name: (float(x), float(y)) for x, y, name in reversed(texts)}
+    page.open(replay, f"#t={time}")
+    for drawn in (in_frame, page.places()):
+        turns = [
+            math.remainder(a - b, math.tau)
+            for a, b in zip(angles(drawn), angles(stated), strict=True)
+        ]
+        assert max(map(abs, turns)) < 0.02
+
+
+def test_a_document_without_staging_has_its_peers_where_they_say(page: Page) -> None:
+    replay = pg.Scenario(Placed, peers=5).simulate().replay()
+    old = {key: value for key, value in replay._document.items() if key != "staging"}
+    old["tables"] = json.loads(json.dumps(old["tables"]).replace("0.999", "0.75"))
+    page.open(replay, "#t=1")
+    page.run(f"player.replace({json.dumps(old)})")
+    at = page.places()
+    assert at["p0"][0] < at["p1"][0] < at["p2"][0] and at["p1"][1] < at["p2"][1] < at["p3"][1]

@@ -1,0 +1,134 @@
+// The XOR tree of a Kademlia lookup. The document has laid it out, so this only paints its marks.
+
+import { Way, between } from "./geometry.js";
+import { SHORTLIST } from "./operation.js";
+import { ACCENT, ALARM, FAINT, INK, MUTED, PAPER, TINT } from "./palette.js";
+import { LINE, Surface } from "./surface.js";
+import { explainTypes, flights } from "./traffic.js";
+
+/** The width from which the columns have room for their texts. */
+const WORDY = 640;
+/** The most height that a row takes. */
+const ROW = 56;
+
+export class XorTree {
+  title = "XOR tree";
+  surface = new Surface("canvas.xor-tree", "A lookup in the binary tree of all keys");
+
+  draw(view) {
+    const { surface } = this;
+    surface.clear();
+    const name = treeOf(view);
+    const marks = view.model.staging.trees.where("operation", name).at(view.cursor);
+    if (marks.length === 0) surface.notice("This operation has no tree here: replay it alone.");
+    else new TreePainter(surface, view, name).paint(marks.map((row) => row.mark));
+    surface.finish();
+  }
+}
+
+/** Returns the name of the chosen operation, or else of the latest that has a tree. */
+function treeOf({ model, operation, cursor }) {
+  if (operation) return operation.name;
+  const hasTree = (row) => model.staging.trees.where("operation", row.name).rows.length > 0;
+  const { name } = model.operations.latest(cursor, Infinity).findLast(hasTree) ?? {};
+  return name ?? model.staging.trees.rows[0]?.operation;
+}
+
+class TreePainter {
+  #peers = new Map();
+
+  constructor(surface, view, name) {
+    Object.assign(this, { surface, view, name });
+  }
+
+  paint(marks) {
+    const { surface, view, name } = this;
+    const row = Math.min(
+      ...marks.filter((it) => it.kind === "bucket").map((it) => it.bottom - it.top),
+    );
+    this.height = Math.min(surface.height - 4, ROW / row);
+    this.hasWords = surface.width >= WORDY && row * this.height >= LINE;
+    // A later release may have further kinds.
+    for (const mark of marks) this[`${mark.kind}Mark`]?.(mark);
+    this.#messages();
+    const asker = view.model.label(view.model.operations.where("name", name).rows[0].peer);
+    surface.explain(`bucket i: peers that share i bits with ${asker}, and how many it knows`);
+    surface.explain(`thick frame: known to ${asker}`);
+  }
+
+  bucketMark({ top, bottom, text, is_shaded: isShaded }) {
+    const [corner, far] = [this.#point([0, top]), this.#point([1, bottom])];
+    if (isShaded) this.surface.box(0, corner.y, far.x, far.y - corner.y, TINT);
+    this.#write(text, [0.997, (top + bottom) / 2], { dx: -1 });
+  }
+
+  branchMark({ points, leads_to_key: leadsToKey }) {
+    const pen = leadsToKey ? [ALARM, 2.5] : [MUTED, 1.2];
+    this.surface.path(points.map((point) => this.#point(point))).stroke(...pen);
+  }
+
+  textMark({ at, text }) {
+    this.#write(text, at, { dx: 1, colour: MUTED });
+  }
+
+  keyMark({ at }) {
+    this.#write("◆ key", at, { colour: ALARM, bold: true });
+    this.surface.explain("path to the key", { line: { colour: ALARM, width: 2.5, dashes: [] } });
+  }
+
+  peerMark({ at, size, peer, state, is_contact: isContact }) {
+    const { surface, view } = this;
+    const height = Math.min(size[1] * this.height, 2 * LINE);
+    const box = { ...this.#point(at), width: size[0] * surface.width, height };
+    const listed = SHORTLIST.get(state);
+    surface.rounded(box, 4).fill(listed?.colour ?? PAPER);
+    surface.stroke(isContact ? INK : FAINT, isContact ? 2.5 : 1);
+    if (listed) surface.explain(listed.word, { role: { colour: listed.colour, glyph: "●" } });
+    const [label, colour] = [view.model.label(peer), listed ? PAPER : INK];
+    const texts = [`${label}${listed?.glyph ?? ""}`, label];
+    const text = texts.find((it) => surface.widthOf(it) < box.width - 2);
+    if (text) this.#write(text, at, { colour });
+    surface.target({ peer }, box.width / 2, box);
+    this.#peers.set(peer, box);
+  }
+
+  hopMark({ points, number }) {
+    const [from, middle, to] = points.map((point) => this.#point(point));
+    const way = new Way(from, to, between(between(from, to, 0.5), middle, 2));
+    this.surface.arrow(way.points(), ACCENT, 2);
+    if (this.hasWords) this.surface.label(String(number), [middle], { border: ACCENT });
+    const line = { colour: ACCENT, width: 2, dashes: [] };
+    this.surface.explain("route: the closest known peer, as it changes", { line });
+  }
+
+  #messages() {
+    const { surface, view } = this;
+    const isDrawn = ({ message: { operation, from, to } }) =>
+      operation === this.name && this.#peers.has(from) && this.#peers.has(to);
+    const drawn = flights(view).filter(isDrawn);
+    for (const { message, share, isLost } of drawn) {
+      const [from, to] = [message.from, message.to].map((peer) => this.#peers.get(peer));
+      const point = between(from, to, share);
+      const { colour, shape } = view.model.styles.types.of(message.type);
+      surface.faded(0.45, () => surface.path([from, point]).stroke(colour));
+      if (isLost) surface.cross(point, 4);
+      else surface.shape(point, 5, shape).fill(colour).stroke(PAPER);
+      surface.target({ message }, 8, point);
+    }
+    explainTypes(
+      surface,
+      view.model,
+      drawn.map((flight) => flight.message),
+    );
+  }
+
+  #write(text, at, look) {
+    const { x, y } = this.#point(at);
+    if (this.hasWords) this.surface.text(text, x, y, look);
+  }
+
+  #point([x, y]) {
+    const { width, height } = this.surface;
+    return { x: x * width, y: (height - this.height) / 2 + y * this.height };
+  }
+}
