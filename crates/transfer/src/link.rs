@@ -83,6 +83,8 @@ pub(crate) struct Link {
     /// Whether it is the only source there is.
     pub(crate) alone: bool,
     pub(crate) armed: Option<Time>,
+    /// How long a member says that it takes to upload 1 MiB.
+    pub(crate) upload_time: Option<Duration>,
 }
 
 impl Link {
@@ -111,6 +113,7 @@ impl Link {
             greeted: false,
             alone: false,
             armed: None,
+            upload_time: None,
         }
     }
 

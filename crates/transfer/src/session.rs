@@ -35,7 +35,7 @@ use crate::{Config, FetchError, FetchSummary};
 const TRUST: u32 = 16;
 /// A busy source can make a fetch wait for this many times [`Config::patience`].
 const QUEUED: u32 = 10;
-/// A member runs two uploads at once, and the last leaves of a fetch come twice as fast as the mean.
+/// A member runs two uploads at once, and a fetch ends at about twice its mean rate.
 const LATE_FACTOR: u32 = 4;
 /// A block that will certainly come twice must save the time that the fetch takes for this many.
 const DUPLICATE_COST: u64 = 4;
@@ -334,13 +334,10 @@ impl Session {
             && time > self.time_for(others, now)
     }
 
-    /// Whether the rest of the fetch would probably end before a leaf from a member that takes
-    /// `upload_time` for a MiB. Its leaves are too few to be measured, so its own report counts.
-    pub(crate) fn outruns(&self, upload_time: Duration, now: Time) -> bool {
-        let size = self.summary.bytes / self.summary.blocks.max(1);
+    /// Like [`Self::would_wait`], for a member that takes `upload_time` for 1 MiB alone.
+    pub(crate) fn outruns(&self, upload_time: Duration, size: u64, now: Time) -> bool {
         let time = upload_time.mul_f64(size as f64 / f64::from(1 << 20));
-        self.is_moving(now)
-            && self.leaf_time.is_some_and(|usual| time > usual)
+        self.leaf_time.is_some_and(|usual| time > usual)
             && self.would_wait(LATE_FACTOR * time, size, now)
     }
 

@@ -263,6 +263,7 @@ impl Protocol for Transfer {
             self.server
                 .on_wants(from, message.full, &message.wants, out, cx);
         }
+        self.client.note_upload_time(from, &message.wants);
         // Most messages of a swarm only change a member's wantlist.
         let has_answers = !message.blocks.is_empty() || !message.presences.is_empty();
         if !has_answers && !was_uploading && self.client.has_met(from) {

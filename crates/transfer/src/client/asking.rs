@@ -44,8 +44,6 @@ impl Client {
             // The want would wait behind our block, and seem late. Another offer may come sooner.
             for candidate in candidates.iter_mut().filter(|_| may_wait) {
                 candidate.free &= !env.server.is_uploading(candidate.peer);
-                let reported = session.zip(env.server.upload_time_of(candidate.peer));
-                candidate.free &= !reported.is_some_and(|(it, time)| it.outruns(time, usual.now));
             }
             let begun = candidates
                 .iter()

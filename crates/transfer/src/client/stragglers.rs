@@ -98,14 +98,11 @@ impl Client {
     pub(super) fn is_too_slow(&self, want: &Want, link: &Link, usual: &Usual<'_>) -> bool {
         let session = self.sessions.get(&want.fetches[0]);
         let session = session.filter(|it| want.is_offered && it.is_swarming());
-        session.is_some_and(|it| {
-            link.rate().is_some()
-                && it.is_moving(usual.now)
-                && it.would_wait(
-                    self.time_of(link, usual),
-                    link.expected_size(usual),
-                    usual.now,
-                )
+        let (size, now) = (link.expected_size(usual), usual.now);
+        session.filter(|it| it.is_moving(now)).is_some_and(|it| {
+            // In a large swarm, most members have never sent us a block.
+            link.rate().is_some() && it.would_wait(self.time_of(link, usual), size, now)
+                || (link.upload_time).is_some_and(|time| it.outruns(time, size, now))
         })
     }
 

@@ -52,6 +52,13 @@ impl Client {
         }
     }
 
+    /// Keeps the upload time that a member reports. The server forgets it when the member is done.
+    pub(crate) fn note_upload_time(&mut self, from: Peer, wants: &[crate::Want]) {
+        if let Some(time) = wants.iter().find_map(crate::Want::upload_time) {
+            (self.links.entry(from)).and_modify(|link| link.upload_time = Some(time));
+        }
+    }
+
     /// Whether wants from `peer` tell no fetch anything new.
     pub(crate) fn has_met(&self, peer: Peer) -> bool {
         let is_it = |it: &Source| it.peer == peer && it.is_fetching && it.is_member;

@@ -104,10 +104,6 @@ impl Offers {
         self.slots.upload_time()
     }
 
-    pub(super) fn upload_time_of(&self, peer: Peer) -> Option<Duration> {
-        self.members.get(&peer)?.upload_time
-    }
-
     pub(super) fn set_upload_time(&mut self, peer: Peer, time: Duration) {
         (self.members.entry(peer)).and_modify(|it| it.upload_time = Some(time));
     }

@@ -9,11 +9,11 @@
 //! | this peer's uplink | each takes longer | stays at two blocks |
 //! | latency, or the receivers' downlinks | the rate rises | grows with each round |
 //!
-//! The shortest time is measured with one upload at a time, and not only by the first, which shares
-//! the uplink with the blocks that were asked for before there was a swarm.
-//!
 //! That limit falls if receivers become slower than they were, as they do when they start to upload
 //! on a slow uplink. So it is at least one slot more than the bytes that the uplink has left unused.
+//!
+//! The shortest time is measured with one upload at a time, and not only by the first, which shares
+//! the uplink with the blocks that were asked for before there was a swarm.
 
 use core::time::Duration;
 
@@ -73,7 +73,7 @@ pub(super) struct Slots {
     /// The shortest time from offer to acknowledgement of a [`SLOT`], among offers after `since`.
     shortest: Duration,
     since: Time,
-    /// Whether a block after the first has had the uplink to itself.
+    /// Whether a block after the first has had the uplink to itself, but for less than a slot.
     is_measured: bool,
     /// Whether a block has taken clearly longer than that.
     is_full: bool,
@@ -107,7 +107,7 @@ impl Slots {
         if self.shortest == Duration::MAX {
             self.since = sample.offered;
         } else {
-            self.is_measured |= sample.of_all == sample.of_receiver;
+            self.is_measured |= sample.of_all < sample.of_receiver + SLOT;
         }
         self.shortest = self.shortest.min(of_slot.max(SHORTEST));
         let is_shared = sample.of_all > SLOT;

@@ -40,14 +40,9 @@ impl Server {
         self.offers.members()
     }
 
-    /// Returns how long it takes us to upload 1 MiB to a member, once that is measured.
+    /// Returns how long it takes us to upload 1 MiB to a member, as far as that is known.
     pub(crate) fn upload_time(&self) -> Option<Duration> {
         self.offers.upload_time()
-    }
-
-    /// Returns the same for a member, as it has reported.
-    pub(crate) fn upload_time_of(&self, peer: Peer) -> Option<Duration> {
-        self.offers.upload_time_of(peer)
     }
 
     /// Returns whether a message to `peer` would wait behind a block.
