@@ -19,7 +19,7 @@ export function matchesOf(model, query) {
       text: `${message.type} ${kind}`,
     }));
   }
-  return [...model.notes.rows, ...model.captions.rows, ...model.staging.story.rows]
+  return [...model.notes.rows, ...model.captions.rows]
     .filter(
       (row) => row.start >= model.header.start && spoken(row.text).toLowerCase().includes(words),
     )

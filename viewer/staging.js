@@ -1,7 +1,7 @@
 // A document's `staging`: the places of the peers, the XOR trees and the story (docs/replay.md).
 //
-// Live rows and documents of earlier releases have none. Their peers stand exactly where the rows
-// say, even if they then touch.
+// Live rows and documents of earlier releases have none. Their peers stand where the rows say, and
+// on a ring evenly spaced in that order.
 
 import { angleOf, polar } from "./geometry.js";
 import { wrapped } from "./ring.js";
@@ -15,7 +15,7 @@ export class Staging {
 
   constructor(model, { arrangement, suggestion = null, places, xor_tree: tree, story } = {}) {
     this.#model = model;
-    this.#places = places && new Table(objects(places));
+    this.#places = places?.rows.length > 0 && new Table(objects(places));
     this.arrangement = arrangement ?? statedArrangement(model);
     this.suggestion = suggestion;
     this.trees = new Table(objects(tree));
@@ -33,11 +33,16 @@ export class Staging {
     const rows = this.rowsAt(cursor);
     if (this.#places) return rows;
     const declared = new Map(rows.map((row) => [row.peer, row.value]));
-    return [...this.#model.peers.values()].map(({ id, x, y }) => {
+    const stated = [...this.#model.peers.values()].map(({ id, x, y }) => {
       const { column = x, row = y, turn = turnOf({ x, y }) } = declared.get(id) ?? {};
-      if (this.arrangement === "grid") return { peer: id, x: column, y: row };
-      const point = polar({ x: 0, y: 0 }, 2 * Math.PI * (turn - 0.25), 1);
-      return { peer: id, ...point, turns: [turn, turn].map(wrapped) };
+      return { peer: id, x: column, y: row, turn: wrapped(turn) };
+    });
+    if (this.arrangement === "grid") return stated;
+    stated.sort((a, b) => a.turn - b.turn);
+    return stated.map(({ peer, turn }, i) => {
+      const drawn = stated[0].turn + i / stated.length;
+      const point = polar({ x: 0, y: 0 }, 2 * Math.PI * (drawn - 0.25), 1);
+      return { peer, ...point, turns: [turn, drawn] };
     });
   }
 }

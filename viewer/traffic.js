@@ -11,6 +11,8 @@ export const LOST_AT = 0.6;
 const MOST_LABELS = 12;
 const MOST_TRAILS = 150;
 const MOST_DOTS = 3000;
+/** Bounds the work of a frame: earlier transfers leave no line. */
+const MOST_REMEMBERED = 10000;
 /** More would hide the peers. */
 const [MOST_TRANSFERS, MOST_LINKS, MOST_TABLES] = [60, 500, 60];
 
@@ -184,7 +186,7 @@ export function drawLinks(surface, view, places) {
 /** Draws who has exchanged blocks or, before any, the contacts and connections. */
 function drawAllLinks(surface, view, places) {
   const { model, cursor } = view;
-  const past = model.transfers.latest(cursor, Infinity);
+  const past = model.transfers.latest(cursor, model.isCrowd ? 1 : MOST_REMEMBERED);
   // In a crowd, they would hide the transfers.
   if (past.length > 0 && model.isCrowd) return;
   const links = past.length > 0 ? past : contactsAt(view);
@@ -203,13 +205,12 @@ function contactsAt({ model, cursor }) {
   const faults = model.faults.where("kind", "down").at(cursor);
   const down = new Set(faults.flatMap((fault) => fault.peers));
   const tables = model.states.where("kind", "buckets").at(cursor);
-  // A crowd's tables have too many entries to list in every frame.
-  const isDrawn = ({ peer, value }) =>
-    value.capacity !== null &&
-    !down.has(peer) &&
-    isSampled({ id: peer }, MOST_TABLES / model.peers.size);
+  // A crowd has too many contacts to list in every frame.
+  const isListed = (id) => isSampled({ id }, MOST_TABLES / model.peers.size);
+  const isDrawn = ({ peer, value }) => value.capacity !== null && !down.has(peer) && isListed(peer);
   const entries = ({ peer, value }) => value.peers.map((to) => ({ from: peer, to }));
-  return [...model.links.at(cursor), ...tables.filter(isDrawn).flatMap(entries)];
+  const links = model.links.at(cursor).filter((link) => isListed(link.from));
+  return [...links, ...tables.filter(isDrawn).flatMap(entries)];
 }
 
 export function linksOf({ model, cursor }, peer) {

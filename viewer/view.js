@@ -137,8 +137,10 @@ export class View {
   get extent() {
     const { start, end } = this.model.header;
     if (!this.operation) return { start, end };
-    // A put sends its value as its lookup ends.
-    const last = Math.max(this.operation.end ?? end, this.messages.rows.at(-1)?.end ?? start);
+    // A put sends its value as its lookup ends. A restarted peer uses the name again.
+    const [, namesake] = this.model.operations.where("name", this.operation.name).rows;
+    const [message] = this.messages.latest({ time: namesake?.start ?? Infinity, record: -1 }, 1);
+    const last = Math.max(this.operation.end ?? end, message?.end ?? start);
     return { start: this.operation.start, end: Math.min(last, end) };
   }
 

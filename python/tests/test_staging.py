@@ -125,6 +125,22 @@ def test_the_story_of_a_swarm_is_true() -> None:
     assert seeders == {seeder, int(done.split()[0][1:])}
 
 
+def test_with_disjoint_paths_the_story_names_the_closest_of_all() -> None:
+    sim = pg.Scenario(peers=60, duration=99, kademlia={"k": 3, "disjoint_paths": 3}).start(seed=1)
+    sim.run_for(20)
+    for number in range(8):
+        lookup = sim.peers[number].lookup(f"key {number}")
+        closest = lookup.wait()[0]
+        assert rows(lookup.replay(), "story")[-1]["text"].endswith(f"answered is {closest}.")
+
+
+def test_transfers_that_take_no_time_have_a_share() -> None:
+    sim = pg.Scenario(peers=3, duration=99, network={"latency": 0}).start(seed=1)
+    sim.run_for(20)
+    sim.peers[1].fetch(sim.peers[0].share("film", size="2 MiB").wait()).wait()
+    assert any("p0 has sent 100 %" in row["text"] for row in rows(sim.replay(), "story"))
+
+
 def test_an_author_replaces_the_story_and_other_protocols_have_none() -> None:
     raft = pg.Scenario(protocol="raft", peers=3, duration=15).simulate().replay()
     for replay in (swarm("files", 12).presented(opening=1), raft):
@@ -186,11 +202,12 @@ def test_the_player_and_the_frame_put_peers_where_the_document_says(
         assert max(map(abs, turns)) < 0.02
 
 
-def test_a_document_without_staging_has_its_peers_where_they_say(page: Page) -> None:
+def test_a_document_without_staging_has_its_peers_in_their_order(page: Page) -> None:
     replay = pg.Scenario(Placed, peers=5).simulate().replay()
     old = {key: value for key, value in replay._document.items() if key != "staging"}
-    old["tables"] = json.loads(json.dumps(old["tables"]).replace("0.999", "0.75"))
     page.open(replay, "#t=1")
     page.run(f"player.replace({json.dumps(old)})")
     at = page.places()
-    assert at["p0"][0] < at["p1"][0] < at["p2"][0] and at["p1"][1] < at["p2"][1] < at["p3"][1]
+    x, y = (sum(at[f"p{peer}"][axis] for peer in range(5)) / 5 for axis in (0, 1))
+    turns = {name: (math.atan2(px - x, y - py) + 0.1) % math.tau for name, (px, py) in at.items()}
+    assert turns["p1"] < turns["p2"] < turns["p3"] < turns["p0"]

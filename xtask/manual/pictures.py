@@ -26,7 +26,7 @@ def pictures() -> Iterator[tuple[str, str]]:
     # The first example of docs/python.md.
     lookups = [{"count": 50, "at": "40 s"}]
     run = pg.Scenario("a hundred peers", peers=100, duration="60 s", lookup=lookups).simulate(1)
-    yield "lookup", run.replay(operation="p11:kad#2").still().svg
+    yield "lookup", run.replay(operation="p13:kad#2").still().svg
 
     yield "election", election().check(max_faults=1).replay().sequence().svg
 

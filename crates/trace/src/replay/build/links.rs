@@ -15,7 +15,7 @@ use crate::replay::Cursor;
 use crate::replay::tables::{Fate, Link, LinkKind, Message, Row};
 
 /// Blocks that arrive less than this many seconds apart count as one, or the rate would spike.
-pub(super) const SHORTEST: f64 = 0.001;
+pub(in crate::replay) const SHORTEST: f64 = 0.001;
 /// How many pairs of real peers have their last transfer remembered.
 const TRANSFERS: usize = 1 << 16;
 

@@ -30,6 +30,7 @@ use peerglass_core::Time;
 use peerglass_core::show::DRAWING;
 
 pub(super) use drawings::drawing;
+pub(super) use links::SHORTEST as SHORTEST_TRANSFER;
 pub use selection::{ReplayError, Selection};
 
 use self::attribution::Attribution;

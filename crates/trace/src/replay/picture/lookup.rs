@@ -39,7 +39,7 @@ impl<'a> Lookup<'a> {
         let hops = lookup.hops(cursor);
         Some(Self {
             operation: lookup.operation,
-            now: hops.last()?,
+            now: lookup.steps.last().copied()?,
             hops,
         })
     }

@@ -247,10 +247,11 @@ pub(super) fn ring(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<Key>) -> V
     let marks = Vec::from_iter(marks);
     for &(name, (turn, owner)) in sample(&marks, MAX_MARKS) {
         // A key steps outside a disc that would hide it.
+        let point = at(turn, 0.0);
         let is_hidden = scene
             .peers
             .values()
-            .any(|figure| distance(figure.at, at(turn, 0.0)) < scene.radius + 14.0);
+            .any(|figure| distance(figure.at, point) < scene.radius + 14.0);
         let (x, y) = at(turn, if is_hidden { scene.radius + 14.0 } else { 0.0 });
         let colour = owner.map_or(INK, |peer| colours::strong(peer as usize));
         match owner {

@@ -3,13 +3,17 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::replay::tables::{Operation, Progress, Row};
-use crate::replay::{Cursor, Replay, begun};
+use crate::replay::tables::{Message, Operation, Progress, Row};
+use crate::replay::{Cursor, Replay, Source, begun};
 
 /// The number of lookups that get a tree and captions.
 const FEATURED: usize = 20;
 
+/// The states of the peers on a shortlist that have not failed.
+pub(super) const ALIVE: &str = "hwsa";
+
 pub(crate) struct Lookup<'a> {
+    replay: &'a Replay,
     pub(crate) operation: &'a Row<Operation>,
     /// At least one.
     pub(crate) steps: Vec<&'a Row<Progress>>,
@@ -27,9 +31,13 @@ impl Replay {
         let lookups = self.operations.iter().filter_map(|operation| {
             let mut steps = steps.remove(operation.name.as_str())?;
             steps.retain(|step| operation.ends().is_none_or(|end| step.begins() <= end));
-            Some(Lookup { operation, steps })
+            Some(Lookup {
+                replay: self,
+                operation,
+                steps,
+            })
         });
-        let mut lookups = Vec::from_iter(lookups.filter(|it| it.is_kademlia(self)));
+        let mut lookups = Vec::from_iter(lookups.filter(|it| it.is_kademlia()));
         lookups.sort_by_key(|it| {
             let is = |job: &str| it.operation.call.starts_with(job);
             let is_cut = it.operation.start < self.start || it.operation.end.is_none();
@@ -57,7 +65,17 @@ impl Replay {
         let is_own =
             |row: &&Row<Progress>| row.operation == now.operation && row.record >= operation.record;
         let steps = past.iter().filter(is_own).collect();
-        Some(Lookup { operation, steps })
+        Some(Lookup {
+            replay: self,
+            operation,
+            steps,
+        })
+    }
+
+    /// Returns whether it lists all peers, and not only those that a node or a selection has met.
+    pub(super) fn has_all_peers(&self) -> bool {
+        let count = self.peers.last().map(|it| it.id as usize + 1);
+        count == Some(self.peers.len()) && self.source == Source::Sim
     }
 
     /// Returns the first 32 bits of the key of `peer`.
@@ -68,17 +86,45 @@ impl Replay {
 }
 
 impl<'a> Lookup<'a> {
-    fn is_kademlia(&self, replay: &Replay) -> bool {
+    fn is_kademlia(&self) -> bool {
         let has_peers = self.steps.iter().any(|step| !step.shortlist.is_empty());
         has_peers
             && !self.operation.name.contains(":chord#")
             && self.operation.target.is_some()
-            && replay.key(self.operation.peer).is_some()
+            && self.replay.key(self.operation.peer).is_some()
     }
 
     /// Returns the first 32 bits of its key.
     pub(super) fn target(&self) -> u32 {
         self.operation.target.map_or(0, bits)
+    }
+
+    /// Returns the closest peer of a step among those in one of `states`. A shortlist of disjoint
+    /// paths is not sorted.
+    pub(super) fn closest(&self, step: &Progress, states: &str) -> Option<u32> {
+        let listed = step.shortlist.iter().zip(step.states.chars());
+        let peers = listed.filter(|it| states.contains(it.1)).map(|it| *it.0);
+        peers.min_by_key(|peer| {
+            self.replay
+                .key(*peer)
+                .map_or(u32::MAX, |it| it ^ self.target())
+        })
+    }
+
+    /// Returns its messages, without those of a later operation with the same name.
+    pub(super) fn messages(&self) -> impl Iterator<Item = &'a Row<Message>> {
+        let (replay, own) = (self.replay, self.operation);
+        let is_namesake = |it: &&Row<Operation>| it.name == own.name && it.record > own.record;
+        let until = replay
+            .operations
+            .iter()
+            .find(is_namesake)
+            .map_or(u64::MAX, |it| it.record);
+        let messages = replay
+            .messages
+            .iter()
+            .take_while(move |it| it.record < until);
+        messages.filter(|it| it.operation.as_ref() == Some(&own.name))
     }
 
     /// Returns the last step of each hop that has begun by `cursor`.

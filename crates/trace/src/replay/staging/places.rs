@@ -43,7 +43,6 @@ impl Replay {
     }
 
     pub(crate) fn places(&self) -> Vec<Row<Place>> {
-        let is_place = |it: &Shape| matches!(it, Shape::Place { .. } | Shape::RingPlace { .. });
         let declared = Vec::from_iter(self.drawings.iter().filter(|it| is_place(&it.value)));
         let changes = declared.iter().flat_map(|row| [Some(row.start), row.end]);
         let changes = changes.flatten().filter(|time| *time > self.start);
@@ -86,7 +85,6 @@ struct Placer<'a> {
 
 impl<'a> Placer<'a> {
     fn new(replay: &'a Replay) -> Self {
-        let is_place = |it: &Shape| matches!(it, Shape::Place { .. } | Shape::RingPlace { .. });
         Self {
             peers: &replay.peers,
             arrangement: replay.arrangement(),
@@ -228,6 +226,10 @@ fn spread(turns: &[f64], gap: f64) -> Vec<f64> {
         drawn[index % count] = level + index as f64 * gap - (index / count) as f64;
     }
     drawn
+}
+
+fn is_place(shape: &Shape) -> bool {
+    matches!(shape, Shape::Place { .. } | Shape::RingPlace { .. })
 }
 
 /// A peer of a real node whose key is unknown has only a point on the ring.

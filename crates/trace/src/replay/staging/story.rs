@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::lookups::Lookup;
+use super::lookups::{ALIVE, Lookup};
 use super::xor_tree::{DEPTH, shared};
 use super::{before, intervals, table};
+use crate::replay::build::SHORTEST_TRANSFER;
 use crate::replay::drawings::Picture;
 use crate::replay::tables::{Link, Note, NoteKind, Row, StateValue};
 use crate::replay::{FEW_PEERS, Replay, counted};
@@ -51,11 +52,11 @@ impl Replay {
             if self.operations.len() == 1 || self.peers.len() > FEW_PEERS {
                 operation = Some(lookup.operation.name.as_str());
             }
-            let closest = lookup.steps.last()?.shortlist.first();
+            let closest = lookup.closest(lookup.steps.last()?, ALIVE);
             let mut steps = lookup
                 .steps
                 .iter()
-                .skip_while(|it| it.shortlist.first() != closest);
+                .skip_while(|it| lookup.closest(it, ALIVE) != closest);
             let lasting =
                 steps.find_map(|it| Some((it.start, it.end.filter(|end| *end > it.start)?)));
             lasting.unwrap_or((lookup.operation.start, lookup.operation.start))
@@ -99,14 +100,18 @@ impl Replay {
     fn tell_run(&self) -> Vec<(f64, String)> {
         let late = self.faults.iter().filter(|it| it.kind == "unstarted");
         let started = late.filter_map(|it| it.end).fold(self.start, f64::max);
-        let (peers, mut texts) = (counted(self.peers.len(), "peer"), self.tell_swarm());
+        let mut texts = self.tell_swarm();
         let first = texts.first().map_or(self.end, |it| it.0);
         let lookups = self.featured_lookups();
         if !lookups.is_empty() && self.start < first {
+            let peers = match self.has_all_peers() {
+                true => counted(self.peers.len(), "peer"),
+                false => "The peers".to_owned(),
+            };
             let text = "a Kademlia network: each keeps some of the others in its routing table.";
             texts.push((self.start, format!("{peers} form {text}")));
             if self.start < started && started < first {
-                texts.push((started, format!("All {peers} have started.")));
+                texts.push((started, "All peers have started.".to_owned()));
             }
         }
         if let Some(lookup) = lookups
@@ -178,7 +183,7 @@ impl Replay {
             lookup
                 .steps
                 .iter()
-                .filter_map(|it| Some((it.start, *it.shortlist.first()?))),
+                .filter_map(|it| Some((it.start, lookup.closest(it, ALIVE)?))),
         );
         closest.dedup_by_key(|it| it.1);
         for (index, (time, peer)) in closest.iter().enumerate() {
@@ -197,11 +202,11 @@ impl Replay {
             }
         }
         texts.extend(ending(lookup));
-        let own = self
-            .messages
-            .iter()
-            .filter(|it| it.from == me && !it.duplicate);
-        let own = Vec::from_iter(own.filter(|it| it.operation.as_ref() == Some(&operation.name)));
+        let own = Vec::from_iter(
+            lookup
+                .messages()
+                .filter(|it| it.from == me && !it.duplicate),
+        );
         for sent in own.chunk_by(|a, b| (a.start, &a.r#type) == (b.start, &b.r#type)) {
             let to = listed(&Vec::from_iter(sent.iter().map(|it| it.to)));
             texts.push((
@@ -239,9 +244,8 @@ fn beginning(lookup: &Lookup<'_>) -> (f64, String) {
 
 fn ending(lookup: &Lookup<'_>) -> Option<(f64, String)> {
     let (me, last) = (lookup.operation.peer, lookup.steps.last()?);
-    let mut states = last.shortlist.iter().zip(last.states.chars());
-    let outcome = match states.find(|it| it.1 == 'a') {
-        Some((peer, _)) => format!("the closest peer that answered is p{peer}"),
+    let outcome = match lookup.closest(last, "a") {
+        Some(peer) => format!("the closest peer that answered is p{peer}"),
         None => "no peer has answered".to_owned(),
     };
     Some((
@@ -251,7 +255,7 @@ fn ending(lookup: &Lookup<'_>) -> Option<(f64, String)> {
 }
 
 fn bytes(link: &Row<Link>) -> f64 {
-    link.rate.unwrap_or(0.0) * (link.end.unwrap_or(link.start) - link.start)
+    link.rate.unwrap_or(0.0) * (link.end.unwrap_or(link.start) - link.start).max(SHORTEST_TRANSFER)
 }
 
 /// Returns "p1, p2 and p4", or "p1, p2, p4 and 9 others".

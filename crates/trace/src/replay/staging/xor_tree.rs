@@ -17,10 +17,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::lookups::Lookup;
+use super::lookups::{ALIVE, Lookup};
 use super::{before, intervals, rounded, table};
 use crate::replay::tables::{Row, State, StateValue};
-use crate::replay::{Cursor, Replay, Source};
+use crate::replay::{Cursor, Replay};
 
 /// Keys in the table `peers` are rounded, so further bits are not reliable.
 pub(super) const DEPTH: u32 = 24;
@@ -99,7 +99,6 @@ pub(crate) struct Tree<'a> {
     table: Vec<&'a Row<State>>,
     /// The keys and numbers of the peers, in order.
     peers: Vec<(u32, u32)>,
-    /// Whether those are all peers, and not only the ones that a node or an operation has met.
     is_complete: bool,
     leaves: Vec<Leaf>,
     /// With the depth in forks, and the row.
@@ -120,9 +119,8 @@ impl<'a> Tree<'a> {
     pub(crate) fn new(replay: &'a Replay, lookup: &'a Lookup<'a>) -> Self {
         let operation = lookup.operation;
         // A join goes on filling its table after its lookup.
-        let messages = replay.messages.iter();
-        let own = messages.filter(|it| it.operation.as_ref() == Some(&operation.name));
-        let end = own
+        let end = lookup
+            .messages()
             .filter_map(|it| it.end)
             .fold(operation.end.unwrap_or(replay.end), f64::max);
         let is_late = |until: Option<f64>| until.is_none_or(|until| until > end);
@@ -139,14 +137,13 @@ impl<'a> Tree<'a> {
                 && row.end.is_none_or(|it| it >= operation.start)
                 && !contacts(row).is_empty()
         };
-        let has_gaps = replay.peers.last().map(|it| it.id as usize + 1) != Some(replay.peers.len());
         let mut tree = Self {
             lookup,
             start: before(replay.start),
             end,
             owner: replay.key(operation.peer).unwrap_or_default(),
             table: replay.states.iter().filter(is_table).collect(),
-            is_complete: !has_gaps && replay.source == Source::Sim,
+            is_complete: replay.has_all_peers(),
             peers,
             leaves: Vec::new(),
             branches: Vec::new(),
@@ -202,15 +199,15 @@ impl<'a> Tree<'a> {
             mark,
         };
         // Before the lookup, the tree shows the table with which it will begin.
-        let first = (self.start, before(operation.start));
+        let first = (self.start, before(operation.start.max(self.start.time)));
         let moments = [first]
             .into_iter()
             .chain(cursors.into_iter().map(|it| (it, it)));
         intervals(moments.map(|(from, at)| (from, self.marks(at).into_iter().map(row).collect())))
     }
 
-    /// Adds the subtree of the keys that begin with `depth` bits of `prefix`, `forks` from the root.
-    /// Returns its root, or `None` if it has neither a peer nor the key.
+    /// Adds the subtree of the keys that begin with `depth` bits of `prefix`, `forks` from the
+    /// root. Returns its root, or `None` if it has neither a peer nor the key.
     fn unfold(&mut self, prefix: u32, depth: u32, forks: f64) -> Option<Point> {
         let first = self.peers.partition_point(|it| it.0 < prefix);
         let count = self.peers[first..].partition_point(|it| shared(it.0, prefix) >= depth);
@@ -268,9 +265,9 @@ impl<'a> Tree<'a> {
         let (steps, target) = (&self.lookup.steps, self.lookup.target());
         let known = self.table.iter().flat_map(|row| contacts(row));
         let listed = steps.iter().flat_map(|step| &step.shortlist);
-        let closest = steps.iter().filter_map(|step| step.shortlist.first());
+        let closest = steps.iter().filter_map(|it| self.lookup.closest(it, ALIVE));
         let ranks = (known.map(|it| (*it, 3)).chain(listed.map(|it| (*it, 2))))
-            .chain(closest.map(|it| (*it, 1)))
+            .chain(closest.map(|it| (it, 1)))
             .chain([(self.lookup.operation.peer, 0)]);
         let ranks = BTreeMap::from_iter(ranks);
         for (row, leaf) in self.leaves.iter().enumerate() {
@@ -325,9 +322,9 @@ impl<'a> Tree<'a> {
     /// Leads from the asking peer to the closest that it knows after each hop.
     fn route(&self, cursor: Cursor) -> Vec<Mark> {
         let hops = self.lookup.hops(cursor);
-        let closest = hops.iter().filter_map(|step| step.shortlist.first());
-        let peers = [&self.lookup.operation.peer].into_iter().chain(closest);
-        let mut points = Vec::from_iter(peers.filter_map(|peer| self.points.get(peer)));
+        let closest = hops.iter().filter_map(|it| self.lookup.closest(it, ALIVE));
+        let peers = [self.lookup.operation.peer].into_iter().chain(closest);
+        let mut points = Vec::from_iter(peers.filter_map(|peer| self.points.get(&peer)));
         points.dedup();
         let arrows = points.windows(2).zip(1..).map(|(pair, number)| {
             let [from, to] = [pair[0], pair[1]].map(|(x, y)| (rounded(x - 0.47 * PEER), *y));
