@@ -11,6 +11,9 @@ const WORDY = 640;
 /** The most height that a row takes. */
 const ROW = 56;
 
+/** From back to front. Rows are in the order of their last change. */
+const PAINT_ORDER = ["bucket", "branch", "text", "key", "peer", "hop"];
+
 export class XorTree {
   title = "XOR tree";
   surface = new Surface("canvas.xor-tree", "A lookup in the binary tree of all keys");
@@ -48,8 +51,8 @@ class TreePainter {
     );
     this.height = Math.min(surface.height - 4, ROW / row);
     this.hasWords = surface.width >= WORDY && row * this.height >= LINE;
-    // A later release may have further kinds.
-    for (const mark of marks) this[`${mark.kind}Mark`]?.(mark);
+    for (const kind of PAINT_ORDER)
+      for (const mark of marks.filter((it) => it.kind === kind)) this[`${kind}Mark`](mark);
     this.#messages();
     const asker = view.model.label(view.model.operations.where("name", name).rows[0].peer);
     surface.explain(`bucket i: peers that share i bits with ${asker}, and how many it knows`);
@@ -76,13 +79,15 @@ class TreePainter {
     this.surface.explain("path to the key", { line: { colour: ALARM, width: 2.5, dashes: [] } });
   }
 
-  peerMark({ at, size, peer, state, is_contact: isContact }) {
+  peerMark({ at, size, peer, state, is_contact: isContact, is_down: isDown }) {
     const { surface, view } = this;
     const height = Math.min(size[1] * this.height, 2 * LINE);
     const box = { ...this.#point(at), width: size[0] * surface.width, height };
     const listed = SHORTLIST.get(state);
     surface.rounded(box, 4).fill(listed?.colour ?? PAPER);
     surface.stroke(isContact ? INK : FAINT, isContact ? 2.5 : 1);
+    if (isDown) surface.faded(0.6, () => surface.cross(box, height / 2));
+    if (isDown) surface.explain("red cross: down");
     if (listed) surface.explain(listed.word, { role: { colour: listed.colour, glyph: "●" } });
     const [label, colour] = [view.model.label(peer), listed ? PAPER : INK];
     const texts = [`${label}${listed?.glyph ?? ""}`, label];

@@ -508,6 +508,14 @@ class Scenario:
     def _setup(self, protocol: type[Protocol], text: str, seed: int | None) -> Setup:
         chosen, parameters = self._keys.get("classes") or {}, self._keys.get("parameters") or {}
         _classes.refuse(chosen, parameters)
+        if (
+            self._keys.get("content")
+            and getattr(protocol, "on_command", None) is Kademlia.on_command
+        ):
+            raise PeerglassError(
+                f"`content` needs files, and {protocol.__name__} has none: use pg.Swarm, or a "
+                "subclass of it"
+            )
         if self._shares_files:
             table = self._keys.get("kademlia") or {}
             parameters = {it: table[it] for it in ("k", "alpha") if table.get(it)} | {**parameters}

@@ -133,7 +133,7 @@ class Swarm(Kademlia):
                 file.asks.append(cx.ask)
                 file.operation = self.operations = self.operations + 1
                 cx.trace(file.operation, "fetch", key=key, blocks=file.count)
-                self.look_up("find providers", key, None, cx)
+                self.search(file, cx)
                 self.on_progress(file, cx)
             case _:
                 super().on_command(command, cx)
@@ -166,7 +166,7 @@ class Swarm(Kademlia):
         if file.asks and cx.now - file.progress > self.patience:
             self.finish(file, f"no block has arrived for {self.patience:g} s", cx)
         elif file.asks and not file.coming:
-            self.look_up("find providers", file.key, None, cx)
+            self.search(file, cx)
             self.tell(file, list(file.neighbours), cx, greeting=True)
         # An offer, its answer or an acknowledgement may be lost, or its receiver stalled.
         self.tell(file, list(file.serving), cx, greeting=True)
@@ -188,6 +188,11 @@ class Swarm(Kademlia):
             self.files[key] = File(key, size, -(-size // self.block_size))
             cx.wake_in(self.period, key)
         return self.files[key]
+
+    def search(self, file: File, cx: Context) -> None:
+        # We may be the only peer that stores the provider record.
+        self.meet(file, tuple(sorted(self.providers.get(file.key, ()))), cx)
+        self.look_up("find providers", file.key, None, cx)
 
     def meet(self, file: File, peers: tuple[Peer, ...], cx: Context) -> None:
         new = [peer for peer in peers if peer not in file.neighbours and peer != cx.me]

@@ -172,6 +172,17 @@ def test_a_wrong_decision_names_its_method(method: str, result: object) -> None:
         seconds_for(PYTHON.but(protocol=wrong), 2, 11)
 
 
+def test_a_swarm_of_two_shares_a_file() -> None:
+    sim = started(PYTHON.but(protocol=pg.Swarm, peers=2))
+    assert sim.peers[1].fetch(sim.peers[0].share("film", size="1 MiB").wait()).wait() is None
+
+
+def test_a_kademlia_refuses_contents() -> None:
+    film = {"name": "film", "size": "1 MiB", "publishers": 1, "publish_at": 20}
+    with pytest.raises(pg.PeerglassError, match=r"Kademlia has none: use pg\.Swarm"):
+        PYTHON.but(protocol=pg.Kademlia, content=[film]).simulate()
+
+
 def test_a_misspelt_decision_is_refused() -> None:
     with pytest.raises(pg.PeerglassError, match="did you mean `next_block`"):
         PYTHON.but(protocol=type("Wrong", (pg.Swarm,), {"next_blok": lambda *_: 0}))

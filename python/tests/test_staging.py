@@ -125,6 +125,46 @@ def test_the_story_of_a_swarm_is_true() -> None:
     assert seeders == {seeder, int(done.split()[0][1:])}
 
 
+@both
+def test_a_lookup_among_peers_that_have_left_shows_them(page: Page, protocol: Any) -> None:
+    sim = pg.Scenario(protocol=protocol, peers=40, duration=99, kademlia={"k": 4}).start(seed=5)
+    sim.run_for(30)
+    left = {36, 19, *range(10, 18)}
+    for peer in left:
+        sim.peers[peer].leave()
+    lookup = sim.peers[8].lookup("pet")
+    lookup.wait()
+    replay = lookup.replay()
+    peers = marks(replay, "peer")
+    assert all(mark["is_down"] == (mark["peer"] in left) for mark in peers)
+    down = {
+        (round(it["at"][0] - it["size"][0] / 2, 3), it["at"][1]) for it in peers if it["is_down"]
+    }
+    tips = [it["points"][-1] for it in marks(replay, "hop")]
+    assert tips and not down & {(round(x, 3), y) for x, y in tips}
+    story = " ".join(row["text"] for row in rows(replay, "story"))
+    assert "gives up on" in story and "and 9 more" in story
+    # The buckets change meanwhile, and must not cover the branches.
+    branches = "[...$('.xor-tree').getContext('2d').getImageData(0, 0, 90, 900).data].join()"
+    page.open(replay)
+    page.press("Home")
+    before = page.run(branches).count("179,38,30")
+    page.press("End")
+    assert page.run(branches).count("179,38,30") > 0.8 * before > 0
+
+
+def test_the_story_counts_the_downloads_that_do_not_end() -> None:
+    sim = pg.Scenario(peers=6, duration=99, network={"up": "8 Mbit/s"}).start(seed=3)
+    sim.run_for(20)
+    song = sim.peers[0].share("song", size="4 MiB").wait()
+    for peer in sim.peers[1:4]:
+        peer.fetch(song)
+    sim.run_for(2)
+    sim.inject(pg.crash(0))
+    sim.run_for(20)
+    assert any("3 peers without" in row["text"] for row in rows(sim.replay(), "story"))
+
+
 def test_with_disjoint_paths_the_story_names_the_closest_of_all() -> None:
     sim = pg.Scenario(peers=60, duration=99, kademlia={"k": 3, "disjoint_paths": 3}).start(seed=1)
     sim.run_for(20)

@@ -59,6 +59,7 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
                 peer,
                 state,
                 is_contact,
+                is_down,
             } => {
                 let corner = point((at.0 - size.0 / 2.0, at.1 - size.1 / 2.0));
                 let pen = if is_contact {
@@ -68,6 +69,9 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
                 };
                 let fill = state.map_or("white", colour_of);
                 svg.rect(corner, (size.0 * width, size.1 * height), fill, pen);
+                if is_down {
+                    svg.cross(point(at), 10.0, Pen::new(BAD, 2.0).faded(0.6));
+                }
                 let text = format!("p{peer} {}", state.unwrap_or(' '));
                 svg.text(line(at), text.trim_end(), TEXT.middle());
             }
@@ -96,6 +100,7 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
             Some(DATA),
             "route: the closest known peer, as it changes".to_owned(),
         ),
+        (None, "red cross: down".to_owned()),
     ];
     legend.extend(STATES.map(|(letter, word, colour)| (Some(colour), format!("{letter}: {word}"))));
     svg.legend(legend, TOP + height + 32.0)

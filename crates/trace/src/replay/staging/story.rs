@@ -10,10 +10,10 @@ use super::xor_tree::{DEPTH, shared};
 use super::{before, intervals, table};
 use crate::replay::build::SHORTEST_TRANSFER;
 use crate::replay::drawings::Picture;
-use crate::replay::tables::{Link, Note, NoteKind, Row, StateValue};
-use crate::replay::{FEW_PEERS, Replay, counted};
+use crate::replay::tables::{Link, Note, NoteKind, Row, State, StateValue};
+use crate::replay::{Cursor, FEW_PEERS, Replay, counted};
 
-/// The most faults that get a caption, and the most peers that a caption names.
+/// The most instants whose faults get a caption, and the most peers that a caption names.
 const FAULTS: usize = 3;
 const NAMED: usize = 4;
 
@@ -124,14 +124,16 @@ impl Replay {
                     .flatten(),
             );
         }
-        let faults = self.notes.iter().filter(|it| it.kind == NoteKind::Fault);
-        let faults = faults.filter(|it| it.start >= self.start).take(FAULTS);
-        texts.extend(faults.map(|it| {
-            (
-                it.start,
-                format!("Fault: {}.", it.text.trim_end_matches('.')),
-            )
-        }));
+        let faults = self.faults.iter().filter(|it| it.kind != "unstarted");
+        let faults = Vec::from_iter(faults.filter(|it| it.start >= self.start));
+        for faults in faults.chunk_by(|a, b| a.start == b.start).take(FAULTS) {
+            let first = faults[0].text.trim_end_matches('.');
+            let text = match faults.len() - 1 {
+                0 => format!("Fault: {first}."),
+                others => format!("Faults: {first}, and {others} more."),
+            };
+            texts.push((faults[0].start, text));
+        }
         texts
     }
 
@@ -149,13 +151,12 @@ impl Replay {
         };
         let passed_on = blocks.iter().find(is_passed_on);
         let receivers = BTreeSet::from_iter(blocks.iter().map(|it| it.to));
-        let count = counted(receivers.len(), "receiver");
-        let text = format!("{count} fetch blocks, and pass them on to each other.");
+        let text = "Receivers pass their blocks on to each other.".to_owned();
         texts.extend(passed_on.map(|it| (it.start, text)));
-        let is_seeder =
-            |value: &StateValue| matches!(value, StateValue::Role(it) if it == "seeder");
+        let has =
+            |state: &State, role: &str| matches!(&state.value, StateValue::Role(it) if it == role);
         let mut states = self.states.iter().filter(|it| it.start > first.start);
-        let done = states.find(|it| is_seeder(&it.value) && receivers.contains(&it.peer));
+        let done = states.find(|it| has(it, "seeder") && receivers.contains(&it.peer));
         texts.extend(done.map(|it| {
             (
                 it.start,
@@ -167,10 +168,19 @@ impl Replay {
             *sent.entry(link.from).or_insert(0.0) += bytes(link);
         }
         let part = 100.0 * sent.get(&first.from).unwrap_or(&0.0) / sent.values().sum::<f64>();
-        let text = format!(
-            "The last block here has arrived. p{} has sent {part:.0} % of the bytes.",
-            first.from
-        );
+        let finally = self
+            .states
+            .iter()
+            .filter(|it| it.is_active(Cursor::new(self.end, None)));
+        let outcome = match finally.filter(|it| has(it, "leecher")).count() {
+            0 => String::new(),
+            count => format!(
+                " It ends with {} without all blocks.",
+                counted(count, "peer")
+            ),
+        };
+        let sender = format!("p{} has sent {part:.0} % of the bytes", first.from);
+        let text = format!("No later block arrives in this replay: {sender}.{outcome}");
         texts.extend(last.reduce(f64::max).map(|time| (time, text)));
         texts
     }
@@ -179,6 +189,12 @@ impl Replay {
     fn tell_lookup(&self, lookup: &Lookup<'_>) -> Vec<(f64, String)> {
         let operation = lookup.operation;
         let (me, mut texts) = (operation.peer, vec![beginning(lookup)]);
+        let mut failed = BTreeSet::new();
+        for step in &lookup.steps {
+            let states = step.shortlist.iter().zip(step.states.chars());
+            let new = states.filter(|(peer, state)| *state == 'f' && failed.insert(**peer));
+            texts.extend(new.map(|(peer, _)| (step.start, format!("p{me} gives up on p{peer}."))));
+        }
         let mut closest = Vec::from_iter(
             lookup
                 .steps
@@ -209,9 +225,14 @@ impl Replay {
         );
         for sent in own.chunk_by(|a, b| (a.start, &a.r#type) == (b.start, &b.r#type)) {
             let to = listed(&Vec::from_iter(sent.iter().map(|it| it.to)));
+            let is_later = operation.end.is_some_and(|end| end <= sent[0].start);
+            let why = match is_later && operation.call.starts_with("join") {
+                true => ", to fill its other buckets",
+                false => "",
+            };
             texts.push((
                 sent[0].start,
-                format!("p{me} sends {} to {to}.", sent[0].r#type),
+                format!("p{me} sends {} to {to}{why}.", sent[0].r#type),
             ));
         }
         texts
@@ -248,9 +269,10 @@ fn ending(lookup: &Lookup<'_>) -> Option<(f64, String)> {
         Some(peer) => format!("the closest peer that answered is p{peer}"),
         None => "no peer has answered".to_owned(),
     };
+    let result = lookup.operation.result.as_deref()?;
     Some((
         lookup.operation.end?,
-        format!("The lookup of p{me} has ended: {outcome}."),
+        format!("The lookup of p{me} has ended ({result}): {outcome}."),
     ))
 }
 

@@ -19,7 +19,7 @@ use serde::Serialize;
 
 use super::lookups::{ALIVE, Lookup};
 use super::{before, intervals, rounded, table};
-use crate::replay::tables::{Row, State, StateValue};
+use crate::replay::tables::{Fault, Row, State, StateValue};
 use crate::replay::{Cursor, Replay};
 
 /// Keys in the table `peers` are rounded, so further bits are not reliable.
@@ -72,6 +72,7 @@ pub(crate) enum Mark {
         peer: u32,
         state: Option<char>,
         is_contact: bool,
+        is_down: bool,
     },
     /// A numbered arrow along the parabola through three points.
     Hop {
@@ -97,6 +98,7 @@ pub(crate) struct Tree<'a> {
     owner: u32,
     /// The buckets of the asking peer, over time.
     table: Vec<&'a Row<State>>,
+    crashes: Vec<&'a Row<Fault>>,
     /// The keys and numbers of the peers, in order.
     peers: Vec<(u32, u32)>,
     is_complete: bool,
@@ -143,6 +145,7 @@ impl<'a> Tree<'a> {
             end,
             owner: replay.key(operation.peer).unwrap_or_default(),
             table: replay.states.iter().filter(is_table).collect(),
+            crashes: Vec::new(),
             is_complete: replay.has_all_peers(),
             peers,
             leaves: Vec::new(),
@@ -153,6 +156,9 @@ impl<'a> Tree<'a> {
         tree.unfold(0, 0, 0.0);
         tree.draw_branches();
         tree.draw_leaves();
+        let is_drawn = |it: &&Row<Fault>| it.peers.iter().any(|it| tree.points.contains_key(it));
+        let crashes = replay.faults.iter().filter(|it| it.kind == "down");
+        tree.crashes = crashes.filter(is_drawn).collect();
         tree
     }
 
@@ -165,6 +171,8 @@ impl<'a> Tree<'a> {
     pub(crate) fn marks(&self, cursor: Cursor) -> Vec<Mark> {
         let table = self.table.iter().filter(|row| row.is_active(cursor));
         let known = BTreeSet::from_iter(table.flat_map(|row| contacts(row)).copied());
+        let crashes = self.crashes.iter().filter(|it| it.is_active(cursor));
+        let down = BTreeSet::from_iter(crashes.flat_map(|it| &it.peers));
         let mut states = BTreeMap::new();
         for step in self.lookup.steps.iter().filter(|it| it.begins() <= cursor) {
             // A peer that leaves the shortlist unasked has no part in the lookup.
@@ -177,18 +185,20 @@ impl<'a> Tree<'a> {
             peer: *peer,
             state: states.get(peer).copied(),
             is_contact: known.contains(peer),
+            is_down: down.contains(peer),
         });
+        let route = self.route(cursor, |peer| states.get(peer) != Some(&'f'));
         let marks = self.buckets(&known).chain(self.fixed.iter().cloned());
-        marks.chain(peers).chain(self.route(cursor)).collect()
+        marks.chain(peers).chain(route).collect()
     }
 
     fn rows(&self) -> Vec<Row<TreeRow>> {
         let operation = self.lookup.operation;
-        let changes = self
-            .table
-            .iter()
-            .flat_map(|it| [Some(it.begins()), it.ends()]);
-        let changes = changes
+        let table = self.table.iter().map(|it| [Some(it.begins()), it.ends()]);
+        let crashes = self.crashes.iter().map(|it| [Some(it.begins()), it.ends()]);
+        let changes = table
+            .chain(crashes)
+            .flatten()
             .flatten()
             .filter(|it| (operation.start..=self.end).contains(&it.time));
         let steps = self.lookup.steps.iter().map(|step| step.begins());
@@ -320,10 +330,12 @@ impl<'a> Tree<'a> {
     }
 
     /// Leads from the asking peer to the closest that it knows after each hop.
-    fn route(&self, cursor: Cursor) -> Vec<Mark> {
+    fn route(&self, cursor: Cursor, is_alive: impl FnMut(&u32) -> bool) -> Vec<Mark> {
         let hops = self.lookup.hops(cursor);
         let closest = hops.iter().filter_map(|it| self.lookup.closest(it, ALIVE));
-        let peers = [self.lookup.operation.peer].into_iter().chain(closest);
+        let peers = [self.lookup.operation.peer]
+            .into_iter()
+            .chain(closest.filter(is_alive));
         let mut points = Vec::from_iter(peers.filter_map(|peer| self.points.get(&peer)));
         points.dedup();
         let arrows = points.windows(2).zip(1..).map(|(pair, number)| {
