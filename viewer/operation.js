@@ -52,10 +52,11 @@ function distances(view, steps) {
   // The bars span the whole lookup's range: a fall from 255 to 246 bits is a factor of 512.
   const all = known(view.progress.rows).map((row) => row.distance);
   const [top, bottom] = [Math.max(...all), Math.min(...all) - 1];
+  const start = known(steps).findLast((row, _, [first]) => row.hop === first.hop)?.distance;
   const hops = [...groupBy(known(steps), (row) => row.hop)].map(([hop, rows]) => {
     const [{ distance }, bar] = [rows.at(-1), element("span.bar")];
     bar.style.width = `${(9 * (distance - bottom)) / (top - bottom)}em`;
-    const factor = 2 ** (top - distance);
+    const factor = 2 ** (start - distance);
     const gain = factor >= 1.5 && factor < 1e9 && ` ${Math.round(factor)} times closer`;
     const power = ["2", element("sup", Number(distance.toFixed(1)))];
     const cell = element("td", bar, power, element("span.muted", gain));

@@ -145,7 +145,11 @@ def test_a_lookup_among_peers_that_have_left_shows_them(page: Page, protocol: An
     story = " ".join(row["text"] for row in rows(replay, "story"))
     assert "gives up on" in story and "and 9 more" in story
     # The buckets change meanwhile, and must not cover the branches.
-    branches = "[...$('.xor-tree').getContext('2d').getImageData(0, 0, 90, 900).data].join()"
+    branches = """{
+        const pen = new OffscreenCanvas(90, 900).getContext("2d");
+        pen.drawImage($(".xor-tree"), 0, 0);
+        pen.getImageData(0, 0, 90, 900).data.join();
+    }"""
     page.open(replay)
     page.press("Home")
     before = page.run(branches).count("179,38,30")
