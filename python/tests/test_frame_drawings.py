@@ -118,7 +118,7 @@ def test_the_legend_stays_below_the_peer_that_runs_a_lookup() -> None:
     run = pg.Scenario(peers=4, duration="5 s", join={"within": "1 s"}, lookup=lookups).simulate()
     heights = set()
     for row in run.replay().operations.to_arrow().to_pylist():
-        at = places(run.replay(operation=row["name"]).still().svg)
+        at = places(run.replay(operation=row["name"]).presented(picture="network").still().svg)
         if legend := at.get("grey lines: requests"):
             assert at[f"p{row['peer']} asks"][1] + 16 < legend[1]
             heights.add(legend[1])

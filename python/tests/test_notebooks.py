@@ -45,7 +45,7 @@ def test_the_lookup_converges_on_its_marked_target(notebook: Any) -> None:
     assert operation["call"].startswith("find node")
     distances = list(notebook.closer["distance"])
     assert len(distances) >= 4 and all(a > b for a, b in pairwise(distances))
-    assert {"target", "hop 3"} <= set(words(drawn(notebook.lookup)))
+    assert {"◆ key", "hop 3"} <= set(words(drawn(notebook.lookup)))
 
     begin, *_, done = notebook.run.operation(notebook.name).steps
     target = int(begin["fields"]["target"]["key"], 16)

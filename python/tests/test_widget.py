@@ -68,7 +68,9 @@ def test_a_view_that_opens_late_gets_the_whole_document() -> None:
     sim.run_until("2 s")
     player.update()
     player.widget._handle_custom_msg({"do": "open"}, [])
-    assert sent[-1]["document"] == json.loads(sim.replay()._native.json())
+    whole = json.loads(sim.replay()._native.json())
+    whole["staging"] = {key: whole["staging"][key] for key in ("arrangement", "places")}
+    assert sent[-1]["document"] == whole
     assert "application/vnd.jupyter.widget-view+json" in player._repr_mimebundle_()[0]
 
 
