@@ -26,7 +26,9 @@ def python(
 
 def run_offline(command: list[Any], folder: Path) -> None:
     """Runs a command in a network namespace that has only loopback."""
-    offline = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && "$@"', "-"]
+    # A killed process leaves libfaketime's semaphore, and the next with its id then fails.
+    script = 'ip link set lo up && mount -t tmpfs tmpfs /dev/shm && "$@"'
+    offline = ["unshare", "--map-root-user", "--net", "--mount", "sh", "-c", script, "-"]
     works = shutil.which("unshare") and subprocess.run([*offline, "true"]).returncode == 0
     require(works, "network namespaces")
     subprocess.run([*offline, *command], cwd=folder, check=True)

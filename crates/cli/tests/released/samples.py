@@ -113,7 +113,12 @@ def main(*cases: Callable[[], None]) -> None:
         os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv, "mounted"])
     HOME.mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory() as scratch:
-        for command in (["ip", "link", "set", "lo", "up"], ["mount", "--bind", scratch, HOME]):
+        for command in (
+            ["ip", "link", "set", "lo", "up"],
+            ["mount", "--bind", scratch, HOME],
+            # A killed process leaves libfaketime's semaphore, and the next with its id then fails.
+            ["mount", "-t", "tmpfs", "tmpfs", "/dev/shm"],
+        ):
             if not shutil.which(command[0]) or subprocess.run(command).returncode:
                 print(f"needs {command[0]}")
                 sys.exit(77)
