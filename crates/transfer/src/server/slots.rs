@@ -75,7 +75,7 @@ pub(super) struct Slots {
     since: Time,
     /// Whether a block after the first has had the uplink to itself, but for less than a slot.
     is_measured: bool,
-    /// Whether a block has taken clearly longer than that.
+    /// Whether a block has taken clearly longer than `shortest`.
     is_full: bool,
     /// The bytes that the uplink could have sent besides, up to the latest acknowledgement.
     unused: u64,
@@ -204,6 +204,23 @@ mod tests {
         // Four earlier uploads end during this one.
         slots.on_acknowledged(&sample(second(22), 10, 5), second(25));
         assert_eq!(slots.limit.div_ceil(SLOT), 2);
+    }
+
+    #[test]
+    fn timeouts_give_the_upload_time_only_until_a_block_is_acknowledged() {
+        let mut slots = Slots::default();
+        assert_eq!(slots.upload_time(), None);
+        let guesses = [(); 3].map(|()| {
+            slots.on_timeout();
+            slots.upload_time().unwrap().as_secs()
+        });
+        assert_eq!(guesses, [8, 16, 16]);
+        slots.on_acknowledged(&sample(second(1), 0, 1), second(4));
+        slots.on_timeout();
+        assert_eq!(slots.upload_time(), Some(Duration::from_secs(3)));
+        // The measurement starts over, and the old timeout says nothing about the uplink.
+        slots.on_acknowledged(&sample(second(400), 0, 1), second(403));
+        assert_eq!(slots.upload_time(), None);
     }
 
     #[test]
